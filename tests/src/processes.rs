@@ -141,6 +141,11 @@ impl Processes {
         let addresses: Vec<(String, String)> = addresses.collect::<Result<_>>()?;
         let reached = addresses.iter().map(|(_, rpc)| rpc.clone()).collect::<Vec<_>>();
         let group = Self::group(access, folder, &addresses, &reached, arguments)?;
+        // A majority may elect the leader before the last member has started, which answers 503 until it knows of it.
+        for member in &group.job_managers {
+            let client = group.access.jobs(&member.rest)?.client;
+            wait::until("each JobManager to reach the leader", async || Ok(client.overview().await.ok())).await?;
+        }
         group.with_task_managers(task_managers, slots).await
     }
 
