@@ -214,7 +214,8 @@ mod tests {
     fn paths_are_judged_by_where_they_lead() {
         let temp = tempfile::tempdir().unwrap();
         let base = temp.path().canonicalize().unwrap();
-        let (root, other) = (base.join("root"), base.join("root-2"));
+        let root = base.join("root");
+        let other = base.join("root-2");
         fs::create_dir_all(root.join("in")).unwrap();
         fs::create_dir_all(&other).unwrap();
         fs::write(other.join("secret"), "x").unwrap();

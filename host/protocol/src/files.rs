@@ -18,7 +18,9 @@ pub fn writer_of(job: JobId, path: &str) -> Option<AttemptId> {
     let mut parts = name.split('-');
     let vertex = parts.next()?.parse().ok()?;
     let [subtask, attempt, number] = [parts.next()?, parts.next()?, parts.next()?].map(str::parse::<u32>);
-    let (subtask, attempt, _) = (subtask.ok()?, attempt.ok()?, number.ok()?);
+    let subtask = subtask.ok()?;
+    let attempt = attempt.ok()?;
+    number.ok()?;
     parts.next().is_none().then_some(AttemptId { job, vertex, subtask, attempt })
 }
 

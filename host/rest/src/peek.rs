@@ -36,7 +36,8 @@ pub(crate) async fn peek(
     Path((id, vertex)): Path<(String, String)>,
     Query(query): Query<PeekQuery>,
 ) -> Result<Json<PeekedRecords>, RestError> {
-    let (job, vertex): (JobId, VertexId) = (path_parameter("jobid", &id)?, path_parameter("vertexid", &vertex)?);
+    let job: JobId = path_parameter("jobid", &id)?;
+    let vertex: VertexId = path_parameter("vertexid", &vertex)?;
     let output: Option<VertexId> = query.output.map(|text| query_parameter("output", &text)).transpose()?;
     let limit = query.limit.map_or(Ok(RECORDS_DEFAULT), |text| query_parameter("limit", &text))?;
     let found = tenant.peek(job, vertex, output, limit).await?;

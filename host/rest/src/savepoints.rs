@@ -54,7 +54,8 @@ pub(crate) async fn outcome(
     Tenant(tenant): Tenant,
     Path((id, trigger)): Path<(String, String)>,
 ) -> Answer<OperationStatus<SavepointOutcome>> {
-    let (job, trigger): (JobId, TriggerId) = (path_parameter("jobid", &id)?, path_parameter("triggerid", &trigger)?);
+    let job: JobId = path_parameter("jobid", &id)?;
+    let trigger: TriggerId = path_parameter("triggerid", &trigger)?;
     let outcome = tenant.savepoint_outcome(job, trigger)?;
     Ok(Json(OperationStatus::of(outcome.map(|outcome| match outcome {
         Outcome::Savepoint { location } => SavepointOutcome { location: Some(location), failure_cause: None },
@@ -79,7 +80,8 @@ pub(crate) async fn checkpoint_outcome(
     Tenant(tenant): Tenant,
     Path((id, trigger)): Path<(String, String)>,
 ) -> Answer<OperationStatus<CheckpointOutcome>> {
-    let (job, trigger): (JobId, TriggerId) = (path_parameter("jobid", &id)?, path_parameter("triggerid", &trigger)?);
+    let job: JobId = path_parameter("jobid", &id)?;
+    let trigger: TriggerId = path_parameter("triggerid", &trigger)?;
     let outcome = tenant.checkpoint_outcome(job, trigger)?;
     Ok(Json(OperationStatus::of(outcome.map(|outcome| match outcome {
         Outcome::Checkpoint { id } => CheckpointOutcome { checkpoint_id: Some(id), failure_cause: None },

@@ -36,7 +36,8 @@ pub(crate) async fn outcome(
     Tenant(tenant): Tenant,
     Path((id, trigger)): Path<(String, String)>,
 ) -> Answer<OperationStatus<UpgradeOutcome>> {
-    let (job, trigger): (JobId, TriggerId) = (path_parameter("jobid", &id)?, path_parameter("triggerid", &trigger)?);
+    let job: JobId = path_parameter("jobid", &id)?;
+    let trigger: TriggerId = path_parameter("triggerid", &trigger)?;
     let outcome = tenant.upgrade_outcome(job, trigger)?;
     Ok(Json(OperationStatus::of(outcome.map(|outcome| match outcome {
         Outcome::Upgraded { checkpoint } => UpgradeOutcome {

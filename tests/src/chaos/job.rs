@@ -91,7 +91,9 @@ impl Job {
         let folder = if plan.secured { share(&mut cluster, folder).await? } else { folder.to_owned() };
         let output = Output::new(folder.join(ROWS));
         let folder = folder.to_string_lossy().into_owned();
-        let (plan, pace, id) = (plan.clone(), Pace::begin(plan.rate), String::new());
+        let plan = plan.clone();
+        let pace = Pace::begin(plan.rate);
+        let id = String::new();
         let mut job = Self { cluster, plan, pace, id, folder, output, reliefs: Vec::new(), savepoints: 0 };
         job.run(job.plan.parallelism, None, None).await?;
         Ok(job)

@@ -117,7 +117,8 @@ impl Counter {
         let key = record.key(scenario.keys);
         let next = StateKey::Next { key, source: record.source, split: record.split };
         let mut sequences = u32::from(record.sequence)..;
-        let (from, sequence) = (self.get(&next), u32::from(record.sequence));
+        let from = self.get(&next);
+        let sequence = u32::from(record.sequence);
         let expected = (from..).find(|at| Record { sequence: *at as u16, ..record }.key(scenario.keys) == key);
         assert_eq!(expected, sequences.next(), "{record:?} of key {key} is not the next one of its split");
         self.set(next, Some(sequence + 1));
