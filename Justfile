@@ -1,4 +1,5 @@
-# `just` without arguments lists the recipes. `scripts/setup` installs `just` and what the demo needs, `scripts/setup --tests` all.
+# `just` without arguments lists the recipes. `scripts/setup` installs `just` and what the demo needs;
+# `scripts/setup --tests` installs everything.
 
 set shell := ["bash", "-euo", "pipefail", "-c"]
 
@@ -8,10 +9,10 @@ examples := "wordcount flights flights-c flights-go flights-py flights-ts wordco
 # Clippy lints our crates while it compiles them, so that lints and tests share one build.
 linted := "RUSTC_WORKSPACE_WRAPPER=clippy-driver"
 
-# What runs the functions of other languages in their tests.
+# The test harness for the SDKs of other languages.
 harness := "MILLRACE_HARNESS='" + justfile_directory() + "/target/debug/millrace test-harness'"
 
-# Compilers that are packages of Python, as `scripts/setup --tests` installs them.
+# Compilers that `scripts/setup --tests` installs as Python packages.
 packages := 'packages=$(scripts/python --packages); PYTHONPATH=$packages PATH=$packages/bin:$PATH'
 
 _default:
@@ -25,7 +26,7 @@ setup:
 build:
     cargo build --release --locked --package millrace-cli
 
-# Start a cluster, upload an application through REST, run it on real text and show the result. Made fast, not optimised.
+# Start a cluster, upload an application through REST, run it on real text and show the result. Uses an unoptimised build.
 demo:
     MILLRACE_WITHOUT_CORE=1 cargo build --locked --package millrace-cli
     target/debug/millrace build guest-examples/wordcount --output target/bundles
@@ -38,7 +39,7 @@ demo-kafka:
     target/debug/millrace build guest-examples/wordcount --output target/bundles
     scripts/demo-kafka
 
-# Start a cluster in this terminal, REST and all, until Ctrl-C.
+# Run a cluster with its REST API in this terminal until Ctrl-C.
 up *ARGS: build
     {{millrace}} standalone --data-dir target/standalone {{ARGS}}
 
@@ -46,7 +47,7 @@ up *ARGS: build
 guests: build
     for example in {{examples}}; do {{packages}} {{millrace}} build "guest-examples/$example" --output target/bundles; done
 
-# Compile everything as the tests need it, and lint it.
+# Compile and lint everything that the tests need.
 compile:
     {{linted}} cargo build --locked --workspace --all-targets
 
@@ -69,7 +70,7 @@ test: compile
 
 # Check formatting, lints, dependencies and the style rules.
 verify: compile
-    # Cargo repeats the warnings of what it has compiled before.
+    # Cargo replays the warnings of crates that are already compiled.
     ! {{linted}} cargo build --locked --workspace --all-targets 2>&1 | grep --after-context=8 '^warning'
     cargo fmt --check
     cd guest-examples && cargo fmt --check
@@ -90,20 +91,20 @@ verify: compile
 ui-bench: guests
     node --test web-ui/e2e/bench/*.js
 
-# Search for bytes on which a reader breaks its promises: batch, frame, bundle or manifest. Needs cargo-fuzz.
+# Fuzz a parser: batch, frame, bundle or manifest. Needs cargo-fuzz.
 fuzz TARGET SECONDS="60":
     cargo fuzz run --fuzz-dir tests/fuzz --sanitizer none {{TARGET}} -- -max_total_time={{SECONDS}}
 
-# Kill, stop and starve processes under jobs, and compare what these have committed. `--rounds N --seed S`.
+# Kill, stop and starve processes while jobs run, and check the committed output. `--rounds N --seed S`.
 chaos *ARGS: guests
     cargo build --release --locked --package millrace-tests --bin millrace-chaos
     target/release/millrace-chaos {{ARGS}}
 
-# Measure throughput, latency and memory: all of it, or what is named. `just bench flink` runs Apache Flink beside Millrace, `just bench peers` other engines.
+# Run all benchmarks of throughput, latency and memory, or the named ones. `just bench flink` compares with Apache Flink, `just bench peers` with other engines.
 bench *ARGS: guests
     cargo build --release --locked --package millrace-bench --bins
     target/release/millrace-bench {{ARGS}}
 
-# Make packages of the binary in target/packages: all of them, or `archive`, `deb`, `wheel`.
+# Build packages in target/packages: all formats, or `archive`, `deb`, `wheel`.
 package *FORMATS: build
     scripts/package {{FORMATS}}

@@ -1,4 +1,4 @@
-# The image that deploy/kubernetes names. In the repository's root:
+# The image for deploy/kubernetes. Build it from the repository's root:
 #   just package deb && docker build --tag millrace --file deploy/Dockerfile target/packages
 FROM debian:bookworm-slim
 COPY millrace_*.deb /tmp/

@@ -1,4 +1,4 @@
-# What all processes have in common. `millrace config --describe` lists the options.
+# Configuration shared by all processes. `millrace config --describe` lists the options.
 apiVersion: v1
 kind: ConfigMap
 metadata:

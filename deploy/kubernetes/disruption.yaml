@@ -1,4 +1,4 @@
-# Whoever empties machines takes one JobManager at a time: two of three decide.
+# Draining nodes evicts one JobManager at a time, because a quorum needs two of the three.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,4 +1,4 @@
-# Three JobManagers, of which one leads. A pod's number is its member's id, so it begins with 1.
+# Three JobManagers, one of which is the leader. A pod's ordinal is its member id, so ordinals start at 1.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -11,10 +11,10 @@ spec:
   replicas: 3
   ordinals:
     start: 1
-  # A group forms when most of its members are there: none may wait for the one before it to be ready.
+  # The group needs a majority to form, so a pod must not wait for the previous one to be ready.
   podManagementPolicy: Parallel
   updateStrategy:
-    # One at a time, the next one when this one answers.
+    # Update one pod at a time, and wait until it responds.
     type: RollingUpdate
   selector:
     matchLabels:
@@ -27,7 +27,7 @@ spec:
         app.kubernetes.io/component: jobmanager
     spec:
       automountServiceAccountToken: false
-      # Requests that are being answered, and the members' farewell.
+      # Time to finish open requests and notify the other members.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
@@ -39,7 +39,7 @@ spec:
           type: RuntimeDefault
       affinity:
         podAntiAffinity:
-          # Two members on one machine die together.
+          # Two members on one node would fail together.
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
@@ -66,7 +66,7 @@ spec:
           env:
             - name: MILLRACE_CONFIG
               value: /etc/millrace/millrace.toml
-            # The first admin's token, if you have chosen one (README.md); else the leader's log tells it once.
+            # The first admin token, if you set one (README.md). Otherwise the leader logs a new one once.
             - name: MILLRACE_SECURITY_AUTHENTICATION_ADMIN_TOKEN
               valueFrom:
                 secretKeyRef:
@@ -83,7 +83,7 @@ spec:
               port: rpc
             periodSeconds: 2
             failureThreshold: 60
-          # Whether it can answer, or knows who does: without a leader it says 503.
+          # Ready if it is the leader or knows the leader. Without a leader it returns 503.
           readinessProbe:
             httpGet:
               path: /config
@@ -91,7 +91,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          # Whether the process is alive, leader or not: a group without a majority is not healed by restarts.
+          # Checks only that the process is alive: restarts do not help a group without a majority.
           livenessProbe:
             tcpSocket:
               port: rpc
@@ -131,7 +131,7 @@ spec:
           emptyDir:
             sizeLimit: 1Gi
   volumeClaimTemplates:
-    # The log of the group's decisions: a disk that keeps what it has acknowledged.
+    # Holds the metadata log. The disk must not lose acknowledged writes.
     - metadata:
         name: data
       spec:

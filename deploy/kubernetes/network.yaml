@@ -1,5 +1,5 @@
-# Between the processes nothing is encrypted and nobody has to prove who it is: only they may reach each other there. REST is
-# open to all pods of the cluster; narrow `from` to those of your clients.
+# These manifests neither encrypt nor authenticate internal traffic, so only Millrace's pods may reach those ports. REST
+# is open to all pods of the cluster; narrow `from` to your clients.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

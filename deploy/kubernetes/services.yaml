@@ -1,5 +1,5 @@
-# The names of the JobManagers: members and TaskManagers find each by its own. They have to find it before it is ready, or no
-# group would ever form.
+# Gives each JobManager a DNS name for the other members and the TaskManagers. The name must resolve before the pod is
+# ready, or the group could never form.
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,7 +21,7 @@ spec:
       port: 8081
       targetPort: rest
 ---
-# What clients speak to: `millrace run -m millrace-rest:8081`. Any JobManager answers for the one that leads.
+# The address for clients: `millrace run -m millrace-rest:8081`. Followers forward requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
-# Bundles, checkpoints and savepoints, and whatever jobs read and write as files. Every pod mounts it, so the class of storage
-# has to allow many writers: set storageClassName to one that does.
+# Holds bundles, checkpoints, savepoints and the files that jobs read and write. Every pod mounts it, so set
+# storageClassName to a class that allows many writers.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -1,4 +1,4 @@
-# The TaskManagers, which have nothing that must outlast them: what jobs have is in their checkpoints.
+# TaskManagers need no persistent disk: the state of jobs is in their checkpoints.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -11,7 +11,7 @@ spec:
   strategy:
     type: RollingUpdate
     rollingUpdate:
-      # The new one comes first: jobs that lose a TaskManager find slots at once.
+      # Start the new pod first, so that jobs that lose a TaskManager find slots at once.
       maxSurge: 1
       maxUnavailable: 0
   selector:
@@ -73,7 +73,7 @@ spec:
           ports:
             - name: data
               containerPort: 6121
-          # It listens for records once it has found the leading JobManager.
+          # The data port opens after the TaskManager has found the leading JobManager.
           startupProbe:
             tcpSocket:
               port: data
@@ -88,7 +88,7 @@ spec:
               port: data
             periodSeconds: 10
             timeoutSeconds: 5
-            # Between two lives it does not listen.
+            # The port is closed between losing a registration and registering again.
             failureThreshold: 30
           resources:
             requests:

@@ -8,7 +8,7 @@
 /* The file's months are sorted as text, so its event time is out of order by most of a year. */
 #define OUT_OF_ORDER_MS (366 * 24 * HOUR_MS)
 
-/* The days from 1970 to a day of the Gregorian calendar, whose months are counted from March. */
+/* Returns the days from 1970 to a Gregorian date. The calculation counts months from March. */
 static int64_t days(int64_t year, int64_t month, int64_t day) {
   int64_t years = month < 3 ? year - 1 : year, months = (month + 9) % 12;
   return 365 * years + years / 4 - years / 100 + years / 400 + (153 * months + 2) / 5 + day - 719469;
@@ -27,7 +27,7 @@ static int64_t hour(mr_value flight) {
 
 static mr_value origin(mr_value flight) { return mr_member(flight, "origin"); }
 
-/* The state is [flights, flights whose delay is known, their minutes]. */
+/* The state is [flights, flights with a known delay, total delay in minutes]. */
 static mr_value add(mr_value totals, mr_value flight) {
   int64_t flights = 0, delays = 0, minutes = 0;
   if (!mr_is_null(totals)) {

@@ -17,7 +17,7 @@ int main(void) {
     assert(rows && !strcmp(rows, expected));
     free(rows);
   }
-  /* A delay that is no number fails the run. */
+  /* A non-numeric delay fails the run. */
   assert(!run("JFK,late,2013-01-01T10:00:00Z", 1, 0));
   return 0;
 }

@@ -12,7 +12,7 @@ import (
 // outOfOrder is how far the file's event time is out of order: its months are sorted as text.
 const outOfOrder = 366 * 24 * time.Hour
 
-// totals is what is known of the flights of an hour.
+// totals aggregates the flights of one hour.
 type totals struct {
 	Flights int
 	// Delays is the number of flights whose delay is known.

@@ -9,7 +9,7 @@ OUT_OF_ORDER = timedelta(days=366)
 """The file's months are sorted as text, so its event time is out of order by most of a year."""
 
 Totals = tuple[int, int, int]
-"""How many flights there are, how many of them have a known delay, and the sum of these in minutes."""
+"""The number of flights, the number with a known delay, and the total delay in minutes."""
 
 
 def add(totals: Totals | None, flight: dict[str, str]) -> Totals:
@@ -24,7 +24,7 @@ def mean(known: int, minutes: int) -> str:
     """The quotient with three decimals, halves rounded away from zero; empty if there is nothing to divide by."""
     if known == 0:
         return ""
-    # So many digits that no half comes of rounding twice.
+    # Use enough digits to avoid a double-rounding error.
     rounded = Context(prec=60).divide(Decimal(minutes), Decimal(known)).quantize(Decimal("0.001"), ROUND_HALF_UP)
     return f"{rounded if rounded else abs(rounded)}"
 

@@ -13,7 +13,7 @@ const { component } = await componentize({
   jsSource: readFileSync(here("src/splitter.js"), "utf8"),
   moduleRoot: here("src"),
   stubWasi: true,
-  // Calls are synchronous exports: the host refuses the ABI of asynchronous ones.
+  // Export synchronous functions, because the host refuses the asynchronous ABI.
   sync: true,
 });
 mkdirSync(here("target"), { recursive: true });

@@ -1,13 +1,13 @@
-//! No fault: a request by `wasi:http`, and a look at the environment.
+//! Not a fault: sends a request through `wasi:http` and reads the environment.
 
 use wasip2::cli::environment::get_environment;
 use wasip2::http::outgoing_handler::handle;
 use wasip2::http::types::{ErrorCode, Fields, OutgoingRequest, Scheme};
 
-/// The most that is read of an answer at once, in bytes.
+/// Maximum size of one read from a response, in bytes.
 const CHUNK_BYTES: u64 = 64 * 1024;
 
-/// Status and body of the answer, or why there is none.
+/// Returns the status and body of the response, or the error.
 pub fn get(url: &str) -> String {
     match fetch(url) {
         Ok((status, body)) => format!("{status} {}", String::from_utf8_lossy(&body)),
@@ -31,7 +31,7 @@ fn fetch(url: &str) -> Result<(u16, Vec<u8>), ErrorCode> {
     let body = answer.consume().map_err(invalid)?;
     let stream = body.stream().map_err(invalid)?;
     let mut read = Vec::new();
-    // The end of the body is an error of the stream.
+    // The stream reports the end of the body as an error.
     while let Ok(chunk) = stream.blocking_read(CHUNK_BYTES) {
         read.extend(chunk);
     }

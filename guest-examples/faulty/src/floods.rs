@@ -1,4 +1,4 @@
-//! Operators that hand the host as much as they can, without end.
+//! Operators that flood the host with data and never stop.
 
 use std::cell::Cell;
 
@@ -7,10 +7,10 @@ use crate::millrace::app::host::{self, Clock};
 /// How often the output floods repeat each batch.
 const REPETITIONS: u32 = 1_000;
 
-/// The rows that a call floods timers or state with.
+/// Number of timers or state entries that one call writes.
 const ROWS: u64 = 10_000;
 
-/// The bytes of a value of state.
+/// Size of a state value.
 const VALUE_BYTES: usize = 1_000;
 
 /// The year 2100, in milliseconds since 1970: no timer fires.
@@ -20,7 +20,7 @@ thread_local! {
     static NEXT: Cell<u64> = const { Cell::new(0) };
 }
 
-/// A batch of rows with keys that no earlier one had. `timestamp` makes it TIMESTAMPED.
+/// Builds a batch whose keys are all new. With `timestamp` it is TIMESTAMPED.
 fn rows(timestamp: Option<i64>, payload: &[u8]) -> Vec<u8> {
     let first = NEXT.replace(NEXT.get() + ROWS);
     let flags: u32 = if timestamp.is_some() { 3 } else { 2 };
@@ -31,7 +31,7 @@ fn rows(timestamp: Option<i64>, payload: &[u8]) -> Vec<u8> {
     let mut ends = Vec::new();
     for number in first..first + ROWS {
         batch.extend(timestamp.into_iter().flat_map(i64::to_le_bytes));
-        // A state key: the length of the key, then the key. For a timer it is any key.
+        // A state key: the length of the key, then the key. Timers accept any bytes as a key.
         batch.extend(12u32.to_le_bytes());
         batch.extend(8u32.to_le_bytes());
         batch.extend(number.to_be_bytes());

@@ -1,5 +1,5 @@
-//! A guest without an SDK that breaks the contract on purpose. The run's first argument names the fault: those of the
-//! builder show in `build`, those of the operator in `process`.
+//! A guest without an SDK that breaks the contract on purpose. The run's first argument names the fault. Builder faults
+//! occur in `build`, operator faults in `process`.
 
 #![cfg(target_arch = "wasm32")]
 
@@ -23,7 +23,7 @@ export!(Faulty);
 /// Rows of the source; the operator fails long before the last one.
 const ROWS: u32 = 100_000;
 
-/// Where the number of rows of a batch is.
+/// Offset of the row count in a batch.
 const ROW_COUNT: std::ops::Range<usize> = 8..12;
 
 /// A batch without rows.
@@ -32,7 +32,7 @@ const EMPTY_BATCH: &[u8] = b"MRB1\0\0\0\0\0\0\0\0\x10\0\0\0";
 thread_local! {
     static FAULT: Cell<&'static str> = const { Cell::new("") };
     static ROWS_SEEN: Cell<u32> = const { Cell::new(0) };
-    /// Where `fetches` asks, until it has.
+    /// The URL that `fetches` requests; cleared after the request.
     static URL: Cell<Option<String>> = const { Cell::new(None) };
 }
 
@@ -74,7 +74,7 @@ fn graph(fault: &str) -> StreamGraph {
     let unbounded =
         matches!(fault, "unbounded" | "passes" | "slow" | "never-returns" | "waits") || floods.contains(&fault);
     let rows = if unbounded { "null".to_owned() } else { ROWS.to_string() };
-    // No fault: a row a second.
+    // Not a fault: one row per second.
     let rate = if fault == "waits" { "1" } else { "null" };
     let options = format!(r#"{{"kind": "sequence", "rows": {rows}, "rows-per-second": {rate}}}"#);
     let source = native("datagen", options);
@@ -88,11 +88,11 @@ fn graph(fault: &str) -> StreamGraph {
         edges: vec![edge(0, 1), edge(1, 2)],
     };
     if matches!(fault, "passes" | "slow") {
-        // No fault: two vertices with an exchange between them.
+        // Not a fault: two vertices with an exchange between them.
         graph.edges[0].partitioning = Partitioning::Rebalance;
     }
     if matches!(fault, "guest-source" | "rests") {
-        // No fault: a source in the guest, straight into a sink that hands its rows to the client. One that rests has none.
+        // Not a fault: a guest source whose rows go straight to the client. With `rests` it emits no rows.
         let code = GuestCode { component: None, function: String::new(), config: String::new() };
         graph.nodes = vec![
             node("polls", NodeKind::Source(code)),
@@ -135,7 +135,7 @@ fn work_for_ms(ms: i64) {
     }
 }
 
-/// Asks for ten gibibytes, sixteen mebibytes at a time.
+/// Allocates 10 GiB, 16 MiB at a time.
 fn ask_for_ten_gib() {
     let held: Vec<Vec<u8>> = (0..640).map(|_| vec![1; 16 << 20]).collect();
     host::log(host::Level::Info, &format!("{} pieces were had", held.len()));
@@ -210,7 +210,7 @@ impl operator::Guest for Faulty {
         Ok(())
     }
 
-    /// Five rows of a split, one a call: the split's letter and the number, which is the offset's length.
+    /// Emits five rows per split, one per call: the split's letter and a row number, which is the offset's length.
     fn poll(node: u32, split: Vec<u8>, mut offset: Vec<u8>, _: u32) -> Result<Polled, String> {
         if FAULT.get() == "rests" {
             return Ok(Polled { offset, status: PollStatus::Idle(600_000) });

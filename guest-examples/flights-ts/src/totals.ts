@@ -1,4 +1,4 @@
-/** What is known of the flights of an hour. */
+/** The aggregate of one hour's flights. */
 export interface Totals {
   flights: number;
   /** The flights whose delay is known. */
@@ -6,7 +6,7 @@ export interface Totals {
   minutes: number;
 }
 
-/** Takes in a flight. A delay may be missing. */
+/** Adds a flight. Its delay may be missing. */
 export function add(totals: Totals = { flights: 0, delays: 0, minutes: 0 }, flight: { dep_delay: string }): Totals {
   const isKnown = flight.dep_delay !== "" && flight.dep_delay !== "NA";
   const minutes = isKnown ? Number(flight.dep_delay) : 0;

@@ -1,17 +1,17 @@
-//! Hours as the file writes them: `2013-01-01T10:00:00Z`.
+//! Parses and formats hours in the file's format: `2013-01-01T10:00:00Z`.
 
-/// Milliseconds of an hour.
+/// Milliseconds per hour.
 const HOUR_MS: i64 = 3_600_000;
 
 /// The days from 1970-01-01 to a date of the Gregorian calendar.
 fn days(year: i64, month: i64, day: i64) -> i64 {
-    // Years that begin in March end with the day that some of them lack.
+    // Start the year in March, so that the leap day comes last.
     let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
     year * 365 + year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400) + (153 * month + 2) / 5 + day
         - 719_469
 }
 
-/// The year, month and day that are so many days after 1970-01-01.
+/// Converts days since 1970-01-01 to year, month and day.
 fn date(days: i64) -> (i64, i64, i64) {
     let days = days + 719_468;
     let era = days.div_euclid(146_097);
@@ -24,7 +24,7 @@ fn date(days: i64) -> (i64, i64, i64) {
     (year_of_era + era * 400 + later, month, day)
 }
 
-/// Reads an hour, as milliseconds since 1970.
+/// Parses an hour into milliseconds since 1970.
 pub fn parse_hour(text: &str) -> Result<i64, String> {
     let number = |from: usize, to: usize| text.get(from..to).and_then(|digits| digits.parse::<i64>().ok());
     let fields = (number(0, 4), number(5, 7), number(8, 10), number(11, 13));
@@ -37,7 +37,7 @@ pub fn parse_hour(text: &str) -> Result<i64, String> {
     }
 }
 
-/// Writes an hour.
+/// Formats milliseconds since 1970 as an hour.
 pub fn write_hour(time_ms: i64) -> String {
     let hours = time_ms.div_euclid(HOUR_MS);
     let (year, month, day) = date(hours.div_euclid(24));

@@ -1,4 +1,4 @@
-//! Departure delays by airport, from the flights of nycflights13: over all of the year, or hour by hour.
+//! Departure delays by airport, from the flights of nycflights13: for the whole year, or per hour.
 
 mod hours;
 mod totals;

@@ -1,8 +1,8 @@
-//! Counting flights and summing up their delays, exactly.
+//! Counts flights and sums their delays without rounding.
 
 use millrace::prelude::*;
 
-/// What is known of the flights from one airport.
+/// The aggregate of one airport's flights.
 #[derive(Clone, Debug, Default, Data)]
 pub struct Totals {
     flights: u64,
@@ -12,7 +12,7 @@ pub struct Totals {
     max_minutes: Option<i64>,
 }
 
-/// Reads a delay in minutes; none if it is missing.
+/// Parses a delay in minutes; returns `None` if it is missing.
 pub fn parse_delay(text: &str) -> Result<Option<i64>, String> {
     match text {
         "" | "NA" => Ok(None),

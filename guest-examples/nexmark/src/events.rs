@@ -1,5 +1,5 @@
-//! The events of an auction house. Texts are shared with the pools that they come from, as references to strings are
-//! elsewhere, and what is rare and large stands apart: an event is moved more often than it is looked at.
+//! The events of an auction house. Events are moved more often than read, so they are kept small: texts refer to shared
+//! pools, like string references in other engines, and rare, large data is stored separately.
 
 use millrace::prelude::*;
 
@@ -23,7 +23,7 @@ pub struct Auction {
     pub id: i64,
     pub item: Text,
     pub description: Text,
-    /// In cents, as all prices.
+    /// In cents, like all prices.
     pub initial_bid: i64,
     pub reserve: i64,
     /// Event time, in milliseconds since 1970.
@@ -49,7 +49,7 @@ pub struct Bid {
     pub extra: Text,
 }
 
-/// What happens.
+/// A new person, auction or bid.
 #[derive(Clone, Debug, PartialEq, Data)]
 pub enum Event {
     Person(Box<Person>),
@@ -72,7 +72,7 @@ impl Event {
 type BidRow = (i64, i64, i64, Text, Text, i64, Text);
 
 impl Bid {
-    /// The bid as a row.
+    /// Formats the bid as a row.
     pub fn row(&self) -> BidRow {
         let channel = self.channel.clone();
         let url = self.url.clone();
@@ -80,7 +80,7 @@ impl Bid {
         (self.auction, self.bidder, self.price, channel, url, self.time, extra)
     }
 
-    /// The bid of a row, whose texts have no commas.
+    /// Parses a bid from a row. Its text fields must not contain commas.
     pub fn from_row(row: &str) -> Result<Self> {
         let wrong = || Error::msg(format_args!("no bid: {row}"));
         let fields: Vec<&str> = row.split(',').collect();

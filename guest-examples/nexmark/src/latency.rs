@@ -1,15 +1,15 @@
-//! How long records take from the source to the end of the graph.
+//! Measures the latency of records from the source to the end of the graph.
 
 use std::cell::Cell;
 
 use millrace::prelude::*;
 
-/// One record in so many is looked at: asking for the time costs as much as handling a record.
+/// One in this many records is sampled, because reading the clock costs as much as processing a record.
 const SAMPLE_ONE_IN: u32 = 64;
 
-/// Emits, for some records, when they were due and how many milliseconds later they came here.
+/// Emits the due time of each sampled record, and its latency in milliseconds.
 pub fn sampled<T: Data>() -> impl Fn(T, &mut ProcessContext<(i64, i64)>) -> Result<()> {
-    // Which records are looked at does not matter, so this need not survive the instance.
+    // It does not matter which records are sampled, so this need not survive the instance.
     let passed = Cell::new(0u32);
     move |_, ctx| {
         passed.set(passed.get().wrapping_add(1));

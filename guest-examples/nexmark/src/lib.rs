@@ -22,18 +22,18 @@ use numbers::{Integers, Keys};
 use sentences::Sentences;
 use source::{Generate, Generated};
 
-/// The queries that there are.
+/// Valid values of `--query`.
 const QUERIES: &str = "q0, q0x, q1, q2, q5, q7, q8, wc, wc-twice, keys, chain, copy";
 
-/// What the run asks for besides the query.
+/// The run's arguments other than the query.
 struct Run {
     events: Option<u64>,
     rate: Option<u64>,
-    /// Events in a second of event time.
+    /// Events per second of event time.
     events_per_second: u64,
     /// A topic with bids, as q0 writes them, instead of generated events.
     input: Option<KafkaTopic>,
-    /// Go on with what comes into that topic later.
+    /// Keep reading new records from that topic.
     follow: bool,
     output: Option<String>,
     /// Write latencies instead of rows.
@@ -122,13 +122,13 @@ fn events(env: &Environment, run: &Run) -> Stream<Event> {
     source(env, run, Generator::with_density(run.events_per_second), "events")
 }
 
-/// All events, with their times.
+/// All events, with timestamps.
 fn events_in_time(env: &Environment, run: &Run) -> Stream<Event> {
     events(env, run).assign_timestamps_and_watermarks(WatermarkStrategy::monotonous(Event::time))
 }
 
-/// The bids, for queries without windows. Latencies are measured from the moment at which a record was due, which is the
-/// timestamp that the source gives it.
+/// The bids, for queries without windows. The source stamps each record with its due time, from which latency is
+/// measured.
 fn bids(env: &Environment, run: &Run) -> Stream<Bid> {
     only_bids(&match run.latency {
         false => events_in_time(env, run),
@@ -136,7 +136,7 @@ fn bids(env: &Environment, run: &Run) -> Stream<Bid> {
     })
 }
 
-/// The bids, with their times.
+/// The bids, with timestamps.
 fn bids_in_time(env: &Environment, run: &Run) -> Stream<Bid> {
     let Some(KafkaTopic { brokers, topic }) = &run.input else { return only_bids(&events_in_time(env, run)) };
     let rows = KafkaSource::lines(brokers, [topic]).property("group.id", "nexmark");
@@ -161,7 +161,7 @@ fn only_bids(events: &Stream<Event>) -> Stream<Bid> {
 }
 
 impl Run {
-    /// Connects the last operator with what the run is for.
+    /// Connects the last operator to the output that the arguments select.
     fn write<T: Data, R: ToFields>(&self, stream: &Stream<T>, row: impl Fn(&T) -> R + 'static) {
         match &self.output {
             None => stream.sink_to(DiscardSink::new(), "discard"),
@@ -171,7 +171,7 @@ impl Run {
             Some(output) => {
                 let rows = stream.map(move |record| row(&record).to_fields()).name("row");
                 match KafkaTopic::parse(output) {
-                    // Readers want the records of a partition in the order of their times.
+                    // Consumers expect the records of a partition in timestamp order.
                     Some(KafkaTopic { brokers, topic }) => {
                         rows.sink_to(KafkaSink::csv(brokers, topic).option("partitioner", "fixed"), "rows")
                     }

@@ -1,4 +1,4 @@
-//! The bare chain: what a record costs that does next to nothing.
+//! A chain of trivial operators, which measures the overhead per record.
 
 use millrace::Text;
 
@@ -40,12 +40,11 @@ pub fn passes(number: &i64) -> bool {
     number & 1 == 0
 }
 
-/// Generates each of so many keys once, and from then on only the first ones of them, over and over: much state of which
-/// little changes.
+/// Generates every key once, then cycles through the first ones. This builds a large state of which little changes.
 pub struct Keys {
-    /// How many keys there are.
+    /// Total number of keys.
     pub all: u64,
-    /// How many of them come again.
+    /// Number of keys that repeat.
     pub again: u64,
 }
 

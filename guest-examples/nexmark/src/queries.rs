@@ -1,16 +1,16 @@
-//! What the queries do with a record.
+//! The per-record functions of the queries.
 
 use millrace::prelude::*;
 
 use crate::events::Bid;
 
-/// q1: the price in euros, in whole cents; all else stays.
+/// q1: converts the price to whole euro cents.
 #[inline]
 pub fn in_euros(bid: Bid) -> Bid {
     Bid { price: bid.price * 908 / 1000, ..bid }
 }
 
-/// q2: the auctions that are watched.
+/// q2: selects the watched auctions.
 #[inline]
 pub fn is_watched(bid: &Bid) -> bool {
     bid.auction % 123 == 0
@@ -22,7 +22,7 @@ pub fn split(sentence: Text, out: &mut Collector<Text>) {
     sentence.words().for_each(|word| out.collect(word));
 }
 
-/// wc: how often each word has come so far.
+/// wc: the running count of each word.
 pub struct Count;
 
 impl KeyedProcessFunction<Text, Text> for Count {

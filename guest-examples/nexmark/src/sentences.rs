@@ -8,11 +8,11 @@ use crate::generator::{mix, unit};
 use crate::source::Generate;
 
 const VOCABULARY_WORDS: u64 = 10_000;
-/// A power of two: sentence n is the one at n modulo this.
+/// Sentences repeat with this period, a power of two.
 const SENTENCES: usize = 4096;
 const WORDS_PER_SENTENCE: usize = 10;
 
-/// A word of the vocabulary: some letters, and its index in base 36, which no other word has.
+/// Returns a word of the vocabulary: some letters, then its index in base 36 to make it unique.
 pub fn word(index: u64) -> String {
     let mut hash = mix(index);
     let length = 3 + (hash >> 40) % 8;
@@ -52,12 +52,12 @@ fn sentences() -> Vec<Text> {
 /// Generates sentences.
 #[derive(Default)]
 pub struct Sentences {
-    /// Made where sentences are sent, and not where the graph is built.
+    /// Created when sentences are first emitted, not when the graph is built.
     sentences: OnceCell<Vec<Text>>,
 }
 
 impl Sentences {
-    /// The sentence of an index.
+    /// Returns the sentence at an index.
     #[inline]
     pub fn sentence(&self, index: u64) -> &Text {
         let sentences = self.sentences.get_or_init(sentences);

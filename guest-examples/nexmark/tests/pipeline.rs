@@ -1,4 +1,4 @@
-//! The whole application, natively.
+//! Runs the whole application natively.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ fn rows(options: &PipelineOptions) -> Vec<String> {
     run_pipeline(nexmark::build, options).unwrap().sorted_lines("rows").unwrap()
 }
 
-/// Counts go up in an order of their own: what counts is each word's largest.
+/// Running counts arrive in no fixed order, so only each word's largest count is compared.
 fn largest(rows: &[String]) -> BTreeMap<String, u64> {
     let mut largest = BTreeMap::new();
     for row in rows {

@@ -1,4 +1,4 @@
-// Compiles long.ts, and gives its functions the names of the contract, which AssemblyScript cannot write.
+// Compiles long.ts and renames its functions, because AssemblyScript cannot express the contract's names.
 
 import { mkdirSync, writeFileSync } from "node:fs";
 

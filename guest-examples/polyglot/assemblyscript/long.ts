@@ -1,6 +1,6 @@
-// Keeps words of five letters or more, on the contract of sdk/wit/millrace.wit alone: no SDK.
+// Keeps words of five letters or more. Implements sdk/wit/millrace.wit directly, without an SDK.
 
-/** What a batch begins with; its row index follows the rows. */
+/** The header of a batch; the row index follows the rows. */
 const HEADER_BYTES: u32 = 16;
 const TIMESTAMPED: u32 = 1;
 const LETTERS_MIN: u32 = 5;
@@ -9,7 +9,7 @@ const LETTERS_MIN: u32 = 5;
 @external("millrace:app/host@0.4.0", "emit")
 declare function emit(node: u32, port: u32, batch: usize, length: u32): void;
 
-/** What every function returns: a result whose good case has at most a list. */
+/** The return area of every function: a result whose `ok` case holds at most a list. */
 const outcome: usize = memory.data(20);
 
 function done(): usize {
@@ -19,7 +19,7 @@ function done(): usize {
 
 function fail(message: string): usize {
   const text = String.UTF8.encode(message);
-  // It lasts until the caller has read it.
+  // The message must stay valid until the caller has read it.
   const copy = heap.alloc(text.byteLength);
   memory.copy(copy, changetype<usize>(text), text.byteLength);
   store<u32>(outcome, 1);
@@ -32,7 +32,7 @@ export function cabi_realloc(old: usize, oldLength: u32, alignment: u32, length:
   return old ? heap.realloc(old, length) : heap.alloc(length);
 }
 
-/** The rows stay where they are: those that are kept move up, and the index after them. */
+/** Filters in place: moves the kept rows to the front and writes the index after them. */
 export function process(node: u32, port: u32, batch: usize, length: u32): usize {
   const timestampBytes: u32 = load<u32>(batch, 4) & TIMESTAMPED ? 8 : 0;
   const count = load<u32>(batch, 8);

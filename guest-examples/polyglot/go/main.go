@@ -1,4 +1,4 @@
-// Finds the family of a word: what is left of it without its ending.
+// Finds the family of a word by removing its suffix.
 package main
 
 import (
@@ -7,7 +7,7 @@ import (
 	"millrace"
 )
 
-// word is what the application in Rust gets.
+// word is the record that the Rust application receives.
 type word struct {
 	Family string `json:"family"`
 	Word   string `json:"word"`

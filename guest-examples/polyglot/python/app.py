@@ -1,4 +1,4 @@
-"""Tells in which power of ten a count is."""
+"""Adds the order of magnitude of a count."""
 
 import math
 from typing import Any

@@ -3,14 +3,14 @@
 use millrace::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// A word with its family, as the component in Go finds it.
+/// A word and its family, from the Go component.
 #[derive(Debug, Clone, Data, Serialize, Deserialize)]
 struct Word {
     family: String,
     word: String,
 }
 
-/// How many words of a family there are. The component in Python adds the power of ten.
+/// The number of words in a family. The Python component adds the order of magnitude.
 #[derive(Debug, Clone, Data, Serialize, Deserialize)]
 struct Counted {
     family: String,

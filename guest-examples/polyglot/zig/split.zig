@@ -1,16 +1,16 @@
-//! Splits lines into words of lower-case letters, on the contract of sdk/wit/millrace.wit alone: no SDK.
+//! Splits lines into words of lower-case letters. Implements sdk/wit/millrace.wit directly, without an SDK.
 
 const std = @import("std");
 
 const allocator = std.heap.wasm_allocator;
 
-/// What a batch begins with; its row index follows the rows.
+/// The header of a batch; the row index follows the rows.
 const header_bytes = 16;
 const timestamped = 1;
 
 extern "millrace:app/host@0.4.0" fn emit(node: u32, port: u32, batch: [*]const u8, len: usize) void;
 
-/// What every function returns: a result whose good case has at most a list.
+/// The return area of every function: a result whose `ok` case holds at most a list.
 const Outcome = extern struct { is_error: u32 = 0, text: usize = 0, len: usize = 0, rest: [2]u32 = .{ 0, 0 } };
 
 var outcome: Outcome = .{};
@@ -27,7 +27,7 @@ fn done() *const Outcome {
 
 export fn cabi_realloc(old: ?[*]u8, old_len: usize, alignment: usize, len: usize) [*]u8 {
     _ = .{ old, old_len };
-    // An allocator has no address for nothing, and a caller wants one in the memory.
+    // The allocator returns no valid address for zero bytes, but the caller needs one inside the memory.
     if (len == 0) return @ptrFromInt(alignment);
     // Lists of 32-bit numbers need their alignment, and nothing here needs more.
     const memory = allocator.alignedAlloc(u8, .@"8", len) catch @trap();
@@ -62,7 +62,7 @@ const Batch = struct {
 
 var output: Batch = .{};
 
-/// What a batch aims at.
+/// The target size of a batch.
 var batch_bytes: usize = 64 * 1024;
 
 fn read(bytes: []const u8, at: usize) u32 {

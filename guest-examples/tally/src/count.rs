@@ -4,7 +4,7 @@ use millrace::prelude::*;
 
 use crate::Numbered;
 
-/// What comes of a number.
+/// The output record for one number.
 #[derive(Clone, Debug, PartialEq, Data)]
 pub struct Seen {
     pub number: u64,
@@ -19,7 +19,7 @@ impl Seen {
     }
 }
 
-/// What people see of the counting while it goes on.
+/// Accumulators that show the job's progress.
 pub struct Figures {
     counted: LongCounter,
     largest: DoubleMaximum,
@@ -58,7 +58,7 @@ mod second {
     }
 }
 
-/// Counts.
+/// Counts the numbers of each class.
 pub struct Tally {
     pub release: u32,
 }
@@ -84,7 +84,7 @@ impl KeyedProcessFunction<u64, Numbered> for Tally {
     }
 }
 
-/// Counts, and remembers which release did.
+/// Counts, and stores which release counted last.
 pub struct TallySince {
     pub release: u32,
 }
@@ -110,7 +110,7 @@ impl KeyedProcessFunction<u64, Numbered> for TallySince {
     }
 }
 
-/// Counts in a state that cannot take over from the others.
+/// Counts in a state whose type is incompatible with the other releases.
 pub struct TallyText {
     pub release: u32,
 }

@@ -1,4 +1,4 @@
-//! Counts numbers, in versions that take over from each other: see the README.
+//! Counts numbers, in several releases that demonstrate upgrades. See the README.
 
 mod count;
 mod parts;
@@ -15,7 +15,7 @@ pub struct Numbered {
     pub release: u32,
 }
 
-/// How many classes there are, unless the numbers come in parts: then each is a class.
+/// Number of classes. With `--parts`, each part is a class instead.
 const CLASSES: u64 = 10;
 
 /// The numbers in one sequence.
@@ -28,7 +28,7 @@ fn sequence(env: &Environment, args: &Args) -> Result<Stream<String>> {
     Ok(env.from_source(source, "numbers").set_parallelism(1))
 }
 
-/// Counts the numbers of each class by the release that `--release` names.
+/// Counts the numbers of each class, using the release that `--release` selects.
 #[millrace::application]
 pub fn build(env: &Environment, args: &Args) -> Result<()> {
     let release: u32 = args.get_or("release", 1)?;
@@ -47,7 +47,7 @@ pub fn build(env: &Environment, args: &Args) -> Result<()> {
         }
     };
     let output = FileSink::lines(args.output()?);
-    // One sequence has one reader, and so an order.
+    // A single reader keeps the sequence in order.
     let read_by = |stream: Stream<Numbered>| if parts.is_some() { stream } else { stream.set_parallelism(1) };
     let read = numbers.try_map(move |text: String| text.parse().map(|number| Numbered { number, release }));
     let read = read_by(read).uid("read");

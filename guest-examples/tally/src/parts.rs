@@ -1,13 +1,13 @@
-//! Numbers in parts, as a topic has its records in partitions.
+//! A source of numbers that is divided into parts, like the partitions of a topic.
 
 use millrace::prelude::*;
 
 /// Part p has the numbers p, p + parts, p + 2 * parts and so on.
 pub struct Parts {
     pub parts: u64,
-    /// How many numbers each part has but the last; `None`: as many as that one.
+    /// Length of each part except the last; `None`: the same as the last.
     pub rows: Option<u64>,
-    /// How many the last one has; `None`: no end.
+    /// Length of the last part; `None`: unbounded.
     pub end: Option<u64>,
     /// How long a part waits after each number, in milliseconds.
     pub wait_ms: u32,
@@ -16,7 +16,7 @@ pub struct Parts {
 impl Source for Parts {
     type Record = String;
     type Split = u64;
-    /// The place of the next number in its part.
+    /// Index of the next number in its part.
     type Offset = u64;
 
     fn splits(&self, _: u32) -> Result<Vec<u64>> {

@@ -18,8 +18,8 @@ function malformed(reason) {
 }
 
 /**
- * Checks a batch and returns its flags and rows. A row's timestamp stays as it is, eight bytes, because a number of
- * JavaScript cannot hold it.
+ * Validates a batch and returns its flags and rows. A timestamp stays eight raw bytes, because a JavaScript number
+ * cannot hold it.
  */
 export function readBatch(bytes) {
   if (bytes.length < HEADER_BYTES) throw malformed(`${bytes.length} bytes are fewer than a header's ${HEADER_BYTES}`);

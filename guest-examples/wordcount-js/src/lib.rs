@@ -2,8 +2,8 @@
 
 use millrace::prelude::*;
 
-/// Reads lines, has the component `splitter` split them into words, counts each word, and writes `word,count` once, at
-/// the end of the input.
+/// Reads lines, splits them into words with the component `splitter`, and counts each word. Writes `word,count` once,
+/// at the end of the input.
 #[millrace::application]
 pub fn build(env: &Environment, args: &Args) -> Result<()> {
     env.name("wordcount-js");

@@ -26,7 +26,7 @@ export const operator = {
     throw "this component sets no timers";
   },
 
-  // Nothing is kept between two calls, so there is nothing to do in these.
+  // The operator is stateless, so these do nothing.
   turn() {},
   watermark() {},
   preBarrier() {},

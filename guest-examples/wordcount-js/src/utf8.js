@@ -1,6 +1,6 @@
 // UTF-8, for engines without TextDecoder and TextEncoder. Input bytes that are not UTF-8 are an error.
 
-/** The text of some bytes. */
+/** Decodes UTF-8 bytes into a string. */
 export function decodeUtf8(bytes) {
   let text = "";
   let at = 0;

@@ -1,4 +1,4 @@
-// What a word is: a maximal run of Unicode letters (categories L*) and decimal digits (category Nd), lower-cased.
+// A word is a maximal run of Unicode letters (categories L*) and decimal digits (category Nd), lower-cased.
 
 const WORD = /[\p{L}\p{Nd}]+/gu;
 

@@ -1,4 +1,4 @@
-//! The Rust half of the application, natively; the splitter's own tests are in `test/`.
+//! Runs the Rust half of the application natively. The splitter's tests are in `test/`.
 
 use millrace::testing::{PipelineOptions, run_pipeline};
 

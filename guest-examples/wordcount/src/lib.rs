@@ -1,4 +1,4 @@
-//! Counts the words of text files, or of a topic of Kafka.
+//! Counts the words in text files or in a Kafka topic.
 
 mod words;
 
@@ -11,10 +11,10 @@ pub use words::each_word;
 /// How far lines may be out of order, in milliseconds.
 const OUT_OF_ORDER_MS: i64 = 1_000;
 
-/// Partitions that get no lines for so long hold nobody up.
+/// A partition without lines for this long no longer holds back the watermark.
 const IDLE: Duration = Duration::from_secs(2);
 
-/// Files, or a topic: to the records that it has when the job begins, or without end.
+/// Reads files or a topic. A topic is read either indefinitely or up to its end offsets at the start of the job.
 fn lines(inputs: Vec<String>, without_end: bool) -> NativeSource<String, Raw> {
     match inputs.iter().find_map(|input| KafkaTopic::parse(input)) {
         Some(KafkaTopic { brokers, topic }) => {
@@ -25,7 +25,7 @@ fn lines(inputs: Vec<String>, without_end: bool) -> NativeSource<String, Raw> {
     }
 }
 
-/// A folder, or a topic.
+/// Writes to a folder or a topic.
 fn rows(output: String) -> NativeSink<Raw> {
     match KafkaTopic::parse(&output) {
         Some(KafkaTopic { brokers, topic }) => KafkaSink::lines(brokers, topic),
@@ -34,7 +34,7 @@ fn rows(output: String) -> NativeSink<Raw> {
 }
 
 /// Reads lines, splits them into words, counts each word, and writes `word,count` once, at the end of the input. With
-/// `--every SECONDS` it counts anew in each such span of time, by the timestamps that the lines have in Kafka.
+/// `--every SECONDS` it counts in tumbling windows of that length, by the lines' Kafka timestamps.
 #[millrace::application]
 pub fn build(env: &Environment, args: &Args) -> Result<()> {
     env.name("wordcount");

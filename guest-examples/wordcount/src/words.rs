@@ -1,4 +1,4 @@
-//! What a word is: a maximal run of Unicode letters (categories L*) and decimal digits (category Nd), lower-cased.
+//! A word is a maximal run of Unicode letters (categories L*) and decimal digits (category Nd), lower-cased.
 
 use unicode_general_category::{GeneralCategory, get_general_category};
 
@@ -18,7 +18,7 @@ fn is_word_char(c: char) -> bool {
 /// Calls `found` with each word of a line, in order.
 pub fn each_word(line: &str, mut found: impl FnMut(String)) {
     if line.is_ascii() {
-        // Bytes are characters here, and changing their case keeps their number.
+        // In ASCII each byte is a character, and lower-casing keeps the length.
         for word in line.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty()) {
             found(word.to_ascii_lowercase());
         }
@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn marks_and_other_numbers_separate_words() {
-        // A combining accent is a mark, a Roman numeral and a fraction are numbers that are no digits.
+        // A combining accent is a mark. Roman numerals and fractions are numbers, but not digits.
         assert_eq!(words("cafe\u{301}s"), ["cafe", "s"]);
         assert_eq!(words("aⅣb½c²d"), ["a", "b", "c", "d"]);
     }

@@ -1,4 +1,4 @@
-//! The whole application, natively.
+//! Runs the whole application natively.
 
 use millrace::testing::{PipelineOptions, run_pipeline};
 
