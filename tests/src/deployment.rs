@@ -16,8 +16,8 @@ pub fn folder(name: &str) -> PathBuf {
 /// action.
 pub fn check_arguments(arguments: &[String]) -> Result<()> {
     let output = Command::new(repository::millrace()?).args(arguments).arg("--help").stdin(Stdio::null()).output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "millrace does not take {arguments:?}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "millrace does not take {arguments:?}: {stderr}");
     Ok(())
 }
 

@@ -64,7 +64,7 @@ impl Events {
     pub async fn wait_for(&mut self, name: &str, condition: impl Fn(&Value) -> bool) -> Result<Value> {
         loop {
             match self.next().await? {
-                Some((told, data)) if told == name && condition(&data) => return Ok(data),
+                Some((event_name, data)) if event_name == name && condition(&data) => return Ok(data),
                 Some(_) => {}
                 None => *self = Self::listen(&self.address, &self.path).await?,
             }

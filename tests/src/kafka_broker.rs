@@ -188,8 +188,8 @@ impl KafkaBroker {
         let client = self.client().await?;
         let partitions = partitions(&client, topic).await?;
         let ends = client.offsets(&partitions, Place::Latest, Isolation::ReadCommitted).await?;
-        let told = client.committed_offsets(group, &partitions).await?;
-        Ok(ends.iter().map(|(partition, end)| end - told.get(partition).copied().unwrap_or_default()).sum())
+        let response = client.committed_offsets(group, &partitions).await?;
+        Ok(ends.iter().map(|(partition, end)| end - response.get(partition).copied().unwrap_or_default()).sum())
     }
 
     /// Returns whether readers of committed records see the whole topic: this takes a moment after a transaction's

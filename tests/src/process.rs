@@ -183,8 +183,8 @@ impl Drop for Process {
             && let Ok(log) = self.log()
         {
             let is_secret = |line: &str| self.secrets.iter().any(|secret| line.contains(secret.as_str()));
-            let told = log.lines().find(|line| is_secret(line) || has_token(line));
-            assert_eq!(told, None, "a log tells a secret");
+            let leaked = log.lines().find(|line| is_secret(line) || has_token(line));
+            assert_eq!(leaked, None, "a log tells a secret");
         }
     }
 }

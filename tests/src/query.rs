@@ -66,7 +66,7 @@ impl Query {
     }
 
     /// Waits for this many more checkpoints.
-    pub async fn go_on(&self, jobs: &Jobs, more: u64) -> Result<()> {
+    pub async fn wait_for_checkpoints(&self, jobs: &Jobs, more: u64) -> Result<()> {
         // The first checkpoint may be another leader's, which this one does not count.
         let before = checkpoints::wait_for(jobs, &self.job, |figures| figures.latest.is_some()).await?;
         let until = before.latest.unwrap_or_default() + more;

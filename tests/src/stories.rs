@@ -22,7 +22,7 @@ use stage::Stage;
 ///
 /// # Errors
 /// If a step fails, the cluster stalls, or a record is not in the output exactly once.
-pub async fn tell(story: &Story, folder: &Path) -> Result<()> {
+pub async fn run(story: &Story, folder: &Path) -> Result<()> {
     let mut stage = Stage::set(story, folder)?;
     for (number, step) in (1..).zip(&story.steps) {
         stage.take(step).await.with_context(|| format!("in step {number}: {step}"))?;

@@ -126,9 +126,9 @@ impl Transport {
                     Ordering::Relaxed,
                 );
             }
-            let hopeless = self.bases.len() == 1 && !self.answered.load(Ordering::Relaxed);
+            let never_reached = self.bases.len() == 1 && !self.answered.load(Ordering::Relaxed);
             if let Some((base, outcome)) = last
-                && (hopeless || Instant::now() + delay > deadline)
+                && (never_reached || Instant::now() + delay > deadline)
             {
                 return outcome.map_err(|error| ClientError::unreachable(&base, &error));
             }

@@ -19,20 +19,20 @@ pub struct HttpGet {
     authorization: Option<String>,
     /// Maximum length of a document, in bytes.
     bytes_max: usize,
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl HttpGet {
-    pub fn new(authorization: Option<String>, bytes_max: usize, patience: Duration) -> Self {
+    pub fn new(authorization: Option<String>, bytes_max: usize, timeout: Duration) -> Self {
         let client = Client::builder(TokioExecutor::new()).build(HttpConnector::new());
-        Self { client, authorization, bytes_max, patience }
+        Self { client, authorization, bytes_max, timeout }
     }
 
     /// Returns the response of a server, or why there is none. The caller checks that the connector may reach the
     /// server.
     pub async fn get(&self, url: &str) -> Result<(StatusCode, Bytes), String> {
-        let late = |_| format!("it has not answered within {} s", self.patience.as_secs());
-        tokio::time::timeout(self.patience, self.ask(url)).await.map_err(late)?
+        let late = |_| format!("it has not answered within {} s", self.timeout.as_secs());
+        tokio::time::timeout(self.timeout, self.ask(url)).await.map_err(late)?
     }
 
     async fn ask(&self, url: &str) -> Result<(StatusCode, Bytes), String> {

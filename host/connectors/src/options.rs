@@ -72,9 +72,9 @@ fn unknown_in(given: &Map<String, Value>, schema: &Value) -> Option<String> {
     if known.is_empty() {
         return Some(format!("there is no option {name:?}; it has no options"));
     }
-    let likeness = |known: &&str| strsim::jaro(known, &name.to_lowercase());
-    let nearest = known.iter().copied().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
-    let meant = nearest.filter(|known| likeness(known) > ALIKE);
+    let similarity = |known: &&str| strsim::jaro(known, &name.to_lowercase());
+    let nearest = known.iter().copied().max_by(|a, b| similarity(a).total_cmp(&similarity(b)));
+    let meant = nearest.filter(|known| similarity(known) > ALIKE);
     let hint = meant.map_or_else(String::new, |known| format!(" (did you mean \"{known}\"?)"));
     Some(format!("there is no option {name:?}{hint}; the options are \"{}\"", known.join("\", \"")))
 }

@@ -174,8 +174,8 @@ impl JobCore {
         let vertex = &self.job.spec.graph.vertices[place.vertex];
         let had_finished =
             newest.is_some_and(|kept| kept.stored.checkpoint.was_finished(vertex, task.parallelism, place.subtask));
-        let goes_on_from = task.restored_from == id || id.is_some_and(|id| task.acknowledged.contains(&id));
-        if !goes_on_from && !had_finished {
+        let continues_from = task.restored_from == id || id.is_some_and(|id| task.acknowledged.contains(&id));
+        if !continues_from && !had_finished {
             let newest = id.map_or("no checkpoint".to_owned(), |id| format!("checkpoint {id}"));
             return Err(format!("{name} does not go on from {newest}, which is the newest"));
         }

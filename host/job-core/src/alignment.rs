@@ -28,7 +28,7 @@ struct Group {
     /// Watermarks that tasks have reported, by node and subtask, each with its attempt.
     reached: BTreeMap<(NodeId, u32), (AttemptId, i64)>,
     /// Lowest watermark for which limits were last sent.
-    told: Option<i64>,
+    last_sent: Option<i64>,
     /// Whether a task has not received the current limit.
     owes: bool,
     next_at: Timestamp,
@@ -39,13 +39,13 @@ impl Group {
         self.reached.values().map(|(_, watermark)| *watermark).min()
     }
 
-    fn has_news(&self) -> bool {
-        !self.reached.is_empty() && (self.owes || self.least() != self.told)
+    fn has_changed(&self) -> bool {
+        !self.reached.is_empty() && (self.owes || self.least() != self.last_sent)
     }
 
-    fn tell(&mut self, job: &Job, out: &mut Vec<Command>) {
+    fn send_limits(&mut self, job: &Job, out: &mut Vec<Command>) {
         let Some(least) = self.least() else { return };
-        self.told = Some(least);
+        self.last_sent = Some(least);
         self.owes = false;
         self.next_at = job.now.plus_ms(self.interval_ms);
         for member in &self.members {
@@ -80,7 +80,7 @@ impl WatermarkGroups {
                     members: Vec::new(),
                     interval_ms: *update_interval_ms,
                     reached: BTreeMap::new(),
-                    told: None,
+                    last_sent: None,
                     owes: false,
                     next_at: Timestamp::default(),
                 });
@@ -93,7 +93,7 @@ impl WatermarkGroups {
 
     /// Returns when limits have to be sent next.
     pub fn deadline(&self) -> Option<Timestamp> {
-        self.0.iter().filter(|group| group.has_news()).map(|group| group.next_at).min()
+        self.0.iter().filter(|group| group.has_changed()).map(|group| group.next_at).min()
     }
 
     /// Records the watermark that a task has reached.
@@ -111,12 +111,12 @@ impl WatermarkGroups {
     }
 
     /// Sends limits that have changed, once the update interval has passed.
-    pub fn tell(&mut self, job: &Job, out: &mut Vec<Command>) {
+    pub fn send_limits(&mut self, job: &Job, out: &mut Vec<Command>) {
         for group in &mut self.0 {
             // Tasks that have ended no longer hold others back.
             group.reached.retain(|_, (attempt, _)| job.live_task(attempt).is_ok());
-            if group.has_news() && group.next_at <= job.now {
-                group.tell(job, out);
+            if group.has_changed() && group.next_at <= job.now {
+                group.send_limits(job, out);
             }
         }
     }

@@ -40,7 +40,7 @@ pub struct JobCore {
     /// State of the adaptive scheduler; `None`: the default scheduler is used.
     pub(crate) scaling: Option<Scaling>,
     /// Reason why the job cannot start from its checkpoint.
-    pub(crate) unfit: Option<Failure>,
+    pub(crate) restore_failure: Option<Failure>,
     pub(crate) slots: SlotPool,
     pub(crate) sources: Sources,
 }
@@ -50,7 +50,7 @@ impl JobCore {
     pub fn new(spec: JobSpec, now: Timestamp) -> Self {
         let mut spec = spec;
         let coordinator = Coordinator::new(&spec, now);
-        let unfit = fit(&mut spec, &coordinator).err();
+        let restore_failure = fit(&mut spec, &coordinator).err();
         let scaling = spec.options.adaptive.map(|options| Scaling::new(options, &spec, now));
         if let Some(scaling) = &scaling {
             spec.graph = Arc::clone(scaling.desired_graph());
@@ -93,7 +93,7 @@ impl JobCore {
             coordinator,
             alignment: WatermarkGroups::of(&graph),
             scaling,
-            unfit,
+            restore_failure,
             job: Job {
                 vertex_positions: graph.vertices.iter().enumerate().map(|(at, vertex)| (vertex.id, at)).collect(),
                 unfinished: graph.vertices.iter().map(|vertex| vertex.parallelism).sum(),
@@ -116,9 +116,9 @@ impl JobCore {
             self.step_job(input, out);
         }
         self.follow_checkpoints(out);
-        self.alignment.tell(&self.job, out);
+        self.alignment.send_limits(&self.job, out);
         self.review_slots(out);
-        self.coordinator.go_on(&mut self.job, &self.sources, out);
+        self.coordinator.advance(&mut self.job, &self.sources, out);
         // The end of the job may have waited for a savepoint.
         self.end_if_all_ended(out);
         debug_assert_eq!(self.check(), Ok(()));
@@ -130,7 +130,7 @@ impl JobCore {
             Input::SlotsOffered(slots) => self.slots_offered(slots, out),
             Input::SlotsLost(allocations) => self.slots_lost(&allocations, out),
             Input::TaskManagerLost { task_manager, reason } => self.task_manager_lost(&task_manager, &reason, out),
-            Input::SlotsLacking { needed, free, total } => self.slots_lacking(needed, free, total),
+            Input::SlotShortage { needed, free, total } => self.slot_shortage(needed, free, total),
             Input::SplitsEnumerated { node, enumeration, result } => {
                 match self.sources.listed(&mut self.job, node, enumeration, result, out) {
                     Ok(()) => self.deploy_if_ready(out),
@@ -194,7 +194,7 @@ impl JobCore {
             Phase::Restarting { .. } => self.restarting_due().into_iter().chain(self.attempts.retry_at()).min(),
             // The job then waits only for checkpoints, which have deadlines of their own.
             Phase::Stopping(_) if self.job.unfinished == 0 => None,
-            Phase::Stopping(patience) => Some(patience.retry_at.min(patience.give_up_at)),
+            Phase::Stopping(stop_deadlines) => Some(stop_deadlines.retry_at.min(stop_deadlines.give_up_at)),
             Phase::Persisting { write: Err(retry_at), .. } => Some(*retry_at),
             _ => None,
         };
@@ -253,7 +253,7 @@ impl JobCore {
         // nothing is left to undo.
         if let (Phase::Running, Some(first)) = (&self.job.phase, active.first()) {
             if active.iter().any(|region| self.coordinator.is_lost(*region)) {
-                self.fail_for_good(failure, out);
+                self.fail_permanently(failure, out);
             } else {
                 self.note_exception(failure);
                 self.job.view.restarts += 1;
@@ -282,7 +282,7 @@ impl JobCore {
 
     /// Returns whether the user can still change the job's parallelism.
     pub(crate) fn can_be_rescaled(&self) -> bool {
-        self.job.goes_on() || matches!(self.job.phase, Phase::Initializing | Phase::Adopting(_))
+        self.job.is_ongoing() || matches!(self.job.phase, Phase::Initializing | Phase::Adopting(_))
     }
 
     /// Changes to another phase. Returns the previous one.

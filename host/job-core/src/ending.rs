@@ -55,7 +55,7 @@ impl JobCore {
             return;
         }
         if self.attempts.written(written) {
-            if self.job.goes_on() {
+            if self.job.is_ongoing() {
                 self.attempts.record(&mut self.job, out);
                 self.deploy_if_ready(out);
             }

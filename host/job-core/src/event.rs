@@ -84,7 +84,7 @@ pub enum Input {
         reason: String,
     },
     /// The ResourceManager cannot provide the requested slots for now.
-    SlotsLacking {
+    SlotShortage {
         /// Slots that the job requested.
         needed: u32,
         /// Free slots of the cluster.

@@ -15,12 +15,12 @@ use crate::rescales::RescaleCause;
 use crate::task::Task;
 
 /// Reason given for aborted checkpoints.
-const WHY_STOPPED: &str = "tasks have failed";
+const ABORT_REASON: &str = "tasks have failed";
 
 impl JobCore {
     /// Fails a region, because of one of its tasks or as a whole. Callers react to the ended tasks afterwards.
     pub(crate) fn fail(&mut self, failure: &Failure, region: usize, task: Option<Task>, out: &mut Vec<Command>) {
-        let under_way = self.restart_under_way().filter(|_| !self.fails_anew(region));
+        let under_way = self.restart_under_way().filter(|_| !self.is_new_failure(region));
         let permanent = failure.kind.is_permanent() && !self.coordinator.undoes_upgrade();
         let entry = self.exception(failure.clone(), task);
         let max = self.job.spec.options.exceptions_max;
@@ -32,7 +32,7 @@ impl JobCore {
                     Some(delay_ms) => {
                         self.job.view.restarts += 1;
                         self.begin_rescale(RescaleCause::RecoverableFailover);
-                        self.restart_region(region, self.job.now.plus_ms(delay_ms), WHY_STOPPED, out);
+                        self.restart_region(region, self.job.now.plus_ms(delay_ms), ABORT_REASON, out);
                     }
                     None => self.stop(JobStatus::Failing, out),
                 }
@@ -44,7 +44,7 @@ impl JobCore {
             (_, Some(restart_at)) => {
                 history.add_concurrent(entry, max);
                 if !(self.job.pending.contains(&region) && self.has_stopped(region)) {
-                    self.restart_region(region, restart_at, WHY_STOPPED, out);
+                    self.restart_region(region, restart_at, ABORT_REASON, out);
                 }
             }
             (Phase::Stopping(_), None) => history.add_concurrent(entry, max),
@@ -56,7 +56,7 @@ impl JobCore {
     }
 
     /// Fails the job regardless of its restart strategy.
-    pub(crate) fn fail_for_good(&mut self, failure: Failure, out: &mut Vec<Command>) {
+    pub(crate) fn fail_permanently(&mut self, failure: Failure, out: &mut Vec<Command>) {
         self.note_exception(failure);
         self.stop(JobStatus::Failing, out);
     }
@@ -75,7 +75,7 @@ impl JobCore {
         if let [first, others @ ..] = regions {
             self.fail(failure, *first, None, out);
             if let Some(restart_at) = self.restart_under_way() {
-                others.iter().for_each(|region| self.restart_region(*region, restart_at, WHY_STOPPED, out));
+                others.iter().for_each(|region| self.restart_region(*region, restart_at, ABORT_REASON, out));
             }
         }
         self.tasks_ended(out);
@@ -83,14 +83,14 @@ impl JobCore {
 
     /// Returns whether a region's failure is not part of the restart in progress: the region has stopped and waits to
     /// be deployed again.
-    fn fails_anew(&self, region: usize) -> bool {
+    fn is_new_failure(&self, region: usize) -> bool {
         matches!(self.job.phase, Phase::Waiting) && self.job.pending.contains(&region)
     }
 
     /// Fails a task, and with it its region.
     pub(crate) fn task_failed(&mut self, task: Task, failure: &Failure, out: &mut Vec<Command>) {
-        let told = self.coordinator.note_unreadable(&self.job, task, failure);
-        let failure = told.as_ref().unwrap_or(failure);
+        let annotated = self.coordinator.note_unreadable(&self.job, task, failure);
+        let failure = annotated.as_ref().unwrap_or(failure);
         self.job.enter_failed(task, failure);
         // A failure of a task that the user's cancellation is stopping is no failure of the job.
         if self.job.view.status != JobStatus::Cancelling {
@@ -146,7 +146,7 @@ impl JobCore {
                 self.fail(failure, region, Some(*task), out);
             }
         }
-        if !lost.is_empty() && self.job.goes_on() {
+        if !lost.is_empty() && self.job.is_ongoing() {
             self.replace_lost_slots(out);
         }
         self.tasks_ended(out);

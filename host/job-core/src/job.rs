@@ -150,7 +150,7 @@ impl Job {
 
     /// Returns whether the job continues for now: it has started, and is neither failing, nor being cancelled, nor
     /// ending.
-    pub(crate) fn goes_on(&self) -> bool {
+    pub(crate) fn is_ongoing(&self) -> bool {
         matches!(self.phase, Phase::Waiting | Phase::Running | Phase::Restarting { .. })
     }
 

@@ -3,7 +3,7 @@
 use millrace_types::{QuantityError, parse_duration_ms};
 
 /// Maximum length of a wrong value in an error message, in characters.
-const TOLD_CHARS_MAX: usize = 80;
+const SHOWN_CHARS_MAX: usize = 80;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NamedOption {
@@ -58,7 +58,7 @@ impl<'a> Setting<'a> {
 
     /// Creates the error of an invalid value. `what` describes a valid one.
     pub fn wrong(&self, what: impl Into<String>) -> OptionError {
-        let value = self.value.chars().take(TOLD_CHARS_MAX).collect();
+        let value = self.value.chars().take(SHOWN_CHARS_MAX).collect();
         OptionError::Invalid { key: self.option.key, value, what: what.into() }
     }
 

@@ -22,12 +22,12 @@ pub(crate) enum Phase {
     /// run.
     Restarting {
         /// Time limits for stopping the tasks.
-        patience: Patience,
+        stop_deadlines: StopDeadlines,
         /// Time at which the delay is over.
         restart_at: Timestamp,
     },
     /// All tasks are being cancelled.
-    Stopping(Patience),
+    Stopping(StopDeadlines),
     /// The job's end is being written.
     Persisting {
         /// Final view of the job.
@@ -41,7 +41,7 @@ pub(crate) enum Phase {
 
 /// Time limits for stopping tasks.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Patience {
+pub(crate) struct StopDeadlines {
     /// Time at which tasks that have not stopped are told again.
     pub retry_at: Timestamp,
     /// Time at which their slots are taken away.

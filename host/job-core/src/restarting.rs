@@ -10,7 +10,7 @@ use millrace_types::{ExecutionState, Failure, FailureKind, JobStatus, Timestamp}
 
 use crate::core::JobCore;
 use crate::event::Command;
-use crate::phase::{Patience, Phase};
+use crate::phase::{Phase, StopDeadlines};
 use crate::rescales::SchedulerState;
 use crate::task::Task;
 
@@ -21,8 +21,8 @@ impl JobCore {
         // No attempt number would be left for the next attempt.
         let exhausted = self.job.all_tasks().iter().any(|task| self.job.subtask(*task).attempt == u32::MAX);
         let permanent = failure.kind.is_permanent() && !undone;
-        let hopeless = permanent || exhausted || self.coordinator.is_lost(region);
-        match (hopeless, undone) {
+        let unrecoverable = permanent || exhausted || self.coordinator.is_lost(region);
+        match (unrecoverable, undone) {
             (true, _) => None,
             // The code that failed is removed with the upgrade.
             (false, true) => Some(0),
@@ -46,7 +46,7 @@ impl JobCore {
         if self.job.view.status != JobStatus::Restarting {
             self.job.view.enter(JobStatus::Restarting, self.job.now);
         }
-        self.change_phase(Phase::Restarting { patience: self.patience(), restart_at });
+        self.change_phase(Phase::Restarting { stop_deadlines: self.stop_deadlines(), restart_at });
         self.job.note_scheduler(SchedulerState::Restarting);
         for task in regions.into_iter().flat_map(|region| self.job.tasks_of(region)).collect::<Vec<_>>() {
             self.stop_task(task, out);
@@ -81,21 +81,21 @@ impl JobCore {
 
     /// Returns when to check the restart again.
     pub(crate) fn restarting_due(&self) -> Option<Timestamp> {
-        let Phase::Restarting { patience, restart_at } = &self.job.phase else { return None };
+        let Phase::Restarting { stop_deadlines, restart_at } = &self.job.phase else { return None };
         let stopped = self.stopping_tasks().is_empty();
         if stopped && self.coordinator.unsettled().is_some() {
             return None;
         }
-        Some(if stopped { *restart_at } else { patience.retry_at.min(patience.give_up_at) })
+        Some(if stopped { *restart_at } else { stop_deadlines.retry_at.min(stop_deadlines.give_up_at) })
     }
 
     pub(crate) fn restarting_deadline(&mut self, out: &mut Vec<Command>) {
-        let Phase::Restarting { patience, .. } = self.job.phase else { return };
+        let Phase::Restarting { stop_deadlines, .. } = self.job.phase else { return };
         let stopping = self.stopping_tasks();
         if !stopping.is_empty() {
-            if self.job.now >= patience.give_up_at {
-                self.take_slots_away(&stopping, out);
-            } else if self.job.now >= patience.retry_at {
+            if self.job.now >= stop_deadlines.give_up_at {
+                self.revoke_slots(&stopping, out);
+            } else if self.job.now >= stop_deadlines.retry_at {
                 self.cancel_again(&stopping, out);
             }
         }
@@ -103,15 +103,15 @@ impl JobCore {
     }
 
     fn cancel_again(&mut self, tasks: &[Task], out: &mut Vec<Command>) {
-        let next = self.patience();
-        if let Phase::Restarting { patience: Patience { retry_at, .. }, .. } = &mut self.job.phase {
+        let next = self.stop_deadlines();
+        if let Phase::Restarting { stop_deadlines: StopDeadlines { retry_at, .. }, .. } = &mut self.job.phase {
             *retry_at = next.retry_at;
         }
         tasks.iter().for_each(|task| self.send_cancel(*task, out));
     }
 
     /// Takes away the slots of tasks that did not stop, which ends them and everything else in these slots.
-    fn take_slots_away(&mut self, stuck: &[Task], out: &mut Vec<Command>) {
+    fn revoke_slots(&mut self, stuck: &[Task], out: &mut Vec<Command>) {
         let failure = self.did_not_stop();
         let mut slots = BTreeMap::new();
         for task in stuck {

@@ -28,7 +28,7 @@ impl JobCore {
             ExecutionState::Finished if canceling => self.task_canceled(task, out),
             ExecutionState::Finished => {
                 self.job.enter(task, ExecutionState::Finished);
-                self.coordinator.finished_amid_checkpoints(&mut self.job, task, out);
+                self.coordinator.finished_during_checkpoints(&mut self.job, task, out);
                 self.tasks_ended(out);
             }
             ExecutionState::Canceled if canceling => self.task_canceled(task, out),

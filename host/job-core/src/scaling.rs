@@ -109,10 +109,10 @@ impl JobCore {
                 if matches!(self.job.phase, Phase::Waiting) && until.is_some_and(|until| until <= self.job.now) {
                     let failure = self.no_resources();
                     self.job.end_rescale(RescaleEnd::ExceptionOccurred);
-                    self.fail_for_good(failure, out);
+                    self.fail_permanently(failure, out);
                 }
             }
-            Phase::Running => self.take_up_more(out),
+            Phase::Running => self.scale_up(out),
             _ => {}
         }
     }
@@ -130,7 +130,7 @@ impl JobCore {
     }
 
     /// Restarts the running job with more slots once these have proved stable, after a checkpoint or after a time.
-    fn take_up_more(&mut self, out: &mut Vec<Command>) {
+    fn scale_up(&mut self, out: &mut Vec<Command>) {
         let now = self.job.now;
         let Some(scaling) = &self.scaling else { return };
         let known = scaling.more.is_some();
@@ -196,12 +196,12 @@ impl JobCore {
         let of_checkpoints = || self.job.spec.checkpoints.interval_ms.unwrap_or(0).saturating_mul(CHECKPOINTS_AWAITED);
         let delay_ms = scaling.options.max_delay_ms.unwrap_or_else(of_checkpoints);
         let due = if completed { decided_at } else { decided_at.plus_ms(delay_ms) };
-        Some(due).filter(|_| self.can_restart_unasked())
+        Some(due).filter(|_| self.can_restart_automatically())
     }
 
     /// Returns whether a restart would disturb nothing that ends soon: starting or ending tasks, or requests of the
     /// user.
-    fn can_restart_unasked(&self) -> bool {
+    fn can_restart_automatically(&self) -> bool {
         let coordinator = &self.coordinator;
         let asked = !coordinator.requests.is_empty() || coordinator.pending.values().any(|one| one.request.is_some());
         let ends =

@@ -151,7 +151,7 @@ impl SlotPool {
     /// otherwise in order.
     pub fn fill_vacant(&mut self, job: &Job) {
         let vacant: Vec<u32> = (0..job.sharing.required_slots()).filter(|slot| self.is_vacant(job, *slot)).collect();
-        self.places.extend(give_back(&self.former, &vacant, self.free()));
+        self.places.extend(reassign(&self.former, &vacant, self.free()));
         self.note_former();
     }
 
@@ -182,7 +182,7 @@ impl SlotPool {
 
 /// Assigns a free slot to each shared slot without one: preferably the same slot as before, then another one of the
 /// same TaskManager, then the remaining ones in order. If there are too few, some shared slots get none.
-fn give_back(former: &BTreeMap<u32, SlotId>, vacant: &[u32], mut free: Vec<(SlotId, AllocationId)>) -> Places {
+fn reassign(former: &BTreeMap<u32, SlotId>, vacant: &[u32], mut free: Vec<(SlotId, AllocationId)>) -> Places {
     let mut given = Places::new();
     let same_slot: fn(&SlotId, &SlotId) -> bool = |had, slot| had == slot;
     let same_place: fn(&SlotId, &SlotId) -> bool = |had, slot| had.task_manager == slot.task_manager;
@@ -209,7 +209,7 @@ mod tests {
         let grant = |name: &str, index, n: u8| (slot(name, index), AllocationId::from_bytes([n; 16]));
         let free = vec![grant("a", 0, 1), grant("a", 1, 2), grant("b", 0, 3), grant("c", 0, 4)];
         let given = |former: &[(u32, SlotId)], vacant: &[u32], free: &[(SlotId, AllocationId)]| {
-            let given = give_back(&former.iter().cloned().collect(), vacant, free.to_vec());
+            let given = reassign(&former.iter().cloned().collect(), vacant, free.to_vec());
             given.into_iter().map(|(number, (slot, _))| (number, slot)).collect::<Vec<_>>()
         };
         let in_order = [(0, slot("a", 0)), (1, slot("a", 1)), (2, slot("b", 0)), (3, slot("c", 0))];

@@ -145,7 +145,7 @@ impl Sources {
                 }
             }
             Some(Splits::Listing(Some(asked))) if *asked == enumeration => {
-                if !job.goes_on() {
+                if !job.is_ongoing() {
                     job.drop_message(DropReason::TooLate);
                     return Ok(());
                 }

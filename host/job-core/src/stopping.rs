@@ -6,7 +6,7 @@ use millrace_types::{ExecutionState, Failure, FailureKind, JobStatus};
 use crate::core::JobCore;
 use crate::dropped::DropReason;
 use crate::event::Command;
-use crate::phase::{Patience, Phase};
+use crate::phase::{Phase, StopDeadlines};
 use crate::rescales::RescaleEnd;
 use crate::task::Task;
 
@@ -31,7 +31,7 @@ impl JobCore {
         self.job.end_rescale(if cancelled { RescaleEnd::JobCanceled } else { RescaleEnd::JobFailed });
         self.job.view.enter(status, self.job.now);
         self.job.view.waiting = None;
-        self.change_phase(Phase::Stopping(self.patience()));
+        self.change_phase(Phase::Stopping(self.stop_deadlines()));
         self.coordinator.abort_all(&mut self.job, "the job is being stopped", out);
         // Slots that are lost from now on should not be replaced.
         out.push(Command::RequestSlots { count: 0 });
@@ -42,9 +42,9 @@ impl JobCore {
     }
 
     /// Returns the time limits for tasks that are told to stop now.
-    pub(crate) fn patience(&self) -> Patience {
+    pub(crate) fn stop_deadlines(&self) -> StopDeadlines {
         let options = &self.job.spec.options;
-        Patience {
+        StopDeadlines {
             retry_at: self.job.now.plus_ms(options.cancel_retry_ms),
             give_up_at: self.job.now.plus_ms(options.cancel_timeout_ms),
         }
@@ -76,13 +76,13 @@ impl JobCore {
     }
 
     pub(crate) fn stopping_deadline(&mut self, out: &mut Vec<Command>) {
-        let next = self.patience();
-        let Phase::Stopping(patience) = &mut self.job.phase else { return };
-        if self.job.now >= patience.give_up_at {
+        let next = self.stop_deadlines();
+        let Phase::Stopping(stop_deadlines) = &mut self.job.phase else { return };
+        if self.job.now >= stop_deadlines.give_up_at {
             return self.give_up(out);
         }
-        if self.job.now >= patience.retry_at {
-            patience.retry_at = next.retry_at;
+        if self.job.now >= stop_deadlines.retry_at {
+            stop_deadlines.retry_at = next.retry_at;
             for task in self.job.unfinished_tasks() {
                 self.send_cancel(task, out);
             }

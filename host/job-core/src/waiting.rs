@@ -19,7 +19,7 @@ impl JobCore {
         if !matches!(self.job.phase, Phase::Initializing) {
             return self.job.drop_message(DropReason::AlreadyAnswered);
         }
-        match self.job.spec.adoption.filter(|_| self.unfit.is_none()) {
+        match self.job.spec.adoption.filter(|_| self.restore_failure.is_none()) {
             Some(options) => self.begin_adoption(options, out),
             None => self.begin(out),
         }
@@ -37,7 +37,7 @@ impl JobCore {
             self.job.enter(task, ExecutionState::Scheduled);
         }
         out.push(Command::RequestSlots { count: self.slots.needed() });
-        if let Some(failure) = self.unfit.take() {
+        if let Some(failure) = self.restore_failure.take() {
             self.fail(&failure, 0, None, out);
             return self.tasks_ended(out);
         }
@@ -51,7 +51,7 @@ impl JobCore {
     pub(crate) fn slots_offered(&mut self, offers: Vec<(SlotId, AllocationId)>, out: &mut Vec<Command>) {
         for (slot, allocation) in offers {
             // A slot in use may be offered again. Other slots are accepted as long as the job continues and lacks some.
-            match self.slots.offer(&slot, allocation, self.job.goes_on()) {
+            match self.slots.offer(&slot, allocation, self.job.is_ongoing()) {
                 Offer::Accepted => out.push(Command::AcceptSlot { slot, allocation }),
                 Offer::Surplus => {
                     self.job.drop_message(DropReason::SurplusSlot);
@@ -64,7 +64,7 @@ impl JobCore {
         self.deploy_if_ready(out);
     }
 
-    pub(crate) fn slots_lacking(&mut self, needed: u32, free: u32, total: u32) {
+    pub(crate) fn slot_shortage(&mut self, needed: u32, free: u32, total: u32) {
         let waits = matches!(self.job.phase, Phase::Waiting | Phase::Restarting { .. });
         if waits && needed == self.slots.needed() {
             self.show_waiting(Some((free, total)));

@@ -69,7 +69,7 @@ impl Dispatcher {
     }
 
     /// Returns whether no other JobManager can lead at this moment.
-    pub fn is_sure_of_its_lead(&self) -> bool {
+    pub fn has_valid_lease(&self) -> bool {
         self.services.gateways.may_act()
     }
 

@@ -160,15 +160,15 @@ impl Driven for JobMaster {
     fn execute(&mut self, command: MasterCommand) -> Option<BoxFuture<'static, Option<MasterInput>>> {
         match command {
             MasterCommand::Core(command) => self.execute_core(command),
-            MasterCommand::Acknowledge(told) => {
+            MasterCommand::Acknowledge(ack) => {
                 let services = self.services.clone();
-                let task_manager = task_manager_of(self.core.view(), told.attempt)?;
+                let task_manager = task_manager_of(self.core.view(), ack.attempt)?;
                 Some(Box::pin(async move {
                     let message = ToTaskManager::CollectAcknowledged {
                         epoch: services.records.epoch,
-                        attempt: told.attempt,
-                        node: told.node,
-                        received: told.received,
+                        attempt: ack.attempt,
+                        node: ack.node,
+                        received: ack.received,
                     };
                     // A sink on a lost TaskManager needs no acknowledgement.
                     let _ = services.gateways.send(&task_manager, message).await;

@@ -61,6 +61,6 @@ pub use monitoring::traces::TraceOptions;
 pub use options::JobManagerOptions;
 pub use planning::instance_quotas::InstanceQuotas;
 pub use planning::planner::{Plan, PlanInput, Planner};
-pub use processes::{MemberKeeper, MemberNote, ProcessDriver, ProcessOptions};
+pub use processes::{MemberNote, MemberSupervisor, ProcessDriver, ProcessOptions};
 pub use resources::driver::{DriverError, ResourceDriver};
 pub use resources::gateway::{GatewayError, TaskManagerGateway};

@@ -14,7 +14,7 @@ use millrace_types::{AUTO_WATERMARK_INTERVAL_MS, BUFFER_TIMEOUT_MS, CrashPoints,
 use crate::admin_token::AdminToken;
 use crate::monitoring::flame_graphs::FlameOptions;
 use crate::monitoring::traces::TraceOptions;
-use crate::processes::MemberKeeper;
+use crate::processes::MemberSupervisor;
 use crate::resources::driver::ResourceDriver;
 
 #[derive(Debug, Clone)]
@@ -67,7 +67,7 @@ pub struct JobManagerOptions {
     /// Starts and stops TaskManagers if `resources.workers` states their number; `None`: nothing does.
     pub driver: Option<Arc<dyn ResourceDriver>>,
     /// Restarts JobManagers of this machine that have died; `None`: other tools have to.
-    pub keeper: Option<Arc<MemberKeeper>>,
+    pub supervisor: Option<Arc<MemberSupervisor>>,
     /// How long a new leader waits for reports of tasks that survived the previous one, in milliseconds; `None`: there
     /// are none, since TaskManagers end with their leader.
     pub adoption_timeout_ms: Option<u64>,
@@ -107,7 +107,7 @@ impl Default for JobManagerOptions {
             retention: JobRetention::default(),
             resources: ResourceOptions::default(),
             driver: None,
-            keeper: None,
+            supervisor: None,
             adoption_timeout_ms: None,
             flame_graphs: FlameOptions::default(),
             traces: TraceOptions::default(),

@@ -31,7 +31,7 @@ use tokio::io::unix::AsyncFd;
 use tokio::sync::watch;
 
 use crate::processes::folders::Folders;
-pub use crate::processes::members::{MemberKeeper, MemberNote};
+pub use crate::processes::members::{MemberNote, MemberSupervisor};
 pub use crate::processes::options::ProcessOptions;
 use crate::processes::spawner::Spawner;
 use crate::processes::workers::Workers;

@@ -31,12 +31,12 @@ impl MetadataState {
     /// # Errors
     /// Why the command was refused. The state is unchanged then.
     pub fn apply(&mut self, command: Command) -> Result<Applied, Rejection> {
-        let applied = self.carry_out(command)?;
+        let applied = self.execute(command)?;
         self.forget_usage(&applied.expired);
         Ok(applied)
     }
 
-    fn carry_out(&mut self, command: Command) -> Result<Applied, Rejection> {
+    fn execute(&mut self, command: Command) -> Result<Applied, Rejection> {
         match command {
             Command::BeginEpoch => Ok(self.begin_epoch()),
             Command::ReserveIds { count } => self.reserve_ids(count),

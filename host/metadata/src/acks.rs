@@ -71,7 +71,7 @@ impl Acks {
 
     /// Extends the lease of this member, which led with this vote and these voters at the time `as_of`. Returns the
     /// lease if a quorum makes it valid.
-    pub(crate) fn prolong(&self, vote: Vote, voters: &[BTreeSet<MemberId>], as_of: Instant) -> Option<Lease> {
+    pub(crate) fn renew(&self, vote: Vote, voters: &[BTreeSet<MemberId>], as_of: Instant) -> Option<Lease> {
         let mut inner = self.lock();
         if inner.vote != Some(vote) {
             inner.end();
@@ -172,19 +172,19 @@ mod tests {
     fn a_lone_leader_that_stands_still_for_a_while_goes_on_leading() {
         let (acks, vote) = acks_of_leader();
         let long_ago = Instant::now().checked_sub(10 * LEASE).unwrap();
-        assert!(acks.prolong(vote, &[BTreeSet::from([1])], long_ago).is_some());
-        let among_others = acks.prolong(vote, &[BTreeSet::from([1, 2])], Instant::now());
+        assert!(acks.renew(vote, &[BTreeSet::from([1])], long_ago).is_some());
+        let among_others = acks.renew(vote, &[BTreeSet::from([1, 2])], Instant::now());
         assert!(among_others.is_none(), "the other one has not been heard of");
     }
 
     #[test]
     fn a_leader_that_has_invited_others_is_not_alone() {
         let (acks, vote) = acks_of_leader();
-        let lease = acks.prolong(vote, &[BTreeSet::from([1])], Instant::now()).unwrap();
+        let lease = acks.renew(vote, &[BTreeSet::from([1])], Instant::now()).unwrap();
         assert!(lease.valid_until().unwrap() > Instant::now() + LEASE);
         acks.invite();
         assert!(lease.valid_until().unwrap() <= Instant::now() + LEASE);
-        let lease = acks.prolong(vote, &[BTreeSet::from([1])], Instant::now()).unwrap();
+        let lease = acks.renew(vote, &[BTreeSet::from([1])], Instant::now()).unwrap();
         assert!(lease.valid_until().unwrap() <= Instant::now() + LEASE);
     }
 }

@@ -122,12 +122,12 @@ pub enum MetadataError {
 const REASONS_MAX: usize = 5;
 
 fn reasons(entries: &[(u64, String)]) -> String {
-    let told = entries.iter().take(REASONS_MAX).map(|(index, how)| format!("log entry {index}, {how}"));
-    let mut told = told.collect::<Vec<_>>().join("; ");
+    let listed = entries.iter().take(REASONS_MAX).map(|(index, how)| format!("log entry {index}, {how}"));
+    let mut listed = listed.collect::<Vec<_>>().join("; ");
     if entries.len() > REASONS_MAX {
-        told.push_str(&format!("; and {} more", entries.len() - REASONS_MAX));
+        listed.push_str(&format!("; and {} more", entries.len() - REASONS_MAX));
     }
-    told
+    listed
 }
 
 fn indexes(entries: &[(u64, String)]) -> String {

@@ -22,7 +22,7 @@ struct View {
     voters: Vec<BTreeSet<MemberId>>,
     leader_addresses: Option<MemberAddresses>,
     /// When the leader was last heard from.
-    heard_at: Option<tokio::time::Instant>,
+    last_contact: Option<tokio::time::Instant>,
 }
 
 /// Publishes who leads, as one member knows it.
@@ -32,7 +32,7 @@ pub(crate) struct Follower {
     pub(crate) acks: Arc<Acks>,
     pub(crate) fault: Fault,
     /// A leader that is silent for longer no longer counts as one.
-    pub(crate) patience: Duration,
+    pub(crate) leader_timeout: Duration,
 }
 
 impl Follower {
@@ -49,7 +49,7 @@ impl Follower {
                 }
             };
             let Some(view) = view else { break };
-            publish(&published, self.judge(view, as_of));
+            publish(&published, self.leadership_of(view, as_of));
             tokio::select! {
                 () = tokio::time::sleep(LOOK_INTERVAL) => {}
                 () = lease_end(&published) => publish(&published, Leadership::NoLeader),
@@ -61,20 +61,20 @@ impl Follower {
         self.fault.report(&MetadataError::Internal("Raft has stopped".to_owned()));
     }
 
-    fn judge(&self, view: View, as_of: Instant) -> Leadership {
-        let View { vote, leads, voters, leader_addresses, heard_at } = view;
+    fn leadership_of(&self, view: View, as_of: Instant) -> Leadership {
+        let View { vote, leads, voters, leader_addresses, last_contact } = view;
         if self.fault.cause().is_some() {
             return Leadership::NoLeader;
         }
         if leads {
             let tenure = Tenure { term: vote.leader_id().get_term(), member: self.member };
-            let lease = self.acks.prolong(vote, &voters, as_of);
+            let lease = self.acks.renew(vote, &voters, as_of);
             return lease.map_or(Leadership::NoLeader, |lease| Leadership::Leader { tenure, lease });
         }
         self.acks.end();
-        let heard = heard_at.is_some_and(|at| at.elapsed() < self.patience);
+        let in_contact = last_contact.is_some_and(|at| at.elapsed() < self.leader_timeout);
         match (vote.is_committed().then(|| vote.leader_id().voted_for()).flatten(), leader_addresses) {
-            (Some(leader), Some(addresses)) if leader != self.member && heard => {
+            (Some(leader), Some(addresses)) if leader != self.member && in_contact => {
                 Leadership::Follower { leader, addresses }
             }
             _ => Leadership::NoLeader,
@@ -93,7 +93,7 @@ async fn view(member: MemberId, raft: &Raft) -> Option<View> {
             leads: leader == Some(member) && state.server_state.is_leader(),
             voters: membership.get_joint_config().clone(),
             leader_addresses: leader.and_then(|leader| membership.get_node(&leader).cloned()),
-            heard_at: state.vote_last_modified(),
+            last_contact: state.vote_last_modified(),
         }
     });
     view.await.ok()

@@ -12,12 +12,12 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub(crate) const VERSION: u8 = 9;
 
 /// The oldest version that can be read. Its entries are still valid as they are, while its state lacks the last fields
-/// ([`lacking`]).
+/// ([`missing_fields`]).
 const VERSION_MIN: u8 = 6;
 
 /// Returns the bytes to append to a state of an older version: empty maps for the fields it lacks. Version 6 had no
 /// access data, 7 neither usage nor grants, and 8 no brokers.
-pub(crate) fn lacking(record: &[u8]) -> &'static [u8] {
+pub(crate) fn missing_fields(record: &[u8]) -> &'static [u8] {
     match record.first() {
         Some(6) => &[0, 0, 0, 0, 0],
         Some(7) => &[0, 0, 0],

@@ -266,7 +266,7 @@ impl Starting {
             raft: raft.clone(),
             acks: Arc::clone(&acks),
             fault: fault.clone(),
-            patience: options.timing.election_timeout_max,
+            leader_timeout: options.timing.election_timeout_max,
         };
         let lead = tokio::spawn(follower.follow(published_lead)).abort_handle();
         tokio::spawn(bound_log(raft.clone(), snapshots, appended));

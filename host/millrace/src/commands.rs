@@ -53,7 +53,7 @@ fn client(cluster: &ClusterArgs) -> Result<Client> {
 
 /// Uploads a bundle. This takes as long as the cluster needs to compile components that are new to it.
 async fn upload(client: &Client, bundle: &Path, progress: &Progress) -> Result<String> {
-    progress.say(format!("uploading {}, and compiling what is new in it", bundle.display()));
+    progress.set_step(format!("uploading {}, and compiling what is new in it", bundle.display()));
     Ok(client.upload(bundle).await?)
 }
 

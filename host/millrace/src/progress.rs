@@ -27,7 +27,7 @@ impl Progress {
     }
 
     /// Sets the current step.
-    pub(crate) fn say(&self, text: impl Into<String>) {
+    pub(crate) fn set_step(&self, text: impl Into<String>) {
         self.0.set_message(text::one_line(&text.into()).into_owned());
     }
 

@@ -49,7 +49,7 @@ impl LocalLink {
     }
 
     fn announce(&self, barrier: &Arc<Barrier>, overtaking: bool) {
-        self.priority.tell(Announced { channel: self.position, barrier: Arc::clone(barrier), overtaking });
+        self.priority.announce(Announced { channel: self.position, barrier: Arc::clone(barrier), overtaking });
     }
 
     fn overtake(&self, credit: Credit, barrier: Arc<Barrier>) -> Result<(), Cause> {

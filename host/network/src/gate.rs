@@ -116,7 +116,7 @@ impl Gate {
             return Ok(None);
         }
         loop {
-            if let Some(received) = self.at_hand()? {
+            if let Some(received) = self.next_buffered()? {
                 return Ok(Some(received));
             }
             if self.capture.as_ref().is_some_and(Capture::is_over) {
@@ -136,7 +136,7 @@ impl Gate {
     /// Returns the next item if there is one, without waiting.
     pub fn try_recv(&mut self) -> Result<Option<Received>, GateError> {
         loop {
-            if let Some(received) = self.at_hand()? {
+            if let Some(received) = self.next_buffered()? {
                 return Ok(Some(received));
             }
             match self.queue.try_recv() {
@@ -179,14 +179,14 @@ impl Gate {
         for queued in std::mem::take(&mut self.aside) {
             self.capture(queued);
         }
-        self.look_through_queue();
+        self.scan_queue();
         dropped
     }
 
     /// Returns the captured batches once all barriers have arrived, or why the capture is incomplete. Has to be called
     /// before each wait.
     pub fn take_capture(&mut self) -> Option<(CheckpointId, Result<Vec<InFlight>, CaptureError>)> {
-        self.look_through_queue();
+        self.scan_queue();
         let capture = self.capture.take_if(|capture| capture.is_over())?;
         Some((capture.checkpoint, capture.finish()))
     }
@@ -196,7 +196,7 @@ impl Gate {
         self.capture.take_if(|capture| capture.checkpoint == checkpoint);
     }
 
-    fn look_through_queue(&mut self) {
+    fn scan_queue(&mut self) {
         while self.capture.is_some()
             && let Ok(queued) = self.queue.try_recv()
         {
@@ -216,12 +216,12 @@ impl Gate {
     }
 
     /// Returns an announced barrier, or else the next entry that was set aside.
-    fn at_hand(&mut self) -> Result<Option<Received>, GateError> {
+    fn next_buffered(&mut self) -> Result<Option<Received>, GateError> {
         if let Some(Announced { channel, barrier, overtaking }) = self.priority.take() {
             let item = Item::Announced { barrier, overtaking };
             return Ok(Some(Received { channel: channel as usize, item }));
         }
-        self.look_through_queue();
+        self.scan_queue();
         self.pop_aside().map(|queued| self.take(queued)).transpose()
     }
 

@@ -19,7 +19,7 @@ pub(crate) struct Announced {
 #[derive(Debug, Default)]
 pub(crate) struct Priority {
     /// Whether there is an announcement: an atomic, since it is checked for every item.
-    is_told: AtomicBool,
+    is_announced: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -32,22 +32,22 @@ struct State {
 
 impl Priority {
     /// Announces a barrier, if it is newer than the last one or has now overtaken.
-    pub(crate) fn tell(&self, announced: Announced) {
-        let news = Some((announced.barrier.checkpoint, announced.overtaking));
+    pub(crate) fn announce(&self, announced: Announced) {
+        let latest = Some((announced.barrier.checkpoint, announced.overtaking));
         let mut state = self.lock();
-        if news > state.newest {
-            state.newest = news;
+        if latest > state.newest {
+            state.newest = latest;
             state.announced = Some(announced);
-            self.is_told.store(true, Ordering::Release);
+            self.is_announced.store(true, Ordering::Release);
         }
     }
 
     pub(crate) fn take(&self) -> Option<Announced> {
-        if !self.is_told.load(Ordering::Acquire) {
+        if !self.is_announced.load(Ordering::Acquire) {
             return None;
         }
         let mut state = self.lock();
-        self.is_told.store(false, Ordering::Release);
+        self.is_announced.store(false, Ordering::Release);
         state.announced.take()
     }
 

@@ -109,7 +109,7 @@ impl Fixture {
         Self { server: ControlServer::bind(options, handler, None).unwrap(), seen, job_managers }
     }
 
-    fn lively() -> Self {
+    fn with_fast_heartbeats() -> Self {
         Self::new(Duration::from_millis(10), Duration::from_secs(30))
     }
 
@@ -165,7 +165,7 @@ fn free_slot(n: u128) -> ToTaskManager {
 
 #[tokio::test]
 async fn messages_travel_both_ways_in_order() {
-    let mut fixture = Fixture::lively();
+    let mut fixture = Fixture::with_fast_heartbeats();
     let (client, outbound) = fixture.connect("a").await;
     let mut client = client.unwrap();
     assert_eq!(client.epoch(), LeaderEpoch(7));
@@ -188,7 +188,7 @@ async fn messages_travel_both_ways_in_order() {
 
 #[tokio::test]
 async fn a_task_manager_is_told_of_the_group_and_of_each_change() {
-    let mut fixture = Fixture::lively();
+    let mut fixture = Fixture::with_fast_heartbeats();
     let (client, _outbound) = fixture.connect("a").await;
     let mut client = client.unwrap();
     fixture.link().await;
@@ -201,7 +201,7 @@ async fn a_task_manager_is_told_of_the_group_and_of_each_change() {
 
 #[tokio::test]
 async fn logs_are_asked_for_and_components_fetched() {
-    let mut fixture = Fixture::lively();
+    let mut fixture = Fixture::with_fast_heartbeats();
     let (client, _outbound) = fixture.connect("a").await;
     let mut client = client.unwrap();
     let link = fixture.link().await;
@@ -252,7 +252,7 @@ async fn logs_are_asked_for_and_components_fetched() {
 
 #[tokio::test]
 async fn a_second_connection_of_an_id_and_a_foreign_name_are_refused() {
-    let mut fixture = Fixture::lively();
+    let mut fixture = Fixture::with_fast_heartbeats();
     let (first, outbound) = fixture.connect("a").await;
     let mut first = first.unwrap();
     fixture.link().await;
@@ -279,7 +279,7 @@ async fn a_second_connection_of_an_id_and_a_foreign_name_are_refused() {
 
 #[tokio::test]
 async fn whoever_is_refused_hears_why() {
-    let mut fixture = Fixture::lively();
+    let mut fixture = Fixture::with_fast_heartbeats();
     let (client, _outbound) = fixture.connect("a").await;
     let mut client = client.unwrap();
     fixture.link().await.close("register under a new id");
@@ -338,7 +338,7 @@ async fn nobody_there_and_nonsense_addresses_are_told() {
 /// Sends bytes that are not HTTP/2, and HTTP/2 without a valid message: the connection ends, and another one works.
 #[tokio::test]
 async fn garbage_ends_its_own_connection_only() {
-    let mut fixture = Fixture::lively();
+    let mut fixture = Fixture::with_fast_heartbeats();
     let (client, _outbound) = fixture.connect("a").await;
     let mut client = client.unwrap();
     let link = fixture.link().await;

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::{SplitId, TaskFigures};
 
 /// Maximum number of acknowledged checkpoints reported per task; the newest ones are reported.
-pub const ACKNOWLEDGED_TOLD_MAX: usize = 64;
+pub const REPORTED_ACKS_MAX: usize = 64;
 
 /// Maximum number of tasks in one [`Presence`].
 pub const PRESENCE_TASKS_MAX: usize = 256;
@@ -50,7 +50,7 @@ pub struct TaskPresence {
     pub accumulators: TaskAccumulators,
     /// Checkpoint that the task started from.
     pub restored_from: Option<CheckpointId>,
-    /// Newest checkpoints that the task has acknowledged, at most [`ACKNOWLEDGED_TOLD_MAX`], ascending.
+    /// Newest checkpoints that the task has acknowledged, at most [`REPORTED_ACKS_MAX`], ascending.
     pub acknowledged: Vec<CheckpointId>,
     /// Source reader, if the task has one.
     pub reader: Option<ReaderPresence>,

@@ -26,10 +26,10 @@ impl ResourceCore {
             return self.free_all(job, |state| matches!(state, SlotState::Pending { .. }), out);
         }
         let sequence = self.sequence;
-        let new = Request { tenant, count, partly, sequence, told_lacking: None };
+        let new = Request { tenant, count, partly, sequence, notified_shortage: None };
         let request = self.requests.entry(job).or_insert(new);
         (request.count, request.partly) = (count, partly);
-        request.told_lacking = None;
+        request.notified_shortage = None;
         self.sequence += 1;
     }
 
@@ -189,19 +189,19 @@ impl ResourceCore {
         }
         for demand in demands {
             let has = assignment.values().filter(|job| **job == demand.job).count();
-            self.tell_lacking(demand, has < demand.slots as usize, out);
+            self.notify_shortage(demand, has < demand.slots as usize, out);
         }
     }
 
-    fn tell_lacking(&mut self, demand: Demand, lacks: bool, out: &mut Vec<Command>) {
+    fn notify_shortage(&mut self, demand: Demand, is_short: bool, out: &mut Vec<Command>) {
         let needed = demand.slots;
         let free = self.registry.free();
         let total = self.registry.total();
         let Some(request) = self.requests.get_mut(&demand.job) else { return };
-        let told = lacks.then_some((needed, free, total));
-        if told.is_some() && request.told_lacking != told {
-            out.push(Command::NotifyLacking { job: demand.job, needed, free, total });
+        let shortage = is_short.then_some((needed, free, total));
+        if shortage.is_some() && request.notified_shortage != shortage {
+            out.push(Command::NotifyShortage { job: demand.job, needed, free, total });
         }
-        request.told_lacking = told;
+        request.notified_shortage = shortage;
     }
 }

@@ -26,7 +26,7 @@ pub(crate) struct Request {
     /// Position among all requests, by their first arrival.
     pub sequence: u64,
     /// The (needed, free, total) slots that the job was last notified of.
-    pub told_lacking: Option<(u32, u32, u32)>,
+    pub notified_shortage: Option<(u32, u32, u32)>,
 }
 
 /// The slots of all TaskManagers, and the jobs that hold them.
@@ -90,9 +90,11 @@ impl ResourceCore {
             Input::SlotsReleased { slots } => self.slots_released(&slots, out),
             Input::SlotFreed { slot, allocation } => self.slot_freed(&slot, allocation, out),
             Input::SlotRequestFailed { slot, allocation } => self.slot_request_failed(&slot, allocation, out),
-            Input::WorkersListed { workers } => self.driver_said(|known, now| known.listed(&workers, now)),
-            Input::WorkerStarted { worker } => self.driver_said(|known, _| known.is_started(&worker)),
-            Input::WorkerNotStarted { worker } => self.driver_said(|known, now| known.is_not_started(&worker, now)),
+            Input::WorkersListed { workers } => self.apply_driver_report(|known, now| known.listed(&workers, now)),
+            Input::WorkerStarted { worker } => self.apply_driver_report(|known, _| known.is_started(&worker)),
+            Input::WorkerNotStarted { worker } => {
+                self.apply_driver_report(|known, now| known.is_not_started(&worker, now))
+            }
             Input::DeadlineReached => self.deadline_reached(out),
         }
         if std::mem::take(&mut self.unplaced_changes) {
@@ -104,7 +106,7 @@ impl ResourceCore {
     /// Returns when [`Input::DeadlineReached`] is due if no other input comes before.
     pub fn next_deadline(&self) -> Option<Timestamp> {
         let silent = self.registry.known.values().map(crate::registry::TaskManager::silent_since);
-        let silent = silent.map(|heard| heard.plus_ms(self.options.heartbeat_timeout_ms));
+        let silent = silent.map(|since| since.plus_ms(self.options.heartbeat_timeout_ms));
         let slots = self.registry.slots().filter_map(|(_, state)| state.deadline());
         let workers = self.workers.as_ref().and_then(|workers| workers.wake_at);
         silent.chain(slots).chain(workers).min()

@@ -83,7 +83,7 @@ pub enum Command {
     /// Notifies a job that it lost slots which it may have taken.
     NotifySlotsLost { job: JobId, allocations: Vec<AllocationId> },
     /// Notifies a job that its request cannot be met for now. Repeated when the numbers change.
-    NotifyLacking {
+    NotifyShortage {
         job: JobId,
         /// Slots that the job requested.
         needed: u32,

@@ -25,10 +25,10 @@ impl ResourceCore {
             && known.registration == registration
         {
             // It missed the confirmation of its registration and registers once more.
-            known.is_heard(self.now);
+            known.record_heartbeat(self.now);
             return;
         }
-        let former = self.former_life(&registration);
+        let former = self.previous_incarnation(&registration);
         if let Some(reason) = self.refusal(&registration, former.is_some()) {
             out.push(Command::RefuseTaskManager { task_manager: registration.id, reason });
             return;
@@ -40,7 +40,7 @@ impl ResourceCore {
         let slots = self.granted_before(&registration);
         let task_manager = TaskManager {
             last_heartbeat: self.now,
-            excused_at: None,
+            timeout_reset_at: None,
             memory_free_bytes: registration.memory_bytes,
             metrics: Arc::default(),
             slots,
@@ -66,7 +66,7 @@ impl ResourceCore {
 
     /// Returns the TaskManager that accepted records at the same address. The two cannot both exist, so the older one
     /// is gone and its heartbeat timeout need not be awaited.
-    fn former_life(&self, registration: &TaskManagerRegistration) -> Option<TaskManagerId> {
+    fn previous_incarnation(&self, registration: &TaskManagerRegistration) -> Option<TaskManagerId> {
         let address = registration.data_address.as_ref()?;
         let mut known = self.registry.known.iter();
         let same = |known: &TaskManager| known.registration.data_address.as_ref() == Some(address);
@@ -118,8 +118,8 @@ impl ResourceCore {
         let mut silent = Vec::new();
         for (id, known) in &mut self.registry.known {
             let due = known.silent_since().plus_ms(timeout_ms);
-            if known.excused_at.is_none() && due.plus_ms(LATE_MS) <= now {
-                known.excused_at = Some(now);
+            if known.timeout_reset_at.is_none() && due.plus_ms(LATE_MS) <= now {
+                known.timeout_reset_at = Some(now);
             } else if due <= now {
                 silent.push(id.clone());
             }

@@ -7,7 +7,7 @@ use millrace_types::{JobId, TaskManagerId, Timestamp};
 use crate::core::ResourceCore;
 use crate::event::Command;
 use crate::slot::SlotState;
-use crate::workers::{Lacking, Situation, Workers, wanted};
+use crate::workers::{Shortage, Situation, Workers, wanted};
 
 impl ResourceCore {
     /// Starts and stops workers as needed now. Called after every change of slots, requests or workers, and at their
@@ -22,14 +22,14 @@ impl ResourceCore {
         for worker in workers.start(plan.start, self.now) {
             out.push(Command::StartWorker { worker });
         }
-        let mut dispensable = plan.dispensable;
+        let mut releasable = plan.releasable;
         for worker in workers.idle(self.now) {
             let task_managers = Workers::task_managers(&worker, &self.registry);
             let known = &self.registry.known;
             let slots = task_managers.iter().filter_map(|id| known.get(id)).map(|found| found.slots.len() as u32);
             let slots: u32 = slots.sum();
-            if slots <= dispensable {
-                dispensable -= slots;
+            if slots <= releasable {
+                releasable -= slots;
                 workers.stop(&worker, self.now);
                 for id in task_managers {
                     // No job holds a slot of it, and none will get one.
@@ -38,7 +38,7 @@ impl ResourceCore {
                 out.push(Command::StopWorker { worker });
             }
         }
-        workers.plan_to_wake(plan.start > 0, self.now);
+        workers.schedule_wakeup(plan.start > 0, self.now);
         self.workers = Some(workers);
     }
 
@@ -73,7 +73,7 @@ impl ResourceCore {
                 *room -= slots;
             }
             if slots > 0 {
-                situation.lacking.push(Lacking { slots, partly: request.partly });
+                situation.lacking.push(Shortage { slots, partly: request.partly });
             }
         }
         situation
@@ -85,7 +85,7 @@ impl ResourceCore {
     }
 
     /// Applies a report of the driver to the known workers.
-    pub(crate) fn driver_said(&mut self, change: impl FnOnce(&mut Workers, Timestamp)) {
+    pub(crate) fn apply_driver_report(&mut self, change: impl FnOnce(&mut Workers, Timestamp)) {
         if let Some(workers) = &mut self.workers {
             change(workers, self.now);
             self.unplaced_changes = true;

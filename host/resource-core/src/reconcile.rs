@@ -27,7 +27,7 @@ impl ResourceCore {
             out.push(Command::RefuseTaskManager { task_manager, reason });
             return;
         };
-        known.is_heard(self.now);
+        known.record_heartbeat(self.now);
         known.memory_free_bytes = heartbeat.memory_free_bytes;
         known.metrics = Arc::new(heartbeat.metrics.clone());
         let mut reported = vec![None; known.slots.len()];

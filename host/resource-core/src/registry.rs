@@ -17,7 +17,7 @@ pub(crate) struct TaskManager {
     pub last_heartbeat: Timestamp,
     /// Silence counts from here if this is later than the last heartbeat: this process stood still, and may not have
     /// read its messages.
-    pub excused_at: Option<Timestamp>,
+    pub timeout_reset_at: Option<Timestamp>,
     pub memory_free_bytes: u64,
     pub metrics: Arc<BTreeMap<String, u64>>,
     pub slots: Vec<SlotState>,
@@ -80,12 +80,12 @@ impl Registry {
 }
 
 impl TaskManager {
-    pub fn is_heard(&mut self, now: Timestamp) {
-        (self.last_heartbeat, self.excused_at) = (now, None);
+    pub fn record_heartbeat(&mut self, now: Timestamp) {
+        (self.last_heartbeat, self.timeout_reset_at) = (now, None);
     }
 
     pub fn silent_since(&self) -> Timestamp {
-        self.excused_at.unwrap_or(self.last_heartbeat)
+        self.timeout_reset_at.unwrap_or(self.last_heartbeat)
     }
 
     fn free(&self) -> u32 {

@@ -58,10 +58,10 @@ pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
     free.retain(|slot| !previous.contains_key(slot));
     for demand in &problem.demands {
         let held = assignment.values().filter(|job| **job == demand.job).count();
-        let lacking = (demand.slots as usize).saturating_sub(held);
+        let missing = (demand.slots as usize).saturating_sub(held);
         let of_job = problem.quotas.iter().filter(|quota| quota.jobs.contains(&demand.job));
         let room = of_job.map(|quota| quota.room(&assignment)).min().unwrap_or(usize::MAX).min(free.len());
-        if lacking == 0 || room == 0 || (lacking > room && !demand.partly) {
+        if missing == 0 || room == 0 || (missing > room && !demand.partly) {
             continue;
         }
         let serving: BTreeSet<TaskManagerId> = assignment
@@ -72,7 +72,7 @@ pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
         let (mut chosen, others): (Vec<_>, Vec<_>) =
             free.iter().cloned().partition(|slot| serving.contains(&slot.task_manager));
         chosen.extend(others);
-        for slot in chosen.into_iter().take(lacking.min(room)) {
+        for slot in chosen.into_iter().take(missing.min(room)) {
             free.remove(&slot);
             assignment.insert(slot, demand.job);
         }

@@ -19,7 +19,7 @@ use std::fmt;
 use millrace_types::{LeaderEpoch, TaskManagerId, Timestamp};
 
 pub use options::{WORKER_OPTIONS, WorkerOption, WorkerOptionError, WorkerOptions};
-pub(crate) use plan::{Lacking, Situation, wanted};
+pub(crate) use plan::{Shortage, Situation, wanted};
 
 use crate::registry::Registry;
 use crate::slot::SlotState;
@@ -65,9 +65,9 @@ enum Stage {
     /// The driver was asked to start it.
     Ordered,
     Running,
-    /// The driver was asked to stop it, most recently at `told`.
+    /// The driver was asked to stop it, most recently at `requested_at`.
     Stopping {
-        told: Timestamp,
+        requested_at: Timestamp,
     },
 }
 
@@ -235,7 +235,7 @@ impl Workers {
     /// Returns workers to stop regardless of demand, including those for which the request has to be repeated.
     pub fn stop_overdue(&mut self, now: Timestamp) -> Vec<WorkerId> {
         let due = |worker: &Worker| match worker.stage {
-            Stage::Stopping { told } => told.plus_ms(STOP_RETRY_MS) <= now,
+            Stage::Stopping { requested_at } => requested_at.plus_ms(STOP_RETRY_MS) <= now,
             _ => worker.overdue_at(&self.options).is_some_and(|at| at <= now),
         };
         let due: Vec<WorkerId> =
@@ -279,18 +279,18 @@ impl Workers {
     /// Marks a worker as being stopped.
     pub fn stop(&mut self, id: &WorkerId, now: Timestamp) {
         if let Some(worker) = self.known.get_mut(id) {
-            worker.stage = Stage::Stopping { told: now };
+            worker.stage = Stage::Stopping { requested_at: now };
         }
     }
 
     /// Computes when to check the workers again.
-    pub fn plan_to_wake(&mut self, start_wanted: bool, now: Timestamp) {
+    pub fn schedule_wakeup(&mut self, start_wanted: bool, now: Timestamp) {
         let mut times = Vec::new();
         for worker in self.known.values() {
             times.extend(worker.overdue_at(&self.options));
             times.extend(worker.idle_since.map(|since| since.plus_ms(self.options.idle_timeout_ms)));
             match worker.stage {
-                Stage::Stopping { told } => times.push(told.plus_ms(STOP_RETRY_MS)),
+                Stage::Stopping { requested_at } => times.push(requested_at.plus_ms(STOP_RETRY_MS)),
                 _ if worker.inherited => times.push(worker.absent_since.plus_ms(RETURN_MS)),
                 _ => {}
             }

@@ -21,7 +21,7 @@ use crate::body::Body;
 use crate::error::RestError;
 use crate::path::{Path, path_parameter};
 use crate::state::RestState;
-use crate::tenant::{COOKIE, COOKIE_AGE, Tenant, Who, identify, unknown_token};
+use crate::tenant::{COOKIE, COOKIE_AGE, Caller, Tenant, identify, unknown_token};
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -31,7 +31,7 @@ fn session_info(state: &RestState, principal: Principal) -> SessionInfo {
 }
 
 /// `GET /session`.
-pub(crate) async fn session(State(state): State<RestState>, Who(principal): Who) -> Json<SessionInfo> {
+pub(crate) async fn session(State(state): State<RestState>, Caller(principal): Caller) -> Json<SessionInfo> {
     Json(session_info(&state, principal))
 }
 
@@ -108,7 +108,7 @@ pub(crate) async fn tokens(Tenant(tenant): Tenant) -> Json<TokenList> {
 /// `POST /tokens`.
 pub(crate) async fn create_token(
     State(state): State<RestState>,
-    Who(principal): Who,
+    Caller(principal): Caller,
     Body(stated): Body<NewToken>,
 ) -> Answer<TokenCreated> {
     let lifetime_ms = stated.expires_in_seconds.map(|seconds| seconds.saturating_mul(1_000));
@@ -120,7 +120,7 @@ pub(crate) async fn create_token(
 /// `DELETE /tokens/:id`.
 pub(crate) async fn revoke_token(
     State(state): State<RestState>,
-    Who(principal): Who,
+    Caller(principal): Caller,
     Path(id): Path<String>,
 ) -> Answer<Empty> {
     state.dispatcher.revoke_token(&principal, path_parameter("tokenid", &id)?).await?;

@@ -90,8 +90,8 @@ pub(crate) async fn task_manager(
 }
 
 /// Returns the metrics of a TaskManager from its newest heartbeat. All its memory counts as what Flink calls the heap.
-fn figures_of(told: &BTreeMap<String, u64>) -> TaskManagerFigures {
-    let of = |name: &str| told.get(name).copied().unwrap_or(0);
+fn figures_of(reported: &BTreeMap<String, u64>) -> TaskManagerFigures {
+    let of = |name: &str| reported.get(name).copied().unwrap_or(0);
     TaskManagerFigures {
         heap_used: of("Status.JVM.Memory.Heap.Used"),
         heap_committed: of("Status.JVM.Memory.Heap.Committed"),

@@ -27,12 +27,12 @@ impl RestError {
     }
 
     /// Returns the error for a request that had no effect because there is no leader.
-    pub(crate) fn nobody_leads(error: impl Into<String>) -> Self {
+    pub(crate) fn no_leader(error: impl Into<String>) -> Self {
         Self { undone: true, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, error) }
     }
 
     /// Returns the error for an answer that cannot be serialized as JSON.
-    pub(crate) fn unshowable(error: &serde_json::Error) -> Self {
+    pub(crate) fn unserializable(error: &serde_json::Error) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the answer cannot be shown: {error}"))
     }
 

@@ -190,7 +190,7 @@ impl Gate {
         let (mut parts, body) = request.into_parts();
         let path = parts.uri.path_and_query().cloned().unwrap_or_else(|| PathAndQuery::from_static("/"));
         let uri = Uri::builder().scheme(self.options.tls.scheme()).authority(leader).path_and_query(path).build();
-        let Ok(uri) = uri else { return nobody(&format!("the leader's REST address \"{leader}\" is none")) };
+        let Ok(uri) = uri else { return unavailable(&format!("the leader's REST address \"{leader}\" is none")) };
         parts.uri = uri;
         parts.version = axum::http::Version::HTTP_11;
         // These headers were checked for this server's name. The leader has another one.
@@ -217,7 +217,7 @@ impl Gate {
                 }
                 self.bounded(Response::from_parts(parts, Body::new(body)), leads_still)
             }
-            Err(error) if error.is_connect() => nobody(&format!("the leader at {leader} is not reached")),
+            Err(error) if error.is_connect() => unavailable(&format!("the leader at {leader} is not reached")),
             Err(error) => unknown(&format!("the leader at {leader} did not answer ({error})")),
         }
     }
@@ -236,18 +236,18 @@ async fn answer(State(gate): State<Gate>, request: Request) -> Response {
     // Cloned, because a borrow held while waiting would prevent the lead from changing.
     let lead = gate.lead.borrow().clone();
     match lead {
-        Lead::Here(dispatcher) if dispatcher.is_sure_of_its_lead() => gate.lead(&dispatcher, request).await,
+        Lead::Here(dispatcher) if dispatcher.has_valid_lease() => gate.lead(&dispatcher, request).await,
         // It has lost contact with the group, so another member may lead.
         Lead::Here(_) | Lead::Nowhere if is_group_status(&request) => Json(group_info(&gate.group)).into_response(),
-        Lead::Here(_) => nobody("this JobManager does not hear of the others"),
+        Lead::Here(_) => unavailable("this JobManager does not hear of the others"),
         Lead::Elsewhere { .. } if request.headers().contains_key(FORWARDED) => {
-            nobody("the member that was taken for the leader does not lead")
+            unavailable("the member that was taken for the leader does not lead")
         }
         Lead::Elsewhere { addresses, .. } if !addresses.rest.is_empty() => gate.forward(&addresses.rest, request).await,
-        Lead::Elsewhere { member, .. } => {
-            nobody(&format!("member {member} leads and has no REST address: `millrace cluster readdress` gives it one"))
-        }
-        Lead::Nowhere => nobody("no JobManager leads at the moment"),
+        Lead::Elsewhere { member, .. } => unavailable(&format!(
+            "member {member} leads and has no REST address: `millrace cluster readdress` gives it one"
+        )),
+        Lead::Nowhere => unavailable("no JobManager leads at the moment"),
     }
 }
 
@@ -257,9 +257,9 @@ fn is_group_status(request: &Request) -> bool {
 }
 
 /// Returns the answer for a request that had no effect. The client should retry.
-fn nobody(reason: &str) -> Response {
+fn unavailable(reason: &str) -> Response {
     let text = format!("{reason}: try again in a moment; `millrace cluster status` shows the members");
-    RestError::nobody_leads(text).into_response()
+    RestError::no_leader(text).into_response()
 }
 
 /// Returns the answer for a request whose effect is unknown.

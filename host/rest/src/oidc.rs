@@ -68,8 +68,8 @@ struct Keys {
 impl Keys {
     /// Returns whether to fetch the keys again before looking for this key.
     fn is_stale_for(&self, kid: &str) -> bool {
-        let lacks = self.set.as_ref().is_none_or(|set| !kid.is_empty() && set.find(kid).is_none());
-        let age = if lacks { REFRESH_MIN } else { REFRESH_AFTER };
+        let is_missing = self.set.as_ref().is_none_or(|set| !kid.is_empty() && set.find(kid).is_none());
+        let age = if is_missing { REFRESH_MIN } else { REFRESH_AFTER };
         self.fetched_at.is_none_or(|at| at.elapsed() >= age)
     }
 }
@@ -206,10 +206,11 @@ impl Oidc {
     }
 
     async fn get<T: DeserializeOwned>(&self, url: &str) -> Result<T, String> {
-        let said = |error: reqwest::Error| format!("{url}: {}", error.without_url());
-        let mut answer = self.http.get(url).send().await.and_then(reqwest::Response::error_for_status).map_err(said)?;
+        let describe = |error: reqwest::Error| format!("{url}: {}", error.without_url());
+        let mut answer =
+            self.http.get(url).send().await.and_then(reqwest::Response::error_for_status).map_err(describe)?;
         let mut body = Vec::new();
-        while let Some(chunk) = answer.chunk().await.map_err(said)? {
+        while let Some(chunk) = answer.chunk().await.map_err(describe)? {
             if body.len() + chunk.len() > ANSWER_BYTES_MAX {
                 return Err(format!("{url} answers with more than {ANSWER_BYTES_MAX} bytes"));
             }

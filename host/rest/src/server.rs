@@ -73,14 +73,14 @@ impl RestServer {
     /// seconds. Streams of events end at once.
     pub async fn run(self, stop: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()> {
         let stopping = self.gate.stopping();
-        let mut told = stopping.subscribe();
+        let mut stop_requested = stopping.subscribe();
         let stop = async move {
             stop.await;
             stopping.send_replace(true);
         };
         let late = async {
             // An error means that the server has ended by itself.
-            let _ = told.wait_for(|stopping| *stopping).await;
+            let _ = stop_requested.wait_for(|stopping| *stopping).await;
             tokio::time::sleep(DRAIN_MAX).await;
         };
         let incoming = Incoming::new(self.listener, self.tls.acceptor());

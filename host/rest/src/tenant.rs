@@ -40,13 +40,13 @@ const TENANT: HeaderName = HeaderName::from_static("millrace-tenant");
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
     /// Everyone.
-    Anybody,
+    Public,
     /// Callers with at least this role.
     From(Role),
 }
 
 /// For what a client needs to know before it has a token.
-pub(crate) const ANYBODY: Access = Access::Anybody;
+pub(crate) const PUBLIC: Access = Access::Public;
 /// For everything that changes nothing.
 pub(crate) const VIEWER: Access = Access::From(Role::Viewer);
 /// For actions on jobs.
@@ -111,7 +111,7 @@ pub(crate) async fn identify(state: &RestState, token: &str) -> Result<Principal
 
 async fn principal_of(state: &RestState, headers: &HeaderMap, token: Option<&str>) -> Result<Principal, RestError> {
     let principal = match token {
-        _ if !state.options.authentication => Principal::anybody(),
+        _ if !state.options.authentication => Principal::anonymous(),
         None => return Err(no_token()),
         Some(token) => identify(state, token).await?,
     };
@@ -140,8 +140,8 @@ pub(crate) fn restricted(route: ApiMethodRouter<RestState>, access: Access) -> A
 
 async fn check(State(access): State<Access>, request: Request, next: Next) -> Response {
     let refused = match (access, request.extensions().get::<Asking>()) {
-        (Access::Anybody, Some(_)) => None,
-        (_, None) => Some(unasked()),
+        (Access::Public, Some(_)) => None,
+        (_, None) => Some(missing_auth_layer()),
         (Access::From(_), Some(Asking(Err(refused)))) => Some(refused.clone()),
         (Access::From(least), Some(Asking(Ok(principal)))) => {
             (principal.role < least).then(|| too_weak(principal, least))
@@ -162,21 +162,21 @@ fn too_weak(principal: &Principal, least: Role) -> RestError {
 }
 
 /// Returns the error for a route without the authentication layer, which is a bug in the server.
-fn unasked() -> RestError {
+fn missing_auth_layer() -> RestError {
     tracing::error!("a route is served without its authentication");
     RestError::new(StatusCode::INTERNAL_SERVER_ERROR, "Internal server error.")
 }
 
 /// The caller.
-pub(crate) struct Who(pub(crate) Principal);
+pub(crate) struct Caller(pub(crate) Principal);
 
-impl OperationInput for Who {}
+impl OperationInput for Caller {}
 
-impl<S: Send + Sync> FromRequestParts<S> for Who {
+impl<S: Send + Sync> FromRequestParts<S> for Caller {
     type Rejection = RestError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, RestError> {
-        let Asking(asking) = parts.extensions.get::<Asking>().ok_or_else(unasked)?;
+        let Asking(asking) = parts.extensions.get::<Asking>().ok_or_else(missing_auth_layer)?;
         asking.clone().map(Self)
     }
 }
@@ -190,7 +190,7 @@ impl FromRequestParts<RestState> for Tenant {
     type Rejection = RestError;
 
     async fn from_request_parts(parts: &mut Parts, state: &RestState) -> Result<Self, RestError> {
-        let Who(principal) = Who::from_request_parts(parts, state).await?;
+        let Caller(principal) = Caller::from_request_parts(parts, state).await?;
         Ok(Self(state.dispatcher.as_tenant(principal.tenant)))
     }
 }

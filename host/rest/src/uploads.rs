@@ -126,8 +126,8 @@ impl Uploads {
                 let (file, length) = self.write(field).await?;
                 // The semaphore is never closed.
                 let turn = self.whole.clone().acquire_owned().await;
-                let turn = turn.map_err(|closed| self.unkept(&Error::other(closed)))?;
-                let bytes = read(file, length).await.map_err(|error| self.unkept(&error))?;
+                let turn = turn.map_err(|closed| self.storage_error(&Error::other(closed)))?;
+                let bytes = read(file, length).await.map_err(|error| self.storage_error(&error))?;
                 return Ok(Upload { name, bytes, _turn: turn });
             }
         }
@@ -141,7 +141,7 @@ impl Uploads {
     async fn write(&self, mut field: Field<'_>) -> Result<(File, u64), RestError> {
         let folder = self.folder.clone();
         let file = tokio::task::spawn_blocking(move || tempfile::tempfile_in(folder)).await;
-        let file = file.map_err(Error::other).and_then(|file| file).map_err(|error| self.unkept(&error))?;
+        let file = file.map_err(Error::other).and_then(|file| file).map_err(|error| self.storage_error(&error))?;
         let mut file = File::from_std(file);
         file.set_max_buf_size(BUFFER_BYTES);
         let mut file = BufWriter::with_capacity(BUFFER_BYTES, file);
@@ -165,11 +165,11 @@ impl Uploads {
             let text = format!("The bundle has {length} bytes and may have {max}: rest.upload.size-max sets the limit");
             return Err(RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
         }
-        written.and(file.flush().await).map_err(|error| self.unkept(&error))?;
+        written.and(file.flush().await).map_err(|error| self.storage_error(&error))?;
         Ok((file.into_inner(), length))
     }
 
-    fn unkept(&self, error: &Error) -> RestError {
+    fn storage_error(&self, error: &Error) -> RestError {
         let folder = self.folder.display();
         let text = format!("The upload cannot be kept in {folder}, where data.dir is: {error}");
         RestError::new(StatusCode::INSUFFICIENT_STORAGE, text)

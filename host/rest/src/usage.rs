@@ -11,7 +11,7 @@ use crate::error::RestError;
 use crate::metrics::value::{Metrics, Value};
 use crate::path::Path;
 use crate::state::RestState;
-use crate::tenant::Who;
+use crate::tenant::Caller;
 
 /// KiB-milliseconds in a GiB-hour.
 const KIB_MS_PER_GIB_HOUR: f64 = 1_048_576.0 * 3_600_000.0;
@@ -46,7 +46,7 @@ pub(crate) fn metrics(usage: &millrace_metadata_core::TenantUsage) -> Metrics {
 /// `GET /tenants/:tenant/usage`. Callers can see the usage of their own tenant, and admins that of every tenant.
 pub(crate) async fn usage(
     State(state): State<RestState>,
-    Who(principal): Who,
+    Caller(principal): Caller,
     Path(name): Path<String>,
 ) -> Result<Json<TenantUsage>, RestError> {
     let absent = || RestError::not_found(format!("There is no tenant {name}."));

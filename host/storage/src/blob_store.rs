@@ -10,7 +10,7 @@ use millrace_types::{BlobKey, BlobKind, Digest, TenantId};
 use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 
-use crate::checkpoint::{remove_old, told};
+use crate::checkpoint::{remove_old, with_root_cause};
 use crate::{StorageLocation, digest_of};
 
 /// Age from which on an unfinished file counts as abandoned by its writer. A blob is written in seconds.
@@ -27,14 +27,14 @@ pub enum StorageError {
         cause: String,
     },
     /// A blob cannot be written.
-    #[error("cannot write the blob {blob}: {}; see to the disk, or to S3's address and keys, then try again", told(cause.as_ref()))]
+    #[error("cannot write the blob {blob}: {}; see to the disk, or to S3's address and keys, then try again", with_root_cause(cause.as_ref()))]
     Write {
         /// The blob, by its full name.
         blob: String,
         cause: Box<object_store::Error>,
     },
     /// A blob cannot be read.
-    #[error("cannot read the blob {blob}: {}; see to the disk, or to S3's address and keys, then try again", told(cause.as_ref()))]
+    #[error("cannot read the blob {blob}: {}; see to the disk, or to S3's address and keys, then try again", with_root_cause(cause.as_ref()))]
     Read {
         /// The blob, by its full name.
         blob: String,
@@ -55,14 +55,14 @@ pub enum StorageError {
         found: Digest,
     },
     /// A blob cannot be deleted.
-    #[error("cannot delete the blob {blob}: {}", told(cause.as_ref()))]
+    #[error("cannot delete the blob {blob}: {}", with_root_cause(cause.as_ref()))]
     Delete {
         /// The blob, by its full name.
         blob: String,
         cause: Box<object_store::Error>,
     },
     /// A folder of blobs cannot be listed.
-    #[error("cannot list the blobs below {prefix}: {}", told(cause.as_ref()))]
+    #[error("cannot list the blobs below {prefix}: {}", with_root_cause(cause.as_ref()))]
     List {
         /// The folder within the store.
         prefix: String,

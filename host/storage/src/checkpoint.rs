@@ -46,7 +46,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::StorageLocation;
 
 pub use error::CheckpointStoreError;
-pub(crate) use error::told;
+pub(crate) use error::with_root_cause;
 pub use metadata::METADATA_FILE;
 pub(crate) use path::StorePath;
 pub use ranged::RangedFile;

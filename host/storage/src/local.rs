@@ -86,7 +86,7 @@ enum Work {
     /// Checks whether there are files to delete, as the thread does after all other work.
     Sweep,
     #[cfg(test)]
-    Tell(std::sync::mpsc::Sender<()>),
+    Notify(std::sync::mpsc::Sender<()>),
 }
 
 impl LocalCopies {
@@ -318,9 +318,9 @@ impl Copier {
                 Work::Whole { number, key, file, checksum } => self.whole(&inner, number, key, &file, checksum),
                 Work::Sweep => {}
                 #[cfg(test)]
-                Work::Tell(who) => {
+                Work::Notify(waiter) => {
                     inner.sweep();
-                    let _ = who.send(());
+                    let _ = waiter.send(());
                 }
             }
             inner.sweep();

@@ -97,7 +97,7 @@ impl S3Options {
                 Key::Endpoint => of_all = Some(value),
                 // The environment must not change the bucket or the way to speak to the server.
                 Key::Bucket | Key::VirtualHostedStyleRequest | Key::ConditionalPut | Key::Client(_) => {}
-                key if keys.is_some() && is_of_credentials(&key) => {}
+                key if keys.is_some() && is_credential_key(&key) => {}
                 key => builder = builder.with_config(key, value),
             }
         }
@@ -124,7 +124,7 @@ impl S3Options {
 
 /// Returns whether an option is part of the credentials. They are not mixed: a session's token only fits the keys of
 /// that session.
-fn is_of_credentials(key: &Key) -> bool {
+fn is_credential_key(key: &Key) -> bool {
     matches!(
         key,
         Key::AccessKeyId

@@ -103,14 +103,14 @@ impl Gates {
     ///
     /// # Errors
     /// If the body fails.
-    pub async fn hear<B: GatedBody>(
+    pub async fn handle_orders<B: GatedBody>(
         &mut self,
         orders: Orders,
         now: Timestamp,
         protocol: &mut TaskProtocol,
         body: &mut B,
     ) -> Result<(), B::Error> {
-        protocol.hear(&orders, body).await?;
+        protocol.handle_orders(&orders, body).await?;
         let mut commands = Vec::new();
         for aborted in &orders.aborted {
             self.aligner.aborted(*aborted, &mut commands);

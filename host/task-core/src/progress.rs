@@ -122,7 +122,7 @@ pub struct ChainProgress {
     operators: Vec<Operator>,
     gates: Vec<Target>,
     /// Index of the first operator that may need a command.
-    first_stirred: usize,
+    first_changed: usize,
     outputs_ended: bool,
 }
 
@@ -135,7 +135,7 @@ impl ChainProgress {
             .iter()
             .map(|&node| topology::add_gate(&mut operators, node).ok_or(ProgressError::UnknownNode { node }))
             .collect::<Result<_, _>>()?;
-        Ok(Self { operators, gates, first_stirred: 0, outputs_ended: false })
+        Ok(Self { operators, gates, first_changed: 0, outputs_ended: false })
     }
 
     /// Applies an event. [`Self::next_command`] returns the resulting commands.
@@ -157,14 +157,14 @@ impl ChainProgress {
             Input::Pending { node, pending } => {
                 let at = self.position(node)?;
                 self.operators[at].pending = pending;
-                self.stir(at);
+                self.mark_changed(at);
             }
             Input::Emitted { node, watermark } => {
                 let at = self.emitter(node, Operator::emits_watermarks)?;
                 let operator = &mut self.operators[at];
                 if watermark > operator.emitted {
                     (operator.emitted, operator.generates_none) = (watermark, false);
-                    self.stir(at);
+                    self.mark_changed(at);
                 }
             }
         }
@@ -176,12 +176,12 @@ impl ChainProgress {
     /// Call this only after the last command was executed completely: downstream operators in the chain have processed
     /// everything that it made operators emit, and the emitted watermarks were [applied](Self::apply).
     pub fn next_command(&mut self) -> Option<Command> {
-        while let Some(operator) = self.operators.get_mut(self.first_stirred) {
+        while let Some(operator) = self.operators.get_mut(self.first_changed) {
             if let Some(idle) = operator.pass_status() {
                 let node = operator.id;
                 let feeds_outputs = operator.feeds_outputs;
                 for at in 0..operator.targets.len() {
-                    let target = self.operators[self.first_stirred].targets[at];
+                    let target = self.operators[self.first_changed].targets[at];
                     self.set_idle(target, idle);
                 }
                 if feeds_outputs {
@@ -193,14 +193,14 @@ impl ChainProgress {
                 return Some(command);
             }
             let Some(watermark) = operator.pass() else {
-                self.first_stirred += 1;
+                self.first_changed += 1;
                 continue;
             };
             let node = operator.id;
             let feeds_outputs = operator.feeds_outputs;
             let finished = operator.finished;
             for at in 0..operator.targets.len() {
-                let target = self.operators[self.first_stirred].targets[at];
+                let target = self.operators[self.first_changed].targets[at];
                 self.raise(target, watermark, finished);
             }
             if feeds_outputs {
@@ -242,19 +242,19 @@ impl ChainProgress {
         slot.watermark = slot.watermark.max(watermark);
         slot.ended |= ended;
         self.operators[target.operator].combine();
-        self.stir(target.operator);
+        self.mark_changed(target.operator);
     }
 
     fn set_idle(&mut self, target: Target, idle: bool) {
         self.operators[target.operator].inputs[target.slot].idle = idle;
         self.operators[target.operator].combine();
-        self.stir(target.operator);
+        self.mark_changed(target.operator);
     }
 
     fn set_generates_none(&mut self, node: NodeId, none: bool) -> Result<(), ProgressError> {
         let at = self.emitter(node, |operator| operator.generates_watermarks)?;
         self.operators[at].generates_none = none;
-        self.stir(at);
+        self.mark_changed(at);
         Ok(())
     }
 
@@ -267,8 +267,8 @@ impl ChainProgress {
         }
     }
 
-    fn stir(&mut self, operator: usize) {
-        self.first_stirred = self.first_stirred.min(operator);
+    fn mark_changed(&mut self, operator: usize) {
+        self.first_changed = self.first_changed.min(operator);
     }
 }
 

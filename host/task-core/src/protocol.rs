@@ -74,13 +74,13 @@ pub struct TaskProtocol {
 
 impl TaskProtocol {
     /// Returns whether a barrier, or the order to trigger a checkpoint, is new.
-    pub fn is_news(&self, checkpoint: CheckpointId) -> bool {
+    pub fn is_new(&self, checkpoint: CheckpointId) -> bool {
         self.newest.is_none_or(|newest| checkpoint > newest)
     }
 
     /// Returns whether the task waits for the savepoint after which the job stops. Meanwhile it processes nothing, and
-    /// passes its orders to [`Self::hear_standing`].
-    pub fn stands_still(&self) -> bool {
+    /// passes its orders to [`Self::handle_orders_paused`].
+    pub fn is_paused(&self) -> bool {
         self.stopping.is_some() && !self.has_stopped
     }
 
@@ -88,20 +88,20 @@ impl TaskProtocol {
     ///
     /// # Errors
     /// If the body fails.
-    pub async fn hear_standing<B: TaskBody>(
+    pub async fn handle_orders_paused<B: TaskBody>(
         &mut self,
         mut orders: Orders,
         body: &mut B,
     ) -> Result<Option<Orders>, B::Error> {
-        self.hear(&orders, body).await?;
+        self.handle_orders(&orders, body).await?;
         // These were executed.
         (orders.completed, orders.upgrade) = (None, None);
         self.put_aside.join(orders);
-        Ok((!self.stands_still()).then(|| std::mem::take(&mut self.put_aside)))
+        Ok((!self.is_paused()).then(|| std::mem::take(&mut self.put_aside)))
     }
 
     /// Executes orders about upgrades and earlier checkpoints.
-    pub(crate) async fn hear<B: TaskBody>(&mut self, orders: &Orders, body: &mut B) -> Result<(), B::Error> {
+    pub(crate) async fn handle_orders<B: TaskBody>(&mut self, orders: &Orders, body: &mut B) -> Result<(), B::Error> {
         self.newest = self.newest.max(orders.aborted.last().copied()).max(orders.aborted_upto);
         if let Some(order) = &orders.upgrade {
             body.upgrade(order).await?;
@@ -142,15 +142,15 @@ impl TaskProtocol {
     ///
     /// # Errors
     /// If the body fails.
-    pub async fn hear_reading<B: SourceBody>(&mut self, orders: Orders, body: &mut B) -> Result<(), B::Error> {
-        self.hear(&orders, body).await?;
+    pub async fn handle_orders_reading<B: SourceBody>(&mut self, orders: Orders, body: &mut B) -> Result<(), B::Error> {
+        self.handle_orders(&orders, body).await?;
         for barrier in orders.triggers.into_values() {
             // Checkpoints that arrive together with the order to end, and were triggered before it, see the source at
             // its current position.
             if orders.drain && barrier.kind == (SnapshotKind::Savepoint { stop: true }) {
                 body.drain().await?;
             }
-            if self.is_news(barrier.checkpoint) && (!body.has_ended() || body.ends_by_checkpoint()) {
+            if self.is_new(barrier.checkpoint) && (!body.has_ended() || body.ends_by_checkpoint()) {
                 self.take(&Arc::new(barrier), Alignment::default(), body).await?;
             }
         }
@@ -166,11 +166,11 @@ impl TaskProtocol {
     ///
     /// # Errors
     /// If the body fails.
-    pub async fn hear_ending<B: TaskBody>(&mut self, orders: Orders, body: &mut B) -> Result<bool, B::Error> {
-        self.hear(&orders, body).await?;
+    pub async fn handle_orders_ending<B: TaskBody>(&mut self, orders: Orders, body: &mut B) -> Result<bool, B::Error> {
+        self.handle_orders(&orders, body).await?;
         let is_committed = self.last.is_some_and(|last| Some(last) <= orders.completed);
         for barrier in orders.triggers.into_values() {
-            if !is_committed && !self.has_stopped && self.is_news(barrier.checkpoint) {
+            if !is_committed && !self.has_stopped && self.is_new(barrier.checkpoint) {
                 self.take(&Arc::new(barrier), Alignment::default(), body).await?;
             }
         }

@@ -26,7 +26,7 @@ pub struct SplitProgress {
 
 /// Idle timeout of a silent split, or of an operator without splits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Patience {
+enum IdleTimer {
     /// It never becomes idle.
     Endless,
     /// It becomes idle at this time.
@@ -40,7 +40,7 @@ enum Patience {
 #[derive(Debug, Clone)]
 struct Split {
     watermark: EventTime,
-    patience: Patience,
+    idle_timer: IdleTimer,
 }
 
 /// Combines the watermarks of an operator's splits.
@@ -51,7 +51,7 @@ pub struct SplitWatermarks {
     idle: bool,
     idle_timeout_ms: Option<u64>,
     /// Applies while there are no splits.
-    without_splits: Patience,
+    without_splits: IdleTimer,
 }
 
 impl SplitWatermarks {
@@ -63,7 +63,7 @@ impl SplitWatermarks {
             watermark: MIN_EVENT_TIME,
             idle: false,
             idle_timeout_ms,
-            without_splits: Patience::Endless,
+            without_splits: IdleTimer::Endless,
         };
         watermarks.without_splits = watermarks.counting_from(now_ms);
         watermarks
@@ -71,8 +71,8 @@ impl SplitWatermarks {
 
     /// Adds a split without a watermark, which waits to be read. A known split does not change.
     pub fn add(&mut self, split: u32) -> SplitProgress {
-        let patience = self.idle_timeout_ms.map_or(Patience::Endless, Patience::Paused);
-        self.splits.entry(split).or_insert(Split { watermark: MIN_EVENT_TIME, patience });
+        let idle_timer = self.idle_timeout_ms.map_or(IdleTimer::Endless, IdleTimer::Paused);
+        self.splits.entry(split).or_insert(Split { watermark: MIN_EVENT_TIME, idle_timer });
         self.combine()
     }
 
@@ -80,7 +80,7 @@ impl SplitWatermarks {
     pub fn remove(&mut self, split: u32, now_ms: u64) -> SplitProgress {
         if self.splits.remove(&split).is_some() && self.splits.is_empty() {
             // An idle operator stays idle.
-            self.without_splits = if self.idle { Patience::Over } else { self.counting_from(now_ms) };
+            self.without_splits = if self.idle { IdleTimer::Over } else { self.counting_from(now_ms) };
         }
         self.combine()
     }
@@ -88,37 +88,37 @@ impl SplitWatermarks {
     /// Marks an operator without splits as idle until some arrive, since it is unknown whether any will.
     pub fn rest(&mut self) -> SplitProgress {
         if self.splits.is_empty() {
-            self.without_splits = Patience::Over;
+            self.without_splits = IdleTimer::Over;
         }
         self.combine()
     }
 
     /// Notes that reading a split begins.
     pub fn read_begins(&mut self, split: u32, now_ms: u64) {
-        if let Some(Split { patience, .. }) = self.splits.get_mut(&split)
-            && let Patience::Paused(left_ms) = *patience
+        if let Some(Split { idle_timer, .. }) = self.splits.get_mut(&split)
+            && let IdleTimer::Paused(left_ms) = *idle_timer
         {
-            *patience = Patience::Until(now_ms.saturating_add(left_ms));
+            *idle_timer = IdleTimer::Until(now_ms.saturating_add(left_ms));
         }
     }
 
     /// Notes that reading a split pauses while it has more records.
     pub fn read_ends(&mut self, split: u32, now_ms: u64) {
-        if let Some(Split { patience, .. }) = self.splits.get_mut(&split)
-            && let Patience::Until(at_ms) = *patience
+        if let Some(Split { idle_timer, .. }) = self.splits.get_mut(&split)
+            && let IdleTimer::Until(at_ms) = *idle_timer
         {
-            *patience = Patience::Paused(at_ms.saturating_sub(now_ms));
+            *idle_timer = IdleTimer::Paused(at_ms.saturating_sub(now_ms));
         }
     }
 
     /// Notes that the operator emitted something for a split, which is therefore not idle. For an ended split this
     /// counts only if there is no other.
-    pub fn heard(&mut self, split: Option<u32>, now_ms: u64) -> SplitProgress {
-        let patience = self.counting_from(now_ms);
+    pub fn note_activity(&mut self, split: Option<u32>, now_ms: u64) -> SplitProgress {
+        let idle_timer = self.counting_from(now_ms);
         if self.splits.is_empty() {
-            self.without_splits = patience;
+            self.without_splits = idle_timer;
         } else if let Some(split) = split.and_then(|split| self.splits.get_mut(&split)) {
-            split.patience = patience;
+            split.idle_timer = idle_timer;
         }
         self.combine()
     }
@@ -139,30 +139,30 @@ impl SplitWatermarks {
 
     /// Returns when the next split, or the operator, becomes idle.
     pub fn next_deadline_ms(&self) -> Option<u64> {
-        let until = |patience: &Patience| if let Patience::Until(at_ms) = patience { Some(*at_ms) } else { None };
+        let until = |idle_timer: &IdleTimer| if let IdleTimer::Until(at_ms) = idle_timer { Some(*at_ms) } else { None };
         if self.splits.is_empty() {
             return until(&self.without_splits);
         }
-        self.splits.values().filter_map(|split| until(&split.patience)).min()
+        self.splits.values().filter_map(|split| until(&split.idle_timer)).min()
     }
 
     /// Marks splits as idle whose timeout has passed.
     pub fn on_time(&mut self, now_ms: u64) -> SplitProgress {
-        let expire = |patience: &mut Patience| {
-            if matches!(*patience, Patience::Until(at_ms) if at_ms <= now_ms) {
-                *patience = Patience::Over;
+        let expire = |idle_timer: &mut IdleTimer| {
+            if matches!(*idle_timer, IdleTimer::Until(at_ms) if at_ms <= now_ms) {
+                *idle_timer = IdleTimer::Over;
             }
         };
         if self.splits.is_empty() {
             expire(&mut self.without_splits);
         }
-        self.splits.values_mut().for_each(|split| expire(&mut split.patience));
+        self.splits.values_mut().for_each(|split| expire(&mut split.idle_timer));
         self.combine()
     }
 
     /// Returns the splits that are not idle.
     pub fn active(&self) -> impl Iterator<Item = u32> {
-        self.splits.iter().filter(|(_, split)| split.patience != Patience::Over).map(|(split, _)| *split)
+        self.splits.iter().filter(|(_, split)| split.idle_timer != IdleTimer::Over).map(|(split, _)| *split)
     }
 
     /// Returns the watermark of a split.
@@ -170,16 +170,17 @@ impl SplitWatermarks {
         self.splits.get(&split).map_or(MIN_EVENT_TIME, |split| split.watermark)
     }
 
-    fn counting_from(&self, now_ms: u64) -> Patience {
-        self.idle_timeout_ms.map_or(Patience::Endless, |timeout_ms| Patience::Until(now_ms.saturating_add(timeout_ms)))
+    fn counting_from(&self, now_ms: u64) -> IdleTimer {
+        self.idle_timeout_ms
+            .map_or(IdleTimer::Endless, |timeout_ms| IdleTimer::Until(now_ms.saturating_add(timeout_ms)))
     }
 
     fn combine(&mut self) -> SplitProgress {
-        let active = self.splits.values().filter(|split| split.patience != Patience::Over);
+        let active = self.splits.values().filter(|split| split.idle_timer != IdleTimer::Over);
         let least = active.map(|split| split.watermark).min();
         let idle = match least {
             Some(_) => false,
-            None if self.splits.is_empty() => self.without_splits == Patience::Over,
+            None if self.splits.is_empty() => self.without_splits == IdleTimer::Over,
             None => true,
         };
         let watermark = least.filter(|least| *least > self.watermark);

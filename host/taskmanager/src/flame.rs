@@ -124,7 +124,7 @@ mod tests {
         let request = FlameRequest { job, vertex, samples: 20, delay_ms: 10, depth_max: 2 };
         let found = sample(tasks, &request).await;
         answering.abort();
-        let told: Vec<_> = found
+        let reported: Vec<_> = found
             .subtasks
             .iter()
             .map(|(subtask, stacks)| {
@@ -140,7 +140,7 @@ mod tests {
             (1, vec![(FlameKind::Idle, String::new(), 20)]),
             (2, vec![(FlameKind::Host, String::new(), 20)]),
         ];
-        assert_eq!(told, expected);
+        assert_eq!(reported, expected);
     }
 
     #[test]

@@ -147,7 +147,7 @@ mod tests {
     use millrace_tls::PeerTls;
     use millrace_types::{Digest, Failure, FailureKind, LeaderEpoch, TenantId};
 
-    const PATIENCE: Duration = Duration::from_secs(30);
+    const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
     /// A JobManager that leads, or names the leader.
     struct JobManager(Result<LeaderEpoch, Option<String>>);
@@ -187,7 +187,7 @@ mod tests {
         let options = ControlServerOptions {
             listen: SocketAddr::from(([127, 0, 0, 1], 0)),
             heartbeat_interval: Duration::from_millis(50),
-            heartbeat_timeout: PATIENCE,
+            heartbeat_timeout: TEST_TIMEOUT,
             tls: PeerTls::default(),
         };
         ControlServer::bind(options, Arc::new(JobManager(leading.map(LeaderEpoch))), None).unwrap()
@@ -205,8 +205,8 @@ mod tests {
     fn leaders(jobmanagers: &[&ControlServer], timeout: Duration) -> Leaders {
         Leaders::new(&RemoteOptions {
             jobmanagers: jobmanagers.iter().map(|server| server.address().to_string()).collect(),
-            connect_timeout: PATIENCE,
-            heartbeat_timeout: PATIENCE,
+            connect_timeout: TEST_TIMEOUT,
+            heartbeat_timeout: TEST_TIMEOUT,
             registration_timeout: timeout,
             orphan_timeout: timeout,
             tls: PeerTls::default(),
@@ -217,10 +217,10 @@ mod tests {
     async fn a_leader_that_was_replaced_is_passed_by_and_members_that_came_later_are_known() {
         let old = start(Ok(3));
         let new = start(Ok(4));
-        let mut leaders = leaders(&[&old], PATIENCE);
+        let mut leaders = leaders(&[&old], TEST_TIMEOUT);
         leaders.learn(vec!["no address".to_owned(), new.address().to_string()]);
         for _ in 0..2 {
-            let found = leaders.find(&id(), LeaderEpoch(4), PATIENCE, RETRY_MIN).await.unwrap();
+            let found = leaders.find(&id(), LeaderEpoch(4), TEST_TIMEOUT, RETRY_MIN).await.unwrap();
             assert_eq!(found.jobmanager, new.address().to_string());
         }
         drop(new);
@@ -233,22 +233,22 @@ mod tests {
         let leader = start(Ok(1));
         let address = leader.address().to_string();
         let knows = start(Err(Some(address.clone())));
-        assert_eq!(find(&[&knows], PATIENCE).await.unwrap(), address);
+        assert_eq!(find(&[&knows], TEST_TIMEOUT).await.unwrap(), address);
         // A former leader that no longer listens, an invalid address, and JobManagers that name each other.
         let past = start(Err(None)).address().to_string();
-        let unsure = start(Err(None));
-        for named in [past, "no address".to_owned(), unsure.address().to_string()] {
+        let no_leader = start(Err(None));
+        for named in [past, "no address".to_owned(), no_leader.address().to_string()] {
             let mistaken = start(Err(Some(named)));
-            assert_eq!(find(&[&mistaken, &unsure, &leader], PATIENCE).await.unwrap(), address);
-            assert_eq!(find(&[&mistaken, &leader], PATIENCE).await.unwrap(), address);
+            assert_eq!(find(&[&mistaken, &no_leader, &leader], TEST_TIMEOUT).await.unwrap(), address);
+            assert_eq!(find(&[&mistaken, &leader], TEST_TIMEOUT).await.unwrap(), address);
         }
     }
 
     #[tokio::test]
     async fn the_search_ends_with_the_reason() {
-        let nobody = start(Err(Some("no address".to_owned())));
-        let error = find(&[&nobody], Duration::ZERO).await.unwrap_err();
+        let no_address = start(Err(Some("no address".to_owned())));
+        let error = find(&[&no_address], Duration::ZERO).await.unwrap_err();
         assert!(matches!(&error, TaskManagerError::Registration(ControlError::NotLeader { .. })), "{error}");
-        assert!(matches!(find(&[], PATIENCE).await, Err(TaskManagerError::NoJobManager)));
+        assert!(matches!(find(&[], TEST_TIMEOUT).await, Err(TaskManagerError::NoJobManager)));
     }
 }

@@ -125,7 +125,7 @@ impl TaskMetrics {
     /// Returns whether the task was waiting for output buffers until just now.
     pub(crate) fn has_just_waited_for_room(&self) -> bool {
         let now = self.began.elapsed();
-        self.lock_time().as_ref().is_some_and(|time| time.has_just_gone_on(now, Activity::Backpressured))
+        self.lock_time().as_ref().is_some_and(|time| time.has_just_switched(now, Activity::Backpressured))
     }
 
     fn lock_time(&self) -> MutexGuard<'_, Option<TimeAccount>> {

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use millrace_graph::{NativeConnector, NodeKind};
 use millrace_protocol::{
-    ACKNOWLEDGED_TOLD_MAX, PRESENCE_TASKS_MAX, Presence, ReaderPresence, SplitAssignment, SplitRequest, TaskDeployment,
+    PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, SplitAssignment, SplitRequest, TaskDeployment,
     TaskManagerRegistration, TaskOrder, TaskPresence, TaskReport, ToJobManager, ToTaskManager, split_digest,
 };
 use millrace_types::{AllocationId, AttemptId, CheckpointId, ExecutionState, JobId, SlotId};
@@ -35,7 +35,7 @@ impl PresenceTracker {
     }
 
     /// Records a message that is about to be sent to the JobManager.
-    pub(crate) fn heard(&mut self, message: &ToJobManager) {
+    pub(crate) fn record_sent(&mut self, message: &ToJobManager) {
         match message {
             ToJobManager::Register(registration) => self.registration = Some(registration.clone()),
             ToJobManager::OfferSlots { job, slots } => {
@@ -71,7 +71,7 @@ impl PresenceTracker {
     }
 
     /// Records a message from the JobManager.
-    pub(crate) fn told(&mut self, message: &ToTaskManager) {
+    pub(crate) fn record_received(&mut self, message: &ToTaskManager) {
         match message {
             ToTaskManager::Deploy { task, .. } => self.deployed(task),
             ToTaskManager::Cancel { attempt, .. } => self.canceling(|task| task.attempt == *attempt),
@@ -163,7 +163,7 @@ impl PresenceTracker {
     fn acknowledged(&mut self, attempt: AttemptId, checkpoint: CheckpointId) {
         let Some(task) = self.tasks.get_mut(&attempt) else { return };
         task.acknowledged.push(checkpoint);
-        let surplus = task.acknowledged.len().saturating_sub(ACKNOWLEDGED_TOLD_MAX);
+        let surplus = task.acknowledged.len().saturating_sub(REPORTED_ACKS_MAX);
         task.acknowledged.drain(..surplus);
     }
 

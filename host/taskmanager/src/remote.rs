@@ -102,7 +102,7 @@ impl Life {
             }
             self.newest = epoch;
             self.components.follow(connection.client.components());
-            let lost = self.converse(&mut connection, leaders).await;
+            let lost = self.exchange_messages(&mut connection, leaders).await;
             drop(connection);
             if self.handle.has_stopped() {
                 return lost;
@@ -128,7 +128,7 @@ impl Life {
             tokio::select! {
                 found = &mut finding => return found,
                 message = self.from_tasks.recv() => match message {
-                    Some(message) => self.tracker.heard(&message),
+                    Some(message) => self.tracker.record_sent(&message),
                     None => return Err(TaskManagerError::Stopped),
                 },
             }
@@ -137,14 +137,14 @@ impl Life {
 
     /// Introduces the TaskManager, then forwards messages in both directions until the connection ends. Neither
     /// direction waits for the other.
-    async fn converse(&mut self, connection: &mut Connection, leaders: &mut Leaders) -> String {
+    async fn exchange_messages(&mut self, connection: &mut Connection, leaders: &mut Leaders) -> String {
         let mut outgoing = VecDeque::from(self.tracker.introduction());
         let mut incoming: Option<ToTaskManager> = None;
         loop {
             tokio::select! {
                 event = connection.client.recv(), if incoming.is_none() => match event {
                     Ok(ControlEvent::Message(message)) => {
-                        self.tracker.told(&message);
+                        self.tracker.record_received(&message);
                         incoming = Some(*message);
                     }
                     Ok(ControlEvent::JobManagers(addresses)) => leaders.learn(addresses),
@@ -172,7 +172,7 @@ impl Life {
                 },
                 message = self.from_tasks.recv(), if outgoing.is_empty() => match message {
                     Some(message) => {
-                        self.tracker.heard(&message);
+                        self.tracker.record_sent(&message);
                         outgoing.push_back(message);
                     }
                     None => return TaskManagerError::Stopped.to_string(),

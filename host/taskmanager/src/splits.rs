@@ -25,7 +25,7 @@ pub(crate) const REQUEST_PAUSE_MS: u64 = 100;
 
 /// Time per held split, in milliseconds, after which the splits count as endless, and others are read beside them.
 /// Files always end.
-const PATIENCE_MS: u64 = 1_000;
+const SPLIT_WAIT_MS: u64 = 1_000;
 
 /// Maximum time that an idle split waits for its next read, in milliseconds.
 const IDLE_MS_MAX: u64 = 60_000;
@@ -119,7 +119,7 @@ impl SplitQueue {
     }
 
     /// Returns whether there is nothing to read until new splits are found.
-    pub(crate) fn is_resting(&self) -> bool {
+    pub(crate) fn awaits_discovery(&self) -> bool {
         self.grows && self.no_more && self.active.is_empty()
     }
 
@@ -127,7 +127,7 @@ impl SplitQueue {
     pub(crate) fn next_step(&mut self, now_ms: u64, is_ahead: impl Fn(SplitId) -> bool) -> Step {
         let asks = !self.requested && (self.grows || !self.no_more);
         let may_ask = asks && self.request_not_before_ms <= now_ms;
-        if may_ask && (self.active.iter().all(|split| split.ready_at_ms > now_ms) || self.is_impatient(now_ms)) {
+        if may_ask && (self.active.iter().all(|split| split.ready_at_ms > now_ms) || self.is_request_due(now_ms)) {
             self.requested = true;
             return Step::Request(std::mem::take(&mut self.finished));
         }
@@ -150,11 +150,11 @@ impl SplitQueue {
 
     /// Returns whether to request more splits although there are some to read: they have been read for so long that
     /// they seem endless, or all are requested from the start.
-    fn is_impatient(&self, now_ms: u64) -> bool {
-        let patience_ms = PATIENCE_MS.saturating_mul(self.active.len() as u64);
+    fn is_request_due(&self, now_ms: u64) -> bool {
+        let wait_ms = SPLIT_WAIT_MS.saturating_mul(self.active.len() as u64);
         match self.reading {
             Reading::Whole => false,
-            Reading::InTurns => now_ms.saturating_sub(self.changed_at_ms) >= patience_ms,
+            Reading::InTurns => now_ms.saturating_sub(self.changed_at_ms) >= wait_ms,
             Reading::Together => true,
         }
     }
@@ -162,7 +162,7 @@ impl SplitQueue {
     /// Returns whether more splits may arrive that start at the same time as the held ones, as those of an endless
     /// source do. This is soon known: when a split waits for records, or ends.
     pub(crate) fn expects_more(&self, now_ms: u64) -> bool {
-        let is_new = self.began_at_ms.is_none_or(|began_at_ms| now_ms < began_at_ms + PATIENCE_MS);
+        let is_new = self.began_at_ms.is_none_or(|began_at_ms| now_ms < began_at_ms + SPLIT_WAIT_MS);
         match self.reading {
             Reading::Whole => false,
             Reading::InTurns => !self.no_more && is_new && self.received == self.active.len() as u64,
@@ -242,7 +242,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
-    const NOBODY: fn(SplitId) -> bool = |_| false;
+    const NEVER: fn(SplitId) -> bool = |_| false;
 
     fn split(id: u32) -> (SplitId, Vec<u8>, Bytes) {
         (SplitId(id), vec![id as u8], Bytes::new())
@@ -255,75 +255,77 @@ mod tests {
     #[test]
     fn asks_once_reads_to_the_end_reports_and_asks_again() {
         let mut queue = SplitQueue::new(Reading::InTurns);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![]));
-        assert_eq!(queue.next_step(0, NOBODY), Step::Wait(None), "one request at a time");
+        assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
+        assert_eq!(queue.next_step(0, NEVER), Step::Wait(None), "one request at a time");
         queue.assign(vec![split(7)], false, 0);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Read);
+        assert_eq!(queue.next_step(0, NEVER), Step::Read);
         assert!(queue.front().unwrap().offset.is_empty());
         queue.read(Bytes::from_static(b"here"), ReadStatus::More, 0);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Read);
+        assert_eq!(queue.next_step(0, NEVER), Step::Read);
         assert_eq!(queue.front().unwrap().offset, "here");
         queue.read(Bytes::new(), ReadStatus::Finished, 0);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![SplitId(7)]));
+        assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![SplitId(7)]));
         queue.assign(vec![split(8)], true, 0);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Read);
+        assert_eq!(queue.next_step(0, NEVER), Step::Read);
         queue.read(Bytes::new(), ReadStatus::Finished, 0);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Done);
+        assert_eq!(queue.next_step(0, NEVER), Step::Done);
     }
 
     #[test]
     fn an_idle_split_lets_others_go_first_and_is_read_when_its_time_comes() {
         let mut queue = SplitQueue::new(Reading::InTurns);
         queue.assign(vec![split(1), split(2)], true, 0);
-        assert_eq!((queue.next_step(0, NOBODY), front(&queue)), (Step::Read, 1));
+        assert_eq!((queue.next_step(0, NEVER), front(&queue)), (Step::Read, 1));
         queue.read(Bytes::new(), ReadStatus::IdleMs(10), 0);
-        assert_eq!((queue.next_step(0, NOBODY), front(&queue)), (Step::Read, 2));
+        assert_eq!((queue.next_step(0, NEVER), front(&queue)), (Step::Read, 2));
         queue.read(Bytes::new(), ReadStatus::IdleMs(30), 0);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Wait(Some(10)));
-        assert_eq!((queue.next_step(10, NOBODY), front(&queue)), (Step::Read, 1));
+        assert_eq!(queue.next_step(0, NEVER), Step::Wait(Some(10)));
+        assert_eq!((queue.next_step(10, NEVER), front(&queue)), (Step::Read, 1));
         queue.read(Bytes::new(), ReadStatus::Finished, 10);
-        assert_eq!(queue.next_step(10, NOBODY), Step::Wait(Some(30)), "not done while a split is idle");
-        assert_eq!((queue.next_step(30, NOBODY), front(&queue)), (Step::Read, 2));
+        assert_eq!(queue.next_step(10, NEVER), Step::Wait(Some(30)), "not done while a split is idle");
+        assert_eq!((queue.next_step(30, NEVER), front(&queue)), (Step::Read, 2));
     }
 
     #[test]
     fn an_empty_answer_is_asked_again_but_not_in_a_hurry() {
         let mut queue = SplitQueue::new(Reading::InTurns);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![]));
+        assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
         queue.assign(vec![], false, 0);
-        assert_eq!(queue.next_step(1, NOBODY), Step::Wait(Some(REQUEST_PAUSE_MS)));
-        assert_eq!(queue.next_step(REQUEST_PAUSE_MS, NOBODY), Step::Request(vec![]));
+        assert_eq!(queue.next_step(1, NEVER), Step::Wait(Some(REQUEST_PAUSE_MS)));
+        assert_eq!(queue.next_step(REQUEST_PAUSE_MS, NEVER), Step::Request(vec![]));
         queue.assign(vec![split(1)], false, REQUEST_PAUSE_MS);
-        assert_eq!(queue.next_step(REQUEST_PAUSE_MS, NOBODY), Step::Read);
+        assert_eq!(queue.next_step(REQUEST_PAUSE_MS, NEVER), Step::Read);
     }
 
     #[test]
     fn a_reader_whose_splits_wait_asks_for_more() {
         let mut queue = SplitQueue::new(Reading::InTurns);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![]));
+        assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
         queue.assign(vec![split(1)], false, 0);
-        assert_eq!((queue.next_step(0, NOBODY), queue.expects_more(0)), (Step::Read, true));
+        assert_eq!((queue.next_step(0, NEVER), queue.expects_more(0)), (Step::Read, true));
         queue.read(Bytes::new(), ReadStatus::IdleMs(5_000), 0);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![]));
-        assert_eq!(queue.next_step(1, NOBODY), Step::Wait(Some(5_000)));
+        assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
+        assert_eq!(queue.next_step(1, NEVER), Step::Wait(Some(5_000)));
         queue.assign(vec![], false, 1);
-        assert_eq!(queue.next_step(1, NOBODY), Step::Wait(Some(1 + REQUEST_PAUSE_MS)), "others have not begun");
-        assert_eq!(queue.next_step(1 + REQUEST_PAUSE_MS, NOBODY), Step::Request(vec![]));
+        assert_eq!(queue.next_step(1, NEVER), Step::Wait(Some(1 + REQUEST_PAUSE_MS)), "others have not begun");
+        assert_eq!(queue.next_step(1 + REQUEST_PAUSE_MS, NEVER), Step::Request(vec![]));
         queue.assign(vec![split(2)], true, 200);
-        assert_eq!((queue.next_step(200, NOBODY), front(&queue), queue.expects_more(200)), (Step::Read, 2, false));
+        assert_eq!((queue.next_step(200, NEVER), front(&queue), queue.expects_more(200)), (Step::Read, 2, false));
         queue.read(Bytes::new(), ReadStatus::IdleMs(5_000), 200);
-        assert_eq!(queue.next_step(200, NOBODY), Step::Wait(Some(5_000)), "there are no more");
+        assert_eq!(queue.next_step(200, NEVER), Step::Wait(Some(5_000)), "there are no more");
     }
 
     #[test]
     fn a_reader_whose_splits_go_on_and_on_asks_for_more_unless_they_are_files() {
-        for (reading, expected) in [(Reading::Whole, vec![]), (Reading::InTurns, vec![PATIENCE_MS, 3 * PATIENCE_MS])] {
+        for (reading, expected) in
+            [(Reading::Whole, vec![]), (Reading::InTurns, vec![SPLIT_WAIT_MS, 3 * SPLIT_WAIT_MS])]
+        {
             let mut queue = SplitQueue::new(reading);
-            queue.next_step(0, NOBODY);
+            queue.next_step(0, NEVER);
             queue.assign(vec![split(1)], false, 0);
             let mut asked = Vec::new();
-            for now_ms in 0..4 * PATIENCE_MS {
-                match queue.next_step(now_ms, NOBODY) {
+            for now_ms in 0..4 * SPLIT_WAIT_MS {
+                match queue.next_step(now_ms, NEVER) {
                     Step::Read => queue.read(Bytes::new(), ReadStatus::More, now_ms),
                     Step::Request(_) => {
                         asked.push(now_ms);
@@ -333,47 +335,47 @@ mod tests {
                 }
             }
             assert_eq!(asked, expected, "{reading:?}");
-            assert!(!queue.expects_more(PATIENCE_MS));
+            assert!(!queue.expects_more(SPLIT_WAIT_MS));
         }
     }
 
     #[test]
     fn splits_that_belong_together_are_all_had_before_the_watermark_may_pass() {
         let mut queue = SplitQueue::new(Reading::Together);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![]));
+        assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
         queue.assign(vec![split(1)], false, 0);
-        assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![]), "before it reads");
-        assert_eq!(queue.next_step(0, NOBODY), Step::Read, "while it waits for the answer");
+        assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]), "before it reads");
+        assert_eq!(queue.next_step(0, NEVER), Step::Read, "while it waits for the answer");
         queue.read(Bytes::new(), ReadStatus::IdleMs(5_000), 0);
-        assert!(queue.expects_more(10 * PATIENCE_MS));
+        assert!(queue.expects_more(10 * SPLIT_WAIT_MS));
         queue.assign(vec![split(2)], true, 10);
         assert!(!queue.expects_more(10));
-        assert_eq!((queue.next_step(10, NOBODY), front(&queue)), (Step::Read, 2));
+        assert_eq!((queue.next_step(10, NEVER), front(&queue)), (Step::Read, 2));
         queue.read(Bytes::new(), ReadStatus::IdleMs(5_000), 10);
-        assert_eq!(queue.next_step(10, NOBODY), Step::Wait(Some(5_000)));
+        assert_eq!(queue.next_step(10, NEVER), Step::Wait(Some(5_000)));
         queue.wake(20);
-        assert_eq!(queue.next_step(20, NOBODY), Step::Read, "something has arrived");
+        assert_eq!(queue.next_step(20, NEVER), Step::Read, "something has arrived");
     }
 
     #[test]
     fn the_reader_of_a_source_that_grows_waits_for_more() {
         for (reading, asks_while_it_reads) in [(Reading::Whole, false), (Reading::Together, true)] {
             let mut queue = SplitQueue::new(reading).growing(true);
-            assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![]));
+            assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
             queue.assign(vec![split(1)], true, 0);
-            assert!(!queue.expects_more(0) && !queue.is_resting());
+            assert!(!queue.expects_more(0) && !queue.awaits_discovery());
             let asked = if asks_while_it_reads { Step::Request(vec![]) } else { Step::Read };
-            assert_eq!(queue.next_step(0, NOBODY), asked, "{reading:?}");
-            assert_eq!(queue.next_step(0, NOBODY), Step::Read);
+            assert_eq!(queue.next_step(0, NEVER), asked, "{reading:?}");
+            assert_eq!(queue.next_step(0, NEVER), Step::Read);
             queue.read(Bytes::new(), ReadStatus::Finished, 0);
             if !asks_while_it_reads {
-                assert_eq!(queue.next_step(0, NOBODY), Step::Request(vec![SplitId(1)]));
+                assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![SplitId(1)]));
             }
-            assert_eq!((queue.next_step(0, NOBODY), queue.is_resting()), (Step::Wait(None), true));
+            assert_eq!((queue.next_step(0, NEVER), queue.awaits_discovery()), (Step::Wait(None), true));
             queue.assign(vec![split(2)], true, 9_000);
-            assert!(!queue.is_resting());
+            assert!(!queue.awaits_discovery());
             queue.drain();
-            assert_eq!(queue.next_step(9_000, NOBODY), Step::Done);
+            assert_eq!(queue.next_step(9_000, NEVER), Step::Done);
         }
     }
 
@@ -383,7 +385,7 @@ mod tests {
         queue.assign(vec![split(1), split(2)], true, 0);
         let mut seen = Vec::new();
         for _ in 0..2 * POLLS_PER_TURN {
-            assert_eq!(queue.next_step(0, NOBODY), Step::Read);
+            assert_eq!(queue.next_step(0, NEVER), Step::Read);
             seen.push(front(&queue));
             queue.read(Bytes::new(), ReadStatus::More, 0);
         }
@@ -401,6 +403,6 @@ mod tests {
         queue.read(Bytes::new(), ReadStatus::Finished, 0);
         assert_eq!(queue.next_step(0, only(1)), Step::HeldBack(Some(10)));
         assert_eq!(queue.next_step(10, |_| true), Step::HeldBack(None));
-        assert_eq!((queue.next_step(10, NOBODY), front(&queue)), (Step::Read, 1));
+        assert_eq!((queue.next_step(10, NEVER), front(&queue)), (Step::Read, 1));
     }
 }

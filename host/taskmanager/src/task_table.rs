@@ -150,9 +150,9 @@ impl TaskTable {
         let task = self.tasks.get(&attempt).ok_or(StaleReason::UnknownAttempt)?;
         let sender = task.acknowledgements.get(&node).ok_or(StaleReason::OtherSource)?;
         sender.send_if_modified(|arrived| {
-            let is_news = received > *arrived;
+            let is_new = received > *arrived;
             *arrived = received.max(*arrived);
-            is_news
+            is_new
         });
         Ok(())
     }

@@ -44,7 +44,7 @@ impl TimeAccount {
     }
 
     /// Returns whether the subtask has only just changed from the activity `from` to another one.
-    pub(crate) fn has_just_gone_on(&self, now: Duration, from: Activity) -> bool {
+    pub(crate) fn has_just_switched(&self, now: Duration, from: Activity) -> bool {
         self.activity != from && self.before == from && now.saturating_sub(self.since) < MOMENT
     }
 
@@ -78,12 +78,12 @@ mod tests {
     fn what_was_done_until_now_is_known_for_a_moment() {
         let us = Duration::from_micros;
         let mut account = TimeAccount::new(us(0), Activity::Busy);
-        assert!(!account.has_just_gone_on(us(5), Activity::Backpressured));
+        assert!(!account.has_just_switched(us(5), Activity::Backpressured));
         account.switch(us(100), Activity::Backpressured);
-        assert!(!account.has_just_gone_on(us(105), Activity::Backpressured), "it waits still");
+        assert!(!account.has_just_switched(us(105), Activity::Backpressured), "it waits still");
         account.switch(us(900), Activity::Busy);
-        assert!(account.has_just_gone_on(us(905), Activity::Backpressured));
-        assert!(!account.has_just_gone_on(us(905), Activity::Idle));
-        assert!(!account.has_just_gone_on(us(1000), Activity::Backpressured));
+        assert!(account.has_just_switched(us(905), Activity::Backpressured));
+        assert!(!account.has_just_switched(us(905), Activity::Idle));
+        assert!(!account.has_just_switched(us(1000), Activity::Backpressured));
     }
 }

@@ -1,19 +1,21 @@
 //! Suggests known names of options, parameters and fields for unknown ones.
 
 /// Minimum similarity of two names, from 0 to 1: the one that clap uses for flags.
-const LIKENESS_MIN: f64 = 0.7;
+const SIMILARITY_MIN: f64 = 0.7;
 
 /// Returns the known name that is most similar to an unknown one, if any is similar enough. Recognizes typing errors,
 /// and names without their first parts.
 pub fn suggestion<'a>(unknown: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let unknown = unknown.to_ascii_lowercase();
-    let likeness = |known: &str| {
+    let similarity = |known: &str| {
         let known = known.to_ascii_lowercase();
         let is_its_end = known.strip_suffix(&unknown).is_some_and(|before| before.ends_with('.'));
         if is_its_end { 1.0 } else { strsim::normalized_damerau_levenshtein(&unknown, &known) }
     };
-    let known =
-        known.into_iter().map(|known| (likeness(known), known)).filter(|(likeness, _)| *likeness >= LIKENESS_MIN);
+    let known = known
+        .into_iter()
+        .map(|known| (similarity(known), known))
+        .filter(|(similarity, _)| *similarity >= SIMILARITY_MIN);
     known.max_by(|(one, _), (other, _)| one.total_cmp(other)).map(|(_, known)| known)
 }
 

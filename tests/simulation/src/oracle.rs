@@ -20,7 +20,7 @@ pub(crate) struct Facts {
     /// Checkpoints that it has acknowledged, whether or not the message arrived.
     pub(crate) acknowledged: BTreeSet<CheckpointId>,
     pub(crate) drained: bool,
-    pub(crate) told_other_code: bool,
+    pub(crate) received_other_code: bool,
     pub(crate) ended: Option<ExecutionState>,
 }
 
@@ -32,7 +32,7 @@ pub enum Doubt {
     /// A task was stopped.
     Canceled,
     /// A task continues from another checkpoint than the newest.
-    Behind,
+    Outdated,
     /// A source was asked to end before its input does.
     Drained,
     /// A task was asked to prepare other code.
@@ -101,22 +101,22 @@ impl Reconciling {
             if job != self.job || self.vertices.get(&vertex).is_none_or(|(recorded, _)| *recorded != attempt) {
                 continue;
             }
-            let goes_on = facts.began_with == self.newest
+            let continues = facts.began_with == self.newest
                 || self.newest.is_some_and(|newest| facts.acknowledged.contains(&newest))
                 || self.ended_before.contains(&(vertex, subtask));
             let doubts = [
                 (facts.ended == Some(ExecutionState::Failed), Doubt::Failed),
                 (facts.ended == Some(ExecutionState::Canceled), Doubt::Canceled),
                 (facts.drained, Doubt::Drained),
-                (facts.told_other_code, Doubt::OtherCode),
-                (!goes_on, Doubt::Behind),
+                (facts.received_other_code, Doubt::OtherCode),
+                (!continues, Doubt::Outdated),
             ];
             self.doubts.extend(doubts.into_iter().filter(|(holds, _)| *holds).map(|(_, doubt)| doubt));
             self.found.insert((vertex, subtask), (task_manager, facts.clone()));
         }
     }
 
-    fn hear(&mut self, now: Timestamp, input: &Input, why_missing: impl Fn(AttemptId) -> Doubt) {
+    fn observe(&mut self, now: Timestamp, input: &Input, why_missing: impl Fn(AttemptId) -> Doubt) {
         match input {
             Input::Start => self.until = Some(now.plus_ms(self.timeout_ms)),
             Input::TaskReported(report) => {
@@ -183,7 +183,7 @@ impl Oracle {
 
     /// Records an input before it reaches the JobMaster. `present` are the tasks on TaskManagers; `deployed` returns
     /// what was deployed.
-    pub(crate) fn hear(
+    pub(crate) fn observe(
         &mut self,
         now: Timestamp,
         input: &Input,
@@ -197,7 +197,7 @@ impl Oracle {
             return reconciling.presented(number, tasks);
         }
         let gone = &self.gone;
-        reconciling.hear(now, input, |task| match gone.get(&task) {
+        reconciling.observe(now, input, |task| match gone.get(&task) {
             _ if present(task) => Doubt::Late,
             Some(why) => *why,
             None if !deployed(task) => Doubt::NeverDeployed,
@@ -206,7 +206,7 @@ impl Oracle {
     }
 
     /// Checks the JobMaster's decision after the input; `adopted` is that decision, if it made one.
-    pub(crate) fn judge(&mut self, adopted: Option<(bool, &str)>) {
+    pub(crate) fn check_decision(&mut self, adopted: Option<(bool, &str)>) {
         let Some(reconciling) = &self.reconciling else {
             assert!(adopted.is_none(), "nothing is to be taken over: {adopted:?}");
             return;

@@ -76,7 +76,7 @@ pub(crate) enum Fault {
 
 /// A user's request at a planned time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wish {
+pub(crate) enum UserAction {
     Checkpoint,
     Savepoint,
     /// Switch to other code at a barrier.
@@ -129,7 +129,7 @@ pub(crate) struct Scenario {
     pub(crate) orphan_ms: u64,
     pub(crate) chances: Chances,
     pub(crate) faults: Vec<(u64, Fault)>,
-    pub(crate) wishes: Vec<(u64, Wish)>,
+    pub(crate) user_actions: Vec<(u64, UserAction)>,
     /// Time after which no more faults occur.
     pub(crate) calm_at: u64,
     windows: BTreeMap<(u16, i64), u32>,
@@ -168,7 +168,7 @@ impl Scenario {
             orphan_ms: rng.one_of(&[40, 400, 400]),
             chances: chances(rng),
             faults: Vec::new(),
-            wishes: Vec::new(),
+            user_actions: Vec::new(),
             calm_at,
             windows: BTreeMap::new(),
         };
@@ -191,19 +191,19 @@ impl Scenario {
             scenario.faults.push((rng.between(20, within), Fault::CrashJobManager));
         }
         for _ in 0..rng.one_of(&[0, 0, 1, 2]) {
-            let wish = rng.one_of(&[
-                Wish::Checkpoint,
-                Wish::Savepoint,
-                Wish::Upgrade,
-                Wish::Upgrade,
-                Wish::Rescale,
-                Wish::Rescale,
-                Wish::Drain,
+            let user_action = rng.one_of(&[
+                UserAction::Checkpoint,
+                UserAction::Savepoint,
+                UserAction::Upgrade,
+                UserAction::Upgrade,
+                UserAction::Rescale,
+                UserAction::Rescale,
+                UserAction::Drain,
             ]);
             // After a lost message nobody would stop the job.
-            let stops = matches!(wish, Wish::Rescale | Wish::Drain);
+            let stops = matches!(user_action, UserAction::Rescale | UserAction::Drain);
             if !(stops && scenario.chances.loss > 0) {
-                scenario.wishes.push((rng.between(15, within), wish));
+                scenario.user_actions.push((rng.between(15, within), user_action));
             }
         }
         scenario.windows = scenario.sizes();
@@ -243,7 +243,7 @@ impl Scenario {
             orphan_ms: 1_000,
             chances: Chances::default(),
             faults: if adaptive.is_some() { vec![(30, Fault::CrashTaskManager)] } else { Vec::new() },
-            wishes: if protocol == Protocol::Rescale { vec![(35, Wish::Rescale)] } else { Vec::new() },
+            user_actions: if protocol == Protocol::Rescale { vec![(35, UserAction::Rescale)] } else { Vec::new() },
             // The job has to stop before the end of its input.
             open_until: if protocol == Protocol::Rescale { 200 } else { 0 },
             calm_at: 0,

@@ -92,7 +92,7 @@ pub(crate) struct Task {
     uploads: Uploads,
     began_with: Option<CheckpointId>,
     drained: bool,
-    told_other_code: bool,
+    received_other_code: bool,
 }
 
 /// The result of a step.
@@ -125,7 +125,7 @@ impl Task {
             uploads: Uploads::new(&deployment),
             began_with: deployment.restore.as_ref().map(|restore| restore.checkpoint),
             drained: false,
-            told_other_code: false,
+            received_other_code: false,
             deployment,
         }
     }
@@ -138,7 +138,7 @@ impl Task {
             began_with: self.began_with,
             acknowledged: self.uploads.acknowledged.clone(),
             drained: self.drained,
-            told_other_code: self.told_other_code,
+            received_other_code: self.received_other_code,
             ended: None,
         }
     }
@@ -153,7 +153,7 @@ impl Task {
 
     pub(crate) fn order(&mut self, order: TaskOrder) {
         self.drained |= self.source.is_some() && matches!(order, TaskOrder::DrainSource);
-        self.told_other_code |= matches!(order, TaskOrder::PrepareUpgrade(_));
+        self.received_other_code |= matches!(order, TaskOrder::PrepareUpgrade(_));
         self.orders.put(order);
     }
 
@@ -165,13 +165,15 @@ impl Task {
 
     pub(crate) fn step(&mut self, env: &mut Env<'_>) -> Outcome {
         let wrote = self.uploads.work(env);
-        match self.go_on(env) {
+        match self.try_step(env) {
             Ok(Some(state)) => Outcome::Ended(state, None),
             Ok(None) if wrote => Outcome::Busy,
             Ok(None) => Outcome::Idle,
-            Err(Went::On) => Outcome::Busy,
-            Err(Went::Wrong(TaskError::Failed(failure))) => Outcome::Ended(ExecutionState::Failed, Some(failure)),
-            Err(Went::Wrong(TaskError::PeerGone)) => {
+            Err(EarlyReturn::On) => Outcome::Busy,
+            Err(EarlyReturn::Wrong(TaskError::Failed(failure))) => {
+                Outcome::Ended(ExecutionState::Failed, Some(failure))
+            }
+            Err(EarlyReturn::Wrong(TaskError::PeerGone)) => {
                 self.phase = Phase::Orphaned(env.now.plus_ms(PEER_GRACE_MS));
                 Outcome::Idle
             }
@@ -179,7 +181,7 @@ impl Task {
     }
 
     /// Takes one step. Returns an error if it did something, or if something went wrong.
-    fn go_on(&mut self, env: &mut Env<'_>) -> Result<Option<ExecutionState>, Went> {
+    fn try_step(&mut self, env: &mut Env<'_>) -> Result<Option<ExecutionState>, EarlyReturn> {
         match &self.phase {
             Phase::Deployed => {
                 for channel in &self.inputs.intake.channels {
@@ -190,7 +192,7 @@ impl Task {
                 }
                 self.report(ExecutionState::Initializing, env);
                 self.phase = Phase::Connecting;
-                Err(Went::On)
+                Err(EarlyReturn::On)
             }
             Phase::Connecting => {
                 let outputs = self.deployment.outputs.iter().flat_map(|output| &output.channels);
@@ -199,7 +201,7 @@ impl Task {
                     return Ok(None);
                 }
                 self.open(env)?;
-                Err(Went::On)
+                Err(EarlyReturn::On)
             }
             Phase::EndingAgain => {
                 if !self.inputs.discard(env)? {
@@ -209,41 +211,43 @@ impl Task {
                 Ok(Some(ExecutionState::Finished))
             }
             // After the barrier of a savepoint that stops the job, the task only handles orders.
-            Phase::Running | Phase::Concluding(false) if self.protocol.stands_still() => {
-                let Some(orders) = self.hear() else { return Ok(None) };
+            Phase::Running | Phase::Concluding(false) if self.protocol.is_paused() => {
+                let Some(orders) = self.take_orders() else { return Ok(None) };
                 let mut operators = operators!(self, env);
-                if let Some(put_aside) = at_once(self.protocol.hear_standing(orders, &mut operators))? {
-                    self.orders.give_back(put_aside);
+                if let Some(put_aside) = at_once(self.protocol.handle_orders_paused(orders, &mut operators))? {
+                    self.orders.requeue(put_aside);
                 }
                 self.conclude_if_ended(env);
-                Err(Went::On)
+                Err(EarlyReturn::On)
             }
             Phase::Running => {
-                let orders = self.hear();
+                let orders = self.take_orders();
                 let operators = operators!(self, env);
                 let busy = match &mut self.source {
                     Some(source) => source.run(orders, &mut self.protocol, operators)?,
                     None => self.inputs.run(orders, &mut self.protocol, operators)?,
                 };
                 self.conclude_if_ended(env);
-                if busy { Err(Went::On) } else { Ok(None) }
+                if busy { Err(EarlyReturn::On) } else { Ok(None) }
             }
             Phase::Concluding(false) if !self.protocol.awaits_checkpoint(&operators!(self, env)) => {
                 self.phase = Phase::Concluding(true);
-                Err(Went::On)
+                Err(EarlyReturn::On)
             }
             Phase::Concluding(false) => {
-                let Some(orders) = self.hear() else { return Ok(None) };
+                let Some(orders) = self.take_orders() else { return Ok(None) };
                 let operators = operators!(self, env);
                 let ends = match &mut self.source {
-                    Some(source) => at_once(self.protocol.hear_ending(orders, &mut SourceTask { source, operators })),
+                    Some(source) => {
+                        at_once(self.protocol.handle_orders_ending(orders, &mut SourceTask { source, operators }))
+                    }
                     None => {
                         let mut task = InputTask { intake: &mut self.inputs.intake, operators };
-                        at_once(self.protocol.hear_ending(orders, &mut task))
+                        at_once(self.protocol.handle_orders_ending(orders, &mut task))
                     }
                 };
                 self.phase = Phase::Concluding(ends?);
-                Err(Went::On)
+                Err(EarlyReturn::On)
             }
             Phase::Concluding(true) => {
                 self.chain.publish();
@@ -252,14 +256,14 @@ impl Task {
             }
             Phase::Orphaned(until) if *until <= env.now => {
                 let failure = Failure::new(FailureKind::TaskManagerLost, "the other end of a channel is gone");
-                Err(Went::Wrong(failure.into()))
+                Err(EarlyReturn::Wrong(failure.into()))
             }
             Phase::Orphaned(_) => Ok(None),
         }
     }
 
     /// Takes the JobMaster's orders.
-    fn hear(&mut self) -> Option<Orders> {
+    fn take_orders(&mut self) -> Option<Orders> {
         let orders = self.orders.take()?;
         if !orders.aborted.is_empty() {
             self.chain.give_up();
@@ -268,7 +272,7 @@ impl Task {
     }
 
     fn conclude_if_ended(&mut self, env: &mut Env<'_>) {
-        if self.chain.has_ended() && !self.protocol.stands_still() && matches!(self.phase, Phase::Running) {
+        if self.chain.has_ended() && !self.protocol.is_paused() && matches!(self.phase, Phase::Running) {
             let waits = self.protocol.awaits_checkpoint(&operators!(self, env));
             if waits {
                 env.outbound.push(ToJobManager::AwaitingCheckpoint { attempt: self.attempt() });
@@ -392,12 +396,12 @@ impl Task {
 }
 
 /// Why a step returned early: it did something, or something went wrong.
-enum Went {
+enum EarlyReturn {
     On,
     Wrong(TaskError),
 }
 
-impl From<TaskError> for Went {
+impl From<TaskError> for EarlyReturn {
     fn from(error: TaskError) -> Self {
         Self::Wrong(error)
     }

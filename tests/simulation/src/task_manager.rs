@@ -129,7 +129,7 @@ impl TaskManager {
     fn order(&mut self, attempt: AttemptId, order: TaskOrder) {
         if let Some(ended) = self.ended.get_mut(&attempt) {
             ended.drained |= matches!(order, TaskOrder::DrainSource);
-            ended.told_other_code |= matches!(order, TaskOrder::PrepareUpgrade(_));
+            ended.received_other_code |= matches!(order, TaskOrder::PrepareUpgrade(_));
         }
         if let Some(task) = self.tasks.get_mut(&attempt) {
             task.order(order);

@@ -26,7 +26,7 @@ use crate::oracle::Oracle;
 use crate::output::Output;
 use crate::plane::Plane;
 use crate::rng::Rng;
-use crate::scenario::{Fault, Scenario, Wish};
+use crate::scenario::{Fault, Scenario, UserAction};
 use crate::store::Store;
 use crate::task::Env;
 use crate::task_manager::TaskManager;
@@ -104,7 +104,7 @@ pub(crate) enum Event {
     },
     StartJobManager,
     Fault(Fault),
-    Wish(Wish),
+    UserAction(UserAction),
 }
 
 impl Event {
@@ -212,8 +212,8 @@ impl World {
         for (after, fault) in world.scenario.faults.clone() {
             world.schedule(after, Event::Fault(fault));
         }
-        for (after, wish) in world.scenario.wishes.clone() {
-            world.schedule(after, Event::Wish(wish));
+        for (after, user_action) in world.scenario.user_actions.clone() {
+            world.schedule(after, Event::UserAction(user_action));
         }
         world.upload_bundle();
         world.submit();
@@ -270,7 +270,7 @@ impl World {
             Event::Lost { task_manager, connection } => self.lost(task_manager, connection),
             Event::StartJobManager => self.start_job_manager(),
             Event::Fault(fault) => self.fault(fault),
-            Event::Wish(wish) => self.wish(wish),
+            Event::UserAction(user_action) => self.user_action(user_action),
         }
     }
 
@@ -332,7 +332,7 @@ impl World {
             outbound: &mut outbound,
         };
         let result = act(task_manager, &mut env);
-        outbound.into_iter().for_each(|message| self.say_to_job_manager(number, message));
+        outbound.into_iter().for_each(|message| self.send_to_job_manager(number, message));
         Some(result)
     }
 

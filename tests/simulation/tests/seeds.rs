@@ -16,7 +16,7 @@ const HAPPENS: [Takeover; 13] = [
     Ok(()),
     Err(Doubt::Failed),
     Err(Doubt::Canceled),
-    Err(Doubt::Behind),
+    Err(Doubt::Outdated),
     Err(Doubt::Drained),
     Err(Doubt::OtherCode),
     Err(Doubt::TaskManagerLost),

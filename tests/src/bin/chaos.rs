@@ -56,7 +56,7 @@ impl Asked {
     async fn run(&self, seed: u64, folder: &Path) -> Result<()> {
         let began = Instant::now();
         if self.are_stories {
-            stories::tell(&Story::new(seed), folder).await?;
+            stories::run(&Story::new(seed), folder).await?;
             println!("  every row is there once after {:.1} s\n", began.elapsed().as_secs_f64());
             return Ok(());
         }

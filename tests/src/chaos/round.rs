@@ -34,19 +34,19 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// Runs a plan with all files below a folder; reports events to `say`.
-pub async fn run(plan: &Plan, folder: &Path, say: &mut dyn FnMut(&str)) -> Result<Outcome> {
+/// Runs a plan with all files below a folder; reports events to `report`.
+pub async fn run(plan: &Plan, folder: &Path, report: &mut dyn FnMut(&str)) -> Result<Outcome> {
     let began = Instant::now();
-    let mut say = |text: &str| say(&format!("{:>7.2} s  {text}", began.elapsed().as_secs_f64()));
+    let mut report = |text: &str| report(&format!("{:>7.2} s  {text}", began.elapsed().as_secs_f64()));
     let mut job = Job::start(&plan.job, folder).await?;
-    say("the job is submitted");
+    report("the job is submitted");
     for fault in &plan.faults {
         job.reach(fault.when).await.with_context(|| fault.to_string())?;
         job.suffer(fault.harm).await.with_context(|| fault.to_string())?;
-        say(&fault.to_string());
+        report(&fault.to_string());
     }
     let records = job.finish().await?;
-    say(&format!("the job has finished with {records} records"));
+    report(&format!("the job has finished with {records} records"));
     job.check_output()?;
     let expected = Expected::of(plan.job.query, records, EVENTS_PER_SECOND)?;
     let rows = expected.compare(expected::committed_rows(Path::new(&job.output()))?)?;

@@ -78,7 +78,7 @@ pub struct Run {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Begin {
     /// The start of the input.
-    Anew,
+    Fresh,
     /// A savepoint of this story, by its number.
     Savepoint(usize),
     /// The newest checkpoint of the last cancelled job.
@@ -141,7 +141,7 @@ impl Sketch {
 
     fn run(&mut self, run: &Run) -> bool {
         let before = match run.begin {
-            Begin::Anew => Some(run.release),
+            Begin::Fresh => Some(run.release),
             Begin::Savepoint(number) => self.savepoints.get(number).copied(),
             Begin::NewestCheckpoint | Begin::OldestCheckpoint => self.checkpoint,
         };
@@ -185,7 +185,7 @@ impl Story {
 fn run(random: &mut StdRng, sketch: &Sketch) -> Run {
     let is_first = sketch.savepoints.is_empty() && sketch.checkpoint.is_none();
     let begin = match random.random_range(0..8) {
-        number if is_first || number == 0 => Begin::Anew,
+        number if is_first || number == 0 => Begin::Fresh,
         1 => Begin::OldestCheckpoint,
         2 | 3 => Begin::NewestCheckpoint,
         _ => Begin::Savepoint(random.random_range(0..=sketch.savepoints.len())),
@@ -249,7 +249,7 @@ impl fmt::Display for Run {
 impl fmt::Display for Begin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Anew => write!(f, "the beginning"),
+            Self::Fresh => write!(f, "the beginning"),
             Self::Savepoint(number) => write!(f, "savepoint {}", number + 1),
             Self::NewestCheckpoint => write!(f, "the newest checkpoint"),
             Self::OldestCheckpoint => write!(f, "the oldest checkpoint"),

@@ -139,7 +139,7 @@ impl Stage {
     fn snapshot(&self, begin: Begin) -> Result<Option<Snapshot>> {
         let retained = || self.retained().context("no checkpoint is left");
         let path = match begin {
-            Begin::Anew => return Ok(None),
+            Begin::Fresh => return Ok(None),
             Begin::Savepoint(number) => return Ok(Some(self.savepoints.get(number).context("a savepoint")?.clone())),
             Begin::NewestCheckpoint => retained()?.pop(),
             Begin::OldestCheckpoint => retained()?.into_iter().next(),
@@ -161,8 +161,8 @@ impl Stage {
     }
 
     async fn run(&mut self, run: &Run, from: Option<Snapshot>, length: Length) -> Result<()> {
-        let goes_on = from.as_ref().is_some_and(|from| self.end.as_ref() == Some(&from.path));
-        if !goes_on {
+        let continues = from.as_ref().is_some_and(|from| self.end.as_ref() == Some(&from.path));
+        if !continues {
             self.ledger.branch_off(from.as_ref().map(|from| from.branch))?;
         }
         let parallelism = run.parallelism.to_string();

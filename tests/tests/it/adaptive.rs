@@ -39,8 +39,8 @@ async fn wait_for_parallelism(cluster: &Processes, job: &str, parallelism: u32) 
 async fn a_job_goes_on_at_the_parallelism_that_its_slots_allow() -> Result<()> {
     let folder = tempfile::tempdir()?;
     // Even on a busy machine only the killed TaskManager counts as lost.
-    let patient = ["--file-root", "/", "-D", "heartbeat.timeout=10 s"];
-    let mut cluster = Processes::start(folder.path(), 3, 1, &patient).await?;
+    let long_timeouts = ["--file-root", "/", "-D", "heartbeat.timeout=10 s"];
+    let mut cluster = Processes::start(folder.path(), 3, 1, &long_timeouts).await?;
     let query = Query::start(&cluster, folder.path(), "q5", 3, &OPTIONS).await?;
     let job = query.job.clone();
     wait_for_parallelism(&cluster, &job, 3).await?;
@@ -53,7 +53,7 @@ async fn a_job_goes_on_at_the_parallelism_that_its_slots_allow() -> Result<()> {
 
     cluster.add_task_manager()?;
     wait_for_parallelism(&cluster, &job, 3).await?;
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     let figures = checkpoints::figures(&cluster.client, &job).await?;
     assert_eq!(figures.restored, 2, "{figures:?}");
     let history = cluster.client.exceptions(&job).await?.exception_history;

@@ -24,12 +24,12 @@ async fn applications_tell_what_their_jobs_do() -> Result<()> {
     cluster.wait_running(&runs).await?;
 
     let overview = get(&cluster, "/applications/overview").await?;
-    let told = |id: &str| {
+    let status_and_jobs = |id: &str| {
         let found = overview["applications"].as_array().into_iter().flatten().find(|entry| entry["id"] == id);
         found.map(|entry| (entry["status"].clone(), entry["jobs"].clone()))
     };
-    assert_eq!(told(&failed), Some((json!("FAILED"), json!({"FAILED": 1}))), "{overview:#}");
-    assert_eq!(told(&runs), Some((json!("RUNNING"), json!({"RUNNING": 1}))), "{overview:#}");
+    assert_eq!(status_and_jobs(&failed), Some((json!("FAILED"), json!({"FAILED": 1}))), "{overview:#}");
+    assert_eq!(status_and_jobs(&runs), Some((json!("RUNNING"), json!({"RUNNING": 1}))), "{overview:#}");
     let details = get(&cluster, &format!("/applications/{failed}")).await?;
     assert_eq!(details["jobs"][0]["jid"], failed);
     let entered = |status: &str| details["timestamps"][status].as_i64().unwrap_or(-1);

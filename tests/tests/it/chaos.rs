@@ -96,7 +96,7 @@ async fn what_people_do_in_any_order_leaves_every_record_once() -> Result<()> {
         let story = Story::new(seed);
         println!("{story}");
         let folder = tempfile::tempdir()?;
-        stories::tell(&story, folder.path()).await.with_context(|| story.to_string())?;
+        stories::run(&story, folder.path()).await.with_context(|| story.to_string())?;
     }
     Ok(())
 }

@@ -26,7 +26,7 @@ async fn a_drain_whose_savepoint_cannot_be_written_loses_nothing() -> Result<()>
     let target = folder.path().join("savepoints");
     std::fs::write(&target, "a file")?;
     let query = Query::start(&cluster, folder.path(), "wc", 4, &OPTIONS).await?;
-    query.go_on(&cluster, 2).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
 
     let outcome = drain(&cluster, &query.job, target.to_str().context("a path")?).await?;
     let Savepoint::Failed(why) = outcome else { anyhow::bail!("the savepoint cannot be complete: {outcome:?}") };

@@ -63,9 +63,9 @@ async fn events_follow_what_a_job_does_through_every_member_and_end_with_the_lea
     let address = cluster.job_managers[follower].rest.clone();
     let mut events = Events::listen(&address, "/events").await?;
     // The TaskManager may still be looking for the leader.
-    let overview = events.wait_for("overview", |told| told["slots-total"] == 2).await?;
+    let overview = events.wait_for("overview", |data| data["slots-total"] == 2).await?;
     assert_eq!(overview["jobs-running"], 0);
-    let has_one = |told: &Value| told["taskmanagers"].as_array().map(Vec::len) == Some(1);
+    let has_one = |data: &Value| data["taskmanagers"].as_array().map(Vec::len) == Some(1);
     events.wait_for("taskmanagers", has_one).await?;
     assert_eq!(events.wait_for("members", |_| true).await?["members"].as_array().map(Vec::len), Some(3));
     assert_eq!(events.wait_for("jobs", |_| true).await?["jobs"].as_array().map(Vec::len), Some(0));
@@ -83,14 +83,14 @@ async fn events_follow_what_a_job_does_through_every_member_and_end_with_the_lea
         first.push(of_job.next().await?.context("an event")?.0);
     }
     assert_eq!(first, ["job", "figures", "checkpoints", "exceptions"]);
-    let passes = |told: &Value| told["vertices"].as_object().is_some_and(|vertices| vertices.len() == 1);
-    let busy = |told: &Value| {
-        told["vertices"].as_object().into_iter().flatten().any(|(_, vertex)| vertex["busy"].as_f64() > Some(0.1))
+    let passes = |data: &Value| data["vertices"].as_object().is_some_and(|vertices| vertices.len() == 1);
+    let busy = |data: &Value| {
+        data["vertices"].as_object().into_iter().flatten().any(|(_, vertex)| vertex["busy"].as_f64() > Some(0.1))
     };
-    of_job.wait_for("figures", |told| passes(told) && busy(told)).await?;
-    of_job.wait_for("checkpoints", |told| told["counts"]["completed"].as_u64() >= Some(1)).await?;
+    of_job.wait_for("figures", |data| passes(data) && busy(data)).await?;
+    of_job.wait_for("checkpoints", |data| data["counts"]["completed"].as_u64() >= Some(1)).await?;
     cluster.client.cancel(&job).await?;
-    of_job.wait_for("job", |told| told["state"] == "CANCELED").await?;
+    of_job.wait_for("job", |data| data["state"] == "CANCELED").await?;
     events.wait_for("jobs", |event| job_is(event, &job, "CANCELED")).await?;
     let unknown = Events::ask(&http, &address, "/jobs/00000000000000000000000000000000/events").await?;
     assert_eq!(unknown.0, StatusCode::NOT_FOUND);

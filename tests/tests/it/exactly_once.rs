@@ -20,7 +20,7 @@ async fn gives_the_expected_rows(query: &'static str) -> Result<()> {
     for parallelism in [1, 4] {
         let place = folder.path().join(parallelism.to_string());
         let query = Query::start(&cluster, &place, query, parallelism, &OPTIONS).await?;
-        query.go_on(&cluster, 1).await?;
+        query.wait_for_checkpoints(&cluster, 1).await?;
         let victim = cluster.running(&query.job).await?;
         cluster.kill_task_manager(victim)?;
         cluster.add_task_manager()?;

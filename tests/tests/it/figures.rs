@@ -112,8 +112,11 @@ async fn figures_follow_a_job_that_is_held_up() -> Result<()> {
          lastCheckpointDuration"
     );
     let completed = |answer: &Value| values(answer).get("numberOfCompletedCheckpoints") > Some(&0.0);
-    let told = values(&until(&cluster, &checkpoints, completed).await?);
-    assert!(told["uptime"] > 0.0 && told["numRestarts"] == 0.0 && told["lastCheckpointDuration"] >= 0.0, "{told:?}");
+    let reported = values(&until(&cluster, &checkpoints, completed).await?);
+    assert!(
+        reported["uptime"] > 0.0 && reported["numRestarts"] == 0.0 && reported["lastCheckpointDuration"] >= 0.0,
+        "{reported:?}"
+    );
 
     process_and_edge(&cluster, &job, [&details.vertices[0].id, &details.vertices[1].id]).await?;
     shapes(&cluster, &job, &source, &sink).await?;
@@ -160,10 +163,10 @@ async fn process_and_edge(cluster: &Processes, job: &str, [source, sink]: [&Stri
     }
     let address = &cluster.job_managers[0].rest;
     let mut of_job = Events::listen(address, &format!("/jobs/{job}/events")).await?;
-    let flows = |told: &Value| told["vertices"][sink]["recordsInPerSecondFrom"][source].as_f64() > Some(0.0);
+    let flows = |reported: &Value| reported["vertices"][sink]["recordsInPerSecondFrom"][source].as_f64() > Some(0.0);
     of_job.wait_for("figures", flows).await?;
     let mut of_cluster = Events::listen(address, "/events").await?;
-    let reads = |told: &Value| told["jobs"][0]["records-per-second"].as_f64() > Some(0.0);
+    let reads = |reported: &Value| reported["jobs"][0]["records-per-second"].as_f64() > Some(0.0);
     of_cluster.wait_for("jobs", reads).await?;
     Ok(())
 }
@@ -336,8 +339,8 @@ async fn a_trap_and_a_deadline_count_for_the_operator_that_they_are_of() -> Resu
         assert_eq!(counted, expected.map(|count| vec![("breaks".to_owned(), count)]), "{fault}");
         let names = "0.breaks.sandbox.traps,0.breaks.sandbox.deadlinesExceeded";
         let path = format!("/jobs/{job}/vertices/{}/metrics?get={names}", details.vertices[0].id);
-        let told = values(&get(&cluster, &path).await?);
-        assert_eq!(names.split(',').map(|name| told[name]).collect::<Vec<_>>(), expected, "{fault}");
+        let reported = values(&get(&cluster, &path).await?);
+        assert_eq!(names.split(',').map(|name| reported[name]).collect::<Vec<_>>(), expected, "{fault}");
     }
     Ok(())
 }

@@ -57,10 +57,10 @@ impl Flink {
     /// Runs a command that must succeed, and returns its output.
     fn run(&self, arguments: &[&str]) -> Result<String> {
         let output = self.output(arguments)?;
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        let complaints = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "flink {arguments:?}: {said}\n{complaints}");
-        Ok(said)
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "flink {arguments:?}: {stdout}\n{stderr}");
+        Ok(stdout)
     }
 }
 
@@ -105,8 +105,8 @@ async fn the_command_line_of_flink_steers_jobs() -> Result<()> {
     assert!(listed.contains("No running jobs") && listed.contains("(FINISHED)"), "{listed}");
     assert!(listed.contains(&format!("{again} : ")) && listed.contains("(CANCELED)"), "{listed}");
     let refused = flink.output(&["cancel", &"f".repeat(32)])?;
-    let complaint = String::from_utf8_lossy(&refused.stderr);
-    assert!(!refused.status.success() && complaint.contains("not found"), "{complaint}");
+    let stderr = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && stderr.contains("not found"), "{stderr}");
     Ok(())
 }
 
@@ -124,8 +124,8 @@ async fn a_client_library_of_flinks_rest_api_has_its_session() -> Result<()> {
         .env("PYTHONPATH", python_packages()?)
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .output()?;
-    let complaints = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && output.stdout == b"ok\n", "{complaints}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && output.stdout == b"ok\n", "{stderr}");
     Ok(())
 }
 

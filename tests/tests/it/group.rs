@@ -18,7 +18,7 @@ pub(crate) const OPTIONS: [&str; 6] =
     ["--file-root", "/", "-D", "heartbeat.timeout=10 s", "-D", "jobmanager.adoption.timeout=20 s"];
 
 /// Short timeouts for tests with hanging processes, or with lost tasks that a new leader looks for.
-pub(crate) const IMPATIENT: [&str; 4] = ["--file-root", "/", "-D", "heartbeat.timeout=2 s"];
+pub(crate) const SHORT_TIMEOUTS: [&str; 4] = ["--file-root", "/", "-D", "heartbeat.timeout=2 s"];
 
 /// Starts a query that takes checkpoints and commits all the time.
 pub(crate) async fn run(cluster: &Jobs, folder: &Path, query: &'static str) -> Result<Query> {
@@ -38,7 +38,7 @@ async fn the_leader_dies_and_no_task_restarts() -> Result<()> {
     let queries = [run(&cluster, folder.path(), "q5").await?, run(&cluster, folder.path(), "wc").await?];
     let mut before = Vec::new();
     for query in &queries {
-        query.go_on(&cluster, 1).await?;
+        query.wait_for_checkpoints(&cluster, 1).await?;
         before.push(query.attempts(&cluster).await?);
     }
     for _ in 0..2 {
@@ -46,7 +46,7 @@ async fn the_leader_dies_and_no_task_restarts() -> Result<()> {
         cluster.job_managers[leader].kill()?;
         cluster.leader_after(leader).await?;
         for (query, before) in queries.iter().zip(&before) {
-            query.go_on(&cluster, 2).await?;
+            query.wait_for_checkpoints(&cluster, 2).await?;
             query.still_runs(&cluster).await?;
             assert_eq!(&query.attempts(&cluster).await?, before, "a task was restarted");
         }
@@ -61,15 +61,15 @@ async fn the_leader_dies_and_no_task_restarts() -> Result<()> {
 #[tokio::test]
 async fn jobs_survive_the_leader_with_a_task_manager_and_all_processes_at_once() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut cluster = Processes::start_group(folder.path(), 3, 3, 2, &IMPATIENT).await?;
+    let mut cluster = Processes::start_group(folder.path(), 3, 3, 2, &SHORT_TIMEOUTS).await?;
     let query = run(&cluster, folder.path(), "q8").await?;
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     let leader = cluster.leader().await?;
     let victim = cluster.running(&query.job).await?;
     cluster.job_managers[leader].kill()?;
     cluster.kill_task_manager(victim)?;
     cluster.add_task_manager()?;
-    query.go_on(&cluster, 2).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
     query.still_runs(&cluster).await?;
     let attempts = query.attempts(&cluster).await?;
     assert!(attempts.iter().all(|(attempt, _)| *attempt > 0), "the job restarted: {attempts:?}");
@@ -93,9 +93,9 @@ async fn jobs_survive_the_leader_with_a_task_manager_and_all_processes_at_once()
 #[tokio::test]
 async fn a_leader_that_stands_still_is_replaced_and_does_no_harm_when_it_wakes() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut cluster = Processes::start_group(folder.path(), 3, 3, 2, &IMPATIENT).await?;
+    let mut cluster = Processes::start_group(folder.path(), 3, 3, 2, &SHORT_TIMEOUTS).await?;
     let query = run(&cluster, folder.path(), "q5").await?;
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     let frozen = cluster.leader().await?;
     cluster.job_managers[frozen].freeze()?;
     // Its sockets still accept requests, so clients must use another member.
@@ -107,7 +107,7 @@ async fn a_leader_that_stands_still_is_replaced_and_does_no_harm_when_it_wakes()
     tokio::time::sleep(Duration::from_secs(10)).await;
     query.still_runs(&cluster).await?;
     cluster.job_managers[frozen].thaw()?;
-    query.go_on(&cluster, 2).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
     let rest = cluster.job_managers[frozen].rest.clone();
     cluster.agree().await?;
     // As a follower it now forwards requests to the leader.
@@ -121,13 +121,13 @@ async fn all_processes_are_restarted_one_after_the_other_under_load() -> Result<
     let mut cluster = Processes::start_group(folder.path(), 3, 3, 2, &OPTIONS).await?;
     let query = run(&cluster, folder.path(), "q5").await?;
     for which in 0..3 {
-        query.go_on(&cluster, 1).await?;
+        query.wait_for_checkpoints(&cluster, 1).await?;
         cluster.job_managers[which].terminate()?;
         cluster.start_job_manager(which, &[])?;
         cluster.leader().await?;
     }
     for _ in 0..3 {
-        query.go_on(&cluster, 1).await?;
+        query.wait_for_checkpoints(&cluster, 1).await?;
         cluster.task_managers.remove(0).terminate()?;
         cluster.add_task_manager()?;
         cluster.wait_running(&query.job).await?;
@@ -141,7 +141,7 @@ async fn a_group_of_one_grows_to_three_and_a_dead_member_is_replaced() -> Result
     let folder = tempfile::tempdir()?;
     let mut cluster = Processes::start_group(folder.path(), 1, 2, 2, &OPTIONS).await?;
     let query = run(&cluster, folder.path(), "q5").await?;
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     for id in [2, 3] {
         add(&mut cluster, id).await?;
     }
@@ -150,7 +150,7 @@ async fn a_group_of_one_grows_to_three_and_a_dead_member_is_replaced() -> Result
     cluster.job_managers[0].kill()?;
     let next = cluster.leader().await?;
     assert_ne!(next, 0);
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     query.still_runs(&cluster).await?;
     assert_eq!(query.attempts(&cluster).await?, before, "TaskManagers that were told of one member found the others");
     // A fourth member replaces the dead one.
@@ -177,7 +177,7 @@ async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()>
     let mut alone = Process::start(folder.path(), "standalone", &arguments)?;
     let jobs = Jobs::at(&alone.announced("http://")?)?;
     let query = run(&jobs, folder.path(), "q5").await?;
-    query.go_on(&jobs, 2).await?;
+    query.wait_for_checkpoints(&jobs, 2).await?;
     query.still_runs(&jobs).await?;
     alone.terminate()?;
 
@@ -189,7 +189,7 @@ async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()>
         add(&mut cluster, id).await?;
     }
     knows_all(&cluster).await?;
-    query.go_on(&cluster, 2).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
     query.still_runs(&cluster).await?;
     cluster.job_managers[0].kill()?;
     std::fs::remove_dir_all(&data)?;
@@ -197,7 +197,7 @@ async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()>
     let victim = cluster.running(&query.job).await?;
     cluster.kill_task_manager(victim)?;
     cluster.add_task_manager()?;
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     query.is_exact(&cluster).await
 }
 

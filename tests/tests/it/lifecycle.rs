@@ -118,8 +118,8 @@ async fn a_job_manager_ends_though_a_client_waits_for_rows() -> Result<()> {
     let request = format!("GET /v1/jobs/{job}/results?from=0&wait-ms=30000 HTTP/1.1");
     write!(client, "{request}\r\nHost: {}\r\n\r\n", cluster.address())?;
     cluster.client.job(&job).await?;
-    let told = Instant::now();
+    let requested_at = Instant::now();
     cluster.job_manager().terminate()?;
-    ensure!(told.elapsed() < Duration::from_secs(20), "it took {:?}", told.elapsed());
+    ensure!(requested_at.elapsed() < Duration::from_secs(20), "it took {:?}", requested_at.elapsed());
     Ok(())
 }

@@ -69,7 +69,7 @@ async fn task_managers_come_with_a_job_are_replaced_and_go_and_the_rows_are_exac
     let first = workers.processes()?;
     assert_eq!(first.len(), 2, "{first:?}");
 
-    query.go_on(&cluster, 2).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
     let (killed, pid) = first.iter().next().context("a TaskManager")?;
     workers::signal(*pid, Signal::KILL)?;
     let second = workers.wait_for(|now| now.len() == 2 && !now.contains_key(killed)).await?;
@@ -77,11 +77,11 @@ async fn task_managers_come_with_a_job_are_replaced_and_go_and_the_rows_are_exac
     checkpoints::wait_for(&cluster, &query.job, |figures| figures.restored > 0).await?;
     cluster.wait_running(&query.job).await?;
 
-    query.go_on(&cluster, 2).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
     query.still_runs(&cluster).await?;
     cluster.restart_job_manager().await?;
     cluster.wait_running(&query.job).await?;
-    query.go_on(&cluster, 2).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
     assert_eq!(workers.processes()?, second, "no second set was started");
     query.is_exact(&cluster).await?;
 

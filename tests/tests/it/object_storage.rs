@@ -69,7 +69,7 @@ impl InS3 {
         Ok(Command::new(millrace).args([command, "--json", "-m", &self.cluster.address()]).args(arguments).output()?)
     }
 
-    fn says(&self, command: &str, arguments: &[&str]) -> Result<Value> {
+    fn output_of(&self, command: &str, arguments: &[&str]) -> Result<Value> {
         let output = self.command(command, arguments)?;
         ensure!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
         Ok(serde_json::from_slice(&output.stdout)?)
@@ -92,7 +92,7 @@ impl InS3 {
         };
         arguments.extend([bundle.to_str().context("a path")?, "--", "--query", query, length, &number]);
         arguments.extend(["--events-per-second", &density, "--output", output.to_str().context("a path")?]);
-        Ok(self.says("run", &arguments)?["jobid"].as_str().context("no job")?.to_owned())
+        Ok(self.output_of("run", &arguments)?["jobid"].as_str().context("no job")?.to_owned())
     }
 
     /// Returns the names of all files below a prefix.
@@ -152,7 +152,7 @@ async fn a_job_whose_state_is_in_s3_survives_deaths_and_leaves_nothing() -> Resu
     s3.cluster.restart_job_manager().await?;
     s3.cluster.wait_running(&job).await?;
     checkpoints::wait_for(&s3.cluster, &job, |figures| figures.latest > next.latest).await?;
-    let stopped = s3.says("stop", &[&job, "-p", &s3.server.prefix("mine/savepoints")])?;
+    let stopped = s3.output_of("stop", &[&job, "-p", &s3.server.prefix("mine/savepoints")])?;
     let savepoint = stopped["location"].as_str().context("no location")?;
     let records = pace.end();
     let job = s3.run("q5", Input::Rest(savepoint, records), "4", &output)?;
@@ -185,7 +185,7 @@ async fn a_savepoint_in_s3_is_begun_with_and_disposed_of() -> Result<()> {
     ensure!(!outside.status.success() && refusal.contains("file.roots"), "{refusal}");
 
     let target = s3.server.prefix("mine/savepoints");
-    let stopped = s3.says("stop", &[&job, "-p", &target])?;
+    let stopped = s3.output_of("stop", &[&job, "-p", &target])?;
     let savepoint = stopped["location"].as_str().context("no location")?.to_owned();
     ensure!(stopped["status"] == "FINISHED" && savepoint.starts_with(&format!("{target}/savepoint-")), "{stopped}");
     // The bundle and the job's settings are read from S3 again.
@@ -197,7 +197,7 @@ async fn a_savepoint_in_s3_is_begun_with_and_disposed_of() -> Result<()> {
     Expected::of("wc", records, EVENTS_PER_SECOND)?.compare(committed_rows(&output)?)?;
 
     ensure!(!s3.names("mine/savepoints").await?.is_empty());
-    s3.says("savepoint", &["--dispose", &savepoint])?;
+    s3.output_of("savepoint", &["--dispose", &savepoint])?;
     ensure!(s3.names("mine/savepoints").await?.is_empty());
     let gone = s3.command("run", &["-s", &savepoint, repository::bundle("nexmark")?.to_str().context("a path")?])?;
     ensure!(!gone.status.success() && String::from_utf8_lossy(&gone.stderr).contains(&savepoint));

@@ -83,9 +83,9 @@ fn test(folder: &Path, address: &str, configuration: &Value) -> Result<String> {
         .env("PYTHONPATH", python_packages()?)
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .output()?;
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    ensure!(output.status.success(), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
-    Ok(said)
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    ensure!(output.status.success(), "{stdout}\n{}", String::from_utf8_lossy(&output.stderr));
+    Ok(stdout)
 }
 
 #[tokio::test]
@@ -121,8 +121,8 @@ async fn no_request_that_the_description_allows_or_forbids_is_answered_by_a_faul
         "parameters": parameters,
         "operations": [{ "include-operation-id": HARMFUL, "parameters": harmed }],
     });
-    let said = test(folder.path(), &cluster.address(), &configuration)?;
-    println!("seed {SEED}: {}", said.lines().rev().take(12).collect::<Vec<_>>().join("\n"));
+    let stdout = test(folder.path(), &cluster.address(), &configuration)?;
+    println!("seed {SEED}: {}", stdout.lines().rev().take(12).collect::<Vec<_>>().join("\n"));
     assert_eq!(cluster.client.job(&running).await?.state, JobStatus::Running);
     Ok(())
 }

@@ -11,7 +11,7 @@ use millrace_tests::process::PATIENCE;
 use millrace_tests::processes::Processes;
 use millrace_tests::wait;
 
-use crate::group::{IMPATIENT, OPTIONS, run};
+use crate::group::{OPTIONS, SHORT_TIMEOUTS, run};
 
 /// Starts a group whose members connect through relays.
 async fn start(folder: &std::path::Path, options: &[&str]) -> Result<(Processes, Network)> {
@@ -70,7 +70,7 @@ async fn a_leader_that_is_cut_off_from_its_peers_stops_before_another_one_leads(
     let folder = tempfile::tempdir()?;
     let (mut cluster, network) = start(folder.path(), &OPTIONS).await?;
     let query = run(&cluster, folder.path(), "q5").await?;
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     let before = query.attempts(&cluster).await?;
     for _ in 0..2 {
         let old = cluster.leader().await?;
@@ -79,7 +79,7 @@ async fn a_leader_that_is_cut_off_from_its_peers_stops_before_another_one_leads(
         let next = next_leader(&cluster, old).await?;
         let rest = cluster.job_managers[next].rest.clone();
         cluster.speak_to(&rest)?;
-        query.go_on(&cluster, 2).await?;
+        query.wait_for_checkpoints(&cluster, 2).await?;
         query.still_runs(&cluster).await?;
         assert_eq!(query.attempts(&cluster).await?, before, "a task was restarted");
         network.heal();
@@ -94,9 +94,9 @@ async fn a_leader_that_is_cut_off_from_its_peers_stops_before_another_one_leads(
 #[tokio::test]
 async fn a_leader_that_is_cut_off_with_a_task_manager_commits_nothing() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (mut cluster, network) = start(folder.path(), &IMPATIENT).await?;
+    let (mut cluster, network) = start(folder.path(), &SHORT_TIMEOUTS).await?;
     let query = run(&cluster, folder.path(), "q8").await?;
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     let old = cluster.leader().await?;
     let island = cluster.running(&query.job).await?;
     let process = cluster.task_managers.get(island).context("a TaskManager")?.id();
@@ -108,7 +108,7 @@ async fn a_leader_that_is_cut_off_with_a_task_manager_commits_nothing() -> Resul
     let rest = cluster.job_managers[next].rest.clone();
     cluster.speak_to(&rest)?;
     // The others have enough slots: the job continues without the isolated processes, whose tasks run on in vain.
-    query.go_on(&cluster, 2).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
     query.still_runs(&cluster).await?;
     network.heal();
     cluster.wait_for_slots(3, 6 - 2).await?;

@@ -26,15 +26,15 @@ async fn run_says_once_why_a_job_fails_again_and_again() -> Result<()> {
     let [first, second] = options;
     let arguments = ["run", "-m", &address, "-D", first, "-D", second, "-D", delay, &bundle, "--", "panic-at-1000"];
     let mut run = Process::launch(folder.path(), "run", &repository::millrace()?, &arguments.map(str::to_owned))?;
-    let said = "failed and is started again: ";
-    until("the failure to be told", async || Ok(run.log()?.contains(said).then_some(()))).await?;
+    let expected = "failed and is started again: ";
+    until("the failure to be told", async || Ok(run.log()?.contains(expected).then_some(()))).await?;
     let job = cluster.client.jobs().await?.jobs.remove(0).jid;
     let attempt = cluster.attempts(&job).await?[0].0;
     until("more failures", async || Ok((cluster.attempts(&job).await?[0].0 > attempt + 2).then_some(()))).await?;
     cluster.client.cancel(&job).await?;
     ensure!(!run.wait()?, "a job that was cancelled has not done what it was to do");
     let log = run.log()?;
-    ensure!(log.contains("panicked at record 1000") && log.matches(said).count() == 1, "{log}");
+    ensure!(log.contains("panicked at record 1000") && log.matches(expected).count() == 1, "{log}");
     Ok(())
 }
 

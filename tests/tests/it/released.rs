@@ -83,7 +83,7 @@ impl Later {
         all_are_tallied(&format!("{PLACE}/out/killed"), TALLIED_BY_THE_KILLED)
     }
 
-    async fn goes_on_from_savepoints(&self) -> Result<()> {
+    async fn resumes_from_savepoints(&self) -> Result<()> {
         let numbers = TALLIED.to_string();
         let output = format!("{PLACE}/out/tally");
         let from = savepoint("tally")?;
@@ -141,7 +141,7 @@ async fn what_a_release_left_goes_on() -> Result<()> {
         let name = release.display().to_string();
         let later = Later::start(&release).context(name.clone())?;
         later.ends_what_was_killed().await.context(name.clone())?;
-        later.goes_on_from_savepoints().await.context(name.clone())?;
+        later.resumes_from_savepoints().await.context(name.clone())?;
         later.runs_bundles().await.context(name)?;
     }
     fs::remove_dir_all(PLACE)?;

@@ -211,8 +211,8 @@ impl<C: Deref<Target = Jobs>> Session<C> {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let answer = self.ask(&recorded.method, path, self.body(recorded)).await?;
-            let goes_on = recorded.name.ends_with("completed") || recorded.name == "savepoint-disposal-status";
-            if !goes_on || !answer.2.contains("IN_PROGRESS") {
+            let continues = recorded.name.ends_with("completed") || recorded.name == "savepoint-disposal-status";
+            if !continues || !answer.2.contains("IN_PROGRESS") {
                 return Ok(answer);
             }
             ensure!(Instant::now() < deadline, "{}: {answer:?}", recorded.name);

@@ -101,7 +101,7 @@ pub(crate) async fn in_every_state<C: Deref<Target = Jobs>>(
         answers.iter().for_each(|(name, answer)| note_numbers(&name.replace(['0', '1'], "N"), answer, &mut numbers));
     }
     let zeros: Vec<_> =
-        numbers.iter().filter(|(path, told)| !**told && !may_be_zero(path)).map(|(path, _)| path).collect();
+        numbers.iter().filter(|(path, is_nonzero)| !**is_nonzero && !may_be_zero(path)).map(|(path, _)| path).collect();
     ensure!(zeros.is_empty(), "these are 0 in all states: {zeros:#?}");
     Ok(running)
 }
@@ -162,18 +162,18 @@ async fn walk_job<C: Deref<Target = Jobs>>(
         if let Some(found) = recording(&recorded.name, &session.ids)? {
             let mut wrong = Vec::new();
             compare(&recorded.name, &found, &answer, &mut wrong);
-            wrong.retain(|wrong| !is_excused(wrong, &answer, &details));
+            wrong.retain(|wrong| !is_exempt(wrong, &answer, &details));
             session.wrong.extend(wrong.into_iter().map(|wrong| format!("the {status} job: {wrong}")));
         }
         answers.insert(recorded.name.clone(), answer);
     }
-    says_what_it_did(&answers, &details)?;
+    check_reported_activity(&answers, &details)?;
     Ok(answers)
 }
 
 /// Returns whether a difference is expected: tasks that do not run have no current metrics, a single chain has no
 /// inputs, and a job may lack some kinds of checkpoints.
-fn is_excused(wrong: &str, answer: &Value, details: &JobDetails) -> bool {
+fn is_exempt(wrong: &str, answer: &Value, details: &JobDetails) -> bool {
     let is_over = answer["status"] == "deprecated" && details.vertices[0].status != ExecutionState::Running;
     let is_one = details.vertices.len() == 1;
     let of_checkpoint = wrong.contains("checkpoint") && (wrong.contains(".latest.") || wrong.contains(".tasks."));
@@ -197,7 +197,7 @@ fn expected(status: JobStatus) -> &'static [&'static str] {
     }
 }
 
-fn says_what_it_did(answers: &Answers, details: &JobDetails) -> Result<()> {
+fn check_reported_activity(answers: &Answers, details: &JobDetails) -> Result<()> {
     let answer = |name: &str| answers.get(name).cloned().unwrap_or_default();
     let job_answer = answer("job");
     let status = details.state;

@@ -17,7 +17,7 @@ const RESIDENT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 const RECORDS: u64 = 100_000;
 
 /// Waits until a job's second vertex has read [`RECORDS`] more records.
-async fn goes_on(cluster: &Processes, job: &str) -> Result<()> {
+async fn wait_for_progress(cluster: &Processes, job: &str) -> Result<()> {
     let before = read(&cluster.client.job(job).await?);
     cluster.wait_for(job, |details| read(details) > before + RECORDS).await?;
     Ok(())
@@ -35,7 +35,7 @@ async fn backpressure_bounds_memory_and_leaves_a_neighbour_its_share() -> Result
     let faulty = repository::bundle("faulty")?;
     let neighbour = cluster.run(&faulty, Run { args: vec!["passes"], ..Run::default() }).await?;
     cluster.wait_running(&neighbour).await?;
-    goes_on(&cluster, &neighbour).await?;
+    wait_for_progress(&cluster, &neighbour).await?;
 
     let slow = cluster.run(&faulty, Run { args: vec!["slow"], ..Run::default() }).await?;
     cluster.wait_running(&slow).await?;
@@ -52,7 +52,7 @@ async fn backpressure_bounds_memory_and_leaves_a_neighbour_its_share() -> Result
     assert!(operator.accumulated_backpressured_time == 0, "{operator:?}");
     assert!((operator.accumulated_idle_time as f64) < operator.accumulated_busy_time, "{operator:?}");
 
-    goes_on(&cluster, &neighbour).await?;
+    wait_for_progress(&cluster, &neighbour).await?;
 
     let task_manager = cluster.client.task_managers().await?.taskmanagers[0].id.clone();
     let names = ["Status.Shuffle.Netty.UsedMemory", "Status.Shuffle.Netty.TotalMemory", "Status.JVM.Memory.Heap.Used"];

@@ -12,12 +12,12 @@ use millrace_tests::process::{PATIENCE, POLL};
 use millrace_tests::repository;
 use serde_json::Value;
 
-type Heard = Arc<Mutex<Vec<Value>>>;
+type Received = Arc<Mutex<Vec<Value>>>;
 
-async fn take(State(heard): State<Heard>, Json(request): Json<Value>) -> Json<Value> {
+async fn take(State(received): State<Received>, Json(request): Json<Value>) -> Json<Value> {
     assert_eq!(request["resourceSpans"][0]["resource"]["attributes"][0]["value"]["stringValue"], "the-test");
     let spans = request["resourceSpans"][0]["scopeSpans"][0]["spans"].as_array().cloned().unwrap_or_default();
-    heard.lock().unwrap().extend(spans);
+    received.lock().unwrap().extend(spans);
     Json(Value::Object(serde_json::Map::new()))
 }
 
@@ -32,10 +32,10 @@ fn attribute<'a>(span: &'a Value, key: &str) -> &'a Value {
 
 #[tokio::test]
 async fn a_collector_hears_of_a_job_and_its_checkpoints() -> Result<()> {
-    let heard = Heard::default();
+    let received = Received::default();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
     let endpoint = format!("traces.reporter.otel.exporter.endpoint=http://{}", listener.local_addr()?);
-    let router = Router::new().route("/v1/traces", post(take)).with_state(heard.clone());
+    let router = Router::new().route("/v1/traces", post(take)).with_state(received.clone());
     tokio::spawn(async move { axum::serve(listener, router).await });
     let folder = tempfile::tempdir()?;
     let options = ["-D", &endpoint, "-D", "traces.reporter.otel.service.name=the-test", "--slots", "1"];
@@ -49,7 +49,7 @@ async fn a_collector_hears_of_a_job_and_its_checkpoints() -> Result<()> {
     let wait = async |condition: &dyn Fn(&[Value]) -> bool| {
         let deadline = Instant::now() + PATIENCE;
         loop {
-            let spans = heard.lock().unwrap().clone();
+            let spans = received.lock().unwrap().clone();
             if condition(&spans) {
                 return Ok(spans);
             }

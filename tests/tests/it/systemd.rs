@@ -170,8 +170,8 @@ fn systemd_finds_nothing_wrong() -> Result<()> {
         paths.push(path);
     }
     let output = Command::new(program).args(["verify", "--man=no"]).args(paths).output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    let ours: Vec<&str> = said.lines().filter(|line| line.contains("millrace")).collect();
-    assert!(ours.is_empty(), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let ours: Vec<&str> = stderr.lines().filter(|line| line.contains("millrace")).collect();
+    assert!(ours.is_empty(), "{stderr}");
     Ok(())
 }

@@ -15,16 +15,16 @@ const OPTIONS: [(&str, &str); 4] = [
 async fn windows_and_commits_go_on_under_the_next_leader() -> Result<()> {
     let folder = tempfile::tempdir()?;
     // Even on a busy machine, no task may count as lost.
-    let patient = ["--file-root", "/", "-D", "heartbeat.timeout=10 s", "-D", "jobmanager.adoption.timeout=20 s"];
-    let mut cluster = Processes::start(folder.path(), 2, 2, &patient).await?;
+    let long_timeouts = ["--file-root", "/", "-D", "heartbeat.timeout=10 s", "-D", "jobmanager.adoption.timeout=20 s"];
+    let mut cluster = Processes::start(folder.path(), 2, 2, &long_timeouts).await?;
     let query = Query::start(&cluster, folder.path(), "q5", 4, &OPTIONS).await?;
     for _ in 0..3 {
-        query.go_on(&cluster, 2).await?;
+        query.wait_for_checkpoints(&cluster, 2).await?;
         query.still_runs(&cluster).await?;
         cluster.restart_job_manager().await?;
         cluster.wait_running(&query.job).await?;
     }
-    query.go_on(&cluster, 1).await?;
+    query.wait_for_checkpoints(&cluster, 1).await?;
     let attempts = query.attempts(&cluster).await?;
     assert!(attempts.iter().all(|(attempt, _)| *attempt == 0), "{attempts:?}");
     query.is_exact(&cluster).await

@@ -115,17 +115,17 @@ async fn every_path_asks_who_it_is_for() -> Result<()> {
     for tenant in ["acme", "rival"] {
         admin.add_tenant(tenant).await?;
     }
-    let mut askers = vec![(None, None)];
+    let mut callers = vec![(None, None)];
     for role in [Role::Viewer, Role::Operator, Role::Developer] {
-        askers.push((Some(role), Some(token(&cluster, "acme", role).await?)));
+        callers.push((Some(role), Some(token(&cluster, "acme", role).await?)));
     }
-    askers.push((Some(Role::Admin), Some(ADMIN.to_owned())));
+    callers.push((Some(Role::Admin), Some(ADMIN.to_owned())));
     let operations = operations(&http, &address).await?;
     ensure!(operations.len() > 100, "{} operations", operations.len());
     let mut wrong = Vec::new();
     for operation in operations.iter().filter(|operation| !REFUSED_TO_ALL.contains(&operation.id.as_str())) {
         let path = filled(&operation.path, of_nothing);
-        for (role, token) in &askers {
+        for (role, token) in &callers {
             let (status, text) = ask(&http, &address, operation, &path, token.as_deref()).await?;
             let expected = match operation.least {
                 Some(_) if role.is_none() => Some(StatusCode::UNAUTHORIZED),
@@ -250,13 +250,13 @@ async fn the_command_line_goes_from_the_first_token_to_a_tenants_own() -> Result
     let developer = folder.path().join("developer");
     let cluster = Cluster::start(folder.path(), &ASKS)?;
     let first = wait::until("the first token is told", async || {
-        let said = std::fs::read_to_string(folder.path().join("standalone.out"))?;
-        Ok(said.split_whitespace().find(|word| word.starts_with("mrt_")).map(str::to_owned))
+        let printed = std::fs::read_to_string(folder.path().join("standalone.out"))?;
+        Ok(printed.split_whitespace().find(|word| word.starts_with("mrt_")).map(str::to_owned))
     })
     .await?;
     let address = cluster.address();
-    let homeless = millrace(Path::new("/dev/null"), Some(&first), &["list", "-m", &address])?;
-    assert!(homeless.contains("No jobs"), "{homeless}");
+    let without_home = millrace(Path::new("/dev/null"), Some(&first), &["list", "-m", &address])?;
+    assert!(without_home.contains("No jobs"), "{without_home}");
     let refused = millrace(&admin, None, &["list", "-m", &address]).err().context("no token was asked for")?;
     assert!(refused.to_string().contains("millrace login"), "{refused}");
 
@@ -280,9 +280,9 @@ async fn the_command_line_goes_from_the_first_token_to_a_tenants_own() -> Result
     assert!(foreign.to_string().contains("There is no tenant default"), "{foreign}");
 
     let shown = reqwest::Client::new().get(format!("http://{address}/jobmanager/config")).bearer_auth(&first);
-    let told = [std::fs::read_to_string(folder.path().join("standalone.log"))?, shown.send().await?.text().await?];
+    let texts = [std::fs::read_to_string(folder.path().join("standalone.log"))?, shown.send().await?.text().await?];
     for secret in [&first, &own] {
-        assert!(told.iter().all(|text| !text.contains(secret.as_str())), "a token is told");
+        assert!(texts.iter().all(|text| !text.contains(secret.as_str())), "a token is told");
     }
     Ok(())
 }

@@ -65,13 +65,13 @@ async fn processes_and_clients_without_the_clusters_certificates_are_refused() -
     // Clients that use HTTP, do not know the authority, or have no token.
     let address = cluster.job_managers[0].rest.clone();
     let client = |url: String, options: ClientOptions| Client::new(&url, &options);
-    let told = client(address.clone(), access.options().clone())?.jobs().await.err().context("HTTP was served")?;
-    assert!(told.to_string().contains("https://"), "{told}");
+    let error = client(address.clone(), access.options().clone())?.jobs().await.err().context("HTTP was served")?;
+    assert!(error.to_string().contains("https://"), "{error}");
     let unknown = ClientOptions { certificate_authority: None, ..access.options().clone() };
     assert!(client(format!("https://{address}"), unknown)?.jobs().await.is_err());
-    let nobody = ClientOptions { token: None, ..access.options().clone() };
-    let told = client(format!("https://{address}"), nobody)?.jobs().await.err().context("nobody was served")?;
-    assert!(told.is_status(401), "{told}");
+    let anonymous = ClientOptions { token: None, ..access.options().clone() };
+    let error = client(format!("https://{address}"), anonymous)?.jobs().await.err().context("nobody was served")?;
+    assert!(error.is_status(401), "{error}");
     let authority = access.options().certificate_authority.as_ref().and_then(|path| path.to_str()).context("a path")?;
     let listed = run_to_end(&["list", "-m", &format!("https://{address}"), "--certificate-authority", authority])?;
     assert!(!listed.0 && listed.1.contains("token"), "{}", listed.1);

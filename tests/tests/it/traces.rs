@@ -141,10 +141,10 @@ async fn a_cancellation_interrupts_a_guest_in_its_call() -> Result<()> {
     // Both subtasks are busy in the guests.
     let busy = |details: &millrace_client::api::JobDetails| details.vertices[0].metrics.accumulated_busy_time > 200.0;
     cluster.wait_for(&job, busy).await?;
-    let told = Instant::now();
+    let requested_at = Instant::now();
     cluster.client.cancel(&job).await?;
     cluster.wait_for(&job, |details| details.state == JobStatus::Canceled).await?;
-    println!("cancelled within {:?}", told.elapsed());
-    assert!(told.elapsed() < Duration::from_secs(60), "nothing but the deadline ended the call");
+    println!("cancelled within {:?}", requested_at.elapsed());
+    assert!(requested_at.elapsed() < Duration::from_secs(60), "nothing but the deadline ended the call");
     wait_for_no_traces(&cluster).await
 }

@@ -41,7 +41,7 @@ async fn what_a_task_commits_and_what_it_sends_on_are_both_exact_after_a_kill() 
             ("restart-strategy.fixed-delay.delay", "10 ms"),
         ];
         let mut query = Query::start(&cluster, &folder.path().join(unaligned), "wc-twice", 3, &options).await?;
-        query.go_on(&cluster, 1).await?;
+        query.wait_for_checkpoints(&cluster, 1).await?;
         let victim = cluster.running(&query.job).await?;
         cluster.kill_task_manager(victim)?;
         cluster.add_task_manager()?;

@@ -81,7 +81,10 @@ async fn checkpoints_that_the_jobmanager_does_not_find_do_not_count() -> Result<
     let first = checkpoints::wait_for(&jobs, &job, |figures| figures.failed >= 1).await?;
     let later = checkpoints::wait_for(&jobs, &job, |figures| figures.failed >= first.failed + 3).await?;
     assert_eq!(later.completed, first.completed, "a checkpoint with files that are not there counts");
-    let told = checkpoints::get(&jobs.client, &format!("/jobs/{job}/checkpoints")).await?.to_string();
-    assert!(told.contains("does not find it there") && told.contains("execution.checkpointing.dir"), "{told}");
+    let response = checkpoints::get(&jobs.client, &format!("/jobs/{job}/checkpoints")).await?.to_string();
+    assert!(
+        response.contains("does not find it there") && response.contains("execution.checkpointing.dir"),
+        "{response}"
+    );
     Ok(())
 }

@@ -177,9 +177,9 @@ async fn the_cluster_restarts_a_job_if_it_may_and_whoever_asked_can_go() -> Resu
         ..UpgradeRequest::default()
     };
     let trigger = cluster.client.upgrade(&old, &asked).await?.request_id;
-    let told = outcome(&cluster, &old, &trigger).await?;
-    ensure!(told.mode.as_deref() == Some(UPGRADE_BY_RESTART) && told.reason.is_some(), "{told:?}");
-    ensure!((&told.job_id, &told.location) == (&None, &None), "{told:?}");
+    let response = outcome(&cluster, &old, &trigger).await?;
+    ensure!(response.mode.as_deref() == Some(UPGRADE_BY_RESTART) && response.reason.is_some(), "{response:?}");
+    ensure!((&response.job_id, &response.location) == (&None, &None), "{response:?}");
     let asked = UpgradeRequest { may_restart: Some(true), ..asked };
     let refused = cluster.client.upgrade(&old, &asked).await;
     let text = refused.err().context("a restart without a place for the savepoint was accepted")?.to_string();
@@ -199,9 +199,12 @@ async fn the_cluster_restarts_a_job_if_it_may_and_whoever_asked_can_go() -> Resu
         ensure!(Instant::now() < deadline, "no job has taken the place of job {old}");
         tokio::time::sleep(POLL).await;
     };
-    let told = outcome(&cluster, &old, &trigger).await?;
-    ensure!(told.mode.as_deref() == Some(UPGRADE_BY_RESTART) && told.job_id.as_ref() == Some(&job.id), "{told:?}");
-    ensure!(told.location.is_some_and(|location| location.contains("savepoint-")));
+    let response = outcome(&cluster, &old, &trigger).await?;
+    ensure!(
+        response.mode.as_deref() == Some(UPGRADE_BY_RESTART) && response.job_id.as_ref() == Some(&job.id),
+        "{response:?}"
+    );
+    ensure!(response.location.is_some_and(|location| location.contains("savepoint-")));
     job.wait_for_rows_of(3).await?;
     let by_release = job.stop(&cluster).await?;
     ensure!(by_release.keys().eq(&[1, 3]), "{by_release:?}");

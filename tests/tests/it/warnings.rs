@@ -19,7 +19,7 @@ async fn files_of_an_endless_job_need_checkpoints() -> Result<()> {
          [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"forward\"\nformat = \"raw\"\n"
     );
     let bundle = write_bundle(folder.path(), &graph)?;
-    for (interval, told) in [(None, true), (Some("execution.checkpointing.interval=1 s"), false)] {
+    for (interval, warns) in [(None, true), (Some("execution.checkpointing.interval=1 s"), false)] {
         for json in [false, true] {
             let mut run = Command::new(repository::millrace()?);
             run.args(["run", "-d", "-m", &cluster.address()]).args(json.then_some("--json"));
@@ -27,7 +27,7 @@ async fn files_of_an_endless_job_need_checkpoints() -> Result<()> {
             let output = run.output()?;
             let text = String::from_utf8_lossy(&output.stdout);
             assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-            assert_eq!(text.contains("takes no checkpoints"), told, "{text}");
+            assert_eq!(text.contains("takes no checkpoints"), warns, "{text}");
         }
     }
     Ok(())

@@ -20,7 +20,7 @@ use crate::options::{ByteSize, Span, parse_options};
 use crate::{ConnectorError, PollStatus, Polled, Reach, SourceContext, SourceReader};
 
 /// Time limit for a response.
-const PATIENCE: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum wait that a reader reports, in milliseconds. A cancelled job may take that long to end.
 const IDLE_MS_MAX: u32 = 1_000;
@@ -94,7 +94,7 @@ impl SourceConnector for Options {
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
         context.reach.http.check_url(&self.url)?;
-        let requests = HttpGet::new(None, self.body_max.0 as usize, PATIENCE);
+        let requests = HttpGet::new(None, self.body_max.0 as usize, REQUEST_TIMEOUT);
         Ok(Box::new(Poller { options: *self, context, requests, due: Instant::now() }))
     }
 }

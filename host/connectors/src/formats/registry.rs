@@ -20,7 +20,7 @@ const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 const REFERENCES_MAX: usize = 100;
 
 /// Time limit of a request to the registry, and the number of attempts.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const ATTEMPTS: u32 = 3;
 
 /// The schema registry.
@@ -74,7 +74,7 @@ impl Registry {
             }
             _ => None,
         };
-        let requests = HttpGet::new(authorization, ANSWER_BYTES_MAX, PATIENCE);
+        let requests = HttpGet::new(authorization, ANSWER_BYTES_MAX, REQUEST_TIMEOUT);
         Ok(Self { language, url: options.url.trim_end_matches('/').to_owned(), requests })
     }
 
@@ -129,7 +129,7 @@ impl Registry {
         let mut last = String::new();
         for attempt in 0..ATTEMPTS {
             if attempt > 0 {
-                tokio::time::sleep(PATIENCE / 10).await;
+                tokio::time::sleep(REQUEST_TIMEOUT / 10).await;
             }
             match self.requests.get(&format!("{}{path}", self.url)).await {
                 Ok((StatusCode::OK, body)) => {

@@ -60,7 +60,7 @@ impl Coordinator {
 
     /// Starts to write the next pointer, unless the outcome of another one is open.
     pub(crate) fn persist_next(&mut self, job: &mut Job, out: &mut Vec<Command>) {
-        if self.unsettled().is_some() || !job.goes_on() {
+        if self.unsettled().is_some() || !job.is_ongoing() {
             return;
         }
         let stored = self.pending.values().find_map(|pending| match &pending.stage {
@@ -164,9 +164,9 @@ impl Coordinator {
             }
         }
         self.upgrade_overdue(job, out);
-        for (id, lacking) in late {
-            let have = if lacking == 1 { "has" } else { "have" };
-            let tasks = counted(lacking, "task");
+        for (id, missing) in late {
+            let have = if missing == 1 { "has" } else { "have" };
+            let tasks = counted(missing, "task");
             let why = format!("it was not complete after {timeout_ms} ms: {tasks} {have} not acknowledged it");
             self.checkpoint_failed(job, id, &why, out);
         }
@@ -325,8 +325,8 @@ fn notify(job: &Job, checkpoint: CheckpointId, complete: bool, out: &mut Vec<Com
         true => TaskOrder::CheckpointCompleted(checkpoint),
         false => TaskOrder::CheckpointAborted(checkpoint),
     };
-    let is_told = |task: &Task| job.subtask(*task).state != ExecutionState::Canceling;
-    for task in job.unfinished_tasks().into_iter().filter(is_told) {
+    let is_notified = |task: &Task| job.subtask(*task).state != ExecutionState::Canceling;
+    for task in job.unfinished_tasks().into_iter().filter(is_notified) {
         job.order(task, order.clone(), out);
     }
 }

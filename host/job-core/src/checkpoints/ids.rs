@@ -64,7 +64,7 @@ impl Coordinator {
         let wanted = job.spec.checkpoints.interval_ms.is_some() || !self.requests.is_empty();
         let wanted = wanted || self.upgrade_is_due();
         let due = self.ids.write.is_none_or(|(_, write)| write.is_err_and(|at| at <= job.now));
-        if wanted && due && job.goes_on() && self.ids.is_low() {
+        if wanted && due && job.is_ongoing() && self.ids.is_low() {
             let write = job.next_write();
             let upto = self.ids.next.saturating_add(BLOCK - 1);
             self.ids.write = Some((upto, Ok(write)));

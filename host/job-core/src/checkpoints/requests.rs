@@ -121,6 +121,6 @@ impl Coordinator {
     pub(crate) fn end_waits(&self, job: &Job) -> bool {
         let stops = self.stop.as_ref().is_some_and(|stop| stop.taken.is_none());
         let asked = stops || self.undrain.is_some() || self.pending.values().any(|pending| pending.request.is_some());
-        self.unsettled().is_some() || (asked && job.goes_on())
+        self.unsettled().is_some() || (asked && job.is_ongoing())
     }
 }

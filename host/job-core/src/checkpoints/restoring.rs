@@ -206,11 +206,11 @@ impl Coordinator {
         for kept in self.start_from.iter_mut().chain(&mut self.retained).filter(|kept| kept.id() == from) {
             kept.unreadable.insert(region);
         }
-        let mut told = failure.clone();
-        told.message = match self.best(region) {
+        let mut annotated = failure.clone();
+        annotated.message = match self.best(region) {
             Some(next) => format!("{}; the job goes back from checkpoint {from} to {}", failure.message, next.id()),
             None => format!("{}; no checkpoint before {from} is left to go back to", failure.message),
         };
-        Some(told)
+        Some(annotated)
     }
 }

@@ -15,7 +15,7 @@ use crate::task::Task;
 
 impl Coordinator {
     /// Does what checkpoints need after each step: reserves ids, writes pointers and triggers the next checkpoint.
-    pub(crate) fn go_on(&mut self, job: &mut Job, sources: &Sources, out: &mut Vec<Command>) {
+    pub(crate) fn advance(&mut self, job: &mut Job, sources: &Sources, out: &mut Vec<Command>) {
         self.reserve_ids(job, out);
         self.persist_next(job, out);
         self.take_upgrade(job, sources, out);
@@ -77,7 +77,7 @@ impl Coordinator {
             Stage::Reading(_, retry_at) => retry_at,
             _ => Some(pending.deadline),
         });
-        let ids = self.ids.retry_at().filter(|_| job.goes_on());
+        let ids = self.ids.retry_at().filter(|_| job.is_ongoing());
         pending.chain(due).chain(ids).chain(self.upgrade_deadline()).min()
     }
 
@@ -133,7 +133,7 @@ impl Coordinator {
 
     /// Replaces the checkpoints that wait for a task that has finished, since they cannot be completed. Once all
     /// sources of a region have finished, tasks with transactions wait for one more checkpoint.
-    pub(crate) fn finished_amid_checkpoints(&mut self, job: &mut Job, task: Task, out: &mut Vec<Command>) {
+    pub(crate) fn finished_during_checkpoints(&mut self, job: &mut Job, task: Task, out: &mut Vec<Command>) {
         let waits = |pending: &Pending| pending.awaited.contains(&task);
         let over: Vec<_> = self.pending.iter().filter(|(_, p)| waits(p)).map(|(id, _)| *id).collect();
         for id in over {
@@ -145,7 +145,7 @@ impl Coordinator {
             }
             self.abort(job, id, &format!("{} finished before it took part", job.task_name(task)), out);
         }
-        self.finished_amid_upgrade(task, out);
+        self.finished_during_upgrade(task, out);
         let tasks = job.tasks_of(job.region_of(task));
         let ended = |task: &Task| job.subtask(*task).state.is_terminal();
         let is_source = |task: &Task| job.is_source(*task);

@@ -155,7 +155,7 @@ impl Coordinator {
     }
 
     /// Stops waiting for the answer of a task that has finished, since it will run no more code.
-    pub(crate) fn finished_amid_upgrade(&mut self, task: Task, out: &mut Vec<Command>) {
+    pub(crate) fn finished_during_upgrade(&mut self, task: Task, out: &mut Vec<Command>) {
         if let Some(Upgrade { stage: UpgradeStage::Asking { awaited, .. }, .. }) = &mut self.upgrade
             && awaited.remove(&task)
             && awaited.is_empty()

@@ -23,7 +23,7 @@ impl JobCore {
         self.job.end_rescale(RescaleEnd::RequirementsUpdated);
         Arc::make_mut(&mut self.job.view.rescales).required();
         self.begin_rescale(RescaleCause::UpdateRequirement);
-        if self.job.goes_on() {
+        if self.job.is_ongoing() {
             self.request_slots_needed(out);
             self.release_surplus(out);
             self.end_rescale_if_nothing_changes();

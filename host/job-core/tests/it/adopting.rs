@@ -154,15 +154,15 @@ fn readers_go_on_with_what_they_have_and_get_what_nobody_has() {
     let mut finished = vec![SplitId(1)];
     harness.step(present(presence(1)));
     assert_eq!(harness.status(), JobStatus::Running);
-    let mut handed = Vec::new();
+    let mut assigned = Vec::new();
     for _ in 0..3 {
         let request = SplitRequest { attempt: source, node: NodeId(0), finished: std::mem::take(&mut finished) };
         let commands = harness.step(Input::SplitRequested(request));
         let [Command::AssignSplits { assignment, .. }] = &commands[..] else { panic!("{commands:?}") };
         finished.extend(assignment.splits.iter().map(|(id, _, _)| *id));
-        handed.extend(assignment.splits.iter().map(|(id, split, offset)| (id.0, split.clone(), offset.clone())));
+        assigned.extend(assignment.splits.iter().map(|(id, split, offset)| (id.0, split.clone(), offset.clone())));
     }
-    assert_eq!(handed, [(3, vec![3], "".into()), (4, vec![4], "".into())], "0, 1 and 2 are with readers, or read");
+    assert_eq!(assigned, [(3, vec![3], "".into()), (4, vec![4], "".into())], "0, 1 and 2 are with readers, or read");
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn an_open_request_is_answered_at_once() {
 
 #[test]
 fn without_checkpoints_the_splits_are_listed_and_compared() {
-    let told = |spec: JobSpec| {
+    let with_presence = |spec: JobSpec| {
         let mut harness = Harness::of(spec);
         assert_eq!(kinds(&harness.step(Input::Start)), ["enumerate"]);
         for subtask in 0..2 {
@@ -207,21 +207,21 @@ fn without_checkpoints_the_splits_are_listed_and_compared() {
         }
         harness
     };
-    let mut harness = told(recovered());
+    let mut harness = with_presence(recovered());
     harness.splits(0, SPLITS);
     assert_eq!(harness.status(), JobStatus::Running);
 
-    let mut harness = told(recovered());
+    let mut harness = with_presence(recovered());
     let enumeration = harness.enumeration(0);
     let others = Ok(vec![vec![0], vec![9], vec![2]].into());
     let commands = harness.step(Input::SplitsEnumerated { node: NodeId(0), enumeration, result: others });
     assert!(refused(&harness, &commands).contains("another split 1"));
 
-    let mut harness = told(recovered());
+    let mut harness = with_presence(recovered());
     let commands = harness.splits(0, 2);
     assert!(refused(&harness, &commands).contains("split 2, which there is not"));
 
-    let mut harness = told(recovered());
+    let mut harness = with_presence(recovered());
     let result = Err(failure("the folder is gone"));
     let enumeration = harness.enumeration(0);
     let commands = harness.step(Input::SplitsEnumerated { node: NodeId(0), enumeration, result });
@@ -266,8 +266,8 @@ fn one_doubt_is_enough_to_begin_again() {
         spoil(&mut second);
         let slots = [vec![offer("a", 0, 1)], second.slots.clone()].concat();
         let commands = harness.step(present(second));
-        let told = refused(&harness, &commands);
-        assert!(told.contains(reason), "{told:?} instead of {reason:?}");
+        let actual = refused(&harness, &commands);
+        assert!(actual.contains(reason), "{actual:?} instead of {reason:?}");
         let released = commands.iter().find_map(|command| match command {
             Command::ReleaseSlots { slots } => Some(slots.clone()),
             _ => None,

@@ -23,13 +23,13 @@ fn graph() -> JobGraph {
 }
 
 fn limits(commands: &[Command]) -> Vec<(u32, i64)> {
-    let told = commands.iter().map(|command| match command {
+    let sent = commands.iter().map(|command| match command {
         Command::Order { order: TaskOrder::LimitWatermark(WatermarkLimit { node, watermark_max }), .. } => {
             (node.0, *watermark_max)
         }
         other => panic!("{other:?}"),
     });
-    told.collect()
+    sent.collect()
 }
 
 /// Returns the job with all sources running, and the vertices of `a` and `b`.
@@ -45,7 +45,12 @@ fn running() -> (Harness, [usize; 2]) {
     (harness, vertices)
 }
 
-fn tell(harness: &mut Harness, vertices: [usize; 2], (node, subtask): (u32, u32), watermark: i64) -> Vec<Command> {
+fn report_watermark(
+    harness: &mut Harness,
+    vertices: [usize; 2],
+    (node, subtask): (u32, u32),
+    watermark: i64,
+) -> Vec<Command> {
     let attempt = harness.attempt(vertices[node as usize], subtask);
     harness.step(Input::WatermarkReached { attempt, node: NodeId(node), watermark })
 }
@@ -53,10 +58,10 @@ fn tell(harness: &mut Harness, vertices: [usize; 2], (node, subtask): (u32, u32)
 #[test]
 fn the_least_watermark_of_the_group_limits_all_at_most_once_in_the_interval() {
     let (mut harness, vertices @ [a, b]) = running();
-    assert_eq!(limits(&tell(&mut harness, vertices, (0, 0), 5_000)), [(0, 5_100), (0, 5_100), (1, 5_100)]);
-    assert_eq!(tell(&mut harness, vertices, (1, 0), 1_000), [], "the interval has not passed");
+    assert_eq!(limits(&report_watermark(&mut harness, vertices, (0, 0), 5_000)), [(0, 5_100), (0, 5_100), (1, 5_100)]);
+    assert_eq!(report_watermark(&mut harness, vertices, (1, 0), 1_000), [], "the interval has not passed");
     assert_eq!(limits(&harness.deadline()), [(0, 1_100), (0, 1_100), (1, 1_100)]);
-    assert_eq!(tell(&mut harness, vertices, (0, 0), 6_000), []);
+    assert_eq!(report_watermark(&mut harness, vertices, (0, 0), 6_000), []);
     harness.now = harness.now.plus_ms(5_000);
     assert_eq!(harness.step(Input::DeadlineReached), [], "nothing has changed");
     // A source that has ended holds nobody back.
@@ -72,14 +77,14 @@ fn the_least_watermark_of_the_group_limits_all_at_most_once_in_the_interval() {
 #[test]
 fn who_is_idle_holds_nobody_back() {
     let (mut harness, vertices) = running();
-    assert_eq!(limits(&tell(&mut harness, vertices, (0, 0), 5_000))[0], (0, 5_100));
-    tell(&mut harness, vertices, (1, 0), i64::MAX);
+    assert_eq!(limits(&report_watermark(&mut harness, vertices, (0, 0), 5_000))[0], (0, 5_100));
+    report_watermark(&mut harness, vertices, (1, 0), i64::MAX);
     harness.now = harness.now.plus_ms(1_000);
-    assert_eq!(limits(&tell(&mut harness, vertices, (0, 0), 9_000)), [(0, 9_100), (0, 9_100), (1, 9_100)]);
+    assert_eq!(limits(&report_watermark(&mut harness, vertices, (0, 0), 9_000)), [(0, 9_100), (0, 9_100), (1, 9_100)]);
     // All sources are idle: there is no limit.
-    tell(&mut harness, vertices, (0, 0), i64::MAX);
+    report_watermark(&mut harness, vertices, (0, 0), i64::MAX);
     assert_eq!(limits(&harness.deadline()), [(0, i64::MAX), (0, i64::MAX), (1, i64::MAX)]);
     // The source is active again, and far behind.
-    tell(&mut harness, vertices, (1, 0), 1_000);
+    report_watermark(&mut harness, vertices, (1, 0), 1_000);
     assert_eq!(limits(&harness.deadline()), [(0, 1_100), (0, 1_100), (1, 1_100)]);
 }

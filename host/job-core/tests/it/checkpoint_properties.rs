@@ -53,7 +53,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
         1 => which.clone().prop_map(Event::Decline),
         12 => (which.clone(), prop::bool::weighted(0.9)).prop_map(|(which, ok)| Event::Stored(which, ok)),
         20 => (which.clone(), prop::bool::weighted(0.9), prop::bool::weighted(0.8))
-            .prop_map(|(which, effect, told)| Event::Write(which, effect, told)),
+            .prop_map(|(which, effect, confirmed)| Event::Write(which, effect, confirmed)),
         8 => (which.clone(), prop::bool::weighted(0.8)).prop_map(|(which, ok)| Event::Read(which, ok)),
         6 => Just(Event::Listed),
         2 => which.clone().prop_map(Event::Fail),
@@ -142,7 +142,7 @@ fn apply(world: &mut World, event: &Event) {
                 .get(nth(storing.len(), *which))
                 .map(|checkpoint| Input::CheckpointStored { checkpoint: *checkpoint, result })
         }
-        Event::Write(which, effect, told) => world.snapshots.write(*which, *effect, *told),
+        Event::Write(which, effect, confirmed) => world.snapshots.write(*which, *effect, *confirmed),
         Event::Read(which, ok) => {
             let reading = &world.snapshots.reading;
             let checkpoint = reading.iter().nth(nth(reading.len(), *which)).copied();
@@ -243,10 +243,10 @@ fn the_events_lead_to_what_the_property_speaks_of() {
         *seen.entry("completed").or_default() += world.snapshots.completed;
         *seen.entry("restored").or_default() += world.snapshots.restored;
         *seen.entry("files deleted").or_default() += world.snapshots.files_deleted;
-        *seen.entry("untold files deleted").or_default() += world.snapshots.untold_deleted;
+        *seen.entry("untold files deleted").or_default() += world.snapshots.unreported_deleted;
         *seen.entry("merges").or_default() += world.snapshots.merges;
         *seen.entry("read back").or_default() += world.snapshots.read_back;
-        *seen.entry("gone back").or_default() += world.snapshots.gone_back;
+        *seen.entry("gone back").or_default() += world.snapshots.fallbacks;
         let savepoint = &world.core.view().checkpoints.latest_savepoint;
         *seen.entry("savepoints").or_default() += u32::from(savepoint.is_some());
     }

@@ -93,7 +93,7 @@ impl Cluster {
             memory_bytes: 0,
             allocated: vec![],
         };
-        self.tell_manager(resources::Input::Registered(registration));
+        self.send_to_manager(resources::Input::Registered(registration));
     }
 
     /// Kills a TaskManager's process without anybody noticing: its slots and tasks are gone.
@@ -107,15 +107,15 @@ impl Cluster {
     pub fn kill(&mut self, name: &str) {
         self.die(name);
         let reason = "its connection was closed".to_owned();
-        self.tell_manager(resources::Input::TaskManagerLost { task_manager: tm(name), reason });
+        self.send_to_manager(resources::Input::TaskManagerLost { task_manager: tm(name), reason });
     }
 
-    pub fn tell_job(&mut self, input: Input) {
+    pub fn send_to_job(&mut self, input: Input) {
         self.messages.push_back(Message::Job(input));
         self.deliver();
     }
 
-    pub fn tell_manager(&mut self, input: resources::Input) {
+    pub fn send_to_manager(&mut self, input: resources::Input) {
         self.messages.push_back(Message::Manager(input));
         self.deliver();
     }
@@ -123,7 +123,7 @@ impl Cluster {
     /// Advances the clock to the job's next deadline, which then passes.
     pub fn deadline(&mut self) {
         self.now = self.job.next_deadline().expect("there is a deadline");
-        self.tell_job(Input::DeadlineReached);
+        self.send_to_job(Input::DeadlineReached);
     }
 
     pub fn status(&self) -> JobStatus {
@@ -137,7 +137,7 @@ impl Cluster {
         }
         let failure = None;
         let figures = TaskFigures::default();
-        self.tell_job(Input::TaskReported(TaskReport {
+        self.send_to_job(Input::TaskReported(TaskReport {
             attempt,
             state,
             at: self.now,
@@ -160,7 +160,7 @@ impl Cluster {
             figures,
             accumulators: Default::default(),
         };
-        self.tell_job(Input::TaskReported(report));
+        self.send_to_job(Input::TaskReported(report));
     }
 
     /// Finishes all running tasks.
@@ -193,19 +193,19 @@ impl Cluster {
         match command {
             Ordered::RequestSlotFromTaskManager { request, .. } => {
                 assert!(self.granted.insert(request.allocation, request.slot.clone()).is_none());
-                self.send_job(Input::SlotsOffered(vec![(request.slot, request.allocation)]));
+                self.queue_for_job(Input::SlotsOffered(vec![(request.slot, request.allocation)]));
             }
             Ordered::FreeSlot { allocation, .. } => {
                 let Some(slot) = self.granted.remove(&allocation) else { return };
-                self.send_manager(resources::Input::SlotFreed { slot, allocation });
+                self.queue_for_manager(resources::Input::SlotFreed { slot, allocation });
             }
-            Ordered::NotifyLacking { needed, free, total, .. } => {
-                self.send_job(Input::SlotsLacking { needed, free, total });
+            Ordered::NotifyShortage { needed, free, total, .. } => {
+                self.queue_for_job(Input::SlotShortage { needed, free, total });
             }
             Ordered::NotifyTaskManagerLost { task_manager, reason, .. } => {
-                self.send_job(Input::TaskManagerLost { task_manager, reason });
+                self.queue_for_job(Input::TaskManagerLost { task_manager, reason });
             }
-            Ordered::NotifySlotsLost { allocations, .. } => self.send_job(Input::SlotsLost(allocations)),
+            Ordered::NotifySlotsLost { allocations, .. } => self.queue_for_job(Input::SlotsLost(allocations)),
             Ordered::StartWorker { worker } | Ordered::StopWorker { worker } => panic!("{worker}: there is no driver"),
             Ordered::RefuseTaskManager { task_manager, reason } => panic!("{task_manager}: {reason}"),
         }
@@ -215,20 +215,25 @@ impl Cluster {
         match command {
             Command::RequestSlots { count } => {
                 let tenant = TenantId::default_tenant();
-                self.send_manager(resources::Input::SlotsRequested { job: JOB, tenant, count, partly: self.partly });
+                self.queue_for_manager(resources::Input::SlotsRequested {
+                    job: JOB,
+                    tenant,
+                    count,
+                    partly: self.partly,
+                });
             }
             Command::AcceptSlot { slot, allocation } => {
-                self.send_manager(resources::Input::SlotAccepted { job: JOB, slot, allocation });
+                self.queue_for_manager(resources::Input::SlotAccepted { job: JOB, slot, allocation });
             }
             Command::RejectSlot { slot, allocation } => {
-                self.send_manager(resources::Input::SlotsReleased { slots: vec![(slot, allocation)] });
+                self.queue_for_manager(resources::Input::SlotsReleased { slots: vec![(slot, allocation)] });
             }
-            Command::ReleaseSlots { slots } => self.send_manager(resources::Input::SlotsReleased { slots }),
+            Command::ReleaseSlots { slots } => self.queue_for_manager(resources::Input::SlotsReleased { slots }),
             Command::EnumerateSplits { node, enumeration, .. } => {
-                self.send_job(Input::SplitsEnumerated { node, enumeration, result: Ok(vec![].into()) });
+                self.queue_for_job(Input::SplitsEnumerated { node, enumeration, result: Ok(vec![].into()) });
             }
             Command::PersistAttempts { write, .. } | Command::PersistStatus { write, .. } => {
-                self.send_job(Input::MetadataWritten { write });
+                self.queue_for_job(Input::MetadataWritten { write });
             }
             Command::Deploy { task_manager, task } => {
                 assert!(self.alive.contains(&task_manager), "a deployment to {task_manager}, which is dead");
@@ -250,17 +255,17 @@ impl Cluster {
                     figures,
                     accumulators: Default::default(),
                 };
-                self.send_job(Input::TaskReported(report));
+                self.queue_for_job(Input::TaskReported(report));
             }
             _ => {}
         }
     }
 
-    fn send_job(&mut self, input: Input) {
+    fn queue_for_job(&mut self, input: Input) {
         self.messages.push_back(Message::Job(input));
     }
 
-    fn send_manager(&mut self, input: resources::Input) {
+    fn queue_for_manager(&mut self, input: resources::Input) {
         self.messages.push_back(Message::Manager(input));
     }
 }

@@ -28,7 +28,7 @@ fn five_operators() -> JobGraph {
 
 fn started(task_managers: &[&str]) -> Cluster {
     let mut cluster = Cluster::new(five_operators(), RestartStrategy::None, task_managers);
-    cluster.tell_job(Input::Start);
+    cluster.send_to_job(Input::Start);
     cluster
 }
 

@@ -19,7 +19,7 @@ enum Event {
     Offer(u8),
     LoseSlot(u8),
     LoseTaskManager(u8),
-    Lacking,
+    Shortage,
     Splits {
         node: u32,
         ok: bool,
@@ -52,7 +52,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
         12 => (0..6u8).prop_map(Event::Offer),
         2 => (0..6u8).prop_map(Event::LoseSlot),
         2 => (0..3u8).prop_map(Event::LoseTaskManager),
-        1 => Just(Event::Lacking),
+        1 => Just(Event::Shortage),
         12 => (0..4u32, prop::bool::weighted(0.9), prop::bool::weighted(0.1))
             .prop_map(|(node, ok, stale)| Event::Splits { node, ok, stale }),
         8 => (task.clone(), prop_oneof![8 => Just(0), 1 => -2..3i32], state)
@@ -161,7 +161,7 @@ fn input(world: &World, event: &Event) -> Input {
             let task_manager = tm(["a", "b", "c"][usize::from(*which)]);
             Input::TaskManagerLost { task_manager, reason: "gone".into() }
         }
-        Event::Lacking => Input::SlotsLacking { needed: 2, free: 1, total: 3 },
+        Event::Shortage => Input::SlotShortage { needed: 2, free: 1, total: 3 },
         Event::Splits { node, ok, stale } => {
             let node = NodeId(*node);
             let asked = world.enumerations.get(&node).map_or(0, |asked| asked.0);

@@ -23,7 +23,7 @@ fn wide(parallelism: u32) -> JobGraph {
 
 fn started(parallelism: u32, task_managers: &[&str]) -> Cluster {
     let mut cluster = Cluster::adaptive(wide(parallelism), ALWAYS, AdaptiveOptions::default(), task_managers);
-    cluster.tell_job(Input::Start);
+    cluster.send_to_job(Input::Start);
     run_all(&mut cluster);
     cluster
 }
@@ -36,7 +36,7 @@ fn run_all(cluster: &mut Cluster) {
 
 fn require(cluster: &mut Cluster, bounds: [(u32, u32); 2]) {
     let bounds = bounds.map(|(lower, upper)| ParallelismBounds { lower, upper }).to_vec();
-    cluster.tell_job(Input::RequirementsChanged { bounds });
+    cluster.send_to_job(Input::RequirementsChanged { bounds });
 }
 
 fn parallelism(cluster: &Cluster) -> Vec<u32> {
@@ -106,7 +106,7 @@ fn the_least_parallelism_is_waited_for() {
     assert_eq!(rescales(&cluster)[1], (RescaleCause::UpdateRequirement, Some(RescaleEnd::NothingChanges)));
     cluster.kill("tm2");
     cluster.now = cluster.now.plus_ms(60_000);
-    cluster.tell_job(Input::DeadlineReached);
+    cluster.send_to_job(Input::DeadlineReached);
     assert_eq!(cluster.status(), JobStatus::Restarting, "two slots are too few");
     cluster.register("tm3");
     assert_eq!((cluster.status(), parallelism(&cluster)), (JobStatus::Running, vec![4, 4]));
@@ -128,7 +128,7 @@ fn a_later_wish_takes_the_place_of_an_earlier_one() {
 fn a_cancelled_job_is_not_rescaled() {
     let mut cluster = started(2, &["tm1"]);
     require(&mut cluster, [(1, 4), (1, 4)]);
-    cluster.tell_job(Input::CancelRequested);
+    cluster.send_to_job(Input::CancelRequested);
     require(&mut cluster, [(1, 1), (1, 1)]);
     assert_eq!(rescales(&cluster)[1].1, Some(RescaleEnd::JobCanceled));
     assert_eq!(rescales(&cluster).len(), 2);
@@ -137,7 +137,7 @@ fn a_cancelled_job_is_not_rescaled() {
 #[test]
 fn under_the_default_scheduler_nothing_changes() {
     let mut cluster = Cluster::new(wide(2), ALWAYS, &["tm1"]);
-    cluster.tell_job(Input::Start);
+    cluster.send_to_job(Input::Start);
     run_all(&mut cluster);
     require(&mut cluster, [(1, 1), (1, 1)]);
     assert_eq!((parallelism(&cluster), cluster.running.len()), (vec![2, 2], 4));

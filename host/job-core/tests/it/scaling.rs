@@ -23,7 +23,7 @@ fn wide(parallelism: u32) -> JobGraph {
 /// Starts a job of this parallelism on TaskManagers with two slots each, with Flink's defaults.
 fn started(parallelism: u32, task_managers: &[&str]) -> Cluster {
     let mut cluster = Cluster::adaptive(wide(parallelism), ALWAYS, AdaptiveOptions::default(), task_managers);
-    cluster.tell_job(Input::Start);
+    cluster.send_to_job(Input::Start);
     cluster
 }
 
@@ -41,7 +41,7 @@ fn run_all(cluster: &mut Cluster) {
 
 fn pass(cluster: &mut Cluster, ms: u64) {
     cluster.now = cluster.now.plus_ms(ms);
-    cluster.tell_job(Input::DeadlineReached);
+    cluster.send_to_job(Input::DeadlineReached);
 }
 
 fn deployments(commands: &[Command]) -> Vec<&TaskDeployment> {
@@ -192,7 +192,7 @@ fn some_more_slots_are_taken_up_once_they_have_stayed() {
 fn two_regions_restart_together_and_one_that_has_ended_does_not() {
     let graph = job_graph(vec![guest_source("a", 4), guest_source("b", 4)], vec![]);
     let mut cluster = Cluster::adaptive(graph, ALWAYS, AdaptiveOptions::default(), &["tm1", "tm2"]);
-    cluster.tell_job(Input::Start);
+    cluster.send_to_job(Input::Start);
     run_all(&mut cluster);
     let of_a = cluster.job.view().graph.vertices[0].id;
     cluster.kill("tm2");

@@ -69,11 +69,11 @@ pub struct Snapshots {
     answered: BTreeSet<RequestId>,
     pub merges: u32,
     pub read_back: u32,
-    pub gone_back: u32,
+    pub fallbacks: u32,
     pub completed: u32,
     pub restored: u32,
     pub files_deleted: u32,
-    pub untold_deleted: u32,
+    pub unreported_deleted: u32,
 }
 
 impl Snapshots {
@@ -199,10 +199,10 @@ impl Snapshots {
     }
 
     /// Answers a write of checkpoint ids or of a pointer.
-    pub fn write(&mut self, which: usize, effect: bool, told: bool) -> Option<Input> {
+    pub fn write(&mut self, which: usize, effect: bool, confirmed: bool) -> Option<Input> {
         let writes: Vec<_> = self.id_writes.keys().chain(self.pointer_writes.keys()).copied().collect();
         let write = *writes.get(which % writes.len().max(1))?;
-        if effect && told {
+        if effect && confirmed {
             return Some(Input::MetadataWritten { write });
         }
         if let Some(retained) = self.pointer_writes.get(&write).filter(|_| effect) {
@@ -217,7 +217,7 @@ impl Snapshots {
     }
 
     /// Records that an acknowledgement was delivered.
-    pub fn told(&mut self, input: &Input) {
+    pub fn record_delivered(&mut self, input: &Input) {
         match input {
             Input::CheckpointAcknowledged(ack) => {
                 let Some(snapshot) = self.sealed.remove(&(ack.checkpoint, ack.attempt)) else { return };
@@ -236,7 +236,7 @@ impl Snapshots {
         let begins = matches!(state, ExecutionState::Deploying | ExecutionState::Initializing);
         if let Some(Some(restored)) = self.begun.get(attempt).filter(|_| begins) {
             self.unreadable.insert((region(&view.graph, vertex), *restored));
-            self.gone_back += 1;
+            self.fallbacks += 1;
         }
     }
 
@@ -301,18 +301,18 @@ impl Snapshots {
 
     fn check_stored(&self, core: &JobCore, checkpoint: &CompletedCheckpoint) {
         let none = BTreeMap::new();
-        let told = self.acknowledged.get(&checkpoint.id).unwrap_or(&none);
-        assert!(told.keys().eq(&self.expected[&checkpoint.id]), "checkpoint {} lacks a task", checkpoint.id);
+        let acks = self.acknowledged.get(&checkpoint.id).unwrap_or(&none);
+        assert!(acks.keys().eq(&self.expected[&checkpoint.id]), "checkpoint {} lacks a task", checkpoint.id);
         let graph = &core.view().graph;
-        for (attempt, snapshot) in told {
-            for (uid, said) in &snapshot.operators {
+        for (attempt, snapshot) in acks {
+            for (uid, reported) in &snapshot.operators {
                 let kept = &checkpoint.operators[uid].subtasks[&attempt.subtask];
-                assert_eq!((&kept.keyed, &kept.committables), (&said.keyed, &said.committables));
+                assert_eq!((&kept.keyed, &kept.committables), (&reported.keyed, &reported.committables));
             }
         }
         for (vertex, tasks) in graph.vertices.iter().zip(&core.view().vertices) {
-            let told = |subtask: &u32| told.keys().any(|task| (task.vertex, task.subtask) == (vertex.id, *subtask));
-            for subtask in (0..vertex.parallelism).filter(|subtask| !told(subtask)) {
+            let has_ack = |subtask: &u32| acks.keys().any(|task| (task.vertex, task.subtask) == (vertex.id, *subtask));
+            for subtask in (0..vertex.parallelism).filter(|subtask| !has_ack(subtask)) {
                 assert_eq!(tasks.subtasks[subtask as usize].state, ExecutionState::Finished);
                 assert!(checkpoint.operators[&vertex.nodes[0].1.uid].finished.contains(&subtask));
             }
@@ -332,13 +332,13 @@ impl Snapshots {
         }
         let open = |id: &CheckpointId| !self.aborted.contains(id) && Some(id) > self.pointers.last();
         let sealed = self.sealed.iter().filter(|((id, _), _)| open(id)).map(|(_, snapshot)| snapshot);
-        let told = self.acknowledged.iter().filter(|(id, _)| open(id)).flat_map(|(_, told)| told.values());
-        assert!(!sealed.chain(told).any(names), "{path} is of a checkpoint under way");
+        let acks = self.acknowledged.iter().filter(|(id, _)| open(id)).flat_map(|(_, acks)| acks.values());
+        assert!(!sealed.chain(acks).any(names), "{path} is of a checkpoint under way");
         // A repeated acknowledgement may cause a file to be deleted again.
         let is_new = self.deleted.insert(path.to_owned());
         self.written.remove(path);
-        let was_told = self.acknowledged.values().flat_map(BTreeMap::values).any(names);
+        let was_reported = self.acknowledged.values().flat_map(BTreeMap::values).any(names);
         self.files_deleted += u32::from(is_new);
-        self.untold_deleted += u32::from(is_new && !was_told);
+        self.unreported_deleted += u32::from(is_new && !was_reported);
     }
 }

@@ -17,7 +17,7 @@ fn eight_wide() -> JobGraph {
 
 fn running(strategy: RestartStrategy) -> Cluster {
     let mut cluster = Cluster::new(eight_wide(), strategy, &["tm1", "tm2", "tm3", "tm4"]);
-    cluster.tell_job(Input::Start);
+    cluster.send_to_job(Input::Start);
     assert_eq!((cluster.status(), cluster.running.len()), (JobStatus::Running, 16));
     cluster
 }
@@ -37,7 +37,7 @@ fn one_of_four_dies_the_job_waits_without_using_up_attempts_and_a_spare_joins() 
     // Hours pass, and all deadlines with them.
     for _ in 0..100 {
         cluster.now = cluster.now.plus_ms(3_600_000);
-        cluster.tell_job(Input::DeadlineReached);
+        cluster.send_to_job(Input::DeadlineReached);
     }
     assert_eq!((cluster.status(), cluster.job.view().restarts), (JobStatus::Restarting, 1));
     assert_eq!(cluster.job.next_deadline(), None);
@@ -108,7 +108,7 @@ fn a_dead_task_manager_is_not_deployed_to_before_its_death_is_known() {
 fn a_task_manager_that_comes_back_under_a_new_id_replaces_its_former_life() {
     let mut cluster = Cluster::new(eight_wide(), ONCE, &["tm1", "tm2", "tm3"]);
     cluster.register_at("tm4", Some("10.0.0.4:6122"));
-    cluster.tell_job(Input::Start);
+    cluster.send_to_job(Input::Start);
     assert_eq!(cluster.running.len(), 16);
     // The process died and was started again before anybody noticed.
     cluster.die("tm4");
@@ -124,7 +124,7 @@ fn a_task_manager_that_comes_back_under_a_new_id_replaces_its_former_life() {
 fn a_job_that_waits_in_restarting_is_cancelled_at_once() {
     let mut cluster = running(ONCE);
     cluster.kill("tm1");
-    cluster.tell_job(Input::CancelRequested);
+    cluster.send_to_job(Input::CancelRequested);
     assert_eq!(cluster.commands.last(), Some(&Command::JobEnded { status: JobStatus::Canceled }));
     assert_eq!((cluster.manager.slots_free(), cluster.granted.len()), (6, 0));
     cluster.register("tm5");

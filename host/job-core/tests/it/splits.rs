@@ -103,28 +103,28 @@ proptest! {
     #[test]
     fn who_has_read_all_gets_the_next_split(splits in 0..30u8, readers in proptest::collection::vec(0..4u32, 0..60)) {
         let mut assigner = assigner(splits);
-        let mut handed_out = Vec::new();
+        let mut assigned_splits = Vec::new();
         let mut held: BTreeMap<u32, Vec<SplitId>> = BTreeMap::new();
-        let mut told = BTreeSet::new();
+        let mut notified = BTreeSet::new();
         for subtask in readers {
-            if told.contains(&subtask) {
+            if notified.contains(&subtask) {
                 continue;
             }
             let finished = held.remove(&subtask).unwrap_or_default();
             let handout = assigner.request(reader(subtask), &finished, &[0, 1, 2, 3]);
             prop_assert!(handout.splits.len() <= 1);
             held.insert(subtask, handout.splits.iter().map(|(id, _, _)| *id).collect());
-            handed_out.extend(handout.splits);
+            assigned_splits.extend(handout.splits);
             if handout.no_more {
-                told.insert(subtask);
+                notified.insert(subtask);
             }
             // Each reader that has not sent a request yet will get at least one split.
-            let waiting = usize::from(splits) - handed_out.len();
+            let waiting = usize::from(splits) - assigned_splits.len();
             prop_assert_eq!(handout.no_more, waiting <= 4 - held.len());
         }
-        let in_order = (0..handed_out.len()).map(|n| (SplitId(n as u32), vec![n as u8], Bytes::new()));
-        prop_assert_eq!(&handed_out, &in_order.collect::<Vec<_>>());
-        prop_assert_eq!(assigner.progress().assigned as usize, handed_out.len());
+        let in_order = (0..assigned_splits.len()).map(|n| (SplitId(n as u32), vec![n as u8], Bytes::new()));
+        prop_assert_eq!(&assigned_splits, &in_order.collect::<Vec<_>>());
+        prop_assert_eq!(assigner.progress().assigned as usize, assigned_splits.len());
     }
 
     /// No split ends. Regardless of the order in which the readers send requests, and of when the last one starts, all
@@ -136,20 +136,20 @@ proptest! {
         let mut assigner = assigner(splits);
         let reading: Vec<u32> = (0..readers).collect();
         let mut held = vec![0usize; readers as usize];
-        let mut told = BTreeSet::new();
+        let mut notified = BTreeSet::new();
         let turns = order.into_iter().map(|turn| turn % readers).chain((0..10).flat_map(|_| 0..readers));
         for subtask in turns {
-            if !told.contains(&subtask) {
+            if !notified.contains(&subtask) {
                 let handout = assigner.request(reader(subtask), &[], &reading);
                 held[subtask as usize] += handout.splits.len();
                 if handout.no_more {
-                    told.insert(subtask);
+                    notified.insert(subtask);
                 }
             }
         }
         prop_assert_eq!(held.iter().sum::<usize>(), usize::from(splits));
         prop_assert!(held.iter().max().unwrap() - held.iter().min().unwrap() <= 1, "{:?}", held);
-        prop_assert_eq!(told.len(), readers as usize);
+        prop_assert_eq!(notified.len(), readers as usize);
     }
 
     /// Splits of an endless source wait in the checkpoint, or all of them are held: other readers soon have all of

@@ -47,7 +47,7 @@ fn every_source_of_the_graph_is_enumerated() {
 fn it_says_what_it_lacks_and_goes_on_when_that_comes() {
     let mut harness = Harness::new(word_count());
     harness.step(Input::Start);
-    harness.step(Input::SlotsLacking { needed: 2, free: 1, total: 1 });
+    harness.step(Input::SlotShortage { needed: 2, free: 1, total: 1 });
     let waiting = |harness: &Harness| harness.core.view().waiting.as_ref().unwrap().to_string();
     assert_eq!(waiting(&harness), "needs 2 slots and has 0; 1 of the cluster's 1 are free");
     let commands = harness.step(Input::SlotsOffered(vec![offer("a", 0, 1)]));
@@ -136,7 +136,7 @@ fn answers_to_other_questions_change_nothing() {
     assert_eq!(harness.splits(0, 9), []);
     assert_eq!(harness.dropped(DropReason::AlreadyAnswered), 1);
     assert_eq!(harness.core.view().splits[&NodeId(0)].waiting, 1);
-    harness.step(Input::SlotsLacking { needed: 7, free: 0, total: 0 });
+    harness.step(Input::SlotShortage { needed: 7, free: 0, total: 0 });
     assert_eq!(harness.core.view().waiting.as_ref().unwrap().cluster_slots, None);
     assert_eq!(harness.written(1), []);
     assert_eq!(harness.core.next_deadline(), None);

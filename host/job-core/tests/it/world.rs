@@ -104,7 +104,7 @@ impl World {
         self.learn(&input);
         let before = self.core.view().clone();
         let mut out = Vec::new();
-        self.snapshots.told(&input);
+        self.snapshots.record_delivered(&input);
         self.core.step(self.now, input.clone(), &mut out);
         assert_eq!(self.core.check(), Ok(()));
         out.into_iter().for_each(|command| self.observe(command));
@@ -281,7 +281,7 @@ impl World {
             if self.ended.is_some() {
                 return;
             }
-            self.offer_what_is_lacking();
+            self.offer_missing_slots();
             for (node, enumeration) in self.enumerations.clone() {
                 self.step(Input::SplitsEnumerated { node, enumeration, result: Ok(vec![vec![1]].into()) });
             }
@@ -302,7 +302,7 @@ impl World {
 
     /// Offers slots, lists splits, records attempts, and stops the tasks that are told to stop.
     pub fn settle(&mut self) {
-        self.offer_what_is_lacking();
+        self.offer_missing_slots();
         self.answer();
     }
 
@@ -371,7 +371,7 @@ impl World {
     }
 
     /// Offers spare slots until the job has as many as it requested.
-    fn offer_what_is_lacking(&mut self) {
+    fn offer_missing_slots(&mut self) {
         let held = self.accepted.keys().filter(|id| self.holds(**id)).count() as u32;
         for _ in held..self.requested {
             self.offer_one();

@@ -161,7 +161,7 @@ pub(crate) async fn list_shared(
 
 /// Deletes the folders of checkpoints up to `upto` that no pointer leads to: a JobManager died before it wrote the
 /// pointer.
-pub(crate) async fn delete_unpointed(
+pub(crate) async fn delete_unreferenced(
     storage: &StorageAccess,
     job_folder: &StorageLocation,
     upto: CheckpointId,
@@ -450,10 +450,10 @@ mod tests {
             &["chk-3/_metadata", "chk-4/_metadata#1", "chk-5/_metadata", "chk-9/_metadata", "chk-x/mine"],
         );
         let pointed = BTreeSet::from([CheckpointId(3)]);
-        delete_unpointed(&storage(), &at(job.path()), CheckpointId(8), &pointed).await.unwrap();
+        delete_unreferenced(&storage(), &at(job.path()), CheckpointId(8), &pointed).await.unwrap();
         let there = ["chk-3", "chk-4", "chk-5", "chk-9", "chk-x"].map(|name| job.path().join(name).exists());
         assert_eq!(there, [true, false, false, true, true]);
-        delete_unpointed(&storage(), &at(&job.path().join("gone")), CheckpointId(8), &pointed).await.unwrap();
+        delete_unreferenced(&storage(), &at(&job.path().join("gone")), CheckpointId(8), &pointed).await.unwrap();
     }
 
     /// A checkpoint with an unreadable description may need all files; one that was never complete needs none.

@@ -37,7 +37,7 @@ pub struct Principal {
 
 impl Principal {
     /// Returns the principal of all requests to a cluster that requires no tokens.
-    pub fn anybody() -> Self {
+    pub fn anonymous() -> Self {
         Self { tenant: TenantId::default_tenant(), role: Role::Admin, token: None, subject: None, expires_at: None }
     }
 }
@@ -58,7 +58,7 @@ impl Dispatcher {
         let digest = digest_of(token.as_bytes());
         let id = Some(TokenId::from(digest));
         if self.services.options.admin_token.as_ref().is_some_and(|admin| admin.has_digest(&digest)) {
-            return Some(Principal { token: id, ..Principal::anybody() });
+            return Some(Principal { token: id, ..Principal::anonymous() });
         }
         let state = self.services.records.state();
         let known = state.token(&digest).filter(|known| !known.has_expired(clock::now()))?;
@@ -138,7 +138,7 @@ impl Dispatcher {
             return Ok(None);
         }
         let wanted = NewToken { role: Role::Admin, name: FIRST_TOKEN.to_owned(), lifetime_ms: None };
-        self.create_token(&Principal::anybody(), wanted).await.map(|(token, ..)| Some(token))
+        self.create_token(&Principal::anonymous(), wanted).await.map(|(token, ..)| Some(token))
     }
 
     /// Revokes a token of the principal's tenant.

@@ -100,7 +100,7 @@ impl TenantDispatcher {
         match services.records.write(command).await {
             Ok(_) => {}
             // A client that missed the response repeats the request with the id that it chose.
-            Err(MetadataError::Rejected(Rejection::JobExists(_))) if self.is_run_again(&again) => {
+            Err(MetadataError::Rejected(Rejection::JobExists(_))) if self.is_resubmission(&again) => {
                 tracing::info!(tenant = %self.tenant, %job, "a job was submitted again");
                 let ended = self.job(job)?.record.status.is_terminal();
                 if ended || services.unready.because(job).is_some() || services.registry.get(job).is_some() {
@@ -131,12 +131,13 @@ impl TenantDispatcher {
     }
 
     /// Returns whether a job of this id was submitted with the same request.
-    fn is_run_again(&self, again: &JobSubmission) -> bool {
+    fn is_resubmission(&self, again: &JobSubmission) -> bool {
         let state = self.services.records.state();
         state.job(&self.tenant, again.id).is_some_and(|record| {
             let first = &record.submission;
-            let told = (again.submitted_at, again.submitted_in);
-            *again == JobSubmission { submitted_at: told.0, submitted_in: told.1, ..first.clone() }
+            let submitted_at = again.submitted_at;
+            let submitted_in = again.submitted_in;
+            *again == JobSubmission { submitted_at, submitted_in, ..first.clone() }
         })
     }
 

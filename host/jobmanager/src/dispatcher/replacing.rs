@@ -47,7 +47,7 @@ impl TenantDispatcher {
     ) -> Result<TriggerId, DispatcherError> {
         let trigger = trigger.unwrap_or_else(|| TriggerId::from_bytes(rand::random()));
         let key = OperationKey { tenant: self.tenant.clone(), job: Some(job), trigger };
-        if self.services.operations.begin_lasting(key.clone(), Kind::Upgrade)? {
+        if self.services.operations.begin_detached(key.clone(), Kind::Upgrade)? {
             let dispatcher = self.clone();
             self.services.runtime.spawn(async move {
                 let outcome = dispatcher.replaced(job, order, replacement).await;

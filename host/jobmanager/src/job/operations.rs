@@ -111,7 +111,7 @@ impl Operations {
     }
 
     /// Starts an operation that continues after its job's end: the caller has to end it.
-    pub(crate) fn begin_lasting(&self, key: OperationKey, kind: Kind) -> Result<bool, DispatcherError> {
+    pub(crate) fn begin_detached(&self, key: OperationKey, kind: Kind) -> Result<bool, DispatcherError> {
         self.insert(key, Operation { kind, outlives_job: true, outcome: None })
     }
 
@@ -227,7 +227,7 @@ mod tests {
     #[tokio::test]
     async fn what_outlives_its_job_is_waited_for() {
         let operations = Operations::default();
-        assert!(operations.begin_lasting(key(1), Kind::Upgrade).unwrap());
+        assert!(operations.begin_detached(key(1), Kind::Upgrade).unwrap());
         operations.job_ended(JobId::from_bytes([1; 16]));
         assert_eq!(operations.outcome(&key(1), Kind::Upgrade).unwrap(), None);
         let waiting = operations.clone();

@@ -162,9 +162,9 @@ impl Results {
             return Vec::new();
         }
         let mut due = Vec::new();
-        for (&(attempt, node), (arrived, told)) in &mut state.sinks {
-            if *told < *arrived {
-                *told = *arrived;
+        for (&(attempt, node), (arrived, acknowledged)) in &mut state.sinks {
+            if *acknowledged < *arrived {
+                *acknowledged = *arrived;
                 due.push(Acknowledgement { attempt, node, received: *arrived });
             }
         }
@@ -255,9 +255,8 @@ mod tests {
         results.arrived(rows_of(2, 1, 0, &["a"]));
         results.restarted(VertexId::from_bytes([2; 16]), 1);
         assert_eq!(fetched(&results, 0).await.unwrap(), ["x", "a"]);
-        let told: Vec<_> =
-            results.acknowledgements().iter().map(|told| (told.attempt.attempt, told.received)).collect();
-        assert_eq!(told, [(1, 1), (0, 1)]);
+        let acks: Vec<_> = results.acknowledgements().iter().map(|ack| (ack.attempt.attempt, ack.received)).collect();
+        assert_eq!(acks, [(1, 1), (0, 1)]);
     }
 
     #[tokio::test]
@@ -306,7 +305,7 @@ mod tests {
         results.arrived(rows(0, &["abc"]));
         assert_eq!(results.acknowledgements(), []);
         results.fetch(1, tokio::time::Instant::now()).await.unwrap();
-        assert_eq!(results.acknowledgements().first().map(|told| told.received), Some(1));
+        assert_eq!(results.acknowledgements().first().map(|ack| ack.received), Some(1));
         assert_eq!(results.acknowledgements(), [], "told once");
     }
 }

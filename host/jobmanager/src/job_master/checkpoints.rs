@@ -190,7 +190,7 @@ async fn list_files(storage: &StorageAccess, records: &Records, spec: &JobSpec) 
     if let Some(record) = state.job(&spec.tenant, spec.job) {
         let pointed = record.checkpoints.iter().map(|pointer| pointer.id).collect();
         let upto = CheckpointId(spec.recorded_checkpoint);
-        checkpoint_files::delete_unpointed(storage, &folder, upto, &pointed).await?;
+        checkpoint_files::delete_unreferenced(storage, &folder, upto, &pointed).await?;
     }
     checkpoint_files::list_shared(storage, &folder).await
 }

@@ -170,8 +170,8 @@ async fn services(
     if let Some(driver) = options.driver.clone() {
         resources.drive(driver);
     }
-    if let Some(keeper) = options.keeper.clone() {
-        tokio::spawn(keeper.run(metadata.clone()));
+    if let Some(supervisor) = options.supervisor.clone() {
+        tokio::spawn(supervisor.run(metadata.clone()));
     }
     let warming = Warming::default();
     warming.spawn(epoch, &resources, gateways.clone());

@@ -17,7 +17,7 @@ const LOGS_KEPT: usize = 20;
 const LOG_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// How many bytes at the end of a log are searched for its last line.
-const LAST_WORDS_BYTES: u64 = 2_048;
+const LOG_TAIL_BYTES: u64 = 2_048;
 
 /// How long a worker's folder must be without a process before it counts as left over: another JobManager that shares
 /// the root may just be starting one.
@@ -67,13 +67,13 @@ impl Folders {
     }
 
     /// Returns the last line of a worker's log that is not blank.
-    pub(crate) fn last_words(&self, worker: &WorkerId) -> String {
+    pub(crate) fn last_log_line(&self, worker: &WorkerId) -> String {
         let read = || -> io::Result<String> {
             let mut log = File::open(self.of(worker).join(LOG))?;
             let bytes = log.metadata()?.len();
-            log.seek(SeekFrom::Start(bytes.saturating_sub(LAST_WORDS_BYTES)))?;
+            log.seek(SeekFrom::Start(bytes.saturating_sub(LOG_TAIL_BYTES)))?;
             let mut end = Vec::new();
-            log.take(LAST_WORDS_BYTES).read_to_end(&mut end)?;
+            log.take(LOG_TAIL_BYTES).read_to_end(&mut end)?;
             let text = String::from_utf8_lossy(&end);
             Ok(text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default().to_owned())
         };
@@ -87,7 +87,7 @@ impl Folders {
     }
 
     /// Deletes the folder of a worker that has ended, and keeps its log among the last ones.
-    pub(crate) fn put_away(&self, worker: &WorkerId) {
+    pub(crate) fn retire(&self, worker: &WorkerId) {
         let folder = self.of(worker);
         let kept = self.root.join(LOGS).join(format!("{worker}.log"));
         let moved = fs::rename(folder.join(LOG), kept);
@@ -128,7 +128,7 @@ impl Folders {
         for worker in left {
             let since = *seen.entry(worker.clone()).or_insert(now);
             if now.duration_since(since) >= LEFTOVER_AGE {
-                self.put_away(&worker);
+                self.retire(&worker);
             }
         }
     }
@@ -161,12 +161,12 @@ mod tests {
         assert_eq!(fs::read_to_string(prepared.configuration).unwrap(), "x = 1");
         assert!(folders.prepare(&worker(1), "").is_err(), "a name is never used again");
         fs::write(prepared.folder.join(LOG), "one\ntwo\n\n").unwrap();
-        assert_eq!(folders.last_words(&worker(1)), "two");
-        folders.put_away(&worker(1));
+        assert_eq!(folders.last_log_line(&worker(1)), "two");
+        folders.retire(&worker(1));
         assert!(!prepared.folder.exists());
         let kept = folders.root().join(LOGS).join("taskmanager-1-1.log");
         assert_eq!(fs::read_to_string(kept).unwrap(), "one\ntwo\n\n");
-        assert_eq!(folders.last_words(&worker(1)), "");
+        assert_eq!(folders.last_log_line(&worker(1)), "");
     }
 
     #[test]
@@ -175,7 +175,7 @@ mod tests {
         let folders = Folders::open(place.path()).unwrap();
         for number in 0..LOGS_KEPT + 3 {
             folders.prepare(&worker(number), "").unwrap();
-            folders.put_away(&worker(number));
+            folders.retire(&worker(number));
         }
         assert_eq!(fs::read_dir(folders.root().join(LOGS)).unwrap().count(), LOGS_KEPT);
     }

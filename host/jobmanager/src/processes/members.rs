@@ -41,7 +41,7 @@ const STARTS_MAX: u32 = 5;
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 
 /// A member that is reachable for this long counts as stable: its restarts are forgotten.
-const STAYS_FOR: Duration = Duration::from_secs(60);
+const STABLE_AFTER: Duration = Duration::from_secs(60);
 
 /// Maximum size of a note, in bytes.
 const NOTE_BYTES_MAX: u64 = 1024 * 1024;
@@ -89,18 +89,18 @@ impl MemberNote {
     ///
     /// # Errors
     /// If the note cannot be removed.
-    pub fn take_away(self) -> io::Result<()> {
+    pub fn remove(self) -> io::Result<()> {
         fs::remove_file(&self.path)
     }
 }
 
 /// Restarts the JobManagers of this machine.
 #[derive(Debug)]
-pub struct MemberKeeper {
+pub struct MemberSupervisor {
     folder: PathBuf,
 }
 
-impl MemberKeeper {
+impl MemberSupervisor {
     /// Opens the notes, which are below a folder that the group's JobManagers on this machine share.
     ///
     /// # Errors
@@ -183,10 +183,10 @@ impl MemberKeeper {
     pub(crate) async fn run(self: Arc<Self>, metadata: MetadataHandle) {
         let mut watched = BTreeMap::<MemberId, Watched>::new();
         loop {
-            let keeper = Arc::clone(&self);
+            let supervisor = Arc::clone(&self);
             let status = metadata.status();
             let looked = tokio::task::spawn_blocking(move || {
-                keeper.look(&status, &mut watched, Instant::now());
+                supervisor.look(&status, &mut watched, Instant::now());
                 watched
             });
             let Ok(seen) = looked.await else { return };
@@ -214,7 +214,7 @@ impl MemberKeeper {
                         tracing::error!(member = id, %error, "a JobManager that died cannot be started again")
                     }
                 },
-                Ok(Some(_)) => known.complain(id),
+                Ok(Some(_)) => known.warn_once(id),
                 Ok(None) => known.dead_since = None,
                 Err(error) => tracing::warn!(member = id, %error, "the note of a JobManager cannot be read"),
             }
@@ -229,13 +229,13 @@ struct Watched {
     dead_since: Option<Instant>,
     starts: u32,
     next_start: Option<Instant>,
-    complained: bool,
+    warned: bool,
 }
 
 impl Watched {
     fn is_reached(&mut self, now: Instant) {
         self.dead_since = None;
-        if now.duration_since(*self.reached_since.get_or_insert(now)) >= STAYS_FOR {
+        if now.duration_since(*self.reached_since.get_or_insert(now)) >= STABLE_AFTER {
             *self = Self { reached_since: self.reached_since, ..Self::default() };
         }
     }
@@ -254,8 +254,8 @@ impl Watched {
     }
 
     /// Logs once that no further restarts are tried.
-    fn complain(&mut self, member: MemberId) {
-        if self.starts >= STARTS_MAX && !std::mem::replace(&mut self.complained, true) {
+    fn warn_once(&mut self, member: MemberId) {
+        if self.starts >= STARTS_MAX && !std::mem::replace(&mut self.warned, true) {
             tracing::error!(
                 member,
                 "a JobManager died {STARTS_MAX} times and is left alone: see its log, and start it by hand or remove it \
@@ -282,20 +282,20 @@ mod tests {
     #[test]
     fn a_note_is_read_when_its_writer_has_died_and_not_before() {
         let place = tempfile::tempdir().unwrap();
-        let keeper = MemberKeeper::open(place.path()).unwrap();
-        assert_eq!(keeper.left_by(2).unwrap(), None);
-        let note = keeper.note(2, &launch()).unwrap();
-        assert_eq!(keeper.left_by(2).unwrap(), None, "it lives");
+        let supervisor = MemberSupervisor::open(place.path()).unwrap();
+        assert_eq!(supervisor.left_by(2).unwrap(), None);
+        let note = supervisor.note(2, &launch()).unwrap();
+        assert_eq!(supervisor.left_by(2).unwrap(), None, "it lives");
         drop(note);
-        assert_eq!(keeper.left_by(2).unwrap(), Some(launch()));
+        assert_eq!(supervisor.left_by(2).unwrap(), Some(launch()));
         let again = Launch { arguments: Vec::new(), ..launch() };
-        let note = keeper.note(2, &again).unwrap();
-        note.take_away().unwrap();
-        assert_eq!(keeper.left_by(2).unwrap(), None, "it ended as it was told to");
-        drop(keeper.note(2, &again).unwrap());
-        assert_eq!(keeper.left_by(2).unwrap(), Some(again), "a shorter note leaves nothing of the longer one");
-        fs::write(keeper.note_of(2), "{").unwrap();
-        assert!(keeper.left_by(2).is_err());
+        let note = supervisor.note(2, &again).unwrap();
+        note.remove().unwrap();
+        assert_eq!(supervisor.left_by(2).unwrap(), None, "it ended as it was told to");
+        drop(supervisor.note(2, &again).unwrap());
+        assert_eq!(supervisor.left_by(2).unwrap(), Some(again), "a shorter note leaves nothing of the longer one");
+        fs::write(supervisor.note_of(2), "{").unwrap();
+        assert!(supervisor.left_by(2).is_err());
     }
 
     /// A member that stays dead is started at these seconds.
@@ -307,10 +307,10 @@ mod tests {
         assert_eq!(due, [3, 8, 18, 38, 78]);
         let stays = begin + Duration::from_secs(600);
         watched.is_reached(stays);
-        assert!(!watched.is_due(stays + STAYS_FOR / 2), "it was not reached for long enough");
-        watched.is_reached(stays + STAYS_FOR);
-        watched.is_reached(stays + STAYS_FOR * 2);
-        let dies = stays + STAYS_FOR * 3;
+        assert!(!watched.is_due(stays + STABLE_AFTER / 2), "it was not reached for long enough");
+        watched.is_reached(stays + STABLE_AFTER);
+        watched.is_reached(stays + STABLE_AFTER * 2);
+        let dies = stays + STABLE_AFTER * 3;
         assert!(!watched.is_due(dies));
         assert!(watched.is_due(dies + DEAD_FOR));
     }

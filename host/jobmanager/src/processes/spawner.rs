@@ -91,7 +91,7 @@ fn spawn(options: &ProcessOptions, folders: &Folders, job: &Job) -> io::Result<C
     }
     let spawned = command.spawn();
     if spawned.is_err() {
-        folders.put_away(&job.worker);
+        folders.retire(&job.worker);
     }
     spawned
 }

@@ -135,12 +135,12 @@ impl Running {
     fn reap(mut self, worker: &WorkerId, folders: &Folders) {
         let status = self.child.as_mut().and_then(|child| child.try_wait().ok().flatten());
         let status = status.map_or_else(|| "unknown".to_owned(), |status| status.to_string());
-        let last_words = folders.last_words(worker);
-        folders.put_away(worker);
+        let last_log_line = folders.last_log_line(worker);
+        folders.retire(worker);
         if self.kill_at.is_some() {
             tracing::info!(%worker, %status, "a TaskManager was stopped");
         } else {
-            tracing::warn!(%worker, %status, last_words, "a TaskManager has ended by itself");
+            tracing::warn!(%worker, %status, last_words = last_log_line, "a TaskManager has ended by itself");
         }
     }
 }

@@ -78,14 +78,14 @@ pub(crate) enum Order {
 }
 
 /// Starts the loop on the current runtime, and returns the channel for its orders.
-pub(crate) fn spawn(driver: Arc<dyn ResourceDriver>, told: mpsc::Sender<Input>) -> mpsc::Sender<Order> {
+pub(crate) fn spawn(driver: Arc<dyn ResourceDriver>, reports: mpsc::Sender<Input>) -> mpsc::Sender<Order> {
     let (orders, receiver) = mpsc::channel(ORDERS_MAX);
-    tokio::spawn(run(driver, receiver, told));
+    tokio::spawn(run(driver, receiver, reports));
     orders
 }
 
 /// Passes orders to the driver, and its reports to the ResourceManager, until either is gone.
-async fn run(driver: Arc<dyn ResourceDriver>, mut orders: mpsc::Receiver<Order>, told: mpsc::Sender<Input>) {
+async fn run(driver: Arc<dyn ResourceDriver>, mut orders: mpsc::Receiver<Order>, reports: mpsc::Sender<Input>) {
     loop {
         let listed = limited(driver.workers()).await;
         let (input, interval) = match listed {
@@ -96,7 +96,7 @@ async fn run(driver: Arc<dyn ResourceDriver>, mut orders: mpsc::Receiver<Order>,
             }
         };
         if let Some(input) = input
-            && told.send(input).await.is_err()
+            && reports.send(input).await.is_err()
         {
             return;
         }
@@ -104,7 +104,7 @@ async fn run(driver: Arc<dyn ResourceDriver>, mut orders: mpsc::Receiver<Order>,
             order = orders.recv() => match order {
                 Some(order) => {
                     if let Some(input) = execute(driver.as_ref(), order).await
-                        && told.send(input).await.is_err()
+                        && reports.send(input).await.is_err()
                     {
                         return;
                     }

@@ -133,8 +133,8 @@ impl Driven for Shell {
                 self.notify(job, JobInput::TaskManagerLost { task_manager, reason })
             }
             Command::NotifySlotsLost { job, allocations } => self.notify(job, JobInput::SlotsLost(allocations)),
-            Command::NotifyLacking { job, needed, free, total } => {
-                self.notify(job, JobInput::SlotsLacking { needed, free, total })
+            Command::NotifyShortage { job, needed, free, total } => {
+                self.notify(job, JobInput::SlotShortage { needed, free, total })
             }
             Command::StartWorker { worker } => self.order(Order::Start(worker)),
             Command::StopWorker { worker } => self.order(Order::Stop(worker)),

@@ -40,21 +40,25 @@ pub(crate) async fn route(message: ToJobManager, resources: &ResourceManager, jo
             Some(master) => drop(master.send(JobInput::SlotsOffered(slots)).await),
             None => tracing::debug!(%job, "slots were offered to a job that is not there"),
         },
-        ToJobManager::TaskReport(report) => tell(jobs, report.attempt, JobInput::TaskReported(report)).await,
-        ToJobManager::SplitRequest(request) => tell(jobs, request.attempt, JobInput::SplitRequested(request)).await,
+        ToJobManager::TaskReport(report) => send_to_job(jobs, report.attempt, JobInput::TaskReported(report)).await,
+        ToJobManager::SplitRequest(request) => {
+            send_to_job(jobs, request.attempt, JobInput::SplitRequested(request)).await
+        }
         ToJobManager::CheckpointAcknowledged(acknowledged) => {
-            tell(jobs, acknowledged.attempt, JobInput::CheckpointAcknowledged(acknowledged)).await;
+            send_to_job(jobs, acknowledged.attempt, JobInput::CheckpointAcknowledged(acknowledged)).await;
         }
         ToJobManager::CheckpointDeclined(declined) => {
-            tell(jobs, declined.attempt, JobInput::CheckpointDeclined(declined)).await;
+            send_to_job(jobs, declined.attempt, JobInput::CheckpointDeclined(declined)).await;
         }
         ToJobManager::WatermarkReached { attempt, node, watermark } => {
-            tell(jobs, attempt, JobInput::WatermarkReached { attempt, node, watermark }).await;
+            send_to_job(jobs, attempt, JobInput::WatermarkReached { attempt, node, watermark }).await;
         }
         ToJobManager::AwaitingCheckpoint { attempt } => {
-            tell(jobs, attempt, JobInput::AwaitingCheckpoint { attempt }).await;
+            send_to_job(jobs, attempt, JobInput::AwaitingCheckpoint { attempt }).await;
         }
-        ToJobManager::UpgradeAnswered(answer) => tell(jobs, answer.attempt, JobInput::UpgradeAnswered(answer)).await,
+        ToJobManager::UpgradeAnswered(answer) => {
+            send_to_job(jobs, answer.attempt, JobInput::UpgradeAnswered(answer)).await
+        }
         ToJobManager::Used(used) => meters.add(used),
         ToJobManager::Collected(rows) => {
             if let Some(master) = jobs.master(rows.attempt.job) {
@@ -65,7 +69,7 @@ pub(crate) async fn route(message: ToJobManager, resources: &ResourceManager, jo
 }
 
 /// Delivers a task's message to the JobMaster of its job, if that has not ended.
-async fn tell(jobs: &JobRegistry, from: AttemptId, input: JobInput) {
+async fn send_to_job(jobs: &JobRegistry, from: AttemptId, input: JobInput) {
     if let Some(master) = jobs.master(from.job) {
         master.send(input).await;
     }

@@ -39,19 +39,19 @@ impl Warming {
         let jobs = self.jobs.subscribe();
         let task_managers = resources.subscribe();
         tokio::spawn(async move {
-            let mut told = Announced::default();
+            let mut announced = Announced::default();
             let mut jobs = jobs;
             let mut task_managers = task_managers;
             loop {
                 let known =
                     task_managers.borrow_and_update().iter().map(|known| known.registration.id.clone()).collect();
                 let wanted = jobs.borrow_and_update().values().flatten().cloned().collect();
-                for (task_manager, tenant, components) in told.lacking(&known, &wanted) {
+                for (task_manager, tenant, components) in announced.missing(&known, &wanted) {
                     let message =
                         ToTaskManager::Prefetch { epoch, tenant: tenant.clone(), components: components.clone() };
                     let sent = tokio::time::timeout(SEND_TIMEOUT, gateways.send(&task_manager, message)).await;
                     if matches!(sent, Ok(Ok(()))) {
-                        told.note(&task_manager, &tenant, components);
+                        announced.note(&task_manager, &tenant, components);
                     }
                 }
                 tokio::time::sleep(GATHERED).await;
@@ -85,24 +85,26 @@ struct Announced(BTreeMap<TaskManagerId, BTreeSet<Component>>);
 impl Announced {
     /// Returns the components that each TaskManager was not told of yet. Forgets lost TaskManagers and components that
     /// no job needs.
-    fn lacking(
+    fn missing(
         &mut self,
         known: &BTreeSet<TaskManagerId>,
         wanted: &BTreeSet<Component>,
     ) -> Vec<(TaskManagerId, TenantId, Vec<Digest>)> {
         self.0.retain(|task_manager, _| known.contains(task_manager));
-        self.0.values_mut().for_each(|told| told.retain(|component| wanted.contains(component)));
-        let mut lacking = Vec::new();
+        self.0.values_mut().for_each(|announced| announced.retain(|component| wanted.contains(component)));
+        let mut missing = Vec::new();
         for task_manager in known {
-            let told = self.0.get(task_manager);
+            let announced = self.0.get(task_manager);
             let mut of_tenant: BTreeMap<&TenantId, Vec<Digest>> = BTreeMap::new();
-            for component in wanted.iter().filter(|component| told.is_none_or(|told| !told.contains(component))) {
+            for component in
+                wanted.iter().filter(|component| announced.is_none_or(|announced| !announced.contains(component)))
+            {
                 of_tenant.entry(&component.0).or_default().push(component.1);
             }
             let of_tenant = of_tenant.into_iter();
-            lacking.extend(of_tenant.map(|(tenant, components)| (task_manager.clone(), tenant.clone(), components)));
+            missing.extend(of_tenant.map(|(tenant, components)| (task_manager.clone(), tenant.clone(), components)));
         }
-        lacking
+        missing
     }
 
     fn note(&mut self, task_manager: &TaskManagerId, tenant: &TenantId, components: Vec<Digest>) {
@@ -122,29 +124,29 @@ mod tests {
         let other = TenantId::new("other").unwrap();
         let [one, two, three] = [1, 2, 3].map(|n| Digest::from_bytes([n; 32]));
         let ids = |names: &[&str]| names.iter().map(|name| TaskManagerId((*name).to_owned())).collect::<BTreeSet<_>>();
-        let mut told = Announced::default();
-        let mut tell = |known: &[&str], wanted: &[(&TenantId, Digest)]| {
+        let mut announced = Announced::default();
+        let mut announce = |known: &[&str], wanted: &[(&TenantId, Digest)]| {
             let wanted = wanted.iter().map(|(tenant, digest)| ((*tenant).clone(), *digest)).collect();
-            let lacking = told.lacking(&ids(known), &wanted);
-            for (task_manager, tenant, components) in &lacking {
-                told.note(task_manager, tenant, components.clone());
+            let missing = announced.missing(&ids(known), &wanted);
+            for (task_manager, tenant, components) in &missing {
+                announced.note(task_manager, tenant, components.clone());
             }
-            lacking.into_iter().map(|(id, tenant, digests)| (id.0, tenant, digests)).collect::<Vec<_>>()
+            missing.into_iter().map(|(id, tenant, digests)| (id.0, tenant, digests)).collect::<Vec<_>>()
         };
         let both = [(&default, one), (&default, two)];
-        assert_eq!(tell(&["a"], &both), [("a".to_owned(), default.clone(), vec![one, two])]);
-        assert_eq!(tell(&["a"], &both), []);
-        assert_eq!(tell(&["a", "spare"], &both), [("spare".to_owned(), default.clone(), vec![one, two])]);
+        assert_eq!(announce(&["a"], &both), [("a".to_owned(), default.clone(), vec![one, two])]);
+        assert_eq!(announce(&["a"], &both), []);
+        assert_eq!(announce(&["a", "spare"], &both), [("spare".to_owned(), default.clone(), vec![one, two])]);
         let more = [both[0], both[1], (&other, one), (&other, three)];
         let expected = ["a", "spare"].map(|id| (id.to_owned(), other.clone(), vec![one, three]));
-        assert_eq!(tell(&["a", "spare"], &more), expected);
+        assert_eq!(announce(&["a", "spare"], &more), expected);
         // Components that no job needs any more are forgotten, and so are lost TaskManagers.
-        assert_eq!(tell(&["a"], &both), []);
+        assert_eq!(announce(&["a"], &both), []);
         let expected = [
             ("a".to_owned(), other.clone(), vec![three]),
             ("spare".to_owned(), default.clone(), vec![one]),
             ("spare".to_owned(), other.clone(), vec![three]),
         ];
-        assert_eq!(tell(&["a", "spare"], &[(&default, one), (&other, three)]), expected);
+        assert_eq!(announce(&["a", "spare"], &[(&default, one), (&other, three)]), expected);
     }
 }

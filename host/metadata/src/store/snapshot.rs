@@ -80,7 +80,7 @@ fn read_parts(txn: &ReadTransaction, path: &Path) -> Result<Option<(Header, Vec<
     if bytes.len() as u64 != header.bytes || xxh3_64(&bytes) != header.checksum {
         return Err(damaged(path, "its checksum does not match"));
     }
-    bytes.extend_from_slice(pieces.first().map_or(&[], |piece| record::lacking(piece)));
+    bytes.extend_from_slice(pieces.first().map_or(&[], |piece| record::missing_fields(piece)));
     Ok(Some((header, bytes)))
 }
 

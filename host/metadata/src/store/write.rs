@@ -74,13 +74,13 @@ impl Store {
     /// Writes, and returns once the write is on disk.
     pub(crate) fn write(&self, write: &Write) -> Result<(), WriteError> {
         let txn = begin(&self.db)?;
-        carry_out(&txn, write)?;
+        execute(&txn, write)?;
         txn.commit()?;
         Ok(())
     }
 }
 
-fn carry_out(txn: &WriteTransaction, write: &Write) -> Result<(), WriteError> {
+fn execute(txn: &WriteTransaction, write: &Write) -> Result<(), WriteError> {
     match write {
         Write::Vote(vote) => put(txn, VOTE_KEY, VOTE_PLACE, vote)?,
         Write::Append { entries, committed } => {

@@ -245,10 +245,10 @@ fn states_of_earlier_versions_are_read() {
     let state = state_of(&history());
     let written = postcard::to_stdvec(&state).unwrap();
     for version in [6, 7, 8] {
-        let lacking = record::lacking(&[version]);
-        let before = written.strip_suffix(lacking).unwrap();
+        let missing_fields = record::missing_fields(&[version]);
+        let before = written.strip_suffix(missing_fields).unwrap();
         assert!(record::decode_payload::<MetadataState>(before).is_err());
-        let read: MetadataState = record::decode_payload(&[before, lacking].concat()).unwrap();
+        let read: MetadataState = record::decode_payload(&[before, missing_fields].concat()).unwrap();
         assert_eq!(read, state);
     }
 }

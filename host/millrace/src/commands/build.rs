@@ -67,7 +67,7 @@ fn component(project: &Path, name: &str, spec: &ComponentSpec, no_build: bool) -
     }
     let mut bytes = if let Some(runtime) = spec.runtime {
         let progress = Progress::new(false);
-        progress.say("making the runtime");
+        progress.set_step("making the runtime");
         runtimes::make(&folder, runtime)?
     } else {
         let bytes = std::fs::read(&artifact).with_context(|| {
@@ -94,7 +94,7 @@ fn build(folder: &Path, shown: &str, call: &Call) -> Result<()> {
         command.env_remove(name);
     }
     let progress = Progress::new(false);
-    progress.say(shown);
+    progress.set_step(shown);
     let output = command.output().with_context(|| {
         let program = call.program.display();
         format!("cannot run `{shown}` in {}: is {program} installed, and on the path?", folder.display())

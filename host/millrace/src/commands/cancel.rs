@@ -12,7 +12,7 @@ pub(crate) async fn run(options: Cancel) -> Result<()> {
     let job = resolve_job(&client, &options.job).await?;
     client.cancel(&job).await?;
     let progress = Progress::new(options.cluster.json);
-    progress.say("waiting for the tasks to stop");
+    progress.set_step("waiting for the tasks to stop");
     let status = loop {
         let status = client.status(&job).await?.status;
         if status.is_terminal() {

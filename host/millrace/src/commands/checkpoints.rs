@@ -40,7 +40,7 @@ fn line(entry: &CheckpointEntry) -> String {
 async fn trigger(client: &Client, job: &str, hidden: bool) -> Result<()> {
     let trigger = client.trigger_checkpoint(job, &CheckpointTriggerRequest::default()).await?.request_id;
     let progress = Progress::new(hidden);
-    progress.say("waiting for the checkpoint");
+    progress.set_step("waiting for the checkpoint");
     let outcome = outcome(async || client.checkpoint_status(job, &trigger).await).await?;
     progress.done();
     match outcome.failure_cause {

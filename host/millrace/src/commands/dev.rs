@@ -101,7 +101,7 @@ impl Session {
                     eprintln!("error: {}", text::lines(&format!("{error:#}")));
                 }
             }
-            self.tell_of_the_end().await?;
+            self.print_outcome().await?;
             tokio::time::sleep(LOOK_INTERVAL).await;
         }
     }
@@ -151,7 +151,7 @@ impl Session {
     }
 
     /// Prints how the job has ended, if it has.
-    async fn tell_of_the_end(&mut self) -> Result<()> {
+    async fn print_outcome(&mut self) -> Result<()> {
         let Some(job) = &self.job else { return Ok(()) };
         let details = self.client.job(job).await?;
         if !details.state.is_terminal() {

@@ -12,12 +12,12 @@ use millrace_types::JobStatus;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of failures that are remembered as shown. After this many others, a failure is shown again.
-const TOLD_MAX: usize = 100;
+const SHOWN_MAX: usize = 100;
 
 /// The failures of a job that were shown.
 #[derive(Debug, Default)]
 pub(super) struct Failures {
-    told: VecDeque<String>,
+    shown: VecDeque<String>,
     asked_at: Option<Instant>,
 }
 
@@ -33,22 +33,22 @@ impl Failures {
     }
 
     /// Returns the failures that were not shown yet and that a job with this status recovers from, oldest first.
-    pub(super) fn news(&mut self, history: ExceptionHistory, status: JobStatus) -> Vec<String> {
+    pub(super) fn new_failures(&mut self, history: ExceptionHistory, status: JobStatus) -> Vec<String> {
         if status.is_terminal() || status == JobStatus::Failing {
             return Vec::new();
         }
-        let mut news = Vec::new();
+        let mut new_failures = Vec::new();
         for entry in history.entries.into_iter().rev() {
-            if self.told.contains(&entry.stacktrace) {
+            if self.shown.contains(&entry.stacktrace) {
                 continue;
             }
-            if self.told.len() == TOLD_MAX {
-                self.told.pop_front();
+            if self.shown.len() == SHOWN_MAX {
+                self.shown.pop_front();
             }
-            self.told.push_back(entry.stacktrace.clone());
-            news.push(entry.stacktrace);
+            self.shown.push_back(entry.stacktrace.clone());
+            new_failures.push(entry.stacktrace);
         }
-        news
+        new_failures
     }
 }
 
@@ -80,14 +80,14 @@ mod tests {
     #[test]
     fn each_is_told_once_while_the_job_goes_on() {
         let mut failures = Failures::default();
-        assert!(failures.news(history(&["no column nmae"]), JobStatus::Failing).is_empty());
-        assert_eq!(failures.news(history(&["no column nmae"]), JobStatus::Restarting), ["no column nmae"]);
+        assert!(failures.new_failures(history(&["no column nmae"]), JobStatus::Failing).is_empty());
+        assert_eq!(failures.new_failures(history(&["no column nmae"]), JobStatus::Restarting), ["no column nmae"]);
         let again = ["no column nmae", "a TaskManager is gone", "no column nmae", "no column nmae"];
-        assert_eq!(failures.news(history(&again), JobStatus::Running), ["a TaskManager is gone"]);
-        assert!(failures.news(history(&["the last one"]), JobStatus::Failed).is_empty());
-        let many: Vec<String> = (0..3 * TOLD_MAX).map(|number| number.to_string()).collect();
+        assert_eq!(failures.new_failures(history(&again), JobStatus::Running), ["a TaskManager is gone"]);
+        assert!(failures.new_failures(history(&["the last one"]), JobStatus::Failed).is_empty());
+        let many: Vec<String> = (0..3 * SHOWN_MAX).map(|number| number.to_string()).collect();
         let many: Vec<&str> = many.iter().map(String::as_str).collect();
-        assert_eq!(failures.news(history(&many), JobStatus::Running).len(), many.len());
-        assert_eq!(failures.told.len(), TOLD_MAX);
+        assert_eq!(failures.new_failures(history(&many), JobStatus::Running).len(), many.len());
+        assert_eq!(failures.shown.len(), SHOWN_MAX);
     }
 }

@@ -34,7 +34,7 @@ pub(crate) async fn run(options: Run) -> Result<()> {
         flink_configuration: Some(configuration),
         ..RunRequest::default()
     };
-    progress.say("starting");
+    progress.set_step("starting");
     let RunResponse { jobid: job, warnings, .. } = client.run(&bundle, &request).await?;
     if !options.cluster.json {
         warnings.iter().for_each(|warning| progress.output(&format!("Warning: {warning}.")));
@@ -75,10 +75,10 @@ async fn follow(
     loop {
         let history = failures.ask(client, job).await?;
         let details = client.job(job).await?;
-        for failure in history.map(|history| failures.news(history, details.state)).unwrap_or_default() {
+        for failure in history.map(|history| failures.new_failures(history, details.state)).unwrap_or_default() {
             progress.warn(&format!("The job failed and is started again: {failure}"));
         }
-        progress.say(job_line(&details));
+        progress.set_step(job_line(&details));
         let results = client.results(job, next, RESULTS_WAIT_MS).await?;
         next = results.next;
         results.rows.into_iter().for_each(&mut *output);

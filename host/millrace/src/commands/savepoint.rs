@@ -31,7 +31,7 @@ pub(crate) async fn run(options: Savepoint) -> Result<()> {
 /// Waits until a savepoint is complete and returns its location.
 pub(crate) async fn wait(client: &Client, job: &str, trigger: &str, hidden: bool) -> Result<String> {
     let progress = Progress::new(hidden);
-    progress.say("waiting for the savepoint");
+    progress.set_step("waiting for the savepoint");
     let outcome = outcome(async || client.savepoint_status(job, trigger).await).await?;
     progress.done();
     match (outcome.location, outcome.failure_cause) {

@@ -32,7 +32,7 @@ async fn stop(client: &Client, job: &str, request: &StopRequest, hidden: bool) -
     let trigger = client.stop(job, request).await?.request_id;
     let location = savepoint::wait(client, job, &trigger, hidden).await?;
     let progress = Progress::new(hidden);
-    progress.say("waiting for the tasks to end");
+    progress.set_step("waiting for the tasks to end");
     loop {
         let status = client.status(job).await?.status;
         if status.is_terminal() {

@@ -65,7 +65,7 @@ impl Toolchain {
     /// Finds a toolchain that can build guests. All packages of a workspace get the same toolchain and flags, so that
     /// shared dependencies are built only once.
     pub(crate) fn find(workspace: &Workspace) -> Result<Self> {
-        let sysroot = PathBuf::from(rustc_says("rustc", &["--print", "sysroot"])?);
+        let sysroot = PathBuf::from(rustc_output("rustc", &["--print", "sysroot"])?);
         let mut prefixes = vec![(sysroot.clone(), "/rust".to_owned())];
         prefixes.extend(workspace.packages.iter().map(|(name, folder)| (folder.clone(), format!("/src/{name}"))));
         if let Some(home) = cargo_home() {
@@ -96,7 +96,7 @@ impl Toolchain {
 const NO_TOOLCHAIN: &str = "this machine cannot build Wasm guests in Rust: `rustup target add wasm32-unknown-unknown`, \
      or on Debian, where rustup cannot download, `apt-get install rustc-web rust-web-src`";
 
-fn rustc_says(rustc: &str, arguments: &[&str]) -> Result<String> {
+fn rustc_output(rustc: &str, arguments: &[&str]) -> Result<String> {
     let output = Command::new(rustc).args(arguments).output();
     let output = output.with_context(|| format!("cannot run {rustc}: install Rust with rustup"))?;
     if !output.status.success() {
@@ -106,7 +106,7 @@ fn rustc_says(rustc: &str, arguments: &[&str]) -> Result<String> {
 }
 
 fn host_triple() -> Result<String> {
-    let version = rustc_says("rustc", &["-vV"])?;
+    let version = rustc_output("rustc", &["-vV"])?;
     let host = version.lines().find_map(|line| line.strip_prefix("host: "));
     Ok(host.context("rustc did not name its host target")?.to_owned())
 }
@@ -118,7 +118,7 @@ fn has_target(sysroot: &Path) -> bool {
 
 /// Returns Debian's library source, if both its compiler and the source are installed.
 fn debian_source() -> Option<PathBuf> {
-    let sysroot = PathBuf::from(rustc_says(DEBIAN_RUSTC, &["--print", "sysroot"]).ok()?);
+    let sysroot = PathBuf::from(rustc_output(DEBIAN_RUSTC, &["--print", "sysroot"]).ok()?);
     let source = sysroot.join("lib/rustlib/src/rust");
     let real = std::fs::canonicalize(&source).ok()?;
     real.join("library/std/Cargo.toml").is_file().then_some(source)

@@ -48,12 +48,12 @@ const KEYS_MAX: usize = 64;
 const KEY_POLL: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(options: Top) -> Result<()> {
-    let patience = ClientOptions {
+    let timeouts = ClientOptions {
         request_timeout_ms: REQUEST_TIMEOUT_MS,
         retry_timeout_ms: RETRY_TIMEOUT_MS,
         ..ClientOptions::default()
     };
-    let client = crate::clusters::client(&options.cluster, &patience)?;
+    let client = crate::clusters::client(&options.cluster, &timeouts)?;
     let selected = match &options.job {
         Some(job) => Some(resolve_job(&client, job).await?),
         None => None,
@@ -126,7 +126,7 @@ async fn watch(client: &Client, mut looks: Looks, mut shown: Shown) -> Result<()
             _ = hangup.recv() => return Ok(()),
             _ = interrupt.recv() => return Ok(()),
             event = keys.recv() => match event {
-                Some(event) => if obey(&event, &looks, &mut shown) == Next::End {
+                Some(event) => if handle_event(&event, &looks, &mut shown) == Next::End {
                     return Ok(());
                 },
                 None => return Ok(()),
@@ -138,10 +138,10 @@ async fn watch(client: &Client, mut looks: Looks, mut shown: Shown) -> Result<()
             }
             seen = seen(&mut looking) => match seen {
                 Ok(look) => {
-                    shown.trouble = None;
+                    shown.error = None;
                     looks.add(look);
                 }
-                Err(trouble) => shown.trouble = Some(trouble),
+                Err(error) => shown.error = Some(error),
             },
         }
     }
@@ -183,7 +183,7 @@ enum Next {
 }
 
 /// Handles a key press. Other events, such as a new size, only redraw the screen.
-fn obey(event: &Event, looks: &Looks, shown: &mut Shown) -> Next {
+fn handle_event(event: &Event, looks: &Looks, shown: &mut Shown) -> Next {
     let Event::Key(KeyEvent { code, modifiers, kind: KeyEventKind::Press | KeyEventKind::Repeat, .. }) = event else {
         return Next::Draw;
     };

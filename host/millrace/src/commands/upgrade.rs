@@ -18,7 +18,7 @@ pub(crate) async fn run(options: Upgrade) -> Result<()> {
     let job = resolve_job(&client, &options.job).await?;
     let progress = Progress::new(json);
     let request = request_of(upload(&client, &options.bundle, &progress).await?, &options)?;
-    progress.say("planning, and making the tasks ready");
+    progress.set_step("planning, and making the tasks ready");
     let outcome = ask(&client, &job, &request).await;
     progress.done();
     let outcome = outcome?;

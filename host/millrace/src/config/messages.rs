@@ -25,7 +25,7 @@ impl Known {
     }
 
     /// Returns whether a word looks like an option: it begins like one.
-    fn is_meant_as_key(&self, word: &str) -> bool {
+    fn looks_like_key(&self, word: &str) -> bool {
         let first = |text: &str| text.split_once('.').map(|(first, _)| first.to_owned());
         first(word).is_some_and(|begins| self.keys.iter().any(|key| first(key).as_ref() == Some(&begins)))
     }
@@ -49,7 +49,7 @@ impl Known {
             for word in words.filter(|word| !word.is_empty()) {
                 let is_flag = word.starts_with("--") && ours.contains(word);
                 let is_known = if is_flag { self.flags.contains(word) } else { self.has_key(word) };
-                if is_flag || self.is_meant_as_key(word) {
+                if is_flag || self.looks_like_key(word) {
                     seen += 1;
                     unknown.extend((!is_known).then(|| word.to_owned()));
                 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use millrace_connectors::Reach;
-use millrace_jobmanager::{Dispatcher, JobManager, Lead, MemberKeeper, MemberNote, ProcessDriver};
+use millrace_jobmanager::{Dispatcher, JobManager, Lead, MemberNote, MemberSupervisor, ProcessDriver};
 use millrace_metadata::MetadataService;
 use millrace_rest::{RestOptions, RestServer};
 use millrace_sandbox::Sandbox;
@@ -26,21 +26,21 @@ pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
     block_on(async move {
         let stop = stop_signal()?;
         setup::announce_crash(options.crash_at);
-        let keeper = native::keeper(&plan.configuration, &plan.data_dir)?;
-        let start = Start { adopts: true, crash_points, driver: plan.driver.clone(), keeper: keeper.clone() };
+        let supervisor = native::supervisor(&plan.configuration, &plan.data_dir)?;
+        let start = Start { adopts: true, crash_points, driver: plan.driver.clone(), supervisor: supervisor.clone() };
         let core = Core::start(&plan.configuration, &plan.data_dir, plan.reach.clone(), start).await?;
         let control = plan.listen(&core)?;
         let server = bind_rest(setup::rest_options(&plan.configuration)?, &core.job_manager).await?;
-        let note = keeper.and_then(|keeper| {
-            let noted = keeper.note_this_process(core.job_manager.group().status().member);
-            let unnoted =
+        let note = supervisor.and_then(|supervisor| {
+            let noted = supervisor.note_this_process(core.job_manager.group().status().member);
+            let warning =
                 |error: &std::io::Error| tracing::warn!(%error, "if this process dies nobody starts another one");
-            noted.inspect_err(unnoted).ok()
+            noted.inspect_err(warning).ok()
         });
         announce(&server, control);
         core.serve(server, stop).await?;
         tracing::info!("stopping");
-        if let Some(Err(error)) = note.map(MemberNote::take_away) {
+        if let Some(Err(error)) = note.map(MemberNote::remove) {
             tracing::warn!(%error, "the others may start another JobManager in the place of this one");
         }
         core.finish().await;
@@ -109,7 +109,7 @@ pub(crate) struct Start {
     /// Starts and stops TaskManagers.
     pub(crate) driver: Option<Arc<ProcessDriver>>,
     /// Restarts JobManagers that died.
-    pub(crate) keeper: Option<Arc<MemberKeeper>>,
+    pub(crate) supervisor: Option<Arc<MemberSupervisor>>,
 }
 
 /// The parts of every process with a JobManager.
@@ -136,7 +136,7 @@ impl Core {
         let mut options = setup::job_manager_options(configuration, data_dir, storage, reach)?;
         options.crash_points = start.crash_points;
         native::install(&mut options, start.driver.as_ref());
-        options.keeper = start.keeper;
+        options.supervisor = start.supervisor;
         if start.adopts {
             options.adoption_timeout_ms = Some(configuration.duration_ms(config::ADOPTION_TIMEOUT)?);
         } else {
@@ -167,13 +167,13 @@ impl Core {
         let asks_for_tokens = server.asks_for_tokens();
         tokio::select! {
             served = server.run(stop) => served.context("the REST server failed"),
-            never = self.tell_first_token(asks_for_tokens) => match never {},
+            never = self.print_first_token(asks_for_tokens) => match never {},
             cause = self.metadata.fatal() => Err(cause.into()),
         }
     }
 
     /// Prints the token of the first admin, if clients need tokens and none exists. The first leader creates it.
-    async fn tell_first_token(&self, asks_for_tokens: bool) -> Infallible {
+    async fn print_first_token(&self, asks_for_tokens: bool) -> Infallible {
         if asks_for_tokens && let Ok(dispatcher) = self.job_manager.leads().await {
             match dispatcher.first_token().await {
                 Ok(Some(token)) => println_stdout(&format!(

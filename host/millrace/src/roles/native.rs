@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use millrace_jobmanager::{JobManagerOptions, MemberKeeper, ProcessDriver, ProcessOptions, WorkerOptions};
+use millrace_jobmanager::{JobManagerOptions, MemberSupervisor, ProcessDriver, ProcessOptions, WorkerOptions};
 
 use crate::cli::JobManagerArgs;
 use crate::config::{self, Configuration};
@@ -50,16 +50,18 @@ fn process_folder(configuration: &Configuration, data_dir: &Path) -> Result<Path
     })
 }
 
-/// Returns the keeper, which restarts JobManagers of the group that died on this machine, if it is enabled.
-pub(crate) fn keeper(configuration: &Configuration, data_dir: &Path) -> Result<Option<Arc<MemberKeeper>>> {
+/// Returns the supervisor, which restarts JobManagers of the group that died on this machine, if it is enabled.
+pub(crate) fn supervisor(configuration: &Configuration, data_dir: &Path) -> Result<Option<Arc<MemberSupervisor>>> {
     let wanted = configuration.flag(config::REPLACES)?.unwrap_or_default();
     let native = configuration.text(config::DRIVER) == config::PROCESS_DRIVER;
     if !(wanted && native && members::is_in_group(configuration)?) {
         return Ok(None);
     }
     let folder = process_folder(configuration, data_dir)?;
-    let opened = MemberKeeper::open(&folder);
-    opened.map(|keeper| Some(Arc::new(keeper))).with_context(|| format!("cannot use the folder {}", folder.display()))
+    let opened = MemberSupervisor::open(&folder);
+    opened
+        .map(|supervisor| Some(Arc::new(supervisor)))
+        .with_context(|| format!("cannot use the folder {}", folder.display()))
 }
 
 /// Returns the process driver, if it is enabled. It starts working once it knows where TaskManagers connect.

@@ -90,8 +90,8 @@ async fn a_barrier_overtakes_a_full_channel() {
     let first = barrier(1, NOW);
     let overtaken = setup.writers[0].push_barrier_unaligned(&first).unwrap();
     assert_eq!(of_channel(&overtaken, 0), [8, 9, 10, 11], "what had no credit");
-    let (_, told) = setup.take().unwrap();
-    assert_eq!(told, Item::Announced { barrier: Arc::clone(&first), overtaking: true });
+    let (_, item) = setup.take().unwrap();
+    assert_eq!(item, Item::Announced { barrier: Arc::clone(&first), overtaking: true });
     assert_eq!(setup.gate.begin_capture(first.checkpoint, &[0], usize::MAX), None);
     let (checkpoint, captured) = setup.gate.take_capture().unwrap();
     assert_eq!((checkpoint, of_channel(&captured.unwrap(), 0)), (first.checkpoint, (0..8).collect()));
@@ -152,8 +152,8 @@ async fn an_ordinary_barrier_that_may_overtake_is_announced_once() {
     let mut setup = Setup::new(1).await;
     let later = barrier(1, Alignment::Unaligned { timeout_ms: 1000 });
     setup.push(0);
-    for told in [&later, &barrier(2, Alignment::Aligned)] {
-        setup.writers[0].push_barrier(told);
+    for marker in [&later, &barrier(2, Alignment::Aligned)] {
+        setup.writers[0].push_barrier(marker);
         setup.writers[0].try_drain().unwrap();
     }
     let announced = Item::Announced { barrier: Arc::clone(&later), overtaking: false };
@@ -211,7 +211,7 @@ proptest! {
         runtime.block_on(async {
             let channels = count as usize;
             let mut setup = Setup::new(count).await;
-            let told = barrier(1, NOW);
+            let marker = barrier(1, NOW);
             let mut at_barrier = vec![None; channels];
             let mut overtaken = vec![Vec::new(); channels];
             let mut arrived = vec![false; channels];
@@ -225,10 +225,10 @@ proptest! {
                     10 | 11 if at_barrier[channel].is_none() => {
                         at_barrier[channel] = Some(setup.pushed[channel]);
                         if step == 11 {
-                            setup.writers[channel].push_barrier(&told);
+                            setup.writers[channel].push_barrier(&marker);
                             setup.push(channel);
                         }
-                        let batches = setup.writers[channel].push_barrier_unaligned(&told).unwrap();
+                        let batches = setup.writers[channel].push_barrier_unaligned(&marker).unwrap();
                         overtaken[channel] = of_channel(&batches, 0);
                     }
                     10 | 11 => {}
@@ -237,12 +237,12 @@ proptest! {
                             arrived[channel] = true;
                             setup.gate.block(channel);
                             if !arrived.contains(&false) {
-                                state = Some(snapshot(&mut setup, &told, &arrived));
+                                state = Some(snapshot(&mut setup, &marker, &arrived));
                             }
                         }
                         // Sometimes the announcement is ignored, as if the alignment timeout had not expired.
                         Some((_, Item::Announced { .. })) if state.is_none() && setup.pushed[0] % 3 != 0 => {
-                            state = Some(snapshot(&mut setup, &told, &arrived));
+                            state = Some(snapshot(&mut setup, &marker, &arrived));
                         }
                         Some((_, Item::Barrier(_))) => panic!("the capture has taken it"),
                         _ => {}

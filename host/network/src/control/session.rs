@@ -125,7 +125,7 @@ async fn serve(
     let mut alive = tokio::time::interval(shared.options.heartbeat_interval.max(Duration::from_millis(1)));
     let timeout = shared.options.heartbeat_timeout;
     let mut silent_at = tokio::time::Instant::now() + timeout;
-    let mut told = Vec::new();
+    let mut known_job_managers = Vec::new();
     loop {
         let message = tokio::select! {
             reason = link.closed() => return reason,
@@ -133,8 +133,8 @@ async fn serve(
                 link.try_push(FromJobManager::Alive);
                 let job_managers = leader.job_managers();
                 // Without room it is sent later: waiting here would delay the timeout of a silent TaskManager.
-                if job_managers != told && link.try_push(FromJobManager::JobManagers(job_managers.clone())) {
-                    told = job_managers;
+                if job_managers != known_job_managers && link.try_push(FromJobManager::JobManagers(job_managers.clone())) {
+                    known_job_managers = job_managers;
                 }
                 continue;
             }

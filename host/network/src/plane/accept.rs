@@ -73,7 +73,7 @@ async fn admit(shared: &Shared, stream: TcpStream) -> Result<(Stream, String, Co
         Err(_) => return Err(too_late(timeout)),
     };
     let admitted = async {
-        match judge(shared, read_hello(&mut stream).await?) {
+        match check_hello(shared, read_hello(&mut stream).await?) {
             Ok((peer, counted)) => {
                 reply(&mut stream, &HelloReply::Accepted).await?;
                 Ok((peer, counted))
@@ -132,7 +132,7 @@ async fn reply(stream: &mut Stream, reply: &HelloReply) -> Result<(), Fault> {
     Ok(stream.flush().await?)
 }
 
-fn judge(shared: &Shared, hello: Hello) -> Result<(String, Counted), Fault> {
+fn check_hello(shared: &Shared, hello: Hello) -> Result<(String, Counted), Fault> {
     if hello.receiver != shared.id.0 {
         let text = format!(
             "this is TaskManager {}, not {}: that one has ended and its address was given away; deploy again with the \

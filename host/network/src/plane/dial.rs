@@ -21,18 +21,13 @@ pub(crate) async fn dial(
     peer: &TaskManagerId,
     address: &str,
 ) -> Result<Stream, Fault> {
-    match tokio::time::timeout(DIAL_TIMEOUT, shake_hands(tls, here, peer, address)).await {
+    match tokio::time::timeout(DIAL_TIMEOUT, handshake(tls, here, peer, address)).await {
         Ok(connected) => connected,
         Err(_) => Err(Fault::other(format!("it has not answered within {} s", DIAL_TIMEOUT.as_secs()))),
     }
 }
 
-async fn shake_hands(
-    tls: &PeerTls,
-    here: &TaskManagerId,
-    peer: &TaskManagerId,
-    address: &str,
-) -> Result<Stream, Fault> {
+async fn handshake(tls: &PeerTls, here: &TaskManagerId, peer: &TaskManagerId, address: &str) -> Result<Stream, Fault> {
     let mut stream = tls.connect(address).await?;
     tune(stream.tcp())?;
     let mut hello = Vec::new();

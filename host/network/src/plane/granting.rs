@@ -109,11 +109,11 @@ impl Returned {
             place = Arc::clone(&rights.barriers).acquire_owned() => returned.barriers = place.ok(),
             () = low.notified() => {}
         }
-        returned.add_all_at_hand(rights);
+        returned.add_all_available(rights);
         returned
     }
 
-    fn add_all_at_hand(&mut self, rights: &CreditSources) {
+    fn add_all_available(&mut self, rights: &CreditSources) {
         let all = |from: &Arc<Semaphore>| {
             let there = u32::try_from(from.available_permits()).ok().filter(|there| *there > 0)?;
             Arc::clone(from).try_acquire_many_owned(there).ok()

@@ -137,7 +137,7 @@ impl Incoming {
                 Frame::Status { handle, idle } => self.light(handle, Item::Status { idle })?,
                 Frame::Barrier { handle, overtaking: false, barrier } => self.light(handle, Item::Barrier(barrier))?,
                 Frame::Barrier { handle, overtaking: true, barrier } => self.overtake(handle, barrier)?,
-                frame => self.last_word(header.handle, frame == Frame::End { handle: header.handle })?,
+                frame => self.handle_final_frame(header.handle, frame == Frame::End { handle: header.handle })?,
             }
         }
         if self.lock().is_empty() {
@@ -183,11 +183,11 @@ impl Incoming {
     }
 
     /// Sends this side's final frame for a channel, unless the producer has left already.
-    fn close(&self, handle: u32, last_word: Frame) {
+    fn close(&self, handle: u32, final_frame: Frame) {
         let mut channels = self.lock();
         if let Some(channel) = channels.get_mut(&handle) {
             channel.stage = Stage::Closed;
-            self.queue.push(last_word, None);
+            self.queue.push(final_frame, None);
         }
     }
 
@@ -253,7 +253,7 @@ impl Incoming {
         }
     }
 
-    fn last_word(&self, handle: u32, is_end: bool) -> Result<(), Fault> {
+    fn handle_final_frame(&self, handle: u32, is_end: bool) -> Result<(), Fault> {
         let mut channels = self.lock();
         let Some(channel) = channels.remove(&handle) else {
             return Err(unknown(handle));

@@ -85,7 +85,7 @@ impl RemoteLink {
         // Checked before anything is sent: the consumer answers an end by closing the channel, perhaps at once.
         let closed = self.grants.closed().cloned();
         if item == Item::EndOfInput {
-            self.connection.say_last(handle, Frame::End { handle });
+            self.connection.send_final(handle, Frame::End { handle });
         }
         if let Some(cause) = closed {
             return Err(cause);
@@ -129,7 +129,7 @@ impl RemoteLink {
 
     /// Reports that the producer is gone before the end of its output.
     pub(crate) fn gone(&self) {
-        self.connection.say_last(self.handle, Frame::Gone { handle: self.handle });
+        self.connection.send_final(self.handle, Frame::Gone { handle: self.handle });
     }
 }
 
@@ -258,7 +258,7 @@ impl Outgoing {
         Ok(())
     }
 
-    fn say_last(&self, handle: u32, frame: Frame) {
+    fn send_final(&self, handle: u32, frame: Frame) {
         let mut state = self.lock();
         if let Some(channel) = state.channels.get_mut(&handle)
             && channel.we_are_done.is_none()

@@ -336,10 +336,10 @@ async fn a_barrier_follows_all_rows_so_far_on_every_channel() {
     let mut received = BTreeMap::new();
     take_all(&mut gate, &mut received);
     for items in received.values() {
-        let [Item::Batch(before), status, told, Item::Batch(after)] = &items[..] else {
+        let [Item::Batch(before), status, marker, Item::Batch(after)] = &items[..] else {
             panic!("{items:?}");
         };
-        assert_eq!((status, told), (&Item::Status { idle: false }, &Item::Barrier(Arc::clone(&barrier))));
+        assert_eq!((status, marker), (&Item::Status { idle: false }, &Item::Barrier(Arc::clone(&barrier))));
         assert!(read_back(before).iter().all(|row| row.1 < 20) && read_back(after).iter().all(|row| row.1 >= 20));
     }
     assert_eq!(received.len(), 2);

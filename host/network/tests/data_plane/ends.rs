@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
-use crate::support::{BUDGET_BYTES, Node, batch, channel, channels, eventually, id, patiently, send};
+use crate::support::{BUDGET_BYTES, Node, batch, channel, channels, eventually, id, send, with_timeout};
 
 async fn pair() -> (Node, Node, Vec<ChannelSender>, Gate) {
     let a = Node::start("a");
@@ -22,7 +22,7 @@ fn send_until_closed(mut sender: ChannelSender) -> JoinHandle<String> {
     tokio::spawn(async move {
         loop {
             let item = Item::Batch(batch(0, 50_000));
-            let credit = patiently(sender.reserve(item.byte_len())).await;
+            let credit = with_timeout(sender.reserve(item.byte_len())).await;
             if let Err(closed) = sender.send(credit, item) {
                 return closed.to_string();
             }
@@ -38,7 +38,7 @@ async fn a_gate_that_is_dropped_wakes_producers_that_wait_for_it() {
     eventually("they have sent", || b.exchange.budget().free_bytes() < BUDGET_BYTES as usize).await;
     drop(gate);
     for sending in sending {
-        let error = patiently(sending).await.unwrap();
+        let error = with_timeout(sending).await.unwrap();
         assert!(error.contains("see that task's failure"), "{error}");
     }
     a.is_clean().await;
@@ -52,9 +52,9 @@ async fn a_gate_hears_of_a_producer_that_is_dropped_after_what_it_sent() {
     let mut gone = senders.pop().unwrap();
     send(&mut gone, Item::Batch(batch(1, 100))).await;
     drop(gone);
-    assert_eq!(patiently(gate.recv()).await.unwrap().unwrap().item, Item::Watermark(5));
-    assert_eq!(patiently(gate.recv()).await.unwrap().unwrap().item, Item::Batch(batch(1, 100)));
-    let error = patiently(gate.recv()).await.unwrap_err().to_string();
+    assert_eq!(with_timeout(gate.recv()).await.unwrap().unwrap().item, Item::Watermark(5));
+    assert_eq!(with_timeout(gate.recv()).await.unwrap().unwrap().item, Item::Batch(batch(1, 100)));
+    let error = with_timeout(gate.recv()).await.unwrap_err().to_string();
     assert!(error.contains("channel 1 -> 0"), "{error}");
     drop((gate, senders));
     a.is_clean().await;
@@ -78,13 +78,13 @@ async fn a_channel_that_ended_may_lose_its_gate() {
 async fn a_task_manager_that_stops_fails_its_channels_at_both_ends() {
     let (a, b, senders, mut gate) = pair().await;
     let sending: Vec<_> = senders.into_iter().map(send_until_closed).collect();
-    patiently(b.plane.shutdown()).await;
+    with_timeout(b.plane.shutdown()).await;
     for sending in sending {
-        let error = patiently(sending).await.unwrap();
+        let error = with_timeout(sending).await.unwrap();
         assert!(error.contains("the connection to TaskManager b"), "{error}");
     }
     let error = loop {
-        if let Err(error) = patiently(gate.recv()).await {
+        if let Err(error) = with_timeout(gate.recv()).await {
             break error.to_string();
         }
     };
@@ -93,7 +93,7 @@ async fn a_task_manager_that_stops_fails_its_channels_at_both_ends() {
     a.is_clean().await;
     b.is_clean().await;
     // It accepts no further connection.
-    let error = patiently(a.plane.connect(&id("b"), b.plane.address(), &[channel(9, 9)])).await.unwrap_err();
+    let error = with_timeout(a.plane.connect(&id("b"), b.plane.address(), &[channel(9, 9)])).await.unwrap_err();
     assert!(matches!(error, ExchangeError::Unreachable { .. }), "{error}");
 }
 
@@ -107,9 +107,9 @@ async fn a_task_manager_that_stops_delivers_what_has_ended() {
         sender.end().unwrap();
     }
     drop(senders);
-    patiently(a.plane.shutdown()).await;
+    with_timeout(a.plane.shutdown()).await;
     let mut batches = 0;
-    while let Some(received) = patiently(gate.recv()).await.unwrap() {
+    while let Some(received) = with_timeout(gate.recv()).await.unwrap() {
         batches += usize::from(matches!(received.item, Item::Batch(_)));
     }
     assert_eq!(batches, 6);
@@ -138,18 +138,18 @@ async fn a_connection_that_breaks_in_the_middle_is_missed_at_both_ends() {
     let (address, relay) = relay(b.plane.address().to_owned()).await;
     let ids = [channel(0, 0), channel(1, 0)];
     let mut gate = b.exchange.open_gate(ids.to_vec()).unwrap();
-    let senders = patiently(a.plane.connect(&id("b"), &address, &ids)).await.unwrap();
+    let senders = with_timeout(a.plane.connect(&id("b"), &address, &ids)).await.unwrap();
     let sending: Vec<_> = senders.into_iter().map(send_until_closed).collect();
     for _ in 0..100 {
-        patiently(gate.recv()).await.unwrap();
+        with_timeout(gate.recv()).await.unwrap();
     }
     relay.abort();
     for sending in sending {
-        let error = patiently(sending).await.unwrap();
+        let error = with_timeout(sending).await.unwrap();
         assert!(error.contains(&format!("the connection to TaskManager b at {address}")), "{error}");
     }
     let error = loop {
-        if let Err(error) = patiently(gate.recv()).await {
+        if let Err(error) = with_timeout(gate.recv()).await {
             break error.to_string();
         }
     };
@@ -169,9 +169,9 @@ async fn a_producer_that_leaves_while_it_connects_leaves_nothing() {
     let address = b.plane.address().to_owned();
     let connecting = tokio::spawn(async move { plane.connect(&id("b"), &address, &ids).await.map(drop) });
     eventually("the second one is awaited", || b.exchange.waiting_channels() == 1).await;
-    patiently(gate.connected()).await.unwrap();
+    with_timeout(gate.connected()).await.unwrap();
     connecting.abort();
-    assert!(patiently(gate.recv()).await.is_err());
+    assert!(with_timeout(gate.recv()).await.is_err());
     drop(gate);
     a.is_clean().await;
     b.is_clean().await;
@@ -183,17 +183,17 @@ async fn a_stale_attempt_is_refused_and_counted() {
     let b = Node::with("b", BUDGET_BYTES, Duration::from_millis(30), |_| ());
     let _gate = b.exchange.open_gate(vec![channel(0, 0)]).unwrap();
     let stale = millrace_protocol::ChannelId { target_attempt: 7, ..channel(0, 0) };
-    let error = patiently(a.plane.connect(&id("b"), b.plane.address(), &[stale])).await.unwrap_err();
+    let error = with_timeout(a.plane.connect(&id("b"), b.plane.address(), &[stale])).await.unwrap_err();
     assert!(matches!(&error, ExchangeError::Refused { channel, .. } if *channel == stale), "{error}");
     assert!(error.to_string().contains("did not start"), "{error}");
     b.wait_refused("stale-channel", 1).await;
 
     // A second producer of a channel is refused at once.
-    let _first = patiently(a.plane.connect(&id("b"), b.plane.address(), &[channel(0, 0)])).await.unwrap();
+    let _first = with_timeout(a.plane.connect(&id("b"), b.plane.address(), &[channel(0, 0)])).await.unwrap();
     let plane = a.plane.clone();
     let address = b.plane.address().to_owned();
     let waiting = tokio::spawn(async move { plane.connect(&id("b"), &address, &[channel(5, 5), channel(5, 5)]).await });
-    let error = patiently(waiting).await.unwrap().unwrap_err();
+    let error = with_timeout(waiting).await.unwrap().unwrap_err();
     assert!(matches!(error, ExchangeError::Refused { .. }), "{error}");
     b.wait_refused("duplicate-channel", 1).await;
 }
@@ -207,7 +207,7 @@ async fn a_connection_is_opened_again_when_it_is_needed_again() {
         send(&mut senders[0], Item::Watermark(1)).await;
         senders[0].end().unwrap();
         drop(senders);
-        while patiently(gate.recv()).await.unwrap().is_some() {}
+        while with_timeout(gate.recv()).await.unwrap().is_some() {}
     }
     a.is_clean().await;
     b.is_clean().await;
@@ -220,7 +220,7 @@ async fn nobody_there_is_an_error_at_once() {
     let free = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = free.local_addr().unwrap().to_string();
     drop(free);
-    let error = patiently(a.plane.connect(&id("b"), &address, &[channel(0, 0)])).await.unwrap_err();
+    let error = with_timeout(a.plane.connect(&id("b"), &address, &[channel(0, 0)])).await.unwrap_err();
     assert!(matches!(error, ExchangeError::Unreachable { .. }), "{error}");
     assert!(error.to_string().contains(&address), "{error}");
     a.is_clean().await;
@@ -231,9 +231,9 @@ async fn nobody_there_is_an_error_at_once() {
         let (mut stream, _) = listener.accept().await.unwrap();
         stream.read_u8().await.unwrap();
     });
-    let error = patiently(a.plane.connect(&id("b"), &address, &[channel(0, 0)])).await.unwrap_err();
+    let error = with_timeout(a.plane.connect(&id("b"), &address, &[channel(0, 0)])).await.unwrap_err();
     assert!(matches!(error, ExchangeError::Unreachable { .. }), "{error}");
-    patiently(hangs_up).await.unwrap();
+    with_timeout(hangs_up).await.unwrap();
     a.is_clean().await;
 }
 
@@ -254,7 +254,7 @@ async fn an_end_that_is_answered_at_once_is_no_failure() {
     for gate in 0..2_000 {
         let (mut senders, mut gate) = channels(&a, &b, "b", &[channel(0, gate)]).await;
         let ending = std::thread::spawn(move || senders[0].end());
-        while patiently(gate.recv()).await.unwrap().is_some() {}
+        while with_timeout(gate.recv()).await.unwrap().is_some() {}
         ending.join().unwrap().unwrap();
     }
     drop(kept_open);

@@ -9,7 +9,9 @@ use millrace_wire::{BATCH_FRAME_BYTES_MAX, BatchBuilder, BatchFlags};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{BUDGET_BYTES, Node, barrier, batch, channel, channels, eventually, number_of, patiently, send};
+use crate::support::{
+    BUDGET_BYTES, Node, barrier, batch, channel, channels, eventually, number_of, send, with_timeout,
+};
 
 const FOREVER: Duration = Duration::from_secs(30);
 
@@ -31,7 +33,7 @@ async fn produce(mut sender: ChannelSender, items: u64, bytes_max: usize, seed: 
 /// Takes everything and checks that nothing is missing or out of order.
 async fn consume(mut gate: Gate, items: u64) {
     let mut next = vec![0; gate.channels().len()];
-    while let Some(received) = patiently(gate.recv()).await.unwrap() {
+    while let Some(received) = with_timeout(gate.recv()).await.unwrap() {
         let expected = &mut next[received.channel];
         match received.item {
             Item::Batch(batch) => assert_eq!(number_of(&batch), *expected),
@@ -62,7 +64,7 @@ async fn both_ways(budget_bytes: u32, items: u64, bytes_max: usize) {
     }
     assert_eq!(a.plane.figures().connections, 2, "one in each direction, whatever the number of channels");
     for task in running {
-        patiently(task).await.unwrap();
+        with_timeout(task).await.unwrap();
     }
     a.is_clean().await;
     b.is_clean().await;
@@ -101,7 +103,7 @@ async fn a_gate_that_does_not_read_bounds_its_producer_and_holds_up_nobody_else(
     let fast: Vec<_> = fast_senders.into_iter().map(|sender| tokio::spawn(produce(sender, 5_000, 10_000, 1))).collect();
     consume(fast_gate, 5_000).await;
     for task in fast {
-        patiently(task).await.unwrap();
+        with_timeout(task).await.unwrap();
     }
     let waiting = sent.load(Ordering::Relaxed);
     assert!(waiting <= CHANNEL_ITEMS_MAX as u64, "{waiting} items are in a channel that nobody reads");
@@ -109,14 +111,14 @@ async fn a_gate_that_does_not_read_bounds_its_producer_and_holds_up_nobody_else(
     assert!(b.exchange.budget().free_bytes() > BUDGET_BYTES as usize / 2);
 
     let mut next = 0;
-    while let Some(received) = patiently(slow_gate.recv()).await.unwrap() {
+    while let Some(received) = with_timeout(slow_gate.recv()).await.unwrap() {
         if let Item::Batch(batch) = received.item {
             assert_eq!(number_of(&batch), next);
             next += 1;
         }
     }
     assert_eq!(next, 100);
-    patiently(slow).await.unwrap();
+    with_timeout(slow).await.unwrap();
     a.is_clean().await;
     b.is_clean().await;
 }
@@ -136,10 +138,10 @@ async fn a_batch_larger_than_all_budgets_goes_through() {
     };
     let taking = async {
         for _ in 0..3 {
-            let received = patiently(gate.recv()).await.unwrap().unwrap();
+            let received = with_timeout(gate.recv()).await.unwrap().unwrap();
             assert!(received.item == Item::Batch(largest.clone()));
         }
-        assert_eq!(patiently(gate.recv()).await.unwrap().unwrap().item, Item::EndOfInput);
+        assert_eq!(with_timeout(gate.recv()).await.unwrap().unwrap().item, Item::EndOfInput);
     };
     tokio::join!(sending, taking);
     drop((senders, gate));
@@ -155,11 +157,11 @@ async fn what_no_frame_carries_is_refused_where_it_is_sent() {
     let mut builder = BatchBuilder::new(BatchFlags::default());
     builder.push(None, None, &vec![0; BATCH_FRAME_BYTES_MAX as usize]);
     let item = Item::Batch(builder.finish_view());
-    let credit = patiently(senders[0].reserve(item.byte_len())).await;
+    let credit = with_timeout(senders[0].reserve(item.byte_len())).await;
     let error = senders[0].send(credit, item).unwrap_err().to_string();
     assert!(error.contains("a frame carries"), "{error}");
     drop(senders);
-    assert!(patiently(gate.recv()).await.is_err());
+    assert!(with_timeout(gate.recv()).await.is_err());
     drop(gate);
     a.is_clean().await;
     b.is_clean().await;
@@ -177,7 +179,7 @@ async fn very_many_channels_share_one_connection() {
         running.push(tokio::spawn(consume(gate, 10)));
     }
     for task in running {
-        patiently(task).await.unwrap();
+        with_timeout(task).await.unwrap();
     }
     a.is_clean().await;
     b.is_clean().await;
@@ -197,13 +199,13 @@ async fn a_barrier_overtakes_what_has_no_credit_and_is_announced() {
             sent += 1;
         }
         assert!(sender.try_reserve(0).is_none());
-        let told = Arc::new(barrier(round));
+        let sent_barrier = Arc::new(barrier(round));
         // Its place is returned a moment after it was taken.
-        eventually("a place for a barrier", || sender.try_overtake(&told).unwrap()).await;
-        let first = patiently(gate.recv()).await.unwrap().unwrap().item;
+        eventually("a place for a barrier", || sender.try_overtake(&sent_barrier).unwrap()).await;
+        let first = with_timeout(gate.recv()).await.unwrap().unwrap().item;
         let mut items = vec![first];
-        while items.last() != Some(&Item::Barrier(Arc::clone(&told))) {
-            items.push(patiently(gate.recv()).await.unwrap().unwrap().item);
+        while items.last() != Some(&Item::Barrier(Arc::clone(&sent_barrier))) {
+            items.push(with_timeout(gate.recv()).await.unwrap().unwrap().item);
         }
         let announced = |item: &Item| matches!(item, Item::Announced { overtaking: true, .. });
         let in_order = items.iter().filter(|item| !announced(item)).count();

@@ -10,7 +10,7 @@ use millrace_wire::{Frame, Hello};
 use rand::rngs::{StdRng, SysRng};
 use rand::{RngExt, SeedableRng, TryRng};
 
-use crate::support::{BUDGET_BYTES, Node, Raw, barrier, batch, channel, channels, name, number_of, patiently, send};
+use crate::support::{BUDGET_BYTES, Node, Raw, barrier, batch, channel, channels, name, number_of, send, with_timeout};
 
 const CONNECTIONS: u64 = 400;
 const FRAMES_MAX: usize = 30;
@@ -27,7 +27,7 @@ fn frame(rng: &mut StdRng, target: u32, live: &mut Vec<u32>, opened: &mut u32) -
         _ if live.is_empty() || rng.random_range(0..40) != 0 => live.last().copied().unwrap_or(*opened),
         _ => rng.random(),
     };
-    let last_word = |live: &mut Vec<u32>| live.retain(|other| *other != handle);
+    let close = |live: &mut Vec<u32>| live.retain(|other| *other != handle);
     match if live.is_empty() { 0 } else { rng.random_range(0..40) } {
         0..=7 => {
             live.push(*opened);
@@ -46,11 +46,11 @@ fn frame(rng: &mut StdRng, target: u32, live: &mut Vec<u32>, opened: &mut u32) -
         27 => Frame::Status { handle, idle: rng.random() },
         28..=29 => Frame::Barrier { handle, overtaking: rng.random(), barrier: Arc::new(barrier(rng.random())) },
         30..=33 => {
-            last_word(live);
+            close(live);
             Frame::End { handle }
         }
         34..=38 => {
-            last_word(live);
+            close(live);
             Frame::Gone { handle }
         }
         _ => {
@@ -67,7 +67,7 @@ fn hello() -> Vec<u8> {
 }
 
 /// Creates frames after `begun`, which is damaged less than the rest, with `opened` channels open.
-fn conversation(rng: &mut StdRng, target: u32, begun: Vec<u8>, mut opened: u32, said_before: &[u8]) -> Vec<u8> {
+fn conversation(rng: &mut StdRng, target: u32, begun: Vec<u8>, mut opened: u32, sent_before: &[u8]) -> Vec<u8> {
     let mut bytes = begun;
     let begun = bytes.len();
     let mut live = (0..opened).collect();
@@ -84,7 +84,7 @@ fn conversation(rng: &mut StdRng, target: u32, begun: Vec<u8>, mut opened: u32, 
             }
         }
         3 => bytes.extend((0..rng.random_range(0..200)).map(|_| rng.random::<u8>())),
-        4 => bytes.extend_from_slice(said_before),
+        4 => bytes.extend_from_slice(sent_before),
         5 => bytes = (0..rng.random_range(0..100)).map(|_| rng.random()).collect(),
         _ => {}
     }
@@ -97,7 +97,7 @@ async fn begin(rng: &mut StdRng, target: u32, node: &Node) -> (Raw, Vec<u8>, u32
         return (Raw::connect(node.plane.address()).await, hello(), 0);
     }
     let mut raw = Raw::accepted(node, "b").await;
-    raw.say(&[Frame::Open { handle: 0, channel: name(channel(0, target)) }]).await;
+    raw.send_frames(&[Frame::Open { handle: 0, channel: name(channel(0, target)) }]).await;
     assert_eq!(raw.frame().await, Frame::Opened { handle: 0 });
     assert!(matches!(raw.frame().await, Frame::Credit { handle: 0, .. }));
     (raw, Vec::new(), 1)
@@ -112,7 +112,7 @@ async fn no_bytes_harm_a_data_plane() {
     let b = Node::with("b", BUDGET_BYTES, Duration::from_millis(50), |options| {
         options.handshake_timeout = Duration::from_millis(100);
     });
-    let mut said_before = Vec::new();
+    let mut sent_before = Vec::new();
     let connections = number_from_environment("MILLRACE_FUZZ_CONNECTIONS").unwrap_or(CONNECTIONS);
     // Each connection has its own gates, so that channels left over from an earlier one cannot take them.
     for target in (0..2 * u32::try_from(connections).unwrap()).step_by(2) {
@@ -120,7 +120,7 @@ async fn no_bytes_harm_a_data_plane() {
         let ids: Vec<_> = (0..rng.random_range(1..4)).map(|source| channel(source, target)).collect();
         let mut gate = b.exchange.open_gate(ids).unwrap();
         let (mut raw, begun, opened) = begin(&mut rng, target, &b).await;
-        let bytes = conversation(&mut rng, target, begun, opened, &said_before);
+        let bytes = conversation(&mut rng, target, begun, opened, &sent_before);
         let mut written = 0;
         while written < bytes.len() {
             let some = rng.random_range(1..=bytes.len() - written);
@@ -142,7 +142,7 @@ async fn no_bytes_harm_a_data_plane() {
             raw.closed().await;
         }
         // Without the handshake, if there was one.
-        said_before = bytes.get(rng.random_range(0..30)..).unwrap_or_default().to_vec();
+        sent_before = bytes.get(rng.random_range(0..30)..).unwrap_or_default().to_vec();
     }
     println!("refused: {:?}", b.plane.figures().refused);
     b.is_clean().await;
@@ -150,7 +150,7 @@ async fn no_bytes_harm_a_data_plane() {
     let (mut senders, mut gate) = channels(&a, &b, "b", &[channel(0, 0)]).await;
     for number in 0..100 {
         send(&mut senders[0], Item::Batch(batch(number, 10_000))).await;
-        let Some(Received { item: Item::Batch(batch), .. }) = patiently(gate.recv()).await.unwrap() else {
+        let Some(Received { item: Item::Batch(batch), .. }) = with_timeout(gate.recv()).await.unwrap() else {
             panic!("a batch was sent");
         };
         assert_eq!(number_of(&batch), number);

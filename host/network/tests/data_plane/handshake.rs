@@ -7,7 +7,7 @@ use millrace_wire::{Hello, HelloReply};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 
-use crate::support::{BUDGET_BYTES, Node, Raw, channel, channels, eventually, id, patiently};
+use crate::support::{BUDGET_BYTES, Node, Raw, channel, channels, eventually, id, with_timeout};
 
 fn hello(receiver: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -97,7 +97,7 @@ async fn connections_are_limited() {
     let a = Node::start("a");
     let b = Node::with("b", BUDGET_BYTES, Duration::from_secs(30), |options| options.connections_max = 1);
     let raw = Raw::accepted(&b, "b").await;
-    let error = patiently(a.plane.connect(&id("b"), b.plane.address(), &[channel(0, 0)])).await.unwrap_err();
+    let error = with_timeout(a.plane.connect(&id("b"), b.plane.address(), &[channel(0, 0)])).await.unwrap_err();
     assert!(error.to_string().contains("takes no more"), "{error}");
     b.wait_refused("too-many-connections", 1).await;
     drop(raw);
@@ -111,7 +111,8 @@ async fn connections_are_limited() {
 async fn an_address_that_was_given_away_is_noticed() {
     let a = Node::start("a");
     let b = Node::start("b");
-    let error = patiently(a.plane.connect(&id("former-life"), b.plane.address(), &[channel(0, 0)])).await.unwrap_err();
+    let error =
+        with_timeout(a.plane.connect(&id("former-life"), b.plane.address(), &[channel(0, 0)])).await.unwrap_err();
     assert!(matches!(&error, ExchangeError::Unreachable { peer, .. } if *peer == id("former-life")));
     assert!(error.to_string().contains("this is TaskManager b, not former-life"), "{error}");
     a.is_clean().await;
@@ -136,7 +137,7 @@ async fn a_server_of_another_kind_is_noticed() {
             raw.write(answer).await;
             raw.closed().await;
         };
-        let (error, ()) = tokio::join!(patiently(connecting), answering);
+        let (error, ()) = tokio::join!(with_timeout(connecting), answering);
         assert!(matches!(error, Err(ExchangeError::Unreachable { .. })));
         a.wait_refused(reason, 1).await;
     }

@@ -7,7 +7,7 @@ use millrace_network::{BARRIERS_MAX, CHANNEL_ITEMS_MAX, Item};
 use millrace_wire::{Frame, Hello, HelloReply};
 use tokio::net::TcpListener;
 
-use crate::support::{Node, Raw, barrier, batch, channel, channels, id, name, patiently, send};
+use crate::support::{Node, Raw, barrier, batch, channel, channels, id, name, send, with_timeout};
 
 fn open(handle: u32, source: u32) -> Frame {
     Frame::Open { handle, channel: name(channel(source, 0)) }
@@ -32,17 +32,17 @@ async fn refused_bytes(bytes: &[u8], reason: &str) {
 
     let mut gate = b.exchange.open_gate(vec![channel(0, 0)]).unwrap();
     let mut raw = Raw::accepted(&b, "b").await;
-    raw.say(&[open(0, 0)]).await;
+    raw.send_frames(&[open(0, 0)]).await;
     assert_eq!(raw.frame().await, Frame::Opened { handle: 0 });
     assert!(matches!(raw.frame().await, Frame::Credit { handle: 0, exclusive: true, .. }));
     raw.write(bytes).await;
     raw.closed().await;
     b.wait_refused(reason, 1).await;
-    while patiently(gate.recv()).await.is_ok_and(|received| received.is_some()) {}
+    while with_timeout(gate.recv()).await.is_ok_and(|received| received.is_some()) {}
     drop(gate);
 
     send(&mut senders[0], Item::Watermark(1)).await;
-    assert_eq!(patiently(other.recv()).await.unwrap().unwrap().item, Item::Watermark(1));
+    assert_eq!(with_timeout(other.recv()).await.unwrap().unwrap().item, Item::Watermark(1));
     drop((senders, other));
     a.is_clean().await;
     b.is_clean().await;
@@ -101,12 +101,12 @@ async fn a_connection_that_ends_within_a_frame() {
     for (times, end) in (1..).zip([1, 11, 12, 13, whole.len() - 1]) {
         let mut gate = b.exchange.open_gate(vec![channel(0, 0)]).unwrap();
         let mut raw = Raw::accepted(&b, "b").await;
-        raw.say(&[open(0, 0)]).await;
+        raw.send_frames(&[open(0, 0)]).await;
         assert_eq!(raw.frame().await, Frame::Opened { handle: 0 });
         assert!(matches!(raw.frame().await, Frame::Credit { .. }));
         raw.write(&whole[..end]).await;
         drop(raw);
-        assert!(patiently(gate.recv()).await.is_err());
+        assert!(with_timeout(gate.recv()).await.is_err());
         b.wait_refused("cut-off", times).await;
     }
     b.is_clean().await;
@@ -118,13 +118,13 @@ async fn what_was_on_its_way_to_a_gate_that_is_gone_is_passed_over() {
     let gate = b.exchange.open_gate(vec![channel(0, 0)]).unwrap();
     let second = b.exchange.open_gate(vec![channel(1, 0)]).unwrap();
     let mut raw = Raw::accepted(&b, "b").await;
-    raw.say(&[open(0, 0)]).await;
+    raw.send_frames(&[open(0, 0)]).await;
     assert_eq!(raw.frame().await, Frame::Opened { handle: 0 });
     assert!(matches!(raw.frame().await, Frame::Credit { .. }));
     drop(gate);
     assert_eq!(raw.frame().await, Frame::Gone { handle: 0 });
-    raw.say(&[batch_frame(0, true, 100_000), Frame::Watermark { handle: 0, timestamp: 1 }]).await;
-    raw.say(&[Frame::End { handle: 0 }, open(1, 1)]).await;
+    raw.send_frames(&[batch_frame(0, true, 100_000), Frame::Watermark { handle: 0, timestamp: 1 }]).await;
+    raw.send_frames(&[Frame::End { handle: 0 }, open(1, 1)]).await;
     assert_eq!(raw.frame().await, Frame::Opened { handle: 1 });
     assert!(b.plane.figures().refused.is_empty());
     drop((raw, second));
@@ -139,19 +139,19 @@ async fn refused_by_the_producer(frames: &[Frame], reason: &str) {
     let plane = a.plane.clone();
     let to = address.clone();
     let connecting = tokio::spawn(async move { plane.connect(&id("b"), &to, &[channel(0, 0)]).await });
-    let mut raw = Raw(patiently(listener.accept()).await.unwrap().0);
+    let mut raw = Raw(with_timeout(listener.accept()).await.unwrap().0);
     let mut hello = [0; 14];
-    patiently(tokio::io::AsyncReadExt::read_exact(&mut raw.0, &mut hello)).await.unwrap();
+    with_timeout(tokio::io::AsyncReadExt::read_exact(&mut raw.0, &mut hello)).await.unwrap();
     assert_eq!(Hello::decode(&hello).unwrap().unwrap().0.receiver, "b");
     let mut accepted = Vec::new();
     HelloReply::Accepted.encode(&mut accepted);
     raw.write(&accepted).await;
     assert!(matches!(raw.frame().await, Frame::Open { handle: 0, .. }));
-    raw.say(&[Frame::Opened { handle: 0 }]).await;
-    let mut senders = patiently(connecting).await.unwrap().unwrap();
-    raw.say(frames).await;
+    raw.send_frames(&[Frame::Opened { handle: 0 }]).await;
+    let mut senders = with_timeout(connecting).await.unwrap().unwrap();
+    raw.send_frames(frames).await;
     raw.closed().await;
-    let credit = patiently(senders[0].reserve(1_000_000)).await;
+    let credit = with_timeout(senders[0].reserve(1_000_000)).await;
     let error = senders[0].send(credit, Item::Batch(batch(0, 1_000_000 - 20))).unwrap_err();
     assert!(error.to_string().contains("the connection to TaskManager b"), "{error}");
     a.wait_refused(reason, 1).await;
@@ -180,13 +180,13 @@ async fn nothing_follows_a_consumers_last_word() {
     let plane = a.plane.clone();
     let to = address.clone();
     let connecting = tokio::spawn(async move { plane.connect(&id("b"), &to, &[channel(0, 0), channel(1, 0)]).await });
-    let mut raw = Raw(patiently(listener.accept()).await.unwrap().0);
+    let mut raw = Raw(with_timeout(listener.accept()).await.unwrap().0);
     let mut accepted = Vec::new();
     HelloReply::Accepted.encode(&mut accepted);
     raw.write(&accepted).await;
-    raw.say(&[Frame::Opened { handle: 0 }, Frame::Opened { handle: 1 }]).await;
-    let senders = patiently(connecting).await.unwrap().unwrap();
-    raw.say(&[
+    raw.send_frames(&[Frame::Opened { handle: 0 }, Frame::Opened { handle: 1 }]).await;
+    let senders = with_timeout(connecting).await.unwrap().unwrap();
+    raw.send_frames(&[
         Frame::Gone { handle: 0 },
         Frame::Credit { handle: 0, items: 1, bytes: 0, barriers: 0, exclusive: false },
     ])

@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 
 /// Timeout that is long enough even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub const BUDGET_BYTES: u32 = 8 * 1024 * 1024;
 
@@ -115,23 +115,23 @@ pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, waiting).await.is_ok(), "in vain: {what}");
+    assert!(tokio::time::timeout(TEST_TIMEOUT, waiting).await.is_ok(), "in vain: {what}");
 }
 
-pub async fn patiently<F: Future>(future: F) -> F::Output {
-    tokio::time::timeout(PATIENCE, future).await.expect("an end in time")
+pub async fn with_timeout<F: Future>(future: F) -> F::Output {
+    tokio::time::timeout(TEST_TIMEOUT, future).await.expect("an end in time")
 }
 
 /// Connects channels from `from` to one gate at `to`, whose id is `peer`.
 pub async fn channels(from: &Node, to: &Node, peer: &str, ids: &[ChannelId]) -> (Vec<ChannelSender>, Gate) {
     let gate = to.exchange.open_gate(ids.to_vec()).unwrap();
-    let senders = patiently(from.plane.connect(&id(peer), to.plane.address(), ids)).await.unwrap();
-    patiently(gate.connected()).await.unwrap();
+    let senders = with_timeout(from.plane.connect(&id(peer), to.plane.address(), ids)).await.unwrap();
+    with_timeout(gate.connected()).await.unwrap();
     (senders, gate)
 }
 
 pub async fn send(sender: &mut ChannelSender, item: Item) {
-    let credit = patiently(sender.reserve(item.byte_len())).await;
+    let credit = with_timeout(sender.reserve(item.byte_len())).await;
     sender.send(credit, item).unwrap();
 }
 
@@ -158,7 +158,7 @@ impl Raw {
         let _ = self.0.write_all(bytes).await;
     }
 
-    pub async fn say(&mut self, frames: &[Frame]) {
+    pub async fn send_frames(&mut self, frames: &[Frame]) {
         let mut bytes = Vec::new();
         frames.iter().for_each(|frame| frame.encode(&mut bytes));
         self.write(&bytes).await;
@@ -166,25 +166,25 @@ impl Raw {
 
     pub async fn reply(&mut self) -> HelloReply {
         let mut head = [0; HELLO_HEAD_BYTES];
-        patiently(self.0.read_exact(&mut head)).await.unwrap();
+        with_timeout(self.0.read_exact(&mut head)).await.unwrap();
         let head = ReplyHead::parse(&head).unwrap();
         let mut reason = vec![0; head.body_len()];
-        patiently(self.0.read_exact(&mut reason)).await.unwrap();
+        with_timeout(self.0.read_exact(&mut reason)).await.unwrap();
         HelloReply::from_parts(head, &reason).unwrap()
     }
 
     pub async fn frame(&mut self) -> Frame {
         let mut head = [0; FRAME_HEADER_BYTES];
-        patiently(self.0.read_exact(&mut head)).await.unwrap();
+        with_timeout(self.0.read_exact(&mut head)).await.unwrap();
         let header = FrameHeader::parse(&head).unwrap();
         let mut body = vec![0; header.len as usize];
-        patiently(self.0.read_exact(&mut body)).await.unwrap();
+        with_timeout(self.0.read_exact(&mut body)).await.unwrap();
         Frame::from_parts(header, Bytes::from(body)).unwrap()
     }
 
     /// Waits until the other side has closed the connection.
     pub async fn closed(&mut self) {
         let mut rest = [0; 1024];
-        while !matches!(patiently(self.0.read(&mut rest)).await, Ok(0) | Err(_)) {}
+        while !matches!(with_timeout(self.0.read(&mut rest)).await, Ok(0) | Err(_)) {}
     }
 }

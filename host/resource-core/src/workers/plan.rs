@@ -4,7 +4,7 @@ use crate::workers::WorkerOptions;
 
 /// The slots that a job lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Lacking {
+pub(crate) struct Shortage {
     pub slots: u32,
     /// Whether the job can use fewer.
     pub partly: bool,
@@ -14,7 +14,7 @@ pub(crate) struct Lacking {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Situation {
     /// What jobs lack, in the order in which they are served.
-    pub lacking: Vec<Lacking>,
+    pub lacking: Vec<Shortage>,
     /// Slots that no job holds, and those that are being freed.
     pub free: u32,
     /// Slots of workers that have yet to register.
@@ -28,7 +28,7 @@ pub(crate) struct Wanted {
     /// Number of workers to start.
     pub start: u32,
     /// Number of slots that may be given up.
-    pub dispensable: u32,
+    pub releasable: u32,
 }
 
 /// What is left while jobs are served one after the other.
@@ -77,10 +77,10 @@ pub(crate) fn wanted(situation: &Situation, options: &WorkerOptions) -> Wanted {
     let started = balance.start.saturating_mul(slots_each);
     balance.add(options.slots_min.saturating_sub(total.saturating_add(started)));
     if balance.start > 0 {
-        return Wanted { start: balance.start, dispensable: 0 };
+        return Wanted { start: balance.start, releasable: 0 };
     }
     let beyond_least = total.saturating_sub(options.slots_min);
-    Wanted { start: 0, dispensable: balance.unclaimed.saturating_sub(spare).min(beyond_least) }
+    Wanted { start: 0, releasable: balance.unclaimed.saturating_sub(spare).min(beyond_least) }
 }
 
 #[cfg(test)]
@@ -89,13 +89,13 @@ mod tests {
 
     const OPTIONS: WorkerOptions = WorkerOptions { slots_per_worker: 2, slots_max: 8, ..WorkerOptions::DEFAULT };
 
-    fn whole(slots: u32) -> Lacking {
-        Lacking { slots, partly: false }
+    fn whole(slots: u32) -> Shortage {
+        Shortage { slots, partly: false }
     }
 
     #[track_caller]
-    fn check(situation: &Situation, options: &WorkerOptions, start: u32, dispensable: u32) {
-        assert_eq!(wanted(situation, options), Wanted { start, dispensable });
+    fn check(situation: &Situation, options: &WorkerOptions, start: u32, releasable: u32) {
+        assert_eq!(wanted(situation, options), Wanted { start, releasable });
     }
 
     #[test]
@@ -112,7 +112,7 @@ mod tests {
     fn nothing_is_started_for_a_job_that_would_wait_all_the_same() {
         check(&Situation { lacking: vec![whole(9)], ..Situation::default() }, &OPTIONS, 0, 0);
         check(&Situation { lacking: vec![whole(9), whole(2)], ..Situation::default() }, &OPTIONS, 1, 0);
-        let partly = Lacking { slots: 9, partly: true };
+        let partly = Shortage { slots: 9, partly: true };
         check(&Situation { lacking: vec![partly], ..Situation::default() }, &OPTIONS, 4, 0);
         let taken = Situation { lacking: vec![whole(4)], free: 0, expected: 0, registered: 6 };
         check(&taken, &OPTIONS, 0, 0);

@@ -23,7 +23,7 @@ fn a_silent_task_manager_is_lost_and_its_jobs_hear_of_it() {
     harness.heartbeat("b", &[]);
     harness.pass_ms(1);
     let commands = harness.step(Input::DeadlineReached);
-    let told: Vec<_> = commands
+    let notified: Vec<_> = commands
         .iter()
         .filter_map(|command| match command {
             Command::NotifyTaskManagerLost { job, task_manager, reason } => Some((*job, task_manager, reason.as_str())),
@@ -31,7 +31,7 @@ fn a_silent_task_manager_is_lost_and_its_jobs_hear_of_it() {
         })
         .collect();
     let reason = "it was not heard of for 3000 ms";
-    assert_eq!(told, [(job(1), &tm("a"), reason), (job(2), &tm("a"), reason)]);
+    assert_eq!(notified, [(job(1), &tm("a"), reason), (job(2), &tm("a"), reason)]);
     // The first job gets the remaining slot.
     assert_eq!(requests(&commands), [(slot("b", 0), grant(3), job(1))]);
     assert_eq!(harness.core.slots_total(), 1);
@@ -68,7 +68,7 @@ fn a_closed_connection_is_a_loss_at_once() {
     let gone = || Input::TaskManagerLost { task_manager: tm("a"), reason: "its connection was closed".into() };
     let commands = harness.step(gone());
     assert!(matches!(&commands[0], Command::NotifyTaskManagerLost { reason, .. } if reason.contains("connection")));
-    assert_eq!(commands[1], Command::NotifyLacking { job: job(1), needed: 1, free: 0, total: 0 });
+    assert_eq!(commands[1], Command::NotifyShortage { job: job(1), needed: 1, free: 0, total: 0 });
     assert_eq!(harness.step(gone()), []);
     assert_eq!(harness.core.dropped().of(DropReason::UnknownTaskManager), 1);
 }
@@ -95,7 +95,7 @@ fn slots_that_an_earlier_leader_granted_stay_with_their_jobs() {
     harness.accept(slot("a", 1), grant(91));
     assert_eq!(requests(&harness.request(1, 2)), [(slot("a", 0), grant(1), job(1))]);
     let commands = harness.request(2, 1);
-    assert!(matches!(&commands[..], [Command::NotifyLacking { free: 0, total: 2, .. }]), "{commands:?}");
+    assert!(matches!(&commands[..], [Command::NotifyShortage { free: 0, total: 2, .. }]), "{commands:?}");
     // A released slot is free once its TaskManager has freed it.
     let commands = harness.step(Input::SlotsReleased { slots: vec![(slot("a", 1), grant(91))] });
     assert!(matches!(&commands[0], Command::FreeSlot { allocation, .. } if *allocation == grant(91)), "{commands:?}");
@@ -119,10 +119,10 @@ fn the_address_of_records_is_one_task_managers() {
     assert!(harness.core.task_manager(&tm("a")).is_some(), "one that is refused replaces nobody");
     // Three TaskManagers are allowed and registered: the new one replaces the old one.
     let commands = harness.step(at("a2", 2, Some("host1:1")));
-    let Command::NotifyTaskManagerLost { job: told, task_manager, reason } = &commands[0] else {
+    let Command::NotifyTaskManagerLost { job: notified, task_manager, reason } = &commands[0] else {
         panic!("{commands:?}")
     };
-    assert_eq!((*told, task_manager), (job(1), &tm("a")));
+    assert_eq!((*notified, task_manager), (job(1), &tm("a")));
     assert!(reason.contains("a2") && reason.contains("host1:1"), "{reason}");
     assert_eq!(requests(&commands), [(slot("a2", 0), grant(2), job(1))]);
     refused(&harness.heartbeat("a", &[]), "a", "new one");

@@ -67,7 +67,7 @@ fn a_job_that_runs_with_fewer_is_told_what_it_lacks() {
     let request = Input::SlotsRequested { job: job(1), tenant: TenantId::default_tenant(), count: 3, partly: true };
     let commands = harness.step(request);
     assert_eq!(requests(&commands), [(slot("a", 0), grant(1), job(1))]);
-    assert_eq!(commands[1..], [Command::NotifyLacking { job: job(1), needed: 3, free: 0, total: 1 }]);
+    assert_eq!(commands[1..], [Command::NotifyShortage { job: job(1), needed: 3, free: 0, total: 1 }]);
     let commands = harness.step(Input::Registered(registration("b", 1)));
     assert_eq!(requests(&commands), [(slot("b", 0), grant(2), job(1))]);
 }
@@ -97,10 +97,10 @@ fn first_come_first_served_whatever_the_ids() {
 #[test]
 fn a_job_is_told_what_is_lacking_once_and_served_when_it_is_there() {
     let mut harness = Harness::with(&[("a", 1)]);
-    assert_eq!(harness.request(1, 3), [Command::NotifyLacking { job: job(1), needed: 3, free: 1, total: 1 }]);
+    assert_eq!(harness.request(1, 3), [Command::NotifyShortage { job: job(1), needed: 3, free: 1, total: 1 }]);
     assert_eq!(harness.heartbeat("a", &[]), []);
     let commands = harness.step(Input::Registered(registration("b", 1)));
-    assert_eq!(commands, [Command::NotifyLacking { job: job(1), needed: 3, free: 2, total: 2 }]);
+    assert_eq!(commands, [Command::NotifyShortage { job: job(1), needed: 3, free: 2, total: 2 }]);
     let commands = harness.step(Input::Registered(registration("c", 1)));
     assert_eq!(requests(&commands).len(), 3);
     assert_eq!(commands.len(), 3);
@@ -147,9 +147,9 @@ proptest! {
             let after = held(&assignment);
             if after == before {
                 // The job has all its slots, or too few were free in its turn, and still are.
-                let lacking = (demand.slots as usize).saturating_sub(before);
-                prop_assert!(lacking == 0 || lacking > left);
-                prop_assert!(lacking == 0 || left == 0 || !demand.partly);
+                let missing = (demand.slots as usize).saturating_sub(before);
+                prop_assert!(missing == 0 || missing > left);
+                prop_assert!(missing == 0 || left == 0 || !demand.partly);
             } else {
                 prop_assert!(after == demand.slots as usize || (demand.partly && left == 0));
                 left += after - before;

@@ -108,7 +108,7 @@ impl World {
                 Command::NotifySlotsLost { job, allocations } => {
                     self.taken.entry(*job).or_default().retain(|allocation, _| !allocations.contains(allocation));
                 }
-                Command::NotifyLacking { needed, free, .. } => assert!(*needed > 0 && *free < *needed),
+                Command::NotifyShortage { needed, free, .. } => assert!(*needed > 0 && *free < *needed),
                 Command::RefuseTaskManager { .. } => {}
                 Command::StartWorker { worker } | Command::StopWorker { worker } => {
                     panic!("{worker}: there is no driver")

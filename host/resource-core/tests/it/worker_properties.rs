@@ -62,7 +62,7 @@ struct Process {
     /// The id under which its TaskManager is registered.
     registered: Option<String>,
     frozen: bool,
-    told_to_stop: bool,
+    stop_requested: bool,
 }
 
 struct World {
@@ -120,7 +120,7 @@ impl World {
             }
             Command::StopWorker { ref worker } => {
                 if let Some(process) = self.processes.get_mut(worker) {
-                    process.told_to_stop = true;
+                    process.stop_requested = true;
                     let slots = self.taken.values().flat_map(BTreeMap::values);
                     let used = slots.filter(|slot| Some(&slot.task_manager.0) == process.registered.as_ref()).count();
                     assert!(used == 0 || process.frozen, "{worker} is stopped with slots of jobs");
@@ -131,7 +131,7 @@ impl World {
             }
             Command::RequestSlotFromTaskManager { task_manager, request } => {
                 let there = |process: &Process| {
-                    process.registered.as_ref() == Some(&task_manager.0) && !process.frozen && !process.told_to_stop
+                    process.registered.as_ref() == Some(&task_manager.0) && !process.frozen && !process.stop_requested
                 };
                 let job = request.job;
                 let slot = request.slot;
@@ -155,7 +155,7 @@ impl World {
                 let freed = slots.filter_map(|slots| slots.remove(&allocation)).next();
                 freed.filter(|slot| slot.task_manager == task_manager).map(|slot| Input::SlotFreed { slot, allocation })
             }
-            Command::NotifyLacking { .. } | Command::RefuseTaskManager { .. } => None,
+            Command::NotifyShortage { .. } | Command::RefuseTaskManager { .. } => None,
         }
     }
 
@@ -198,7 +198,7 @@ impl World {
     fn register(&mut self, which: usize) {
         let Some(worker) = self.worker(which) else { return };
         let Some(process) = self.processes.get_mut(&worker) else { return };
-        if process.registered.is_some() || process.frozen || process.told_to_stop {
+        if process.registered.is_some() || process.frozen || process.stop_requested {
             return;
         }
         self.lives += 1;

@@ -76,7 +76,7 @@ fn slots_that_a_job_lacks_are_started_and_given_to_it() {
     assert_eq!(starts(&harness.is_started("taskmanager-5-1")), [""; 0]);
     assert_eq!(starts(&harness.list(&["taskmanager-5-1"])), [""; 0]);
     let commands = harness.step(Input::Registered(registration("taskmanager-5-1-a", 2)));
-    assert!(matches!(&commands[..], [Command::NotifyLacking { needed: 3, free: 2, .. }]), "{commands:?}");
+    assert!(matches!(&commands[..], [Command::NotifyShortage { needed: 3, free: 2, .. }]), "{commands:?}");
     assert_eq!(starts(&harness.is_started("taskmanager-5-2")), [""; 0]);
     let commands = harness.step(Input::Registered(registration("taskmanager-5-2-b", 2)));
     assert_eq!(requests(&commands).len(), 3);

@@ -79,21 +79,21 @@ impl Hub {
     }
 
     /// Forgets a topic if it has no listeners. Returns whether it did.
-    pub(super) fn forget_unheard(&self, topic: &Topic, sender: &watch::Sender<Picture>) -> bool {
+    pub(super) fn remove_if_unused(&self, topic: &Topic, sender: &watch::Sender<Picture>) -> bool {
         let mut topics = self.lock();
         // The receiver in the table counts as one. New listeners need the table, which is locked.
-        let unheard = sender.receiver_count() <= 1;
-        if unheard {
+        let unused = sender.receiver_count() <= 1;
+        if unused {
             topics.remove(topic);
         }
-        unheard
+        unused
     }
 }
 
 /// A listener of a topic.
 struct Listener {
     pictures: watch::Receiver<Picture>,
-    told: Picture,
+    sent: Picture,
     /// Frees the stream's place when the listener is dropped.
     _permit: OwnedSemaphorePermit,
 }
@@ -101,7 +101,7 @@ struct Listener {
 impl Listener {
     fn new(mut pictures: watch::Receiver<Picture>, permit: OwnedSemaphorePermit) -> Self {
         pictures.mark_changed();
-        Self { pictures, told: Picture::default(), _permit: permit }
+        Self { pictures, sent: Picture::default(), _permit: permit }
     }
 
     /// Returns the next events; `None` if the topic has ended.
@@ -112,8 +112,8 @@ impl Listener {
                 Ok(Err(_)) => return None,
                 Ok(Ok(())) => {
                     let now = self.pictures.borrow_and_update().clone();
-                    let events = now.since(&self.told);
-                    self.told = now;
+                    let events = now.since(&self.sent);
+                    self.sent = now;
                     if !events.is_empty() {
                         return Some(events);
                     }

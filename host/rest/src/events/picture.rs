@@ -29,8 +29,8 @@ pub(super) struct Seen {
 
 impl Seen {
     /// Returns a JSON value, or `before` if that is equal except for the passing of time.
-    pub(super) fn anew(before: Option<&Arc<Self>>, body: &impl Serialize) -> Result<Arc<Self>, RestError> {
-        let mut timeless = serde_json::to_value(body).map_err(|error| RestError::unshowable(&error))?;
+    pub(super) fn updated(before: Option<&Arc<Self>>, body: &impl Serialize) -> Result<Arc<Self>, RestError> {
+        let mut timeless = serde_json::to_value(body).map_err(|error| RestError::unserializable(&error))?;
         let text = timeless.to_string();
         strip_time(&mut timeless);
         match before {
@@ -65,7 +65,7 @@ impl Picture {
     /// Adds the body of an event. If it has not changed, uses the previous one.
     pub(super) fn draw(&mut self, before: &Self, name: &'static str, body: &impl Serialize) -> Result<(), RestError> {
         let before = before.bodies.iter().find(|(known, _)| *known == name).map(|(_, seen)| seen);
-        self.bodies.push((name, Seen::anew(before, body)?));
+        self.bodies.push((name, Seen::updated(before, body)?));
         Ok(())
     }
 
@@ -90,23 +90,23 @@ impl Picture {
     pub(super) fn since(&self, before: &Self) -> Bytes {
         let mut events = BytesMut::new();
         for (name, seen) in &self.bodies {
-            let is_known = before.bodies.iter().any(|(known, told)| known == name && Arc::ptr_eq(told, seen));
+            let is_known = before.bodies.iter().any(|(known, sent)| known == name && Arc::ptr_eq(sent, seen));
             if !is_known {
                 push(&mut events, name, &seen.text);
             }
         }
         if let Some(jobs) = &self.jobs {
-            let told = before.jobs.as_deref();
-            let is_told = |job: &JobId, seen: &Arc<Seen>| {
-                told.and_then(|told| told.get(job)).is_some_and(|told| Arc::ptr_eq(told, seen))
+            let sent = before.jobs.as_deref();
+            let was_sent = |job: &JobId, seen: &Arc<Seen>| {
+                sent.and_then(|sent| sent.get(job)).is_some_and(|sent| Arc::ptr_eq(sent, seen))
             };
-            let news = jobs.iter().filter(|(job, seen)| !is_told(job, seen)).map(|(_, seen)| seen.text.as_str());
-            let news: Vec<&str> = news.collect();
-            let gone = told.into_iter().flat_map(BTreeMap::keys).filter(|job| !jobs.contains_key(job));
+            let changed = jobs.iter().filter(|(job, seen)| !was_sent(job, seen)).map(|(_, seen)| seen.text.as_str());
+            let changed: Vec<&str> = changed.collect();
+            let gone = sent.into_iter().flat_map(BTreeMap::keys).filter(|job| !jobs.contains_key(job));
             let gone: Vec<String> = gone.map(|job| format!("\"{job}\"")).collect();
             // A new listener must learn that there are no jobs.
-            if told.is_none() || !news.is_empty() || !gone.is_empty() {
-                let text = format!("{{\"jobs\":[{}],\"removed\":[{}]}}", news.join(","), gone.join(","));
+            if sent.is_none() || !changed.is_empty() || !gone.is_empty() {
+                let text = format!("{{\"jobs\":[{}],\"removed\":[{}]}}", changed.join(","), gone.join(","));
                 push(&mut events, "jobs", &text);
             }
         }
@@ -135,7 +135,7 @@ mod tests {
         picture.draw(before, "body", body).unwrap();
         let jobs = jobs.iter().map(|(id, entry)| {
             let job = JobId::from_bytes([*id; 16]);
-            (job, Seen::anew(before.job(job), entry).unwrap())
+            (job, Seen::updated(before.job(job), entry).unwrap())
         });
         picture.draw_jobs(jobs.collect());
         picture
@@ -149,9 +149,9 @@ mod tests {
     fn all_is_told_first_and_then_what_changes() {
         let nothing = Picture::default();
         let first = picture(&nothing, &json!({"a": 1, "now": 5}), &[(1, json!({"x": 1})), (2, json!({"x": 2}))]);
-        let told = text(&first.since(&nothing));
+        let sent = text(&first.since(&nothing));
         assert_eq!(
-            told,
+            sent,
             "event: body\ndata: {\"a\":1,\"now\":5}\n\nevent: jobs\ndata: {\"jobs\":[{\"x\":1},{\"x\":2}],\"removed\":[]}\n\n"
         );
         let same = picture(&first, &json!({"a": 1, "now": 6}), &[(1, json!({"x": 1})), (2, json!({"x": 2}))]);
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn time_that_passes_is_no_change_and_time_that_has_passed_is() {
-        let seen = |value: Value| Seen::anew(None, &value).unwrap().timeless.clone();
+        let seen = |value: Value| Seen::updated(None, &value).unwrap().timeless.clone();
         let entry = |end: i64, duration: u64| json!([{"end-time": end, "duration": duration}]);
         assert_eq!(seen(entry(-1, 5)), seen(entry(-1, 6)));
         assert_ne!(seen(entry(9, 5)), seen(entry(9, 6)));

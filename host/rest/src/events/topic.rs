@@ -35,7 +35,7 @@ pub(super) async fn look_at(topic: Topic, state: RestState, pictures: watch::Sen
     let mut ended = Ended::default();
     loop {
         clock.tick().await;
-        if state.events.forget_unheard(&topic, &pictures) {
+        if state.events.remove_if_unused(&topic, &pictures) {
             return;
         }
         let before = pictures.borrow().clone();
@@ -47,9 +47,9 @@ pub(super) async fn look_at(topic: Topic, state: RestState, pictures: watch::Sen
         };
         match drawn {
             Ok(picture) => pictures.send_if_modified(|known| {
-                let news = !picture.since(known).is_empty();
+                let changed = !picture.since(known).is_empty();
                 *known = picture;
-                news
+                changed
             }),
             // The job has left the history. Its listeners end when the sender is dropped.
             Err(_) => return state.events.forget(&topic),
@@ -106,7 +106,7 @@ async fn cluster_now(
             Some(known) => known.clone(),
             None => {
                 let found = tenant.job_of(&record);
-                Seen::anew(before.job(job), &Entry::new(&found, figures.as_deref(), now))?
+                Seen::updated(before.job(job), &Entry::new(&found, figures.as_deref(), now))?
             }
         };
         entries.insert(job, entry);

@@ -170,13 +170,13 @@ impl Subject<'_> {
     pub(crate) fn operator_metrics(&self) -> Vec<(NodeId, &str, Metrics)> {
         let of_node = self.of_vertex().nodes.iter().map(|(id, node)| {
             let mut metrics = Metrics::new();
-            let told = self.detail.and_then(|detail| detail.operator(*id));
-            if let Some(told) = told {
-                self.put_operator(&mut metrics, *id, node, told);
+            let reported = self.detail.and_then(|detail| detail.operator(*id));
+            if let Some(reported) = reported {
+                self.put_operator(&mut metrics, *id, node, reported);
             }
             if node.kind.guest_code().is_some() {
                 let faults = faults(self.subtask, |failure| self.failed_at(failure) == Some(*id));
-                if told.is_some() || faults != [0, 0] {
+                if reported.is_some() || faults != [0, 0] {
                     put_faults(&mut metrics, faults);
                 }
             }
@@ -198,38 +198,38 @@ impl Subject<'_> {
         found.map(|(id, _)| *id)
     }
 
-    fn put_operator(&self, metrics: &mut Metrics, id: NodeId, node: &StreamNode, told: &OperatorDetail) {
+    fn put_operator(&self, metrics: &mut Metrics, id: NodeId, node: &StreamNode, reported: &OperatorDetail) {
         let is_source = matches!(node.kind, NodeKind::NativeSource(_));
-        if is_source || self.is_handed_records(id) {
-            put_counter(metrics, "numRecordsIn", &told.counts, OperatorCounter::RecordsIn);
-            put_counter(metrics, "numBytesIn", &told.counts, OperatorCounter::BytesIn);
+        if is_source || self.receives_from_host(id) {
+            put_counter(metrics, "numRecordsIn", &reported.counts, OperatorCounter::RecordsIn);
+            put_counter(metrics, "numBytesIn", &reported.counts, OperatorCounter::BytesIn);
         }
         if is_source {
-            put(metrics, "numRecordsInErrors", Value::count(told.counts.total(OperatorCounter::RecordsInErrors)));
+            put(metrics, "numRecordsInErrors", Value::count(reported.counts.total(OperatorCounter::RecordsInErrors)));
         }
-        if self.hands_records_on(id) {
-            put_counter(metrics, "numRecordsOut", &told.counts, OperatorCounter::RecordsOut);
-            put_counter(metrics, "numBytesOut", &told.counts, OperatorCounter::BytesOut);
+        if self.emits_to_host(id) {
+            put_counter(metrics, "numRecordsOut", &reported.counts, OperatorCounter::RecordsOut);
+            put_counter(metrics, "numBytesOut", &reported.counts, OperatorCounter::BytesOut);
         }
         if matches!(node.kind, NodeKind::NativeSink(_)) {
-            put(metrics, "numRecordsSend", Value::count(told.counts.total(OperatorCounter::RecordsIn)));
-            put(metrics, "numBytesSend", Value::count(told.counts.total(OperatorCounter::BytesIn)));
+            put(metrics, "numRecordsSend", Value::count(reported.counts.total(OperatorCounter::RecordsIn)));
+            put(metrics, "numBytesSend", Value::count(reported.counts.total(OperatorCounter::BytesIn)));
         }
         if !node.kind.is_source() {
-            put(metrics, "currentInputWatermark", Value::Whole(told.input_watermark));
+            put(metrics, "currentInputWatermark", Value::Whole(reported.input_watermark));
         }
-        put(metrics, "currentOutputWatermark", Value::Whole(told.output_watermark));
-        put_accumulators(metrics, &told.accumulators);
+        put(metrics, "currentOutputWatermark", Value::Whole(reported.output_watermark));
+        put_accumulators(metrics, &reported.accumulators);
         if node.kind.guest_code().is_some() {
-            self.put_operator_sandbox(metrics, id, told);
+            self.put_operator_sandbox(metrics, id, reported);
         }
     }
 
-    fn put_operator_sandbox(&self, metrics: &mut Metrics, id: NodeId, told: &OperatorDetail) {
-        let total = |counter| Value::count(told.counts.total(counter));
-        let cpu_ms = told.counts.total(OperatorCounter::CpuNs) / 1_000_000;
+    fn put_operator_sandbox(&self, metrics: &mut Metrics, id: NodeId, reported: &OperatorDetail) {
+        let total = |counter| Value::count(reported.counts.total(counter));
+        let cpu_ms = reported.counts.total(OperatorCounter::CpuNs) / 1_000_000;
         put(metrics, "sandbox.cpuTimeMs", Value::count(cpu_ms));
-        let per_second = told.counts.per_second(OperatorCounter::CpuNs) / 1_000_000.0;
+        let per_second = reported.counts.per_second(OperatorCounter::CpuNs) / 1_000_000.0;
         put(metrics, "sandbox.cpuTimeMsPerSecond", Value::Real(per_second));
         put(metrics, "sandbox.calls", total(OperatorCounter::Calls));
         put(metrics, "sandbox.flushBytes", total(OperatorCounter::FlushBytes));
@@ -237,7 +237,7 @@ impl Subject<'_> {
         // Metrics of the instance are reported with its first operator.
         let is_first = |segment: &millrace_graph::Segment| segment.nodes.iter().min() == Some(&id);
         if self.of_vertex().segments.iter().any(is_first) {
-            put(metrics, "sandbox.linearMemory", Value::count(told.memory_bytes));
+            put(metrics, "sandbox.linearMemory", Value::count(reported.memory_bytes));
             for (name, counter) in OF_INSTANCE {
                 put(metrics, name, total(counter));
             }
@@ -250,12 +250,12 @@ impl Subject<'_> {
     pub(crate) fn records_read_per_second(&self) -> Option<f64> {
         let detail = self.detail?;
         let rate = |node: NodeId, counter: OperatorCounter| {
-            detail.operator(node).map_or(0.0, |told| told.counts.per_second(counter))
+            detail.operator(node).map_or(0.0, |reported| reported.counts.per_second(counter))
         };
         let sources = self.of_vertex().nodes.iter().filter(|(_, node)| node.kind.is_source());
         let rates = sources.map(|(id, node)| match (&node.kind, self.segment_of(*id)) {
             (NodeKind::NativeSource(_), _) => rate(*id, OperatorCounter::RecordsIn),
-            (_, Some(segment)) if !self.hands_records_on(*id) => {
+            (_, Some(segment)) if !self.emits_to_host(*id) => {
                 let fused = &self.of_vertex().segments[segment].nodes;
                 fused.iter().map(|node| rate(*node, OperatorCounter::RecordsOut)).sum()
             }
@@ -269,7 +269,7 @@ impl Subject<'_> {
     }
 
     /// Returns whether the host passes records to the operator: they come from another task or instance.
-    fn is_handed_records(&self, node: NodeId) -> bool {
+    fn receives_from_host(&self, node: NodeId) -> bool {
         let here = self.segment_of(node);
         let mut chained = self.of_vertex().chained_edges.iter().filter(|edge| edge.target == node);
         self.graph.edges.iter().any(|edge| edge.target_vertex == self.vertex && edge.target == node)
@@ -277,7 +277,7 @@ impl Subject<'_> {
     }
 
     /// Returns whether the host receives records from the operator.
-    fn hands_records_on(&self, node: NodeId) -> bool {
+    fn emits_to_host(&self, node: NodeId) -> bool {
         let here = self.segment_of(node);
         let mut chained = self.of_vertex().chained_edges.iter().filter(|edge| edge.source == node);
         self.graph.edges.iter().any(|edge| edge.source_vertex == self.vertex && edge.source == node)

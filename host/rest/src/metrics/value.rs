@@ -80,8 +80,8 @@ mod tests {
 
     #[test]
     fn shares_are_shares() {
-        let told = BTreeMap::from([("Status.JVM.CPU.Load".to_owned(), 250_000), ("Status.X".to_owned(), 7)]);
-        let metrics = of_process(&told);
+        let reported = BTreeMap::from([("Status.JVM.CPU.Load".to_owned(), 250_000), ("Status.X".to_owned(), 7)]);
+        let metrics = of_process(&reported);
         assert_eq!(metrics["Status.JVM.CPU.Load"], Value::Real(0.25));
         let names = select(&metrics, Some("Status.X,nothing")).into_iter().map(|metric| (metric.id, metric.value));
         assert_eq!(names.collect::<Vec<_>>(), [("Status.X".to_owned(), Some("7".to_owned()))]);

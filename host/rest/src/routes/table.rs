@@ -5,7 +5,7 @@ use axum::extract::DefaultBodyLimit;
 
 use crate::openapi::{delete, get, patch, post, put};
 use crate::state::RestState;
-use crate::tenant::{ADMIN, ANYBODY, DEVELOPER, OPERATOR, VIEWER};
+use crate::tenant::{ADMIN, DEVELOPER, OPERATOR, PUBLIC, VIEWER};
 use crate::{
     access, accumulators, applications, backpressure, bundles, checkpoints, cluster, events, flame_graphs, formalities,
     group, jobs, metrics, peek, processes, prometheus, rescaling, results, savepoints, upgrades, usage, vertices,
@@ -51,7 +51,7 @@ pub(super) fn others() -> ApiRouter<RestState> {
 
 fn cluster_routes() -> ApiRouter<RestState> {
     ApiRouter::new()
-        .api_route("/config", get(ANYBODY, cluster::config, "Get the settings of the dashboard"))
+        .api_route("/config", get(PUBLIC, cluster::config, "Get the settings of the dashboard"))
         .api_route("/connectors", get(VIEWER, cluster::connectors, "List the connectors and their options"))
         .api_route("/overview", get(VIEWER, cluster::overview, "Get the number of jobs, slots and TaskManagers"))
         .api_route("/events", get(VIEWER, events::cluster, "Stream changes of the cluster"))
@@ -67,8 +67,8 @@ fn cluster_routes() -> ApiRouter<RestState> {
 fn access_routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/session", get(VIEWER, access::session, "Get the tenant and role of the caller"))
-        .api_route("/session", post(ANYBODY, access::sign_in, "Sign a browser in"))
-        .api_route("/session", delete(ANYBODY, access::sign_out, "Sign a browser out"))
+        .api_route("/session", post(PUBLIC, access::sign_in, "Sign a browser in"))
+        .api_route("/session", delete(PUBLIC, access::sign_out, "Sign a browser out"))
         .api_route("/tokens", get(DEVELOPER, access::tokens, "List the tokens of the tenant"))
         .api_route("/tokens", post(DEVELOPER, access::create_token, "Create a token"))
         .api_route("/tokens/{tokenid}", delete(DEVELOPER, access::revoke_token, "Revoke a token"))

@@ -12,7 +12,7 @@ type Cause = Box<dyn Error + Send + Sync>;
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointStoreError {
     /// The folder cannot be used.
-    #[error("cannot use {folder} for checkpoints: {}", told(cause.as_ref()))]
+    #[error("cannot use {folder} for checkpoints: {}", with_root_cause(cause.as_ref()))]
     Folder {
         folder: String,
         /// Why it cannot be used.
@@ -33,7 +33,7 @@ pub enum CheckpointStoreError {
         cause: Cause,
     },
     /// A file cannot be written.
-    #[error("cannot write {path}: {}", told(cause.as_ref()))]
+    #[error("cannot write {path}: {}", with_root_cause(cause.as_ref()))]
     Write {
         /// The file.
         path: String,
@@ -59,7 +59,7 @@ pub enum CheckpointStoreError {
         reason: String,
     },
     /// A file cannot be read.
-    #[error("cannot read {path}: {}", told(cause.as_ref()))]
+    #[error("cannot read {path}: {}", with_root_cause(cause.as_ref()))]
     Read {
         /// The file.
         path: String,
@@ -73,14 +73,14 @@ pub enum CheckpointStoreError {
         cause: io::Error,
     },
     /// A file or folder cannot be deleted.
-    #[error("cannot delete {path}: {}", told(cause.as_ref()))]
+    #[error("cannot delete {path}: {}", with_root_cause(cause.as_ref()))]
     Delete {
         /// The file or folder.
         path: String,
         cause: Cause,
     },
     /// A folder cannot be listed.
-    #[error("cannot list the files below {path}: {}", told(cause.as_ref()))]
+    #[error("cannot list the files below {path}: {}", with_root_cause(cause.as_ref()))]
     List {
         /// The folder.
         path: String,
@@ -190,7 +190,7 @@ fn is_full(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// Returns the text of an error, and that of its root cause, which has details such as "connection refused".
-pub(crate) fn told(error: &(dyn Error + 'static)) -> String {
+pub(crate) fn with_root_cause(error: &(dyn Error + 'static)) -> String {
     let text = error.to_string();
     let mut bottom = error;
     while let Some(below) = bottom.source() {

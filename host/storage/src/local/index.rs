@@ -125,18 +125,18 @@ impl Index {
         let Some(named) = self.named.get_mut(&owner) else { return Vec::new() };
         let later = named.split_off(&checkpoint);
         let earlier = std::mem::replace(named, later);
-        self.unname(owner.job, earlier.into_values().flatten().collect())
+        self.release_unused(owner.job, earlier.into_values().flatten().collect())
     }
 
     /// Notes that a subtask starts from a checkpoint that consists of these files: others that it acknowledged will not
     /// complete. Returns the numbers of the copies to delete.
     pub fn restored(&mut self, owner: CopyOwner, checkpoint: CheckpointId, files: BTreeSet<CopyKey>) -> Vec<u64> {
         let former = self.named.insert(owner, BTreeMap::from([(checkpoint, files)])).unwrap_or_default();
-        self.unname(owner.job, former.into_values().flatten().collect())
+        self.release_unused(owner.job, former.into_values().flatten().collect())
     }
 
     /// Forgets the copies of those `files` that no checkpoint of the job needs any more.
-    fn unname(&mut self, job: JobId, mut files: BTreeSet<CopyKey>) -> Vec<u64> {
+    fn release_unused(&mut self, job: JobId, mut files: BTreeSet<CopyKey>) -> Vec<u64> {
         let of_job = self.named.iter().filter(|(owner, _)| owner.job == job);
         for named in of_job.flat_map(|(_, checkpoints)| checkpoints.values()) {
             files.retain(|file| !named.contains(file));

@@ -36,13 +36,13 @@ impl World {
 
     /// Waits until the thread has done all earlier work.
     fn settle(&self) {
-        let (who, told) = std::sync::mpsc::channel();
-        let mut tell = Work::Tell(who);
-        while let Err(mpsc::error::TrySendError::Full(again)) = self.copies.0.work.try_send(tell) {
-            tell = again;
+        let (sender, notified) = std::sync::mpsc::channel();
+        let mut notify = Work::Notify(sender);
+        while let Err(mpsc::error::TrySendError::Full(again)) = self.copies.0.work.try_send(notify) {
+            notify = again;
             std::thread::yield_now();
         }
-        told.recv().unwrap();
+        notified.recv().unwrap();
     }
 
     fn read(&self, (key, bytes, checksum): &(CopyKey, u64, u64)) -> Option<Vec<u8>> {

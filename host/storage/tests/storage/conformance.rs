@@ -128,7 +128,7 @@ async fn what_is_missing_or_damaged_is_named(store: &CheckpointStore) {
     for bytes in [1_000, BIG] {
         let name = format!("chk-1/{bytes}");
         let (_, bytes, checksum) = described(store.write(&name, [pattern(bytes, 5)]).await.unwrap());
-        for (length, sum, says) in
+        for (length, sum, expected) in
             [(bytes - 1, checksum, "bytes"), (bytes + 1, checksum, "bytes"), (bytes, 1, "checksum")]
         {
             let file = (name.clone(), length, sum);
@@ -136,7 +136,7 @@ async fn what_is_missing_or_damaged_is_named(store: &CheckpointStore) {
             for error in errors {
                 let text = error.to_string();
                 assert!(matches!(error, CheckpointStoreError::Damaged { .. }) && error.is_state_lost(), "{text}");
-                assert!(text.contains(&store.full_name(&name)) && text.contains(says), "{text}");
+                assert!(text.contains(&store.full_name(&name)) && text.contains(expected), "{text}");
             }
         }
         store.delete([&name]).await.unwrap();
@@ -241,8 +241,8 @@ async fn s3_conforms() {
     assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
 
     let wrong = S3Options { secret_key: Some("wrong-secret".to_owned()), ..options.clone() };
-    let gone = S3Options { endpoint: Some(nobody()), ..options.clone() };
-    for (options, says) in [(wrong, "403"), (gone, "onnect")] {
+    let gone = S3Options { endpoint: Some(unused_address()), ..options.clone() };
+    for (options, expected) in [(wrong, "403"), (gone, "onnect")] {
         let shown = format!("{options:?}");
         assert!(!shown.contains(S3Server::ACCESS_KEY) && !shown.contains("secret\""), "{shown}");
         let access = StorageAccess::new(options, scratch.path().to_owned());
@@ -250,12 +250,12 @@ async fn s3_conforms() {
         let error = Arc::new(store.write("chk-1/a", [Bytes::from_static(b"x")]).await.unwrap_err());
         let text = format!("{error} {}", error.remedy().unwrap());
         assert!(text.contains("s3://millrace-test/cluster/other/chk-1/a") && text.contains("s3.endpoint"), "{text}");
-        assert!(text.contains(says) && !text.contains("wrong-secret"), "{text}");
+        assert!(text.contains(expected) && !text.contains("wrong-secret"), "{text}");
     }
 }
 
 /// Returns an address at which no server listens.
-fn nobody() -> String {
+fn unused_address() -> String {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     format!("http://{}", listener.local_addr().unwrap())
 }

@@ -180,8 +180,8 @@ fn a_directory_that_lies_is_an_error() {
         ("a longer name", 28, &[0xff, 0]),
     ] {
         let error = lie(offset, value);
-        let told = matches!(error, BundleError::BrokenZip(_) | BundleError::NotAPlainFile { .. });
-        assert!(told, "{what}: {error:?}");
+        let is_expected = matches!(error, BundleError::BrokenZip(_) | BundleError::NotAPlainFile { .. });
+        assert!(is_expected, "{what}: {error:?}");
     }
     // More entries than there are, and fewer.
     let end = bytes.len() - 22;

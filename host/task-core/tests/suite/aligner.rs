@@ -42,7 +42,7 @@ impl AlignedTask {
         Self(BarrierAligner::new(channels), alignment)
     }
 
-    fn tell(&mut self, event: impl FnOnce(&mut BarrierAligner, &mut Vec<AlignerCommand>)) -> Vec<String> {
+    fn apply(&mut self, event: impl FnOnce(&mut BarrierAligner, &mut Vec<AlignerCommand>)) -> Vec<String> {
         let mut out = Vec::new();
         event(&mut self.0, &mut out);
         out.iter().map(short).collect()
@@ -54,33 +54,33 @@ impl AlignedTask {
 
     fn barrier_at(&mut self, channel: usize, checkpoint: u64, now: u64) -> Vec<String> {
         let barrier = barrier(checkpoint, self.1);
-        self.tell(|aligner, out| aligner.barrier(channel, &barrier, Timestamp(now), out))
+        self.apply(|aligner, out| aligner.barrier(channel, &barrier, Timestamp(now), out))
     }
 
     fn announced(&mut self, checkpoint: u64, overtaking: bool) -> Vec<String> {
         let barrier = barrier(checkpoint, self.1);
-        self.tell(|aligner, out| aligner.announced(&barrier, overtaking, Timestamp(0), out))
+        self.apply(|aligner, out| aligner.announced(&barrier, overtaking, Timestamp(0), out))
     }
 
     fn triggered(&mut self, checkpoint: u64) -> Vec<String> {
         let barrier = barrier(checkpoint, self.1);
-        self.tell(|aligner, out| aligner.triggered(&barrier, Timestamp(0), out))
+        self.apply(|aligner, out| aligner.triggered(&barrier, Timestamp(0), out))
     }
 
     fn ended(&mut self, channel: usize) -> Vec<String> {
-        self.tell(|aligner, out| aligner.ended(channel, Timestamp(0), out))
+        self.apply(|aligner, out| aligner.ended(channel, Timestamp(0), out))
     }
 
     fn aborted(&mut self, checkpoint: u64) -> Vec<String> {
-        self.tell(|aligner, out| aligner.aborted(CheckpointId(checkpoint), out))
+        self.apply(|aligner, out| aligner.aborted(CheckpointId(checkpoint), out))
     }
 
     fn aborted_upto(&mut self, checkpoint: u64) -> Vec<String> {
-        self.tell(|aligner, out| aligner.aborted_upto(CheckpointId(checkpoint), out))
+        self.apply(|aligner, out| aligner.aborted_upto(CheckpointId(checkpoint), out))
     }
 
     fn at(&mut self, now: u64) -> Vec<String> {
-        self.tell(|aligner, out| aligner.on_time(Timestamp(now), out))
+        self.apply(|aligner, out| aligner.on_time(Timestamp(now), out))
     }
 }
 
@@ -219,8 +219,8 @@ fn an_announced_barrier_counts_before_it_is_taken() {
     // Savepoints never overtake.
     let savepoint = Barrier { kind: SnapshotKind::Savepoint { stop: false }, ..(*barrier(5, UNALIGNED)).clone() };
     let savepoint = Arc::new(savepoint);
-    assert_eq!(task.tell(|aligner, out| aligner.announced(&savepoint, true, Timestamp(9999), out)), NONE);
-    let commands = task.tell(|aligner, out| aligner.barrier(1, &savepoint, Timestamp(9999), out));
+    assert_eq!(task.apply(|aligner, out| aligner.announced(&savepoint, true, Timestamp(9999), out)), NONE);
+    let commands = task.apply(|aligner, out| aligner.barrier(1, &savepoint, Timestamp(9999), out));
     assert_eq!(commands, ["take 5", "unblock"]);
 }
 
@@ -304,7 +304,7 @@ impl Task {
             Sent::Barrier(id) => self.aligner.barrier(channel, &barrier(id, self.alignment), now, &mut out),
             Sent::End => self.aligner.ended(channel, now, &mut out),
         }
-        self.carry_out(out);
+        self.execute(out);
     }
 
     /// Announces the next barrier of a channel.
@@ -313,18 +313,18 @@ impl Task {
         if let Some(Sent::Barrier(next)) = rest.iter().find(|item| matches!(item, Sent::Barrier(_))).copied() {
             let mut out = Vec::new();
             self.aligner.announced(&barrier(next, self.alignment), overtaking, now, &mut out);
-            self.carry_out(out);
+            self.execute(out);
         }
     }
 
     fn abort(&mut self, checkpoint: u64) {
         let mut out = Vec::new();
         self.aligner.aborted(CheckpointId(checkpoint), &mut out);
-        self.carry_out(out);
+        self.execute(out);
         self.over.push(checkpoint);
     }
 
-    fn carry_out(&mut self, commands: Vec<AlignerCommand>) {
+    fn execute(&mut self, commands: Vec<AlignerCommand>) {
         for command in commands {
             match command {
                 AlignerCommand::Block { channel } => self.blocked[channel] = true,
@@ -384,7 +384,7 @@ fn run(task: &mut Task, steps: &[(u8, prop::sample::Index, u8)]) {
             _ => {
                 let mut out = Vec::new();
                 task.aligner.on_time(Timestamp(u64::from(*other) * 4), &mut out);
-                task.carry_out(out);
+                task.execute(out);
             }
         }
         task.settle_snapshot();

@@ -172,9 +172,9 @@ fn idleness_passes_a_chain_after_the_watermark() {
     let mut progress = chain(&[Kind::Guest, Kind::Guest], &[(0, 1)], &[0], &[0, 1]);
     progress.apply(gate(0, 5)).unwrap();
     let commands = after(&mut progress, Input::GateIdle { gate: 0 });
-    let told =
+    let expected =
         ["fire 0 5", "watermark 0 5", "forward 0 5", "idle 0", "fire 1 5", "watermark 1 5", "forward 1 5", "idle 1"];
-    assert_eq!(commands, told);
+    assert_eq!(commands, expected);
     assert!(after(&mut progress, Input::GateIdle { gate: 0 }).is_empty());
     assert_eq!(after(&mut progress, Input::GateActive { gate: 0 }), ["active 0", "active 1"]);
 }

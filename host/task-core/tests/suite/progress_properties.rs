@@ -57,7 +57,7 @@ struct Seen {
     /// The combined watermark of its inputs without the idle ones.
     reached: EventTime,
     /// It declared itself idle.
-    says_idle: bool,
+    declared_idle: bool,
     /// Downstream operators were told that it is idle.
     known_idle: bool,
     /// Watermarks that an asynchronous operator received and has not emitted.
@@ -85,7 +85,7 @@ impl<'a> Model<'a> {
             forwarded: MIN_EVENT_TIME,
             finished: false,
             reached: MIN_EVENT_TIME,
-            says_idle: false,
+            declared_idle: false,
             known_idle: false,
             queue: VecDeque::new(),
         };
@@ -144,19 +144,19 @@ impl<'a> Model<'a> {
     fn is_idle(&self, node: usize) -> bool {
         let seen = &self.nodes[node];
         let inputs_idle = !self.input_ended(node) && self.inputs(node).iter().all(|input| input.1 || input.2);
-        !seen.finished && if self.chain.kinds[node].generates() { seen.says_idle } else { inputs_idle }
+        !seen.finished && if self.chain.kinds[node].generates() { seen.declared_idle } else { inputs_idle }
     }
 
     fn emit(&mut self, node: usize, watermark: EventTime) {
         self.progress.apply(Input::Emitted { node: NodeId(node as u32), watermark }).unwrap();
         let seen = &mut self.nodes[node];
         if watermark > seen.emitted {
-            (seen.emitted, seen.says_idle) = (watermark, false);
+            (seen.emitted, seen.declared_idle) = (watermark, false);
         }
     }
 
     /// Makes an asynchronous operator emit a watermark.
-    fn hand_on(&mut self, node: usize) {
+    fn forward_watermark(&mut self, node: usize) {
         if let Some(watermark) = self.nodes[node].queue.pop_front() {
             self.emit(node, watermark);
             let pending = !self.nodes[node].queue.is_empty();
@@ -194,9 +194,9 @@ impl<'a> Model<'a> {
                 let node = NodeId(at as u32);
                 let idle = what % 2 == 0;
                 self.progress.apply(if idle { Input::NodeIdle { node } } else { Input::NodeActive { node } }).unwrap();
-                self.nodes[at].says_idle = idle;
+                self.nodes[at].declared_idle = idle;
             }
-            17..=22 if !asynchronous.is_empty() => self.hand_on(*which.get(&asynchronous)),
+            17..=22 if !asynchronous.is_empty() => self.forward_watermark(*which.get(&asynchronous)),
             _ => {}
         }
         self.combine();
@@ -299,8 +299,8 @@ impl<'a> Model<'a> {
             let input_ended = self.input_ended(at);
             assert!(!seen.queue.is_empty() || seen.known_idle == self.is_idle(at), "those below know");
             assert_eq!(self.progress.input_watermark(NodeId(at as u32)), Some(input));
-            let told = kind.is_guest() || *kind == Kind::Async;
-            assert!(!told || seen.delivered == input);
+            let is_notified = kind.is_guest() || *kind == Kind::Async;
+            assert!(!is_notified || seen.delivered == input);
             let drained = *kind != Kind::Async || seen.emitted == MAX;
             assert_eq!(seen.finished, input_ended && drained, "finished as soon as the input has ended");
             let own = if kind.generates() || *kind == Kind::Async { seen.emitted } else { input };
@@ -344,7 +344,7 @@ proptest! {
         }
         for node in 0..chain.kinds.len() {
             while !model.nodes[node].queue.is_empty() {
-                model.hand_on(node);
+                model.forward_watermark(node);
                 model.combine();
                 model.drain();
             }

@@ -56,7 +56,7 @@ fn a_split_that_is_active_again_behind_the_others_takes_nothing_back() {
     assert_eq!(watermarks.emitted(Some(2), 10), advanced(2));
     watermarks.read_begins(1, 0);
     assert_eq!(watermarks.on_time(TIMEOUT_MS), advanced(10));
-    assert_eq!(watermarks.heard(Some(1), TIMEOUT_MS), NOTHING);
+    assert_eq!(watermarks.note_activity(Some(1), TIMEOUT_MS), NOTHING);
     assert_eq!(watermarks.emitted(Some(1), 5), NOTHING);
     assert_eq!(watermarks.emitted(Some(2), 20), NOTHING, "held where it is until the other has caught up");
     assert_eq!(watermarks.emitted(Some(1), 15), advanced(15));
@@ -128,7 +128,7 @@ fn a_split_with_more_that_nobody_reads_is_not_idle() {
     assert_eq!((watermarks.next_deadline_ms(), watermarks.on_time(10_000)), (None, NOTHING));
     watermarks.read_begins(1, 10_000);
     assert_eq!(watermarks.next_deadline_ms(), Some(10_040), "what it was read before counts");
-    assert_eq!(watermarks.heard(Some(1), 10_030), NOTHING);
+    assert_eq!(watermarks.note_activity(Some(1), 10_030), NOTHING);
     assert_eq!(watermarks.next_deadline_ms(), Some(10_130));
     // The split is idle after being read for the timeout, and stays idle when its turn is over.
     assert_eq!(watermarks.on_time(10_130), NOTHING);
@@ -145,7 +145,7 @@ fn what_is_said_after_the_last_split_counts() {
     watermarks.remove(1, 0);
     watermarks.remove(2, 0);
     assert_eq!(watermarks.on_time(TIMEOUT_MS), IDLE);
-    assert_eq!(watermarks.heard(None, TIMEOUT_MS), ACTIVE);
+    assert_eq!(watermarks.note_activity(None, TIMEOUT_MS), ACTIVE);
     assert_eq!(watermarks.emitted(Some(2), MAX_EVENT_TIME), advanced(MAX_EVENT_TIME));
 }
 
@@ -155,7 +155,7 @@ fn without_a_timeout_nobody_is_idle() {
     assert_eq!(watermarks.next_deadline_ms(), None);
     watermarks.add(1);
     watermarks.read_begins(1, 0);
-    watermarks.heard(Some(1), 0);
+    watermarks.note_activity(Some(1), 0);
     assert_eq!((watermarks.next_deadline_ms(), watermarks.on_time(u64::MAX)), (None, NOTHING));
 }
 
@@ -185,7 +185,7 @@ fn events() -> impl Strategy<Value = Vec<(u64, Event)>> {
         2 => split.clone().prop_map(Event::Add),
         1 => split.clone().prop_map(Event::Remove),
         8 => (split, prop::option::weighted(0.6, time), any::<bool>())
-            .prop_map(|(split, said, more)| Event::Read(split, said, more)),
+            .prop_map(|(split, emitted, more)| Event::Read(split, emitted, more)),
     ];
     vec((0u64..70, event), 0..80)
 }
@@ -238,11 +238,11 @@ proptest! {
                         alone_ms = 0;
                     }
                 }
-                Event::Read(split, said, more) => {
+                Event::Read(split, emitted, more) => {
                     watermarks.read_begins(split, now_ms);
                     if let Some(known) = model.get_mut(&split) {
-                        if let Some(watermark) = said {
-                            all.push(watermarks.heard(Some(split), now_ms));
+                        if let Some(watermark) = emitted {
+                            all.push(watermarks.note_activity(Some(split), now_ms));
                             all.push(watermarks.emitted(Some(split), watermark));
                             known.silent_ms = 0;
                             known.watermark = known.watermark.max(watermark);

@@ -100,8 +100,8 @@ proptest! {
                     for (node, TimerUpdate { timer, set }) in flatten(service.take_changes()) {
                         let key = stored_key(node, &timer);
                         // Only actual changes are reported.
-                        let news = if set { stored.insert(key) } else { stored.remove(&key) };
-                        prop_assert!(news);
+                        let changed = if set { stored.insert(key) } else { stored.remove(&key) };
+                        prop_assert!(changed);
                     }
                     prop_assert_eq!(&stored, &model.iter().cloned().collect::<BTreeSet<_>>());
                 }

@@ -72,7 +72,7 @@ fn deployment(attempt: AttemptId, granted: AllocationId, sink: &str) -> TaskDepl
 /// Returns the tracker of a TaskManager with one slot and one task for each of two jobs.
 fn tracker() -> PresenceTracker {
     let mut tracker = PresenceTracker::new(|sink| sink.connector == "collect");
-    tracker.heard(&ToJobManager::Register(TaskManagerRegistration {
+    tracker.record_sent(&ToJobManager::Register(TaskManagerRegistration {
         id: TaskManagerId("tm".to_owned()),
         slots: 2,
         data_address: None,
@@ -82,15 +82,15 @@ fn tracker() -> PresenceTracker {
     }));
     for number in 1..=2 {
         let slots = vec![(slot(u32::from(number)), allocation(number))];
-        tracker.heard(&ToJobManager::OfferSlots { job: job(number), slots });
+        tracker.record_sent(&ToJobManager::OfferSlots { job: job(number), slots });
         let task = Box::new(deployment(attempt(number, 0), allocation(number), "discard"));
-        tracker.told(&ToTaskManager::Deploy { epoch: EPOCH, task });
+        tracker.record_received(&ToTaskManager::Deploy { epoch: EPOCH, task });
     }
     tracker
 }
 
 /// Returns the report of a job: its slots and its tasks.
-fn told(tracker: &PresenceTracker, of: u8) -> Presence {
+fn report_of(tracker: &PresenceTracker, of: u8) -> Presence {
     let presence = tracker.introduction().into_iter().find_map(|message| match message {
         ToJobManager::Present(presence) if presence.job == job(of) => Some(*presence),
         _ => None,
@@ -99,7 +99,7 @@ fn told(tracker: &PresenceTracker, of: u8) -> Presence {
 }
 
 fn task(tracker: &PresenceTracker) -> TaskPresence {
-    told(tracker, 1).tasks.remove(0)
+    report_of(tracker, 1).tasks.remove(0)
 }
 
 fn reports(tracker: &mut PresenceTracker, state: ExecutionState, at: u64) {
@@ -110,7 +110,7 @@ fn reports_of(tracker: &mut PresenceTracker, attempt: AttemptId, state: Executio
     let failure = (state == ExecutionState::Failed).then(|| Failure::new(FailureKind::Trap, "boom"));
     let figures = TaskFigures { records_in: at, ..TaskFigures::default() };
     let report = TaskReport { attempt, state, at: Timestamp(at), failure, figures, accumulators: Default::default() };
-    tracker.heard(&ToJobManager::TaskReport(report));
+    tracker.record_sent(&ToJobManager::TaskReport(report));
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn slots_and_tasks_are_told_by_job_after_the_registration() {
     let ToJobManager::Register(registration) = &messages[0] else { panic!("{messages:?}") };
     let expected = [(slot(1), allocation(1), job(1)), (slot(2), allocation(2), job(2))];
     assert_eq!((messages.len(), &registration.allocated[..]), (3, &expected[..]));
-    let presence = told(&tracker, 2);
+    let presence = report_of(&tracker, 2);
     assert_eq!((presence.slots, presence.tasks.len()), (vec![(slot(2), allocation(2))], 1));
     let task = task(&tracker);
     assert_eq!((task.parallelism, task.restored_from), (3, Some(CheckpointId(7))));
@@ -138,9 +138,9 @@ fn many_tasks_come_in_parts_and_a_slot_without_any_is_told_too() {
     let mut tracker = tracker();
     for subtask in 1..=PRESENCE_TASKS_MAX as u32 {
         let task = Box::new(deployment(attempt(1, subtask), allocation(1), "collect"));
-        tracker.told(&ToTaskManager::Deploy { epoch: EPOCH, task });
+        tracker.record_received(&ToTaskManager::Deploy { epoch: EPOCH, task });
     }
-    tracker.heard(&ToJobManager::OfferSlots { job: job(3), slots: vec![(slot(3), allocation(3))] });
+    tracker.record_sent(&ToJobManager::OfferSlots { job: job(3), slots: vec![(slot(3), allocation(3))] });
     let parts: Vec<_> = tracker
         .introduction()
         .into_iter()
@@ -150,7 +150,7 @@ fn many_tasks_come_in_parts_and_a_slot_without_any_is_told_too() {
         })
         .collect();
     assert_eq!(parts, [(job(1), PRESENCE_TASKS_MAX), (job(1), 1), (job(2), 1), (job(3), 0)]);
-    assert!(told(&tracker, 1).tasks[1].collects);
+    assert!(report_of(&tracker, 1).tasks[1].collects);
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn states_follow_the_reports_and_the_orders_to_stop() {
     let running = task(&tracker);
     assert_eq!((running.state, running.figures.records_in), (ExecutionState::Running, 12));
     assert_eq!(running.timestamps[&ExecutionState::Deploying], Timestamp(10), "as the leader stated it");
-    tracker.told(&ToTaskManager::Cancel { epoch: EPOCH, attempt: attempt(1, 0) });
+    tracker.record_received(&ToTaskManager::Cancel { epoch: EPOCH, attempt: attempt(1, 0) });
     assert_eq!(task(&tracker).state, ExecutionState::Canceling);
     // A report that crossed the cancellation.
     reports(&mut tracker, ExecutionState::Running, 13);
@@ -172,9 +172,9 @@ fn states_follow_the_reports_and_the_orders_to_stop() {
         (ExecutionState::Failed, "boom")
     );
     // The end is reported until the slot is free.
-    tracker.told(&ToTaskManager::FreeSlot { epoch: EPOCH, allocation: allocation(1) });
+    tracker.record_received(&ToTaskManager::FreeSlot { epoch: EPOCH, allocation: allocation(1) });
     assert_eq!(task(&tracker).state, ExecutionState::Failed);
-    tracker.heard(&ToJobManager::SlotFreed { slot: slot(1), allocation: allocation(1) });
+    tracker.record_sent(&ToJobManager::SlotFreed { slot: slot(1), allocation: allocation(1) });
     assert_eq!(tracker.introduction().len(), 2, "nothing of the job is left");
 }
 
@@ -184,26 +184,26 @@ fn of_a_subtask_that_is_restarted_again_and_again_the_last_attempt_is_told() {
     for number in 5..50 {
         reports_of(&mut tracker, AttemptId { attempt: number - 1, ..attempt(1, 0) }, ExecutionState::Failed, 11);
         let task = Box::new(deployment(AttemptId { attempt: number, ..attempt(1, 0) }, allocation(1), "discard"));
-        tracker.told(&ToTaskManager::Deploy { epoch: EPOCH, task });
+        tracker.record_received(&ToTaskManager::Deploy { epoch: EPOCH, task });
     }
-    let tasks = told(&tracker, 1).tasks;
+    let tasks = report_of(&tracker, 1).tasks;
     assert_eq!(tasks.iter().map(|task| task.attempt.attempt).collect::<Vec<_>>(), [49]);
     // An attempt that has not ended is reported: the new leader has to know of it.
     let task = Box::new(deployment(AttemptId { attempt: 50, ..attempt(1, 0) }, allocation(1), "discard"));
-    tracker.told(&ToTaskManager::Deploy { epoch: EPOCH, task });
-    assert_eq!(told(&tracker, 1).tasks.len(), 2);
+    tracker.record_received(&ToTaskManager::Deploy { epoch: EPOCH, task });
+    assert_eq!(report_of(&tracker, 1).tasks.len(), 2);
 }
 
 #[test]
 fn a_task_whose_slot_is_not_granted_is_not_told() {
     let mut tracker = tracker();
-    tracker.heard(&ToJobManager::SlotFreed { slot: slot(1), allocation: allocation(1) });
+    tracker.record_sent(&ToJobManager::SlotFreed { slot: slot(1), allocation: allocation(1) });
     let task = Box::new(deployment(attempt(1, 0), allocation(1), "discard"));
-    tracker.told(&ToTaskManager::Deploy { epoch: EPOCH, task });
+    tracker.record_received(&ToTaskManager::Deploy { epoch: EPOCH, task });
     reports(&mut tracker, ExecutionState::Failed, 11);
     let slots = vec![(slot(1), allocation(3))];
-    tracker.heard(&ToJobManager::OfferSlots { job: job(1), slots });
-    assert_eq!(told(&tracker, 1).tasks, []);
+    tracker.record_sent(&ToJobManager::OfferSlots { job: job(1), slots });
+    assert_eq!(report_of(&tracker, 1).tasks, []);
 }
 
 #[test]
@@ -212,16 +212,16 @@ fn readers_are_told_with_what_has_reached_them() {
     let attempt = attempt(1, 0);
     let node = NodeId(0);
     let request = |finished: Vec<SplitId>| ToJobManager::SplitRequest(SplitRequest { attempt, node, finished });
-    tracker.heard(&request(vec![]));
+    tracker.record_sent(&request(vec![]));
     assert!(task(&tracker).reader.unwrap().requested);
     let splits = vec![(SplitId(3), b"split".to_vec(), Bytes::new())];
     let assignment = SplitAssignment { attempt, node, splits, no_more: true };
-    tracker.told(&ToTaskManager::AssignSplits { epoch: EPOCH, assignment });
+    tracker.record_received(&ToTaskManager::AssignSplits { epoch: EPOCH, assignment });
     let reader = task(&tracker).reader.unwrap();
     assert_eq!(reader.received, [(SplitId(3), split_digest(b"split"))]);
     assert!(!reader.requested && reader.no_more && !reader.drained);
-    tracker.heard(&request(vec![SplitId(3)]));
-    tracker.told(&ToTaskManager::Order { epoch: EPOCH, attempt, order: TaskOrder::DrainSource });
+    tracker.record_sent(&request(vec![SplitId(3)]));
+    tracker.record_received(&ToTaskManager::Order { epoch: EPOCH, attempt, order: TaskOrder::DrainSource });
     let reader = task(&tracker).reader.unwrap();
     assert_eq!((reader.finished, reader.requested, reader.drained), (vec![SplitId(3)], true, true));
 }
@@ -238,16 +238,16 @@ fn the_newest_acknowledgements_are_told() {
         folder: None,
     };
     let order = TaskOrder::TriggerCheckpoint(begin);
-    tracker.told(&ToTaskManager::Order { epoch: EPOCH, attempt: attempt(1, 0), order });
+    tracker.record_received(&ToTaskManager::Order { epoch: EPOCH, attempt: attempt(1, 0), order });
     assert_eq!(task(&tracker).acknowledged, [], "what is begun is not acknowledged");
     for id in 1..=100 {
         let snapshot = SubtaskSnapshot::default();
         let figures = SnapshotFigures::default();
         let ack = CheckpointAck { attempt: attempt(1, 0), checkpoint: CheckpointId(id), snapshot, figures };
-        tracker.heard(&ToJobManager::CheckpointAcknowledged(Box::new(ack)));
+        tracker.record_sent(&ToJobManager::CheckpointAcknowledged(Box::new(ack)));
     }
-    let told = task(&tracker).acknowledged;
-    assert_eq!((told.len(), told[0], told[63]), (ACKNOWLEDGED_TOLD_MAX, CheckpointId(37), CheckpointId(100)));
-    tracker.heard(&ToJobManager::AwaitingCheckpoint { attempt: attempt(1, 0) });
+    let reported = task(&tracker).acknowledged;
+    assert_eq!((reported.len(), reported[0], reported[63]), (REPORTED_ACKS_MAX, CheckpointId(37), CheckpointId(100)));
+    tracker.record_sent(&ToJobManager::AwaitingCheckpoint { attempt: attempt(1, 0) });
     assert!(task(&tracker).awaits_checkpoint);
 }

@@ -25,7 +25,7 @@ pub(crate) struct Alignments {
 
 impl Alignments {
     /// Notes a barrier that arrived or was announced.
-    pub(crate) fn barrier_came(&mut self, checkpoint: CheckpointId, now: Instant) {
+    pub(crate) fn barrier_arrived(&mut self, checkpoint: CheckpointId, now: Instant) {
         self.begun.entry(checkpoint).or_insert((now, self.processed_bytes));
         if self.begun.len() > CHECKPOINTS_TRACKED_MAX {
             self.begun.pop_first();
@@ -58,9 +58,9 @@ mod tests {
         let mut alignments = Alignments::default();
         let at = |seconds| start + Duration::from_secs(seconds);
         alignments.processed(1_000);
-        alignments.barrier_came(CheckpointId(1), at(1));
+        alignments.barrier_arrived(CheckpointId(1), at(1));
         alignments.processed(20);
-        alignments.barrier_came(CheckpointId(1), at(2));
+        alignments.barrier_arrived(CheckpointId(1), at(2));
         alignments.processed(3);
         assert_eq!(alignments.taken(CheckpointId(1)), Some(Begun { at: at(1), processed_bytes: 23 }));
         assert_eq!(alignments.taken(CheckpointId(2)), None, "the JobMaster began it here");
@@ -70,14 +70,14 @@ mod tests {
     fn a_checkpoint_that_is_given_up_counts_for_no_later_one() {
         let start = Instant::now();
         let mut alignments = Alignments::default();
-        alignments.barrier_came(CheckpointId(1), start);
+        alignments.barrier_arrived(CheckpointId(1), start);
         alignments.processed(100);
         let later = start + Duration::from_secs(1);
-        alignments.barrier_came(CheckpointId(2), later);
+        alignments.barrier_arrived(CheckpointId(2), later);
         alignments.processed(7);
         assert_eq!(alignments.taken(CheckpointId(2)), Some(Begun { at: later, processed_bytes: 7 }));
         assert!(alignments.begun.is_empty());
-        (3..100).for_each(|id| alignments.barrier_came(CheckpointId(id), start));
+        (3..100).for_each(|id| alignments.barrier_arrived(CheckpointId(id), start));
         assert_eq!(alignments.begun.len(), CHECKPOINTS_TRACKED_MAX);
     }
 }

@@ -41,7 +41,7 @@ pub(crate) struct AsyncSegment {
 
 /// Output that an operator emitted.
 #[derive(Debug, Default)]
-pub(crate) struct HandedOn {
+pub(crate) struct AsyncOutput {
     pub rows: bool,
     /// Follows the rows.
     pub watermark: Option<EventTime>,
@@ -82,19 +82,19 @@ impl AsyncSegment {
     }
 
     /// Emits available results, about one batch, up to the next watermark.
-    pub(crate) async fn hand_on(&mut self) -> Result<HandedOn, TaskError> {
-        let mut handed = HandedOn::default();
+    pub(crate) async fn forward_results(&mut self) -> Result<AsyncOutput, TaskError> {
+        let mut emitted = AsyncOutput::default();
         let mut rows = BatchBuilder::new(BatchFlags::default());
         while rows.byte_len() < BATCH_BYTES as usize {
             match self.requests.take().map_err(|error| self.failed(error))? {
                 None => break,
                 Some(AsyncEvent::Watermark(at)) => {
-                    handed.watermark = Some(at);
+                    emitted.watermark = Some(at);
                     break;
                 }
                 Some(AsyncEvent::Results { timestamp, records }) => {
                     // A row without results counts as emitted as well.
-                    handed.rows = true;
+                    emitted.rows = true;
                     let flags = BatchFlags { timestamped: timestamp.is_some(), keyed: false };
                     if rows.flags() != flags {
                         self.emit(&mut rows).await?;
@@ -105,7 +105,7 @@ impl AsyncSegment {
             }
         }
         self.emit(&mut rows).await?;
-        Ok(handed)
+        Ok(emitted)
     }
 
     async fn emit(&mut self, rows: &mut BatchBuilder) -> Result<(), TaskError> {

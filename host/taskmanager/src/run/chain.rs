@@ -42,7 +42,7 @@ pub(crate) struct Chain {
     ended: bool,
     metrics: Arc<TaskMetrics>,
     /// Whether a watermark may have advanced since the metrics were updated.
-    watermarks_stirred: bool,
+    watermarks_changed: bool,
 }
 
 impl Chain {
@@ -61,7 +61,7 @@ impl Chain {
             is_asynchronous: false,
             ended: false,
             metrics,
-            watermarks_stirred: false,
+            watermarks_changed: false,
         }
     }
 
@@ -125,7 +125,7 @@ impl Chain {
         // An end must not overtake what was emitted before it.
         self.note_watermarks(true)?;
         self.progress.apply(input).map_err(Failure::from)?;
-        self.watermarks_stirred = true;
+        self.watermarks_changed = true;
         self.advance().await
     }
 
@@ -150,12 +150,14 @@ impl Chain {
             let Some(outlet) = segment.outlet() else { continue };
             if self.generators.may_idle() {
                 let now = Instant::now();
-                for input in outlet.take_emitters().into_iter().flat_map(|node| self.generators.heard(node, now)) {
+                for input in
+                    outlet.take_emitters().into_iter().flat_map(|node| self.generators.note_activity(node, now))
+                {
                     self.progress.apply(input).map_err(Failure::from)?;
                 }
             }
             for (node, watermark) in outlet.take_watermarks(all) {
-                self.watermarks_stirred = true;
+                self.watermarks_changed = true;
                 for input in self.generators.emitted(node, watermark) {
                     self.progress.apply(input).map_err(Failure::from)?;
                 }
@@ -193,7 +195,7 @@ impl Chain {
             self.settle().await?;
             self.note_watermarks(false)?;
         }
-        if std::mem::take(&mut self.watermarks_stirred) {
+        if std::mem::take(&mut self.watermarks_changed) {
             let progress = &self.progress;
             self.metrics.watermarks(|node| (progress.input_watermark(node), progress.output_watermark(node)));
         }

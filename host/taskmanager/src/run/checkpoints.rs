@@ -66,7 +66,7 @@ impl Operators<'_> {
     /// Takes a snapshot, forwards the barrier, and hands the snapshot over to be written.
     pub(crate) async fn snapshot(&mut self, barrier: &Arc<Barrier>, extras: SnapshotExtras) -> Result<(), TaskError> {
         let snapshot = self.begin_snapshot(barrier, extras).await?;
-        self.snapshots.hand_over(snapshot).await?;
+        self.snapshots.submit_snapshot(snapshot).await?;
         self.chain.drained().await
     }
 
@@ -82,8 +82,8 @@ impl Operators<'_> {
             return Ok(snapshot);
         };
         let waited_ms = steady_clock().since_ms(barrier.triggered_at);
-        let patience = Duration::from_millis(timeout_ms.saturating_sub(waited_ms));
-        let sent = if snapshot.figures.unaligned { None } else { timeout(patience, self.chain.drained()).await.ok() };
+        let time_left = Duration::from_millis(timeout_ms.saturating_sub(waited_ms));
+        let sent = if snapshot.figures.unaligned { None } else { timeout(time_left, self.chain.drained()).await.ok() };
         match sent {
             Some(sent) => sent?,
             None => {
@@ -130,7 +130,7 @@ impl Operators<'_> {
 
 impl Snapshots {
     /// Hands over a snapshot, to be made durable and acknowledged.
-    pub(crate) async fn hand_over(&self, snapshot: Snapshot) -> Result<(), TaskError> {
+    pub(crate) async fn submit_snapshot(&self, snapshot: Snapshot) -> Result<(), TaskError> {
         self.uploads.take(snapshot).await
     }
 
@@ -158,11 +158,14 @@ impl Participation {
     }
 
     /// Waits until the savepoint after which the job stops is complete or aborted, if the task has taken part in one.
-    pub(crate) async fn stand_still<B: TaskBody<Error = TaskError>>(&mut self, body: &mut B) -> Result<(), TaskError> {
-        while self.protocol.stands_still() {
+    pub(crate) async fn wait_while_paused<B: TaskBody<Error = TaskError>>(
+        &mut self,
+        body: &mut B,
+    ) -> Result<(), TaskError> {
+        while self.protocol.is_paused() {
             let orders = self.next_orders().await;
-            if let Some(put_aside) = self.protocol.hear_standing(orders, body).await? {
-                self.orders.give_back(put_aside);
+            if let Some(put_aside) = self.protocol.handle_orders_paused(orders, body).await? {
+                self.orders.requeue(put_aside);
             }
         }
         Ok(())
@@ -180,10 +183,10 @@ impl Participation {
         }
         while self.protocol.awaits_checkpoint(body) {
             let orders = self.next_orders().await;
-            if self.protocol.hear_ending(orders, body).await? {
+            if self.protocol.handle_orders_ending(orders, body).await? {
                 break;
             }
-            self.stand_still(body).await?;
+            self.wait_while_paused(body).await?;
         }
         Ok(())
     }

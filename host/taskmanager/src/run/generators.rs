@@ -125,11 +125,13 @@ impl Generators {
     }
 
     /// Notes that an operator called `emit-watermark`.
-    pub(crate) fn heard(&mut self, node: NodeId, now: Instant) -> Vec<Input> {
+    pub(crate) fn note_activity(&mut self, node: NodeId, now: Instant) -> Vec<Input> {
         let current = self.current;
         let now_ms = self.since_ms(now);
         let found = self.nodes.iter_mut().find(|(id, _)| *id == node);
-        found.map(|(_, watermarks)| inputs(node, watermarks.heard(current, now_ms)).collect()).unwrap_or_default()
+        found
+            .map(|(_, watermarks)| inputs(node, watermarks.note_activity(current, now_ms)).collect())
+            .unwrap_or_default()
     }
 
     /// Applies a watermark that an operator emitted while the current split was read.
@@ -202,12 +204,12 @@ mod tests {
         let ms = Duration::from_millis;
         let mut generators = Generators::new(&[node(1, false, Some(100)), node(2, false, None)], began);
         assert_eq!(generators.next_deadline(), Some(began + ms(100)));
-        assert_eq!(generators.heard(A, began + ms(50)), NONE);
+        assert_eq!(generators.note_activity(A, began + ms(50)), NONE);
         assert_eq!(generators.on_time(began + ms(149)), NONE);
         assert_eq!(generators.on_time(began + ms(150)), [Input::NodeIdle { node: A }]);
         assert_eq!((generators.on_time(began + ms(999)), generators.next_deadline()), (NONE, None));
-        assert_eq!(generators.heard(A, began + ms(999)), [Input::NodeActive { node: A }]);
-        assert_eq!(generators.heard(NodeId(2), began), NONE);
+        assert_eq!(generators.note_activity(A, began + ms(999)), [Input::NodeActive { node: A }]);
+        assert_eq!(generators.note_activity(NodeId(2), began), NONE);
         assert_eq!(generators.emitted(NodeId(2), 7), [Input::Emitted { node: NodeId(2), watermark: 7 }]);
     }
 

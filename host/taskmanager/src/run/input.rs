@@ -121,17 +121,17 @@ impl Inputs {
         loop {
             let operators = Operators { chain, snapshots, shared: &shared };
             let mut task = InputTask { intake, operators };
-            participation.stand_still(&mut task).await?;
+            participation.wait_while_paused(&mut task).await?;
             if task.has_ended() {
                 participation.await_last_checkpoint(&mut task).await?;
                 break;
             }
             let protocol = &mut participation.protocol;
             if let Some(orders) = participation.orders.take() {
-                gates.hear(orders, steady_clock(), protocol, &mut task).await?;
+                gates.handle_orders(orders, steady_clock(), protocol, &mut task).await?;
                 continue;
             }
-            task.operators.chain.hand_on().await?;
+            task.operators.chain.forward_results().await?;
             if task.has_ended() {
                 continue;
             }
@@ -142,13 +142,13 @@ impl Inputs {
                 match signal_of(item) {
                     Ok(batch) => task.process(channel, &batch, is_local[channel]).await?,
                     Err(signal) => {
-                        task.barrier_came(&signal, protocol);
+                        task.barrier_arrived(&signal, protocol);
                         gates.take(channel, signal, steady_clock(), protocol, &mut task).await?;
                     }
                 }
             }
             // Timers that a savepoint has as pending must not fire after it, if the job stops with it.
-            let timer = task.operators.chain.next_deadline().filter(|_| !protocol.stands_still());
+            let timer = task.operators.chain.next_deadline().filter(|_| !protocol.is_paused());
             if timer.is_some_and(|deadline| deadline <= Instant::now()) {
                 task.operators.chain.on_time().await?;
             }
@@ -218,11 +218,11 @@ impl InputTask<'_> {
     }
 
     /// Notes the arrival of a checkpoint's first barrier.
-    fn barrier_came(&mut self, signal: &Signal, protocol: &TaskProtocol) {
+    fn barrier_arrived(&mut self, signal: &Signal, protocol: &TaskProtocol) {
         if let Signal::Barrier(barrier) | Signal::Announced { barrier, .. } = signal
-            && protocol.is_news(barrier.checkpoint)
+            && protocol.is_new(barrier.checkpoint)
         {
-            self.intake.alignments.barrier_came(barrier.checkpoint, Instant::now());
+            self.intake.alignments.barrier_arrived(barrier.checkpoint, Instant::now());
         }
     }
 }
@@ -328,7 +328,7 @@ impl Intake {
             }
             Err(error) => snapshot.refused = Some(Failure::new(FailureKind::Checkpoint, error.to_string())),
         }
-        snapshots.hand_over(snapshot).await
+        snapshots.submit_snapshot(snapshot).await
     }
 
     /// Hands over a snapshot that cannot be completed, since the state changes in it must not be lost.
@@ -336,7 +336,7 @@ impl Intake {
         let Some(mut snapshot) = self.unfinished.take() else { return Ok(()) };
         let message = format!("checkpoint {} was given up: {why}", snapshot.barrier.checkpoint);
         snapshot.refused = Some(Failure::new(FailureKind::Checkpoint, message));
-        snapshots.hand_over(snapshot).await
+        snapshots.submit_snapshot(snapshot).await
     }
 }
 

@@ -32,7 +32,7 @@ impl OrderBox {
     }
 
     /// Puts back orders that were taken and not executed, ahead of newer ones.
-    pub(crate) fn give_back(&self, mut taken: Orders) {
+    pub(crate) fn requeue(&self, mut taken: Orders) {
         if taken.is_empty() {
             return;
         }

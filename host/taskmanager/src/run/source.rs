@@ -126,7 +126,7 @@ impl SourceDriver {
         loop {
             let operators = Operators { chain, snapshots, shared: &shared };
             let mut task = SourceTask { reader: &mut self.reader, operators };
-            participation.stand_still(&mut task).await?;
+            participation.wait_while_paused(&mut task).await?;
             if task.has_ended() {
                 participation.await_last_checkpoint(&mut task).await?;
                 break;
@@ -137,10 +137,10 @@ impl SourceDriver {
                 {
                     alignment.watermark_max = *limit;
                 }
-                participation.protocol.hear_reading(orders, &mut task).await?;
+                participation.protocol.handle_orders_reading(orders, &mut task).await?;
                 continue;
             }
-            chain.hand_on().await?;
+            chain.forward_results().await?;
             if chain.has_ended() {
                 continue;
             }
@@ -156,10 +156,10 @@ impl SourceDriver {
                 expects_more = false;
                 chain.drop_splits([EXPECTED_SPLITS]).await?;
             }
-            if self.reader.queue.is_resting() && !rests {
+            if self.reader.queue.awaits_discovery() && !rests {
                 chain.rest().await?;
             }
-            rests = self.reader.queue.is_resting();
+            rests = self.reader.queue.awaits_discovery();
             self.align(chain, &shared).await?;
             match self.next_step(chain) {
                 Step::Read => self.reader.read(chain).await?,

@@ -68,9 +68,9 @@ async fn a_task_without_a_slot_is_refused_aloud_and_stale_messages_are_counted()
     cluster.grant(0, allocation(1), job(1)).await;
     let tasks = pipeline().deployments(job(1), cluster.handle.id(), allocation(1));
 
-    let mut homeless = tasks[0].clone();
-    homeless.allocation = allocation(9);
-    cluster.deploy(&homeless).await;
+    let mut without_slot = tasks[0].clone();
+    without_slot.allocation = allocation(9);
+    cluster.deploy(&without_slot).await;
     let ToJobManager::TaskReport(report) = cluster.next().await else { panic!("a report") };
     assert_eq!((report.state, report.failure.unwrap().kind), (ExecutionState::Failed, FailureKind::NoResources));
 

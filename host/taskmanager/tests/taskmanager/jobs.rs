@@ -7,7 +7,7 @@ use millrace_protocol::{LogRequest, ToJobManager, ToTaskManager};
 use millrace_types::{ExecutionState, FailureKind, TenantId, VertexId};
 
 use crate::graphs::Pipeline;
-use crate::support::{Cluster, EPOCH, PATIENCE, allocation, job};
+use crate::support::{Cluster, EPOCH, TEST_TIMEOUT, allocation, job};
 
 fn numbers(rows: u64, partitioning: Partitioning, sources: u32, sink: &'static str, sinks: u32) -> Pipeline {
     let options = format!("{{\"rows\": {rows}}}");
@@ -167,7 +167,7 @@ async fn stopping_the_taskmanager_cancels_what_runs() {
         cluster.deploy(task).await;
     }
     cluster.wait_for(tasks[0].attempt, ExecutionState::Running).await;
-    tokio::time::timeout(PATIENCE, cluster.handle.shutdown()).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, cluster.handle.shutdown()).await.unwrap();
     cluster.assert_clean();
     assert!(cluster.handle.send(ToTaskManager::Cancel { epoch: EPOCH, attempt: tasks[0].attempt }).await.is_err());
     let mut canceled = 0;

@@ -10,7 +10,7 @@ use millrace_taskmanager::DataPlaneOptions;
 use millrace_types::{ExecutionState, Failure, FailureKind, TaskManagerId};
 
 use crate::graphs::Pipeline;
-use crate::support::{Cluster, EPOCH, PATIENCE, allocation, job};
+use crate::support::{Cluster, EPOCH, TEST_TIMEOUT, allocation, job};
 
 /// Two TaskManagers under one JobManager.
 struct Two {
@@ -25,7 +25,7 @@ fn start(name: &str) -> Cluster {
     Cluster::start_with(None, |options| {
         options.id = TaskManagerId(name.to_owned());
         options.data = Some(DataPlaneOptions::new("127.0.0.1:0"));
-        options.connect_timeout = PATIENCE;
+        options.connect_timeout = TEST_TIMEOUT;
     })
 }
 
@@ -78,7 +78,7 @@ impl Two {
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, next).await.expect("a message in time")
+        tokio::time::timeout(TEST_TIMEOUT, next).await.expect("a message in time")
     }
 
     /// Returns the number of tasks whose last reported state satisfies the predicate.
@@ -130,7 +130,7 @@ impl Two {
                 assert!(cluster.handle.figures().refused_frames.is_empty());
             }
         };
-        tokio::time::timeout(PATIENCE, clean).await.expect("nothing is left");
+        tokio::time::timeout(TEST_TIMEOUT, clean).await.expect("nothing is left");
     }
 }
 
@@ -169,7 +169,7 @@ async fn tasks_whose_peers_are_stopped_fail_with_the_connection_as_their_reason(
     two.run_until(|state| state == ExecutionState::Running).await;
     let connections = two.clusters.each_ref().map(|cluster| cluster.handle.figures().connections);
     assert_eq!(connections, [2, 2], "one in each direction");
-    tokio::time::timeout(PATIENCE, two.clusters[1].handle.shutdown()).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, two.clusters[1].handle.shutdown()).await.unwrap();
     two.run_until(ExecutionState::is_terminal).await;
     for task in &two.tasks {
         let TaskReport { state, failure, .. } = &two.last[&task.attempt];

@@ -24,7 +24,7 @@ use crate::graphs::Pipeline;
 pub const EPOCH: LeaderEpoch = LeaderEpoch(5);
 
 /// Timeout that no step exceeds, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A component source with at most one component.
 struct Store(Option<Vec<u8>>);
@@ -107,7 +107,7 @@ impl Cluster {
 
     /// Returns the next message of any kind.
     pub async fn next_of_any_kind(&mut self) -> ToJobManager {
-        tokio::time::timeout(PATIENCE, self.messages.recv()).await.expect("a message in time").expect("a message")
+        tokio::time::timeout(TEST_TIMEOUT, self.messages.recv()).await.expect("a message in time").expect("a message")
     }
 
     /// Returns the next message that is neither a registration nor a heartbeat.
@@ -120,7 +120,7 @@ impl Cluster {
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, next).await.expect("the TaskManager says more")
+        tokio::time::timeout(TEST_TIMEOUT, next).await.expect("the TaskManager says more")
     }
 
     /// Waits until a task reports a state.

@@ -109,7 +109,7 @@ impl Inputs {
         let mut task = InputTask { intake: &mut self.intake, operators };
         let now = task.operators.env.now;
         if let Some(orders) = orders {
-            at_once(self.gates.hear(orders, now, protocol, &mut task))?;
+            at_once(self.gates.handle_orders(orders, now, protocol, &mut task))?;
             return Ok(true);
         }
         let mut announced = Vec::new();
@@ -137,7 +137,7 @@ impl Inputs {
             Item::Watermark(watermark) => Signal::Watermark(watermark),
             Item::Idle(idle) => Signal::Status { idle },
             Item::Barrier(barrier) => {
-                task.barrier_came(channel, barrier.checkpoint);
+                task.barrier_arrived(channel, barrier.checkpoint);
                 Signal::Barrier(barrier)
             }
             Item::End => {
@@ -191,7 +191,7 @@ impl InputTask<'_, '_> {
         }
     }
 
-    fn barrier_came(&mut self, channel: usize, checkpoint: CheckpointId) {
+    fn barrier_arrived(&mut self, channel: usize, checkpoint: CheckpointId) {
         let capturing = self.intake.capture.as_ref().map(|capture| capture.snapshot.barrier.checkpoint);
         if capturing.is_some_and(|capturing| capturing <= checkpoint) {
             self.captured(channel);

@@ -13,7 +13,7 @@ impl OrderBox {
     }
 
     /// Puts back orders that were taken but not carried out, before any newer ones.
-    pub(crate) fn give_back(&mut self, taken: Orders) {
+    pub(crate) fn requeue(&mut self, taken: Orders) {
         let since = self.0.replace(taken);
         self.0.get_or_insert_default().join(since.unwrap_or_default());
     }

@@ -42,7 +42,7 @@ impl SourceDriver {
         operators: Operators<'_, '_>,
     ) -> Result<bool, TaskError> {
         if let Some(orders) = orders {
-            at_once(protocol.hear_reading(orders, &mut SourceTask { source: self, operators }))?;
+            at_once(protocol.handle_orders_reading(orders, &mut SourceTask { source: self, operators }))?;
             return Ok(true);
         }
         let Operators { chain, env, .. } = operators;

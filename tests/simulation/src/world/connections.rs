@@ -43,9 +43,9 @@ impl World {
     }
 
     /// Records a message of a TaskManager and sends it, whether or not it arrives.
-    pub(crate) fn say_to_job_manager(&mut self, from: u32, message: ToJobManager) {
+    pub(crate) fn send_to_job_manager(&mut self, from: u32, message: ToJobManager) {
         if let Some(task_manager) = self.task_managers.get_mut(&from) {
-            task_manager.tracker.heard(&message);
+            task_manager.tracker.record_sent(&message);
             self.transmit(from, message);
         }
     }

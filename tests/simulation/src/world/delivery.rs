@@ -55,7 +55,7 @@ impl World {
     }
 
     /// Sends a message to a TaskManager. Returns whether there is a connection to it.
-    pub(crate) fn tell_task_manager(&mut self, id: &TaskManagerId, message: ToTaskManager) -> bool {
+    pub(crate) fn send_to_task_manager(&mut self, id: &TaskManagerId, message: ToTaskManager) -> bool {
         let to = number_of(id);
         let connection = self.job_manager.as_ref().and_then(|manager| manager.connected.get(&to).copied());
         let Some(connection) = connection else { return false };
@@ -91,7 +91,7 @@ impl World {
         if task_manager.connection != Some(connection) {
             return;
         }
-        task_manager.tracker.told(&message);
+        task_manager.tracker.record_received(&message);
         let started = self.with_task_manager(to, |task_manager, env| task_manager.handle(message, env));
         if let Some(Some(attempt)) = started {
             let after = self.rng.between(0, self.scenario.pace_ms);
@@ -125,8 +125,8 @@ impl World {
             let after = self.rng.below(HEARTBEAT_MS);
             return self.schedule(awake_at - self.now + after, Event::Heartbeat { task_manager: number });
         }
-        let said = self.with_task_manager(number, |task_manager, env| env.outbound.push(task_manager.heartbeat()));
-        if said.is_some() {
+        let sent = self.with_task_manager(number, |task_manager, env| env.outbound.push(task_manager.heartbeat()));
+        if sent.is_some() {
             self.schedule(HEARTBEAT_MS, Event::Heartbeat { task_manager: number });
         }
     }
@@ -140,11 +140,11 @@ impl World {
         let leads = |job: JobId| manager.master.as_ref().is_some_and(|master| master.job == job);
         let (job, input) = match message {
             ToJobManager::Register(registration) => {
-                return self.tell_resources(ResourceInput::Registered(registration));
+                return self.send_to_resources(ResourceInput::Registered(registration));
             }
-            ToJobManager::Heartbeat(heartbeat) => return self.tell_resources(ResourceInput::Heartbeat(heartbeat)),
+            ToJobManager::Heartbeat(heartbeat) => return self.send_to_resources(ResourceInput::Heartbeat(heartbeat)),
             ToJobManager::SlotFreed { slot, allocation } => {
-                return self.tell_resources(ResourceInput::SlotFreed { slot, allocation });
+                return self.send_to_resources(ResourceInput::SlotFreed { slot, allocation });
             }
             ToJobManager::OfferSlots { job, slots } => (job, JobInput::SlotsOffered(slots)),
             ToJobManager::TaskReport(report) => (report.attempt.job, JobInput::TaskReported(report)),
@@ -154,23 +154,23 @@ impl World {
             ToJobManager::AwaitingCheckpoint { attempt } => (attempt.job, JobInput::AwaitingCheckpoint { attempt }),
             // The job has ended, so no JobMaster would stop its tasks and free its slots.
             ToJobManager::Present(presence) if !leads(presence.job) => {
-                return self.tell_resources(ResourceInput::SlotsReleased { slots: presence.slots });
+                return self.send_to_resources(ResourceInput::SlotsReleased { slots: presence.slots });
             }
             ToJobManager::Present(presence) => (presence.job, JobInput::Present(presence)),
             ToJobManager::UpgradeAnswered(answer) => (answer.attempt.job, JobInput::UpgradeAnswered(answer)),
             ToJobManager::Collected(_) | ToJobManager::WatermarkReached { .. } | ToJobManager::Used(_) => return,
         };
-        self.tell_job(job, input);
+        self.send_to_job(job, input);
     }
 
     /// Sends an input to the JobMaster.
-    pub(crate) fn tell_job(&mut self, job: JobId, input: JobInput) {
+    pub(crate) fn send_to_job(&mut self, job: JobId, input: JobInput) {
         let Some(life) = self.job_manager.as_ref().map(|manager| manager.life) else { return };
         self.send(Link::ToJob(life), 0, Event::ForJob { life, job, input });
     }
 
     /// Sends an input to the ResourceManager.
-    pub(crate) fn tell_resources(&mut self, input: ResourceInput) {
+    pub(crate) fn send_to_resources(&mut self, input: ResourceInput) {
         let Some(life) = self.job_manager.as_ref().map(|manager| manager.life) else { return };
         let delay = self.rng.below(2);
         self.send(Link::ToResources(life), delay, Event::ForResources { life, input });

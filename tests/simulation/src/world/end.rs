@@ -46,7 +46,7 @@ impl World {
         if let Some(manager) = &mut self.job_manager {
             manager.master = None;
         }
-        self.tell_resources(ResourceInput::JobGone { job: self.job.id });
+        self.send_to_resources(ResourceInput::JobGone { job: self.job.id });
         self.run_next();
     }
 

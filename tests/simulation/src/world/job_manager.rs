@@ -86,7 +86,7 @@ impl World {
         let master = Master { core, job: self.job.id, begun: None, first, recorded, adopted: false };
         let Some(manager) = &mut self.job_manager else { return };
         manager.master = Some(master);
-        self.tell_job(self.job.id, JobInput::Start);
+        self.send_to_job(self.job.id, JobInput::Start);
     }
 
     fn end_unreadable(&mut self) {
@@ -165,21 +165,21 @@ impl World {
             ResourceCommand::RequestSlotFromTaskManager { task_manager, request } => {
                 let slot = request.slot.clone();
                 let allocation = request.allocation;
-                if !self.tell_task_manager(&task_manager, ToTaskManager::RequestSlot(request)) {
-                    self.tell_resources(ResourceInput::SlotRequestFailed { slot, allocation });
+                if !self.send_to_task_manager(&task_manager, ToTaskManager::RequestSlot(request)) {
+                    self.send_to_resources(ResourceInput::SlotRequestFailed { slot, allocation });
                 }
             }
             ResourceCommand::FreeSlot { task_manager, allocation } => {
-                self.tell_task_manager(&task_manager, ToTaskManager::FreeSlot { epoch, allocation });
+                self.send_to_task_manager(&task_manager, ToTaskManager::FreeSlot { epoch, allocation });
             }
             ResourceCommand::NotifyTaskManagerLost { job, task_manager, reason } => {
-                self.tell_job(job, JobInput::TaskManagerLost { task_manager, reason });
+                self.send_to_job(job, JobInput::TaskManagerLost { task_manager, reason });
             }
             ResourceCommand::NotifySlotsLost { job, allocations } => {
-                self.tell_job(job, JobInput::SlotsLost(allocations));
+                self.send_to_job(job, JobInput::SlotsLost(allocations));
             }
-            ResourceCommand::NotifyLacking { job, needed, free, total } => {
-                self.tell_job(job, JobInput::SlotsLacking { needed, free, total });
+            ResourceCommand::NotifyShortage { job, needed, free, total } => {
+                self.send_to_job(job, JobInput::SlotShortage { needed, free, total });
             }
             ResourceCommand::StartWorker { worker } | ResourceCommand::StopWorker { worker } => {
                 panic!("{worker}: this ResourceManager has no driver");

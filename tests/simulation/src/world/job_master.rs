@@ -29,7 +29,7 @@ impl World {
             let mut facts = self.task_managers.values().flat_map(TaskManager::facts);
             facts.any(|facts| facts.attempt == task)
         };
-        self.oracle.hear(now, &input, present, |task| self.ledger.was_deployed(task));
+        self.oracle.observe(now, &input, present, |task| self.ledger.was_deployed(task));
         let Some(manager) = &mut self.job_manager else { return };
         let epoch = manager.epoch;
         let Some(master) = manager.master.as_mut().filter(|master| master.job == job) else { return };
@@ -53,7 +53,7 @@ impl World {
             _ => None,
         });
         master.adopted |= decided.is_some_and(|(adopted, _)| adopted);
-        self.oracle.judge(decided);
+        self.oracle.check_decision(decided);
         for command in commands {
             let name = || match &command {
                 Command::Order { order, .. } => name_of(order),
@@ -81,21 +81,21 @@ impl World {
             }
             Command::RequestSlots { count } => {
                 let partly = self.scenario.options.adaptive.is_some();
-                self.tell_resources(ResourceInput::SlotsRequested { job, tenant: tenant(), count, partly });
+                self.send_to_resources(ResourceInput::SlotsRequested { job, tenant: tenant(), count, partly });
             }
             Command::AcceptSlot { slot, allocation } => {
-                self.tell_resources(ResourceInput::SlotAccepted { job, slot, allocation });
+                self.send_to_resources(ResourceInput::SlotAccepted { job, slot, allocation });
             }
             Command::RejectSlot { slot, allocation } => {
-                self.tell_resources(ResourceInput::SlotsReleased { slots: vec![(slot, allocation)] });
+                self.send_to_resources(ResourceInput::SlotsReleased { slots: vec![(slot, allocation)] });
             }
-            Command::ReleaseSlots { slots } => self.tell_resources(ResourceInput::SlotsReleased { slots }),
+            Command::ReleaseSlots { slots } => self.send_to_resources(ResourceInput::SlotsReleased { slots }),
             Command::Deploy { task_manager, task } => self.deploy(epoch, &task_manager, task),
             Command::CancelTask { task_manager, attempt } => {
-                self.tell_task_manager(&task_manager, ToTaskManager::Cancel { epoch, attempt });
+                self.send_to_task_manager(&task_manager, ToTaskManager::Cancel { epoch, attempt });
             }
             Command::AssignSplits { task_manager, assignment } => {
-                self.tell_task_manager(&task_manager, ToTaskManager::AssignSplits { epoch, assignment });
+                self.send_to_task_manager(&task_manager, ToTaskManager::AssignSplits { epoch, assignment });
             }
             Command::PersistAttempts { write, attempts } => self.propose(epoch, Change::Attempts { write, attempts }),
             Command::PersistStatus { write, status, .. } => {
@@ -109,7 +109,7 @@ impl World {
                     }
                     _ => {}
                 }
-                self.tell_task_manager(&task_manager, ToTaskManager::Order { epoch, attempt, order });
+                self.send_to_task_manager(&task_manager, ToTaskManager::Order { epoch, attempt, order });
             }
             Command::RecordTakeover { .. } => {}
             Command::JobEnded { .. } => self.job_master_ended(),
@@ -186,7 +186,7 @@ impl World {
         self.check_nothing_runs(attempt);
         let code = self.metadata.job(&tenant(), attempt.job).map(|record| record.submission.graph_digest);
         assert_eq!(Some(task.graph_digest), code, "the code of {attempt:?} is not what was decided");
-        if !self.tell_task_manager(task_manager, ToTaskManager::Deploy { epoch, task }) {
+        if !self.send_to_task_manager(task_manager, ToTaskManager::Deploy { epoch, task }) {
             let failure = Failure::new(FailureKind::TaskManagerLost, "it is not registered");
             self.answer(attempt.job, Input::DeployFailed { attempt, failure });
         }

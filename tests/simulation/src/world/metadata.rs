@@ -125,7 +125,7 @@ impl World {
                 }
             }
         };
-        self.tell_job(proposal.job, input);
+        self.send_to_job(proposal.job, input);
     }
 
     /// Applies or drops all late proposals before a read: the store decides in order, so none may be applied after it.
@@ -227,7 +227,7 @@ impl World {
         }
         let result = if fails { Err("the disk is full".to_owned()) } else { Ok(location.into()) };
         if self.job_manager.as_ref().is_some_and(|manager| manager.life == life) {
-            self.tell_job(job, Input::CheckpointStored { checkpoint: id, result });
+            self.send_to_job(job, Input::CheckpointStored { checkpoint: id, result });
         }
     }
 

@@ -12,7 +12,7 @@ use millrace_types::{BlobKey, BlobKind, BundleId, Digest, JobId, LeaderEpoch, Ti
 use super::{Job, World, tenant};
 use crate::graph;
 use crate::rng::Rng;
-use crate::scenario::{Scenario, Wish};
+use crate::scenario::{Scenario, UserAction};
 
 fn bundle() -> BundleId {
     BundleId::new(Digest::from_bytes([7; 32]), "simulated.mrb")
@@ -86,14 +86,14 @@ impl World {
         assert!(added.is_ok(), "{added:?}");
     }
 
-    pub(crate) fn wish(&mut self, wish: Wish) {
+    pub(crate) fn user_action(&mut self, user_action: UserAction) {
         self.requests += 1;
         let request = RequestId(self.requests);
         let folder = savepoint_folder(self.requests);
-        let input = match wish {
-            Wish::Checkpoint => Input::CheckpointRequested { request },
-            Wish::Savepoint => Input::SavepointRequested { request, folder, stop: None },
-            Wish::Upgrade => {
+        let input = match user_action {
+            UserAction::Checkpoint => Input::CheckpointRequested { request },
+            UserAction::Savepoint => Input::SavepointRequested { request, folder, stop: None },
+            UserAction::Upgrade => {
                 let code = JobCode {
                     graph: Arc::clone(&self.job.graph),
                     components: BTreeMap::new(),
@@ -105,12 +105,12 @@ impl World {
                 let code = Box::new(code);
                 Input::UpgradeRequested { request, code, in_place: true, allow_non_restored_state: false }
             }
-            Wish::Rescale => Input::SavepointRequested { request, folder, stop: Some(StopMode { drain: false }) },
-            Wish::Drain => {
+            UserAction::Rescale => Input::SavepointRequested { request, folder, stop: Some(StopMode { drain: false }) },
+            UserAction::Drain => {
                 self.draining.insert(folder.clone());
                 Input::SavepointRequested { request, folder, stop: Some(StopMode { drain: true }) }
             }
         };
-        self.tell_job(self.job.id, input);
+        self.send_to_job(self.job.id, input);
     }
 }

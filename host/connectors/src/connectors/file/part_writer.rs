@@ -74,7 +74,7 @@ impl PartWriter {
                 (Some(restored.checkpoint), gone)
             }
         };
-        take_back(&folder, &settings, checkpoint)?;
+        roll_back(&folder, &settings, checkpoint)?;
         let writer = Self {
             roots,
             folder,
@@ -242,7 +242,7 @@ impl Drop for PartWriter {
 }
 
 /// Removes or hides what earlier attempts left beyond the restored checkpoint.
-fn take_back(folder: &Path, settings: &PartSettings, restored: Option<CheckpointId>) -> Result<(), ConnectorError> {
+fn roll_back(folder: &Path, settings: &PartSettings, restored: Option<CheckpointId>) -> Result<(), ConnectorError> {
     let list = || ConnectorError::io("list the folder", folder);
     let mut any_hidden = false;
     for entry in folder.read_dir().map_err(list())? {

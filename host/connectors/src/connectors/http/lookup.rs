@@ -102,7 +102,7 @@ impl HttpLookup {
         let mut pause = RETRY_PAUSE;
         for left in (0..=self.plan.retries).rev() {
             match self.ask(request.clone()).await {
-                Ok(answer) if left == 0 || !is_passing(answer.status) => return Ok(answer),
+                Ok(answer) if left == 0 || !is_transient(answer.status) => return Ok(answer),
                 Err(NoAnswer::Refused(reason)) => return Err(reason),
                 Err(NoAnswer::Unreached(reason)) if left == 0 => return Err(reason),
                 Ok(_) | Err(NoAnswer::Unreached(_)) => {}
@@ -115,7 +115,7 @@ impl HttpLookup {
 }
 
 /// Returns whether a status means that the service is temporarily unavailable.
-fn is_passing(status: StatusCode) -> bool {
+fn is_transient(status: StatusCode) -> bool {
     matches!(status, StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT)
 }
 

@@ -36,10 +36,10 @@ pub(super) fn resume_later(services: &Arc<Services>, jobs: Vec<UnreadyJob>) {
     for UnreadyJob { job, because, .. } in &jobs {
         services.unready.insert(*job, because.clone());
     }
-    tokio::spawn(keep_trying(services.clone(), jobs));
+    tokio::spawn(retry_until_ready(services.clone(), jobs));
 }
 
-async fn keep_trying(services: Arc<Services>, mut jobs: Vec<UnreadyJob>) {
+async fn retry_until_ready(services: Arc<Services>, mut jobs: Vec<UnreadyJob>) {
     let mut pause = PAUSE_MIN;
     while let Some(UnreadyJob { job, because, .. }) = jobs.first() {
         let jobs_waiting = jobs.len();

@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_span_is_what_the_protocol_says() {
-        let told = Span {
+        let exported = Span {
             job: JobId::from_bytes([0xab; 16]),
             id: 0x1f,
             parent: Some(2),
@@ -119,7 +119,7 @@ mod tests {
             attributes: vec![("checkpointId", Attribute::Number(7))],
             failure: Some("no".to_owned()),
         };
-        let request = request("here", &[told]);
+        let request = request("here", &[exported]);
         let span = &request["resourceSpans"][0]["scopeSpans"][0]["spans"][0];
         let expected = json!({
             "traceId": "abababababababababababababababab",

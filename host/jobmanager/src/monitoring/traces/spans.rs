@@ -36,9 +36,9 @@ pub(crate) struct Observer {
     job: JobId,
     status: JobStatus,
     since: Timestamp,
-    /// All checkpoints up to this one have been reported, and of later ones those in `told`.
-    told_upto: Option<CheckpointId>,
-    told: Vec<CheckpointId>,
+    /// All checkpoints up to this one have been reported, and of later ones those in `reported`.
+    reported_upto: Option<CheckpointId>,
+    reported: Vec<CheckpointId>,
     ended: bool,
 }
 
@@ -49,12 +49,12 @@ impl Observer {
             job: view.job,
             status: view.status,
             since: entered(view, view.status),
-            told_upto: None,
-            told: Vec::new(),
+            reported_upto: None,
+            reported: Vec::new(),
             ended: false,
         };
         let over = view.checkpoints.history.iter().filter(|checkpoint| is_over(checkpoint));
-        observer.told.extend(over.map(|checkpoint| checkpoint.id));
+        observer.reported.extend(over.map(|checkpoint| checkpoint.id));
         observer
     }
 
@@ -111,18 +111,18 @@ impl Observer {
     fn checkpoints(&mut self, view: &JobView) -> Vec<Span> {
         let mut spans = Vec::new();
         for checkpoint in view.checkpoints.history.iter().rev() {
-            let is_told =
-                self.told_upto.is_some_and(|upto| checkpoint.id <= upto) || self.told.contains(&checkpoint.id);
-            if is_over(checkpoint) && !is_told {
-                self.told.push(checkpoint.id);
+            let is_reported =
+                self.reported_upto.is_some_and(|upto| checkpoint.id <= upto) || self.reported.contains(&checkpoint.id);
+            if is_over(checkpoint) && !is_reported {
+                self.reported.push(checkpoint.id);
                 spans.push(self.checkpoint(checkpoint));
             }
         }
         // Checkpoints that have left the history do not return.
         if let Some(oldest) = view.checkpoints.history.iter().map(|checkpoint| checkpoint.id).min() {
-            let gone = self.told.iter().copied().filter(|told| *told < oldest).max();
-            self.told_upto = self.told_upto.max(gone);
-            self.told.retain(|told| *told >= oldest);
+            let gone = self.reported.iter().copied().filter(|reported| *reported < oldest).max();
+            self.reported_upto = self.reported_upto.max(gone);
+            self.reported.retain(|reported| *reported >= oldest);
         }
         spans
     }

@@ -31,7 +31,7 @@ pub(super) struct Shown {
     /// Whether to show jobs that have ended.
     pub(super) all: bool,
     /// Why the last update failed, if it did.
-    pub(super) trouble: Option<String>,
+    pub(super) error: Option<String>,
     /// Whether keys can be pressed.
     pub(super) keys: bool,
 }
@@ -104,9 +104,9 @@ fn head_lines(look: &Look, shown: &Shown) -> Vec<Line<'static>> {
     let bold = Style::new().add_modifier(Modifier::BOLD);
     let first =
         Line::from(vec![Span::styled("Millrace ", bold), Span::raw(from), Span::raw(members), Span::raw(slots)]);
-    let second = match &shown.trouble {
-        Some(trouble) => {
-            let text = trouble.lines().next().unwrap_or_default().to_owned();
+    let second = match &shown.error {
+        Some(error) => {
+            let text = error.lines().next().unwrap_or_default().to_owned();
             Line::styled(format!("{text} (asking again; below is what was)"), Style::new().fg(Color::Red))
         }
         None => Line::raw(format!(

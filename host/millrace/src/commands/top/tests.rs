@@ -132,24 +132,24 @@ fn keys_select_a_job_show_the_ended_ones_and_end() {
     let selected = |shown: &Shown| shown.selected.as_deref().and_then(|id| id.get(..1).map(str::to_owned));
     for (code, expected) in [(KeyCode::Down, "b"), (KeyCode::Down, "b"), (KeyCode::Char('k'), "a"), (KeyCode::Up, "a")]
     {
-        assert_eq!(obey(&key(code), &looks, &mut shown), Next::Draw);
+        assert_eq!(handle_event(&key(code), &looks, &mut shown), Next::Draw);
         assert_eq!(selected(&shown).as_deref(), Some(expected));
     }
-    obey(&key(KeyCode::Char('a')), &looks, &mut shown);
-    obey(&key(KeyCode::Down), &looks, &mut shown);
-    obey(&key(KeyCode::Down), &looks, &mut shown);
+    handle_event(&key(KeyCode::Char('a')), &looks, &mut shown);
+    handle_event(&key(KeyCode::Down), &looks, &mut shown);
+    handle_event(&key(KeyCode::Down), &looks, &mut shown);
     assert_eq!(selected(&shown).as_deref(), Some("c"));
     assert!(screen(&looks, &shown, 80, 24).iter().any(|line| line.contains("cccccccc")));
-    assert_eq!(obey(&Event::Resize(10, 10), &looks, &mut shown), Next::Draw);
+    assert_eq!(handle_event(&Event::Resize(10, 10), &looks, &mut shown), Next::Draw);
     let interrupt = Event::Key(KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL));
     for end in [key(KeyCode::Char('q')), key(KeyCode::Esc), interrupt] {
-        assert_eq!(obey(&end, &looks, &mut shown), Next::End);
+        assert_eq!(handle_event(&end, &looks, &mut shown), Next::End);
     }
 }
 
 #[test]
 fn trouble_is_told_and_what_was_seen_stays() {
-    let shown = Shown { trouble: Some("no answer from the cluster\nIs it running?".to_owned()), ..Shown::default() };
+    let shown = Shown { error: Some("no answer from the cluster\nIs it running?".to_owned()), ..Shown::default() };
     let lines = screen(&looks(), &shown, 120, 30);
     assert!(lines[1].starts_with("no answer from the cluster (asking again"), "{}", lines[1]);
     assert!(lines.iter().any(|line| line.contains("clicks")));

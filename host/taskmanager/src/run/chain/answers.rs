@@ -10,7 +10,7 @@ use millrace_task_core::Input;
 use millrace_types::{Failure, MAX_EVENT_TIME};
 
 use super::Chain;
-use crate::run::asynchronous::{AsyncSegment, HandedOn};
+use crate::run::asynchronous::{AsyncOutput, AsyncSegment};
 use crate::run::segment::Segment;
 use crate::run::shared::TaskError;
 
@@ -55,11 +55,11 @@ impl Chain {
     }
 
     /// Emits the available results, and the watermarks after them.
-    pub(crate) async fn hand_on(&mut self) -> Result<(), TaskError> {
+    pub(crate) async fn forward_results(&mut self) -> Result<(), TaskError> {
         if !self.is_asynchronous {
             return Ok(());
         }
-        while self.hand_on_some().await? {
+        while self.forward_batch().await? {
             self.note_watermarks(false)?;
             self.advance().await?;
         }
@@ -71,7 +71,7 @@ impl Chain {
     pub(crate) async fn finish_answers(&mut self) -> Result<(), TaskError> {
         while self.awaits_last_answers() {
             self.answered().await;
-            self.hand_on().await?;
+            self.forward_results().await?;
         }
         Ok(())
     }
@@ -85,23 +85,23 @@ impl Chain {
     pub(crate) async fn room(&mut self) -> Result<(), TaskError> {
         while !self.has_room() {
             self.answered().await;
-            self.hand_on_some().await?;
+            self.forward_batch().await?;
         }
         Ok(())
     }
 
     /// Emits about one batch of each operator. Returns whether there was anything.
-    async fn hand_on_some(&mut self) -> Result<bool, TaskError> {
+    async fn forward_batch(&mut self) -> Result<bool, TaskError> {
         let mut any = false;
         for at in 0..self.segments.len() {
             let Segment::Async(segment) = &mut self.segments[at] else { continue };
             let node = segment.node;
-            let HandedOn { rows, watermark } = segment.hand_on().await?;
+            let AsyncOutput { rows, watermark } = segment.forward_results().await?;
             if rows {
                 self.settle().await?;
             }
             if let Some(watermark) = watermark {
-                self.watermarks_stirred = true;
+                self.watermarks_changed = true;
                 self.progress.apply(Input::Emitted { node, watermark }).map_err(Failure::from)?;
             }
             any |= rows || watermark.is_some();

@@ -37,9 +37,9 @@ impl AsyncFunction for Service {
     }
 
     async fn invoke(&self, row: AsyncRow) -> Result<Vec<Bytes>, ConnectorError> {
-        let mut said = self.0.clone();
+        let mut released = self.0.clone();
         let named = |names: &Vec<&str>| names.iter().any(|name| name.as_bytes() == row.payload);
-        said.wait_for(named).await.unwrap();
+        released.wait_for(named).await.unwrap();
         if row.payload == "bad" {
             return Err(ConnectorError::Request { service: self.service().to_owned(), reason: "bad".to_owned() });
         }
@@ -94,7 +94,7 @@ fn vertex() -> JobVertex {
 /// The chain, the control of its answers, and the rows that reached the sink.
 struct Case {
     chain: Chain,
-    say: watch::Sender<Vec<&'static str>>,
+    release: watch::Sender<Vec<&'static str>>,
     rows: Rows,
     _folder: tempfile::TempDir,
 }
@@ -109,10 +109,10 @@ impl Case {
         let attempt = AttemptId { job, vertex: vertex_id, subtask: 0, attempt: 0 };
         let metrics = Arc::new(TaskMetrics::new([]));
         let shared = Arc::new(TaskShared::new(attempt, Arc::clone(&metrics), logs.open(key, 1).await));
-        let (say, said) = watch::channel(Vec::new());
+        let (release, released) = watch::channel(Vec::new());
         let capacity = NonZeroUsize::new(capacity).unwrap();
         let settings = AsyncSettings { order, capacity, timeout: Some(Duration::from_secs(60)) };
-        let requests = AsyncRequests::new(Arc::new(Service(said)), settings, restored).unwrap();
+        let requests = AsyncRequests::new(Arc::new(Service(released)), settings, restored).unwrap();
         let target = ChainTarget { segment: 1, node: NodeId(1), port: 0 };
         let routes = BTreeMap::from([((NodeId(0), 0), Route { chained: vec![target], edges: Vec::new() })]);
         let outlet = Outlet::new(routes, Vec::new(), shared);
@@ -131,7 +131,7 @@ impl Case {
         let mut chain = Chain::new(places, progress, generators, metrics);
         chain.push(Segment::Async(Box::new(operator)));
         chain.push(Segment::Sink(sink));
-        Self { chain, say, rows, _folder: folder }
+        Self { chain, release, rows, _folder: folder }
     }
 
     async fn process(&mut self, names: &[&str]) {
@@ -142,10 +142,10 @@ impl Case {
 
     /// Answers rows and waits until `reached` rows are in the sink.
     async fn answer(&mut self, names: &[&'static str], reached: usize) {
-        self.say.send_modify(|said| said.extend(names));
+        self.release.send_modify(|released| released.extend(names));
         while self.rows.0.lock().unwrap().len() < reached {
             self.chain.answered().await;
-            self.chain.hand_on().await.unwrap();
+            self.chain.forward_results().await.unwrap();
         }
     }
 
@@ -210,7 +210,7 @@ async fn a_snapshot_has_what_was_not_handed_on_and_the_next_attempt_begins_with_
 async fn an_operator_is_idle_once_a_watermark_without_rows_has_passed() {
     let mut case = Case::new(ResultOrder::Ordered, 2, &[]).await;
     case.chain.apply(Input::GateWatermark { gate: 0, watermark: 5 }).await.unwrap();
-    case.chain.hand_on().await.unwrap();
+    case.chain.forward_results().await.unwrap();
     assert_eq!(case.chain.output_watermark(NodeId(0)), 5);
     case.chain.progress.apply(Input::GateIdle { gate: 0 }).unwrap();
     let idle = Command::ForwardStatus { node: NodeId(0), idle: true };
@@ -225,7 +225,7 @@ async fn the_last_answers_are_waited_for_and_no_others() {
     case.chain.finish_answers().await.unwrap();
     assert!(case.chain.awaits_answers());
     case.chain.apply(Input::GateEnded { gate: 0 }).await.unwrap();
-    case.say.send_modify(|said| said.extend(["c", "b", "a"]));
+    case.release.send_modify(|released| released.extend(["c", "b", "a"]));
     case.chain.finish_answers().await.unwrap();
     assert_eq!(case.rows(), ["a", "b", "c", "end"]);
     assert!(case.chain.has_ended());
@@ -235,9 +235,9 @@ async fn the_last_answers_are_waited_for_and_no_others() {
 async fn a_request_that_fails_fails_the_task_and_names_the_operator() {
     let mut case = Case::new(ResultOrder::Ordered, 3, &[]).await;
     case.process(&["a", "bad"]).await;
-    case.say.send_modify(|said| said.push("bad"));
+    case.release.send_modify(|released| released.push("bad"));
     case.chain.answered().await;
-    let Err(TaskError::Failed(failure)) = case.chain.hand_on().await else { panic!("it went on") };
+    let Err(TaskError::Failed(failure)) = case.chain.forward_results().await else { panic!("it went on") };
     assert_eq!(failure.operator.as_deref(), Some("ask"));
     assert!(failure.message.contains("the test"), "{failure}");
 }

@@ -57,9 +57,9 @@ impl<'a> BlobWriter<'a> {
             return Ok(());
         }
         self.spill().map_err(|error| {
-            let told = io::Error::other(error.to_string());
+            let io_error = io::Error::other(error.to_string());
             self.failure = Some(error);
-            told
+            io_error
         })
     }
 

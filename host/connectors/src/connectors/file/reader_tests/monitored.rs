@@ -44,7 +44,7 @@ impl Monitored {
         splits.iter().flat_map(|split| texts(&self.case.read_split(split, &[]).unwrap().0)).collect()
     }
 
-    fn news(&mut self) -> Vec<String> {
+    fn new_splits(&mut self) -> Vec<String> {
         let splits = self.look();
         self.read(&splits)
     }
@@ -55,17 +55,17 @@ const NONE: [&str; 0] = [];
 #[test]
 fn new_files_and_whole_new_lines_are_read_once() {
     let mut source = Monitored::new("", "");
-    assert_eq!(source.news(), NONE, "a folder may be empty");
+    assert_eq!(source.new_splits(), NONE, "a folder may be empty");
     source.append("a", "1\n2\n3");
-    assert_eq!(source.news(), ["1", "2"]);
-    assert_eq!(source.news(), NONE);
+    assert_eq!(source.new_splits(), ["1", "2"]);
+    assert_eq!(source.new_splits(), NONE);
     source.append("a", "3\n4\n");
     source.append("b", "5\n");
-    assert_eq!(source.news(), ["33", "4", "5"]);
+    assert_eq!(source.new_splits(), ["33", "4", "5"]);
     fs::remove_file(source.case.file.with_file_name("a")).unwrap();
-    assert_eq!(source.news(), NONE);
+    assert_eq!(source.new_splits(), NONE);
     source.append("a", "1\n2\n33\n");
-    assert_eq!(source.news(), ["1", "2", "33"], "the first one is forgotten");
+    assert_eq!(source.new_splits(), ["1", "2", "33"], "the first one is forgotten");
 }
 
 #[test]
@@ -77,31 +77,31 @@ fn a_rotated_log_is_read_to_its_end() {
     source.rename("log", "log.1");
     source.append("log", "4\n5\n6\n7\n");
     assert_eq!(source.read(&first), ["1", "2"], "it was renamed before it was read");
-    assert_eq!(source.news(), ["4", "5", "6", "7", "3"]);
+    assert_eq!(source.new_splits(), ["4", "5", "6", "7", "3"]);
     source.rename("log.1", "log.2");
     source.rename("log", "log.1");
-    assert_eq!(source.news(), NONE);
+    assert_eq!(source.new_splits(), NONE);
 }
 
 #[test]
 fn a_log_that_was_emptied_is_read_anew() {
     let mut source = Monitored::new("log", "");
     source.append("log", "1\n2\n3\n");
-    assert_eq!(source.news(), ["1", "2", "3"]);
+    assert_eq!(source.new_splits(), ["1", "2", "3"]);
     fs::write(source.case.file.with_file_name("log"), "4\n").unwrap();
-    assert_eq!(source.news(), ["4"]);
+    assert_eq!(source.new_splits(), ["4"]);
 }
 
 #[test]
 fn a_copy_of_a_folder_has_the_same_files() {
     let mut source = Monitored::new("*", "");
     source.append("a", "1\n");
-    assert_eq!(source.news(), ["1"]);
+    assert_eq!(source.new_splits(), ["1"]);
     // Like a file restored from a backup: another inode, another time.
     source.append("copy", "1\n2\n");
     fs::remove_file(source.case.file.with_file_name("a")).unwrap();
     source.rename("copy", "a");
-    assert_eq!(source.news(), ["2"]);
+    assert_eq!(source.new_splits(), ["2"]);
 }
 
 #[test]
@@ -109,9 +109,9 @@ fn what_cannot_be_read_from_the_middle_is_read_once() {
     let utf16: Vec<u8> = "\u{feff}a\nb\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     let mut source = Monitored::new("*", "");
     fs::write(source.case.file.with_file_name("a"), &utf16).unwrap();
-    assert_eq!(source.news(), ["a", "b"]);
+    assert_eq!(source.new_splits(), ["a", "b"]);
     fs::write(source.case.file.with_file_name("a"), [&utf16[..], &utf16[2..]].concat()).unwrap();
-    assert_eq!(source.news(), NONE);
+    assert_eq!(source.new_splits(), NONE);
     let mut source = Monitored::new("*", r#", "format": "csv", "header": false, "columns": ["x"], "multiline": true"#);
     source.append("a", "1\n");
     assert_eq!(source.look().len(), 1);
@@ -150,10 +150,10 @@ proptest! {
                     source.rename("log", &format!("log.{}", logs.len()));
                     logs.push(String::new());
                 }
-                Event::Look => read.extend(source.news()),
+                Event::Look => read.extend(source.new_splits()),
             }
         }
-        read.extend(source.news());
+        read.extend(source.new_splits());
         let whole = |log: &String| log.rsplit_once('\n').map(|(lines, _)| lines.to_owned());
         let mut lines: Vec<_> = logs.iter().filter_map(whole).flat_map(|log| log.split('\n').map(str::to_owned).collect::<Vec<_>>()).collect();
         lines.sort();

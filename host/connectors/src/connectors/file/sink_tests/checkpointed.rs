@@ -184,23 +184,23 @@ async fn a_zombie_neither_damages_nor_publishes_anything() {
     let temp = tempfile::tempdir().unwrap();
     let mut zombie = attempt(temp.path(), 0, 0, 0, &[]).await;
     write(&mut zombie, &["a"]).await;
-    let told = zombie.prepare(CheckpointId(1), SnapshotKind::Checkpoint).await.unwrap();
+    let notified = zombie.prepare(CheckpointId(1), SnapshotKind::Checkpoint).await.unwrap();
     write(&mut zombie, &["b"]).await;
-    let not_told = zombie.prepare(CheckpointId(2), SnapshotKind::Checkpoint).await.unwrap();
+    let not_notified = zombie.prepare(CheckpointId(2), SnapshotKind::Checkpoint).await.unwrap();
     write(&mut zombie, &["c"]).await;
 
-    let mut sink = attempt(temp.path(), 0, 2, 1, &told).await;
+    let mut sink = attempt(temp.path(), 0, 2, 1, &notified).await;
     write(&mut sink, &["b2"]).await;
     let third = sink.prepare(CheckpointId(3), SnapshotKind::Checkpoint).await.unwrap();
     sink.commit(&third).await.unwrap();
     write(&mut sink, &["c2"]).await;
     // The zombie wakes. It was told to commit the first checkpoint, and finds a barrier in its queue.
-    zombie.commit(&told).await.unwrap();
+    zombie.commit(&notified).await.unwrap();
     assert!(zombie.prepare(CheckpointId(2), SnapshotKind::Checkpoint).await.is_err());
-    assert!(matches!(zombie.commit(&not_told).await, Err(ConnectorError::PreparedLost { .. })));
+    assert!(matches!(zombie.commit(&not_notified).await, Err(ConnectorError::PreparedLost { .. })));
     zombie.abort().await;
     // The attempt in between wakes, and only now opens its sink.
-    drop(attempt(temp.path(), 0, 1, 1, &told).await);
+    drop(attempt(temp.path(), 0, 1, 1, &notified).await);
     let fourth = sink.prepare(CheckpointId(4), SnapshotKind::Checkpoint).await.unwrap();
     sink.commit(&fourth).await.unwrap();
     sink.finish().await.unwrap();

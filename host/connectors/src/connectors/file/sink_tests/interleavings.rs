@@ -19,7 +19,7 @@ enum Step {
     /// A savepoint that does not stop the job.
     Savepoint,
     /// A completed checkpoint. Only some subtasks learn of it, and each commits at most `parts` parts.
-    Complete { told: u8, parts: u8 },
+    Complete { notified: u8, parts: u8 },
     /// All subtasks die or are suspended, and the job resumes from one of the last completed checkpoints.
     Restart { parallelism: u32, back: u8, stopped: u8 },
     /// A suspended attempt wakes.
@@ -31,7 +31,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         4 => (0u32..3, 0u8..4).prop_map(|(subtask, rows)| Step::Write { subtask, rows }),
         1 => any::<u8>().prop_map(|preparing| Step::Abort { preparing }),
         1 => Just(Step::Savepoint),
-        2 => (any::<u8>(), 0u8..4).prop_map(|(told, parts)| Step::Complete { told, parts }),
+        2 => (any::<u8>(), 0u8..4).prop_map(|(notified, parts)| Step::Complete { notified, parts }),
         1 => (1u32..4, 0u8..4, any::<u8>())
             .prop_map(|(parallelism, back, stopped)| Step::Restart { parallelism, back, stopped }),
         2 => (any::<prop::sample::Index>(), 0u8..6).prop_map(|(which, act)| Step::Wake { which, act }),
@@ -50,7 +50,7 @@ struct Completed {
 /// A suspended attempt, and what it still has to commit.
 struct Zombie {
     sink: FileSink,
-    told: Vec<Bytes>,
+    to_commit: Vec<Bytes>,
 }
 
 struct Model<'a> {
@@ -60,7 +60,7 @@ struct Model<'a> {
     /// Attempts that were suspended before they opened their sinks.
     unopened: Vec<SinkContext>,
     /// What each subtask still has to commit.
-    told: Vec<Vec<Bytes>>,
+    to_commit: Vec<Vec<Bytes>>,
     completed: Vec<Completed>,
     savepoints: Vec<Completed>,
     /// All rows that the job has written, without those that it went back on.
@@ -104,15 +104,15 @@ impl Model<'_> {
         for context in self.contexts(parallelism) {
             let sink = self.open_sink(context).await;
             self.sinks.push(sink);
-            self.told.push(Vec::new());
+            self.to_commit.push(Vec::new());
         }
     }
 
     async fn restart(&mut self, parallelism: u32, back: u8, stopped: u8) {
-        let told = std::mem::take(&mut self.told);
-        for (subtask, (sink, told)) in std::mem::take(&mut self.sinks).into_iter().zip(told).enumerate() {
+        let to_commit = std::mem::take(&mut self.to_commit);
+        for (subtask, (sink, to_commit)) in std::mem::take(&mut self.sinks).into_iter().zip(to_commit).enumerate() {
             if chosen(stopped, subtask) {
-                self.zombies.push(Zombie { sink, told });
+                self.zombies.push(Zombie { sink, to_commit });
             } else {
                 std::mem::forget(sink);
             }
@@ -140,29 +140,29 @@ impl Model<'_> {
         }
     }
 
-    async fn checkpoint(&mut self, preparing: u8, told: Option<(u8, u8)>) {
+    async fn checkpoint(&mut self, preparing: u8, notified: Option<(u8, u8)>) {
         let id = self.next_checkpoint;
         self.next_checkpoint += 1;
         let mut all = Vec::new();
         for subtask in 0..self.sinks.len() {
-            if told.is_some() || chosen(preparing, subtask) {
+            if notified.is_some() || chosen(preparing, subtask) {
                 let committables =
                     self.sinks[subtask].prepare(CheckpointId(id), SnapshotKind::Checkpoint).await.unwrap();
-                if told.is_some() {
-                    self.told[subtask].clone_from(&committables);
+                if notified.is_some() {
+                    self.to_commit[subtask].clone_from(&committables);
                 }
                 all.extend(committables);
             }
         }
-        let Some((reached, parts)) = told else { return };
+        let Some((reached, parts)) = notified else { return };
         self.completed.push(Completed { id, committables: all, rows: self.rows.clone() });
         for subtask in 0..self.sinks.len() {
             if chosen(reached, subtask) {
-                let told = &mut self.told[subtask];
-                let count = told.len().min(usize::from(parts));
-                self.sinks[subtask].commit(&told[..count]).await.unwrap();
-                if count == told.len() {
-                    told.clear();
+                let to_commit = &mut self.to_commit[subtask];
+                let count = to_commit.len().min(usize::from(parts));
+                self.sinks[subtask].commit(&to_commit[..count]).await.unwrap();
+                if count == to_commit.len() {
+                    to_commit.clear();
                 }
             }
         }
@@ -193,7 +193,7 @@ impl Model<'_> {
         if act == 5 && !self.unopened.is_empty() {
             let context = self.unopened.swap_remove(which.index(self.unopened.len()));
             let sink = self.open_sink(context).await;
-            self.zombies.push(Zombie { sink, told: Vec::new() });
+            self.zombies.push(Zombie { sink, to_commit: Vec::new() });
             return;
         }
         if self.zombies.is_empty() {
@@ -206,7 +206,7 @@ impl Model<'_> {
             0 => drop(zombie.sink.write(&batch(&["zombie"])).await),
             // A barrier in the zombie's queue belongs to an earlier checkpoint.
             1 => drop(zombie.sink.prepare(CheckpointId(self.next_checkpoint - 1), SnapshotKind::Checkpoint).await),
-            2 => drop(zombie.sink.commit(&zombie.told).await),
+            2 => drop(zombie.sink.commit(&zombie.to_commit).await),
             3 => zombie.sink.abort().await,
             _ => drop(self.zombies.remove(at)),
         }
@@ -229,7 +229,7 @@ impl Model<'_> {
                 Step::Write { subtask, rows } => self.write(subtask, rows).await,
                 Step::Abort { preparing } => self.checkpoint(preparing, None).await,
                 Step::Savepoint => self.savepoint().await,
-                Step::Complete { told, parts } => self.checkpoint(0, Some((told, parts))).await,
+                Step::Complete { notified, parts } => self.checkpoint(0, Some((notified, parts))).await,
                 Step::Restart { parallelism, back, stopped } => self.restart(parallelism, back, stopped).await,
                 Step::Wake { which, act } => self.wake(which, act).await,
             }
@@ -272,7 +272,7 @@ proptest! {
             sinks: Vec::new(),
             zombies: Vec::new(),
             unopened: Vec::new(),
-            told: Vec::new(),
+            to_commit: Vec::new(),
             completed: Vec::new(),
             savepoints: Vec::new(),
             rows: BTreeSet::new(),
