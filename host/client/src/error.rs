@@ -18,17 +18,19 @@ pub enum ClientError {
         errors: Vec<String>,
     },
     /// The answer does not match the API.
-    #[error("the answer to {path} is not what the API states ({reason}): is this a Millrace of another version?")]
+    #[error(
+        "the response to {path} does not match the API ({reason}): does the cluster run another version of Millrace?"
+    )]
     UnexpectedAnswer {
         /// The request's path.
         path: String,
         reason: String,
     },
     /// The token has invalid characters.
-    #[error("the token has characters that no token has: copy all of it, from mrt_ on")]
+    #[error("the token contains invalid characters: copy the whole token, starting with mrt_")]
     NoToken,
     /// The tenant's name has invalid characters.
-    #[error("\"{0}\" is no name of a tenant")]
+    #[error("\"{0}\" is not a valid tenant name")]
     NoTenant(String),
     /// The file has no usable certificate of an authority.
     #[error("{}: {reason}: name the ca.crt that `millrace certs` made", path.display())]

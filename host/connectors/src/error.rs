@@ -86,22 +86,22 @@ pub enum ConnectorError {
     #[error("cannot decompress \"{path}\": {reason}")]
     Compression { path: String, reason: String },
     /// The file is not text.
-    #[error("\"{path}\" is no text: it is {what}")]
+    #[error("\"{path}\" is not a text file: it is {what}")]
     NotText { path: String, what: &'static str, remedy: &'static str },
     /// A split or offset does not belong to this source.
     #[error("a split or offset of the native source \"{connector}\" cannot be read")]
     BadSplit { connector: &'static str },
     /// The sink did not prepare what it should commit.
-    #[error("the native sink \"{connector}\" cannot read what it is to commit")]
+    #[error("the native sink \"{connector}\" cannot read its pending commits")]
     BadCommittable { connector: &'static str },
     /// Prepared output no longer exists.
-    #[error("cannot publish \"{path}\": what was prepared for it is gone")]
+    #[error("cannot publish \"{path}\": its pending file is missing")]
     PreparedLost {
         /// The final path of the output.
         path: String,
     },
     /// A sink was ended before checkpoints covered all that it wrote.
-    #[error("the sink to \"{path}\" was ended before all that it wrote was committed")]
+    #[error("the sink to \"{path}\" was closed before all of its output was committed")]
     Uncommitted {
         /// The folder.
         path: String,
@@ -134,7 +134,7 @@ pub enum ConnectorError {
         reason: String,
     },
     /// The rows restored from a checkpoint cannot be read.
-    #[error("the rows of a checkpoint whose requests were under way cannot be read")]
+    #[error("cannot read the rows of in-flight requests from the checkpoint")]
     BadSnapshot,
     /// A service refuses, cannot be reached or sends a wrong response.
     #[error("{message}")]
@@ -144,10 +144,10 @@ pub enum ConnectorError {
         remedy: &'static str,
     },
     /// No client receives the rows of a `collect` sink.
-    #[error("nobody takes the rows of the \"collect\" sink: {reason}")]
+    #[error("cannot deliver the rows of the \"collect\" sink: {reason}")]
     CollectClosed { reason: String },
     /// The process is shutting down.
-    #[error("file work was interrupted")]
+    #[error("a file operation was interrupted")]
     Interrupted,
 }
 
@@ -186,7 +186,8 @@ impl ConnectorError {
                 _ => "check the file system",
             },
             Self::Changed { .. } => {
-                "run the job again; while it reads a file, others may append to it, and not replace or shorten it"
+                "run the job again; while it reads a file, others may append to it, but must not replace or truncate \
+                 it"
             }
             Self::Header { .. } => "correct \"columns\", \"header\" or \"delimiter\", or the file",
             Self::Compression { .. } => {
@@ -197,14 +198,14 @@ impl ConnectorError {
                  all processes of the cluster with --http-origin http://HOST:PORT"
             }
             Self::Origin { .. } => "write http://HOST or http://HOST:PORT",
-            Self::Request { .. } => "see whether the service answers; the job goes on from its last checkpoint",
-            Self::BadRow { .. } => "correct the record in front of the request, or the URL's placeholders",
+            Self::Request { .. } => "check that the service responds; the job resumes from its last checkpoint",
+            Self::BadRow { .. } => "correct the record before the request, or the URL's placeholders",
             Self::Timeout { .. } => "see whether the service answers; else raise the timeout, or lower the capacity",
             Self::BadCommittable { .. } | Self::BadSnapshot => {
                 "restore the job with the version of Millrace that took the checkpoint"
             }
             Self::PreparedLost { .. } => {
-                "see that nothing but the job removes files of its output folder; the job goes on from its checkpoint"
+                "make sure that only the job removes files from its output folder; the job resumes from its checkpoint"
             }
             Self::BadSplit { .. } | Self::Uncommitted { .. } | Self::CollectClosed { .. } | Self::Interrupted => {
                 return None;

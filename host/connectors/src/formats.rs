@@ -148,7 +148,7 @@ impl Decoder {
             }
             ValueFormat::DebeziumJson => value,
             ValueFormat::AvroConfluent | ValueFormat::ProtobufConfluent | ValueFormat::DebeziumAvroConfluent => {
-                let (id, value) = schema_of(value).ok_or("it does not begin with the number of a schema")?;
+                let (id, value) = schema_of(value).ok_or("it does not begin with a schema id")?;
                 let schema = self.schemas.get(&id).ok_or("its schema is not known")?.as_ref()?;
                 self.text.clear();
                 schema.read(value, &mut self.text)?;
@@ -180,7 +180,7 @@ fn change(text: &[u8]) -> Result<&[u8], String> {
 }
 
 fn no_change() -> String {
-    "it is no change as Debezium writes it: it has no \"op\"".to_owned()
+    "it is not a Debezium change event: it has no \"op\"".to_owned()
 }
 
 #[cfg(test)]
@@ -217,7 +217,7 @@ mod tests {
         let mut avro = decoder(ValueFormat::AvroConfluent);
         let value = [0, 0, 0, 1, 2, 6];
         assert_eq!((avro.lacks(&value), avro.lacks(b"{}"), avro.lacks(b"{\"a\":1}")), (Some(258), None, None));
-        assert!(avro.decode(b"{}").unwrap_err().contains("number of a schema"));
+        assert!(avro.decode(b"{}").unwrap_err().contains("a schema id"));
         avro.schemas.insert(258, Schema::parse(&Language::Avro, [("", "int")]));
         assert_eq!((avro.lacks(&value), avro.decode(&value).unwrap()), (None, &b"3"[..]));
         avro.schemas.insert(258, Err("it is gone".to_owned()));

@@ -34,7 +34,7 @@ pub fn parse_options<T: DeserializeOwned + JsonSchema>(
 ) -> Result<T, ConnectorError> {
     let refuse = |reason| ConnectorError::Options { kind, connector, reason };
     if options.len() > OPTIONS_BYTES_MAX {
-        return Err(refuse(format!("they have {} bytes, and at most {OPTIONS_BYTES_MAX} are taken", options.len())));
+        return Err(refuse(format!("they have {} bytes, but the limit is {OPTIONS_BYTES_MAX}", options.len())));
     }
     let text = if options.trim().is_empty() { "{}" } else { options };
     if !text.trim_start().starts_with('{') {

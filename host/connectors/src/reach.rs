@@ -95,7 +95,7 @@ impl KafkaBrokers {
             return Ok(());
         }
         let listed = allowed.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-        let listed = if listed.is_empty() { "this process has none".to_owned() } else { listed };
+        let listed = if listed.is_empty() { "none are configured for this process".to_owned() } else { listed };
         Err(ConnectorError::Service {
             message: format!("the Kafka broker \"{broker}\" is not one that connectors may reach here ({listed})"),
             remedy: "use one of these, let an admin allow it by `millrace tenant allow TENANT kafka=HOST:PORT`, or start all \

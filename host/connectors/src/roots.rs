@@ -82,7 +82,7 @@ impl FileRoots {
             Roots::Only(roots) if !roots.is_empty() => {
                 roots.iter().map(|root| root.display().to_string()).collect::<Vec<_>>().join(", ")
             }
-            _ => "this process has none".to_owned(),
+            _ => "none are configured for this process".to_owned(),
         };
         ConnectorError::OutsideRoots { path: path.display().to_string(), roots }
     }
@@ -118,7 +118,7 @@ impl FileRoots {
             }
             let (Some(parent), Some(last)) = (existing.parent(), existing.components().next_back()) else { break };
             if last == Component::ParentDir {
-                return Err(refuse(path, "it goes up from a folder that does not exist"));
+                return Err(refuse(path, "it has \"..\" after a folder that does not exist"));
             }
             missing.push(last.as_os_str());
             existing = parent;

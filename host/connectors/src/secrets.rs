@@ -42,7 +42,9 @@ impl<'de> Deserialize<'de> for SecretName {
 
             // The value is not repeated, since it may be the password.
             fn visit_str<E: de::Error>(self, _: &str) -> Result<SecretName, E> {
-                Err(E::custom("a secret must not stand here: write { secret = \"NAME\" } and store it under that name"))
+                Err(E::custom(
+                    "a secret must not be written inline: write { secret = \"NAME\" } and store it under that name",
+                ))
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<SecretName, A::Error> {
@@ -141,7 +143,7 @@ mod tests {
     #[test]
     fn a_secret_in_the_graph_is_refused_and_not_repeated() {
         let error = name(r#""hunter2""#).unwrap_err();
-        assert!(error.contains("must not stand here") && !error.contains("hunter2"), "{error}");
+        assert!(error.contains("must not be written inline") && !error.contains("hunter2"), "{error}");
         for wrong in [r#"{"secret": "../x"}"#, r#"{"secret": ""}"#, r#"{"name": "x"}"#, r#"{"secret": "a", "b": "c"}"#]
         {
             assert!(name(wrong).is_err(), "{wrong}");

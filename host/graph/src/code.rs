@@ -27,7 +27,7 @@ impl JobGraph {
             let differs = |(one, other): &(&JobEdge, &JobEdge)| one != other;
             let found = self.edges.iter().zip(&other.edges).find(differs).map(|(edge, _)| edge);
             let target = found.map_or("", |edge| vertices[edge.target_vertex].name.as_str());
-            return Err(format!("the streams between the vertices are others: look at what leads to \"{target}\""));
+            return Err(format!("the streams between the vertices have changed: check the inputs of \"{target}\""));
         }
         Ok(Self { name: other.name.clone(), vertices, edges: self.edges.clone() })
     }
@@ -37,11 +37,11 @@ fn vertex_with_code(old: &JobVertex, new: &JobVertex, lenient: bool) -> Result<J
     let name = &old.name;
     let differs = |what: &str| Err(format!("{what} of \"{name}\" differ"));
     if old.id != new.id || old.nodes.len() != new.nodes.len() {
-        return Err(format!("the chain \"{name}\" has other operators, or their uids are others"));
+        return Err(format!("the chain \"{name}\" has different operators or uids"));
     }
     let key_groups = lenient || old.max_parallelism == new.max_parallelism;
     if !(lenient || old.parallelism == new.parallelism) || !key_groups {
-        return differs("the parallelism, or the key groups,");
+        return differs("the parallelism or the key groups");
     }
     if old.slot_sharing_group != new.slot_sharing_group {
         return differs("the slot sharing groups");
@@ -57,7 +57,7 @@ fn vertex_with_code(old: &JobVertex, new: &JobVertex, lenient: bool) -> Result<J
     }
     for ((old_id, old_node), (new_id, new_node)) in old.nodes.iter().zip(&new.nodes) {
         if old_id != new_id {
-            return Err(format!("operator \"{}\" stands at another place of the graph", old_node.uid));
+            return Err(format!("operator \"{}\" has moved within the graph", old_node.uid));
         }
         check_node(old_node, new_node)?;
     }
@@ -72,7 +72,7 @@ fn check_node(old: &StreamNode, new: &StreamNode) -> Result<(), String> {
         (NodeKind::NativeSource(old), NodeKind::NativeSource(new))
         | (NodeKind::NativeSink(old), NodeKind::NativeSink(new)) => {
             if old != new {
-                return Err(format!("the connector of \"{uid}\", or its options, are others"));
+                return Err(format!("the connector of \"{uid}\" or its options have changed"));
             }
             true
         }
@@ -84,7 +84,7 @@ fn check_node(old: &StreamNode, new: &StreamNode) -> Result<(), String> {
     let name = new.name.clone();
     let kind = new.kind.clone();
     if (StreamNode { name, kind, ..old.clone() }) != *new {
-        return Err(format!("operator \"{uid}\" is set up otherwise: its parallelism, chaining or watermarks"));
+        return Err(format!("operator \"{uid}\" has a different parallelism, chaining or watermarks"));
     }
     Ok(())
 }

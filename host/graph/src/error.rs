@@ -62,13 +62,13 @@ impl fmt::Display for Side {
 pub enum GraphError {
     #[error("the graph has no operators: let the builder add at least a source")]
     Empty,
-    #[error("the graph has {nodes} operators and may have {max}: merge operators or split the application")]
+    #[error("the graph has {nodes} operators, but the limit is {max}: merge operators or split the application")]
     TooManyNodes {
         nodes: usize,
         /// From `GraphLimits::nodes_max`.
         max: usize,
     },
-    #[error("the graph has {edges} streams between operators and may have {max}: split the application")]
+    #[error("the graph has {edges} streams between operators, but the limit is {max}: split the application")]
     TooManyEdges {
         edges: usize,
         /// From `GraphLimits::edges_max`.
@@ -86,7 +86,7 @@ pub enum GraphError {
         /// Kind of text, such as "uid".
         what: &'static str,
     },
-    #[error("the {what} of {node} has {bytes} bytes and may have {max}: shorten it")]
+    #[error("the {what} of {node} has {bytes} bytes, but the limit is {max}: shorten it")]
     TextTooLong {
         node: NodeRef,
         /// Kind of text, such as "uid".
@@ -101,7 +101,7 @@ pub enum GraphError {
         /// Kind of text, such as "uid".
         what: &'static str,
     },
-    #[error("{first} and {second} have the same uid, which names an operator's state: give each its own")]
+    #[error("{first} and {second} have the same uid, which identifies an operator's state: give each its own")]
     DuplicateUid { first: NodeRef, second: NodeRef },
     /// A stream starts or ends at a node that does not exist.
     #[error(
@@ -170,8 +170,8 @@ pub enum GraphError {
     },
     /// More subtasks than key groups.
     #[error(
-        "{node} has parallelism {parallelism} above its max parallelism {max_parallelism}: lower the one or raise the \
-         other"
+        "{node} has parallelism {parallelism} above its max parallelism {max_parallelism}: lower the parallelism or \
+         raise the maximum"
     )]
     ParallelismAboveMax {
         node: NodeRef,
@@ -237,20 +237,20 @@ pub enum GraphError {
         known: String,
     },
     /// A node of a manifest's graph without a component.
-    #[error("{node} names no component, and a graph that the manifest states has no default one: name it")]
+    #[error("{node} names no component, and a graph defined in the manifest has no default: specify the component")]
     NoComponent {
         /// The operator.
         node: NodeRef,
     },
-    #[error("the application has {subtasks} subtasks in all and may have {max}: lower the parallelism")]
+    #[error("the application has {subtasks} subtasks in all, but the limit is {max}: lower the parallelism")]
     TooManySubtasks {
         subtasks: u64,
         /// From `GraphLimits::subtasks_max`.
         max: u32,
     },
     #[error(
-        "the application has {channels} channels between subtasks and may have {max}: lower the parallelism, or use \
-         forward or rescale where every subtask need not reach every other"
+        "the application has {channels} channels between subtasks, but the limit is {max}: lower the parallelism, or \
+         use forward or rescale where every subtask need not reach every other"
     )]
     TooManyChannels {
         channels: u64,

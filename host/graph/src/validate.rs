@@ -68,7 +68,7 @@ fn check_sizes(graph: &StreamGraph, context: &GraphContext<'_>) -> Result<(), Gr
 fn check_name(name: &str, context: &GraphContext<'_>) -> Result<(), GraphError> {
     let max = context.limits.text_bytes_max;
     let reason = if name.len() > max {
-        format!("has {} bytes and may have {max}", name.len())
+        format!("has {} bytes, but the limit is {max}", name.len())
     } else if name.chars().any(char::is_control) {
         "has control characters".to_owned()
     } else {

@@ -114,7 +114,7 @@ impl JobCore {
             let slot = slot.ok_or_else(|| format!("{name} runs in a slot that its TaskManager does not report"))?;
             let Phase::Adopting(adoption) = &mut self.job.phase else { return Ok(()) };
             if *adoption.parallelism.entry(place.vertex).or_insert(task.parallelism) != task.parallelism {
-                return Err(format!("the subtasks of {name} do not agree on their number"));
+                return Err(format!("the subtasks of {name} report different parallelisms"));
             }
             let found = Found { task_manager: presence.task_manager.clone(), slot, presence: task };
             if let Some(other) = adoption.tasks.insert(place, found)
@@ -131,7 +131,7 @@ impl JobCore {
         let AttemptId { job, vertex, subtask, attempt } = task.attempt;
         let position = self.job.vertex_positions.get(&vertex).filter(|_| job == self.job.spec.job);
         let position =
-            *position.ok_or_else(|| format!("a task of a vertex {vertex} runs, which the job does not have"))?;
+            *position.ok_or_else(|| format!("a task is running for vertex {vertex}, which is not in the job"))?;
         let recorded = self.attempts.recorded.get(position).copied();
         let place = Task { vertex: position, subtask };
         let vertex = &self.job.spec.graph.vertices[position];
@@ -163,7 +163,7 @@ impl JobCore {
             return Err(format!("{name} has a collect sink, whose rows were on their way to the old leader"));
         }
         if task.code_in_doubt {
-            return Err(format!("{name} was told to make other code ready, and may run it"));
+            return Err(format!("{name} was told to prepare an upgrade, and may be running the new code"));
         }
         if task.reader.as_ref().is_some_and(|reader| reader.drained) {
             return Err(format!("{name} was told to end before the end of its input"));
@@ -177,7 +177,7 @@ impl JobCore {
         let continues_from = task.restored_from == id || id.is_some_and(|id| task.acknowledged.contains(&id));
         if !continues_from && !had_finished {
             let newest = id.map_or("no checkpoint".to_owned(), |id| format!("checkpoint {id}"));
-            return Err(format!("{name} does not go on from {newest}, which is the newest"));
+            return Err(format!("{name} does not continue from {newest}, which is the newest"));
         }
         Ok(())
     }

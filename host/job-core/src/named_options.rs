@@ -21,7 +21,7 @@ pub(crate) const fn option(key: &'static str, default: &'static str, description
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OptionError {
     /// No option has this name.
-    #[error("\"{key}\" is no option of {of}")]
+    #[error("\"{key}\" is not an option of {of}")]
     Unknown {
         key: String,
         /// Subject of the options.

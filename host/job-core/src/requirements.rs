@@ -34,7 +34,7 @@ pub enum RequirementsError {
     #[error("the job has no vertex {0}")]
     Unknown(VertexId),
     /// The bounds contradict each other or the vertex.
-    #[error("the parallelism of \"{name}\" is to be {lower} to {upper}: {what}")]
+    #[error("the parallelism of \"{name}\" cannot be set to the range {lower} to {upper}: {what}")]
     Bounds {
         /// Name of the vertex.
         name: String,
@@ -71,7 +71,7 @@ pub fn check_requirements(
         let lower = u32::try_from(lower).ok();
         match (lower, upper) {
             (Some(lower), Some(upper)) => Ok(ParallelismBounds { lower, upper }),
-            _ => Err(wrong(format!("it can have {} at most", counted(most, "subtask")))),
+            _ => Err(wrong(format!("the maximum is {}", counted(most, "subtask")))),
         }
     };
     graph.vertices.iter().map(bounds).collect()

@@ -120,7 +120,7 @@ impl JobCore {
     fn no_resources(&self) -> Failure {
         let waited_ms = self.scaling.as_ref().and_then(|scaling| scaling.options.wait_timeout_ms).unwrap_or(0);
         let message = format!(
-            "the job got {} within {} s, too few for the least number of subtasks of each vertex; it asked for {}",
+            "the job got {} within {} s, too few for the minimum parallelism of each vertex; it asked for {}",
             counted(self.slots.held(), "slot"),
             waited_ms / 1_000,
             self.slots.needed()

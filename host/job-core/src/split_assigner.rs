@@ -150,15 +150,15 @@ impl SplitAssigner {
         };
         let count = self.splits.len() + splits.len();
         if count > SPLITS_MAX {
-            return too_much(format!("the source has {count} splits and may have {SPLITS_MAX}"));
+            return too_much(format!("the source has {count} splits, but the limit is {SPLITS_MAX}"));
         }
         let lengths = || splits.iter().map(Vec::len);
         if let Some(long) = lengths().find(|&length| length > SPLIT_BYTES_MAX) {
-            return too_much(format!("a split has {long} bytes and may have {SPLIT_BYTES_MAX}"));
+            return too_much(format!("a split has {long} bytes, but the limit is {SPLIT_BYTES_MAX}"));
         }
         let bytes: usize = self.splits.values().map(|split| split.split.len()).chain(lengths()).sum();
         if bytes > SPLITS_BYTES_MAX {
-            return too_much(format!("the source's splits have {bytes} bytes and may have {SPLITS_BYTES_MAX}"));
+            return too_much(format!("the source's splits have {bytes} bytes, but the limit is {SPLITS_BYTES_MAX}"));
         }
         for (id, split) in (self.next_id()..).zip(splits) {
             let split = Split { split: split.into(), offset: Bytes::new(), to: None, finished: false };
@@ -186,7 +186,7 @@ impl SplitAssigner {
     /// The checkpoint that the job resumes from does not say what the source had listed.
     pub fn discover(&mut self, question: EnumerationId) -> Result<Option<Bytes>, Failure> {
         let Some(seen) = &self.seen else {
-            let message = "the checkpoint that the job goes on from does not say which input had been found";
+            let message = "the restored checkpoint does not record which input had been discovered";
             return Err(Failure::new(FailureKind::InvalidApplication, message).with_remedy(
                 "run the job as it was when the checkpoint was taken, without looking for new input, or start without it",
             ));
@@ -271,10 +271,10 @@ impl SplitAssigner {
                     if restored && id.0 < next {
                         continue;
                     }
-                    return Err(format!("a reader has split {}, which there is not", id.0));
+                    return Err(format!("a reader has split {}, which does not exist", id.0));
                 };
                 if split_digest(&split.split) != *digest {
-                    return Err(format!("a reader has another split {} than there is now", id.0));
+                    return Err(format!("a reader's split {} differs from the current one", id.0));
                 }
                 if split.to.replace(*attempt).is_some() {
                     return Err(format!("two readers have split {}", id.0));
@@ -297,7 +297,7 @@ impl SplitAssigner {
         if !self.waiting.is_empty() && !self.grows() && readers.values().all(|reader| reader.no_more) {
             let are = if self.waiting.len() == 1 { "is" } else { "are" };
             let left = counted(self.waiting.len(), "split");
-            return Err(format!("{left} {are} left, and the readers were told that none are"));
+            return Err(format!("{left} {are} left, but the readers were told that none remain"));
         }
         Ok(self)
     }
@@ -393,7 +393,7 @@ impl SplitAssigner {
         let received = usize::try_from(reader.received).ok().and_then(|count| count.checked_sub(forgotten));
         let Some(received) = received.and_then(|count| given.get(..count)) else {
             let received = counted(reader.received, "split");
-            return Err(format!("its reader received {received} and was given {}", forgotten + given.len()));
+            return Err(format!("its reader received {received} but was assigned {}", forgotten + given.len()));
         };
         let received: BTreeSet<_> = received.iter().collect();
         let mut held = BTreeSet::new();

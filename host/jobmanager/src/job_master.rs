@@ -312,7 +312,7 @@ async fn persist_attempts(records: Records, spec: Arc<JobSpec>, write: WriteId, 
     match records.write(command).await {
         Ok(_) => Input::MetadataWritten { write },
         Err(error) => {
-            tracing::warn!(job = %spec.job, %error, "attempts could not be recorded, which is tried again");
+            tracing::warn!(job = %spec.job, %error, "attempts could not be recorded; retrying");
             Input::MetadataWriteFailed { write, reason: error.to_string() }
         }
     }

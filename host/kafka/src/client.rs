@@ -91,7 +91,7 @@ impl Patience {
             let last = Some(Box::new(error));
             return Err(KafkaError::Timeout { action: self.action.clone(), after: self.limit, last });
         }
-        tracing::debug!(%error, "Kafka is asked again to {}", self.action);
+        tracing::debug!(%error, "retrying the Kafka request to {}", self.action);
         tokio::time::sleep(self.pause).await;
         self.pause = (2 * self.pause).min(PAUSE_MAX);
         Ok(())

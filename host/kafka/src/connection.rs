@@ -149,7 +149,7 @@ impl Connection {
                 match error {
                     KafkaError::Unreachable { address, reason } => KafkaError::Unreachable {
                         address,
-                        reason: format!("{reason} (is it a listener with TLS, or none of Kafka's?)"),
+                        reason: format!("{reason} (is it a TLS listener, or not a Kafka port?)"),
                     },
                     other => other,
                 }
@@ -171,7 +171,7 @@ impl Connection {
         let answer = self.call(&handshake, Duration::ZERO).await?;
         if answer.error_code != 0 {
             let known: Vec<&str> = answer.mechanisms.iter().map(|name| &**name).collect();
-            return Err(refused(format!("it does not take {mechanism}, but {}", known.join(", "))));
+            return Err(refused(format!("it does not support {mechanism}, only {}", known.join(", "))));
         }
         let mut exchange = Exchange::begin(sasl).map_err(&refused)?;
         let mut message = Some(exchange.first());
@@ -248,7 +248,7 @@ async fn transfer(stream: &mut Box<dyn Duplex>, frame: &[u8], spares: &mut VecDe
     stream.flush().await?;
     let length = stream.read_u32().await? as usize;
     if length > RESPONSE_BYTES_MAX {
-        let reason = format!("it announces an answer of {length} bytes, and {RESPONSE_BYTES_MAX} are taken");
+        let reason = format!("it announces an answer of {length} bytes, but the limit is {RESPONSE_BYTES_MAX}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     let Spare { buffer: mut answer, bytes } = room_for(length, spares);

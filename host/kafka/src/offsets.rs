@@ -71,7 +71,7 @@ impl Client {
         place: Place,
         isolation: Isolation,
     ) -> Result<BTreeMap<TopicPartition, i64>, KafkaError> {
-        let mut patience = self.patience("name the offsets of partitions");
+        let mut patience = self.patience("list the offsets of partitions");
         let mut found = loop {
             match self.offsets_once(partitions, place, isolation).await {
                 Ok(found) => break found,
@@ -118,7 +118,7 @@ impl Client {
             for topic in answer.topics {
                 let name: Arc<str> = Arc::from(&**topic.name);
                 for partition in topic.partitions {
-                    let action = || format!("name an offset of \"{name}\"");
+                    let action = || format!("return an offset of \"{name}\"");
                     check(action, partition.error_code)?;
                     let key = TopicPartition { topic: Arc::clone(&name), partition: partition.partition_index };
                     if partition.offset >= 0 {
@@ -147,7 +147,7 @@ impl Client {
         let request = OffsetFetchRequest::default()
             .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
             .with_topics(Some(topics.collect()));
-        let action = format!("tell the offsets of group \"{group}\"");
+        let action = format!("return the offsets of group \"{group}\"");
         let of = Coordinated::Group(group.to_owned());
         let answer = self.call_coordinator(&of, &action, &request, |answer| answer.error_code).await?;
         let mut found = BTreeMap::new();
@@ -181,7 +181,7 @@ impl Client {
             .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
             .with_generation_id_or_member_epoch(-1)
             .with_topics(topics.collect());
-        let action = format!("note the offsets of group \"{group}\"");
+        let action = format!("commit the offsets of group \"{group}\"");
         let of = Coordinated::Group(group.to_owned());
         let first_error = |answer: &kafka_protocol::messages::OffsetCommitResponse| {
             let mut partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);

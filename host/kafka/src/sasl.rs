@@ -95,7 +95,7 @@ impl<'a> Scram<'a> {
             return if shown.as_ref() == Some(expected) {
                 Ok(None)
             } else {
-                Err("the broker does not know the password itself".to_owned())
+                Err("the broker could not prove that it knows the password".to_owned())
             };
         }
         let malformed = || "the answer is not SCRAM".to_owned();
@@ -104,7 +104,8 @@ impl<'a> Scram<'a> {
         let iterations: u32 = attribute("i=").and_then(|count| count.parse().ok()).ok_or_else(malformed)?;
         if !(ITERATIONS_MIN..=ITERATIONS_MAX).contains(&iterations) {
             return Err(format!(
-                "the broker asks for {iterations} iterations, and {ITERATIONS_MIN} to {ITERATIONS_MAX} are taken"
+                "the broker asks for {iterations} iterations, but only {ITERATIONS_MIN} to {ITERATIONS_MAX} are \
+                 allowed"
             ));
         }
         let without_proof = format!("c=biws,r={nonce}");

@@ -14,7 +14,7 @@ pub(crate) fn client(settings: &Tls) -> Result<Arc<ClientConfig>, KafkaError> {
     let mut trusted = RootCertStore::empty();
     match &settings.authorities {
         Some(pem) => {
-            let certificates = certificates(pem).ok_or_else(|| wrong("the certificates of the authorities"))?;
+            let certificates = certificates(pem).ok_or_else(|| wrong("the CA certificates"))?;
             trusted.add_parsable_certificates(certificates);
         }
         None => {

@@ -35,9 +35,9 @@ pub enum Rejection {
     #[error("the tenant {0} has jobs that run, or bundles: cancel and delete them first")]
     TenantInUse(TenantId),
     /// The default tenant and the tokens of the first admins cannot be removed.
-    #[error("the tenant {0} belongs to the cluster and stays")]
+    #[error("the tenant {0} is built in and cannot be removed")]
     TenantStays(TenantId),
-    #[error("there is no token {0}: `millrace token list` shows those that there are")]
+    #[error("there is no token {0}: `millrace token list` lists the tokens")]
     NoSuchToken(TokenId),
     #[error("the quota of {limit} {quota} is used up: end or delete some, or ask an admin of the cluster for more")]
     OverQuota { quota: Quota, limit: u64 },
@@ -49,7 +49,7 @@ pub enum Rejection {
     NoSuchCheckpoint { job: JobId, checkpoint: CheckpointId },
     #[error("the job {job} has a later checkpoint than {checkpoint}")]
     OlderCheckpoint { job: JobId, checkpoint: CheckpointId },
-    #[error("{what}: {actual} bytes, where {limit} are allowed")]
+    #[error("{what}: {actual} bytes, but the limit is {limit}")]
     TooLarge { what: &'static str, actual: u64, limit: u64 },
     #[error("there are already {limit} {what}: {remedy}")]
     TooMany {
@@ -59,7 +59,7 @@ pub enum Rejection {
         remedy: &'static str,
     },
     /// A value that no correct caller sends.
-    #[error("{what} is {actual}, and has to be from {min} to {max}")]
+    #[error("{what} is {actual}, but must be from {min} to {max}")]
     OutOfRange { what: &'static str, actual: u64, min: u64, max: u64 },
 }
 

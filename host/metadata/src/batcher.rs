@@ -109,7 +109,7 @@ fn not_tried(cause: MetadataError) -> MetadataError {
 fn undecided(error: ClientWriteError<MemberId, MemberAddresses>) -> MetadataError {
     match error {
         ClientWriteError::ForwardToLeader(_) => {
-            MetadataError::OutcomeUnknown("this member has lost its lead before it was decided".to_owned())
+            MetadataError::OutcomeUnknown("this member lost leadership before the command was committed".to_owned())
         }
         ClientWriteError::ChangeMembershipError(error) => MetadataError::Internal(error.to_string()),
     }
@@ -120,7 +120,7 @@ impl Waiting {
         let mut answers = answers.into_iter();
         for (is_command, reply) in self.replies {
             let answer = if is_command { answers.next() } else { Some(Ok(Applied::nothing())) };
-            let missing = || MetadataError::Internal("a command was decided and not answered".to_owned());
+            let missing = || MetadataError::Internal("a command was committed but returned no result".to_owned());
             let answer = answer.map_or_else(|| Err(missing()), |answer| answer.map_err(MetadataError::from));
             // The caller may have gone. The decision stands.
             let _ = reply.send(answer);

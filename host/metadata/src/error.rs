@@ -31,9 +31,9 @@ pub enum MetadataError {
     Corrupt { path: PathBuf, what: String },
     /// Log entries are damaged, or this version cannot read them.
     #[error(
-        "the metadata file {} has entries that cannot be read: {}. Restore it from a backup, or start the version that \
-         wrote it; or go on without what these entries decided: start once with -D {SKIPPED_ENTRIES_OPTION}={}, each member \
-         of a group alike", path.display(), reasons(entries), indexes(entries)
+        "the metadata file {} has entries that cannot be read: {}. Restore it from a backup, or start the version \
+         that wrote it; or skip these entries and lose their changes: start once with -D {SKIPPED_ENTRIES_OPTION}={} \
+         on every member of the group", path.display(), reasons(entries), indexes(entries)
     )]
     UnreadableEntries {
         path: PathBuf,
@@ -92,16 +92,19 @@ pub enum MetadataError {
     Membership(String),
     /// Writing the command failed. Whether it is stored shows when the file is opened again.
     #[error(
-        "cannot write the metadata file {}: {cause}; the decision may or may not be stored. See to the disk, then \
-         start the JobManager again", path.display()
+        "cannot write the metadata file {}: {cause}; the change may or may not be stored. Check the disk, then start \
+         the JobManager again", path.display()
     )]
     WriteFailed { path: PathBuf, cause: Arc<redb::Error> },
     /// The file could be read before, but not any more.
-    #[error("cannot read the metadata file {}: {cause}. See to the disk, then start the JobManager again", path.display())]
+    #[error(
+        "cannot read the metadata file {}: {cause}. Check the disk, then start the JobManager again",
+        path.display()
+    )]
     ReadFailed { path: PathBuf, cause: Arc<redb::Error> },
     /// An earlier write has failed, so the command was not tried.
     #[error(
-        "the metadata file {} takes no more writes since one has failed: {cause}. See to the disk, then start the \
+        "the metadata file {} takes no more writes since one has failed: {cause}. Check the disk, then start the \
          JobManager again", path.display()
     )]
     Poisoned {
@@ -109,12 +112,12 @@ pub enum MetadataError {
         /// Why the earlier write failed.
         cause: Arc<redb::Error>,
     },
-    #[error("a metadata command has {actual} bytes, where {limit} are allowed")]
+    #[error("a metadata command has {actual} bytes, but the limit is {limit}")]
     TooLarge { actual: usize, limit: usize },
     /// A bug in the state machine or in its encoding.
     #[error("internal error of the metadata: {0}")]
     Internal(String),
-    #[error("the metadata are closed: the JobManager is shutting down or has failed")]
+    #[error("the metadata store is closed: the JobManager is shutting down or has failed")]
     Closed,
 }
 
@@ -136,8 +139,9 @@ fn indexes(entries: &[(u64, String)]) -> String {
 
 fn not_leader(leader: Option<&(MemberId, MemberAddresses)>) -> String {
     match leader {
-        Some((id, addresses)) => format!("member {id} ({addresses}) leads: ask there"),
-        None => "no member leads at the moment: try again shortly, and see that most members run".to_owned(),
+        Some((id, addresses)) => format!("member {id} ({addresses}) is the leader: send the request there"),
+        None => "there is no leader at the moment: try again shortly, and check that a majority of members are running"
+            .to_owned(),
     }
 }
 

@@ -225,7 +225,7 @@ fn check_addresses(addresses: &MemberAddresses) -> Result<(), MetadataError> {
     };
     match [&addresses.rpc, &addresses.rest].into_iter().find(|address| !usable(address)) {
         Some(wrong) if !wrong.is_empty() || addresses.rpc.is_empty() => {
-            Err(MetadataError::Membership(format!("\"{wrong}\" is no address: it has to be HOST:PORT")))
+            Err(MetadataError::Membership(format!("\"{wrong}\" is not a valid address: it has to be HOST:PORT")))
         }
         _ => Ok(()),
     }

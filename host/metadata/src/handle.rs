@@ -118,7 +118,7 @@ impl MetadataHandle {
     pub async fn begin_epoch(&self) -> Result<LeaderEpoch, MetadataError> {
         match self.propose(Command::BeginEpoch).await?.response {
             Response::Epoch(epoch) => Ok(epoch),
-            other => Err(MetadataError::Internal(format!("a new epoch was answered by {other:?}"))),
+            other => Err(MetadataError::Internal(format!("unexpected response to starting an epoch: {other:?}"))),
         }
     }
 
@@ -129,7 +129,7 @@ impl MetadataHandle {
     pub async fn reserve_ids(&self, count: u32) -> Result<Range<u64>, MetadataError> {
         match self.propose(Command::ReserveIds { count }).await?.response {
             Response::Ids(ids) => Ok(ids),
-            other => Err(MetadataError::Internal(format!("reserved ids were answered by {other:?}"))),
+            other => Err(MetadataError::Internal(format!("unexpected response to reserving ids: {other:?}"))),
         }
     }
 
@@ -213,7 +213,7 @@ fn size_if_readable(proposed: &Proposed) -> Result<usize, MetadataError> {
     let written = postcard::to_stdvec(proposed).map_err(unwritable)?;
     match record::decode_payload::<Proposed>(&written) {
         Ok(read) if read == *proposed => Ok(size),
-        Ok(_) => Err(broken("it would be read back as another one".to_owned())),
+        Ok(_) => Err(broken("it would decode to a different command".to_owned())),
         Err(cause) => Err(broken(format!("it could not be read back: {cause}"))),
     }
 }

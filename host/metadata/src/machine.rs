@@ -207,5 +207,5 @@ impl RaftSnapshotBuilder<RaftTypes> for Builder {
 fn encode_state(state: &MetadataState) -> std::result::Result<Vec<u8>, String> {
     let bytes = postcard::to_stdvec(state).map_err(|cause| cause.to_string())?;
     let read = decode_state(&bytes)?;
-    if read == *state { Ok(bytes) } else { Err("it would be read back as another one".to_owned()) }
+    if read == *state { Ok(bytes) } else { Err("it would decode to a different command".to_owned()) }
 }

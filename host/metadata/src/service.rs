@@ -285,7 +285,7 @@ impl Starting {
         };
         if is_alone(options.member, &raft).await {
             let leads = wait_to_lead(&raft, &fault, leadership.clone(), last_index);
-            let late = || MetadataError::Internal("a group of one did not begin in time".to_owned());
+            let late = || MetadataError::Internal("the single-member group did not start in time".to_owned());
             tokio::time::timeout(ALONE_TIMEOUT, leads).await.map_err(|_| late())??;
         }
         let (proposals, queue) = mpsc::channel(QUEUE_COMMANDS_MAX);

@@ -89,6 +89,6 @@ async fn resolve_job(client: &Client, prefix: &str) -> Result<String> {
         (Some(_), Some(_)) => {
             bail!("several jobs' ids begin with \"{prefix}\": give more of it; `millrace list -a` shows them")
         }
-        (None, _) => bail!("there is no job \"{prefix}\": `millrace list -a` shows those that there are"),
+        (None, _) => bail!("there is no job \"{prefix}\": `millrace list -a` lists all jobs"),
     }
 }

@@ -31,7 +31,7 @@ pub enum CaptureError {
         bytes_max: usize,
     },
     /// A channel has delivered a newer barrier instead.
-    #[error("checkpoint {checkpoint} was given up by a producer, which has passed checkpoint {newer} on instead")]
+    #[error("checkpoint {checkpoint} was abandoned by a producer, which has forwarded checkpoint {newer} instead")]
     Subsumed { checkpoint: CheckpointId, newer: CheckpointId },
 }
 

@@ -64,7 +64,7 @@ pub enum ExchangeError {
     },
     /// This end of the channel exists already.
     #[error(
-        "channel {} -> {} (edge {}) has this end already: the attempt was deployed twice",
+        "channel {} -> {} (edge {}) is already open at this end: the attempt was deployed twice",
         channel.source_subtask, channel.target_subtask, channel.edge
     )]
     Duplicate { channel: ChannelId },
@@ -89,12 +89,12 @@ pub enum DataPlaneError {
     Listen { address: String, source: io::Error },
     /// No address is known that others could send to.
     #[error(
-        "records are taken on all addresses of this machine ({address}), and others must be told one: set the host \
-         that they can reach it by"
+        "the data port listens on all interfaces ({address}): set the host name that other TaskManagers should \
+         connect to"
     )]
     NoHost { address: SocketAddr },
     /// The id does not fit into a handshake.
-    #[error("the id of a TaskManager has {bytes} bytes; it takes 1 to {ID_BYTES_MAX}")]
+    #[error("the id of a TaskManager has {bytes} bytes, but must have 1 to {ID_BYTES_MAX}")]
     Id {
         /// The id's length.
         bytes: usize,
@@ -114,7 +114,7 @@ pub enum WriteError {
     )]
     NoKeys,
     /// The edge's number of channels does not fit its partitioning.
-    #[error("an edge of partitioning {partitioning} has {channels} channels, and it takes {expected}")]
+    #[error("an edge of partitioning {partitioning} has {channels} channels, but needs {expected}")]
     Channels {
         partitioning: Partitioning,
         channels: usize,

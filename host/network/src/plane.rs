@@ -175,7 +175,7 @@ impl DataPlane {
     /// first, within a time limit; other channels fail.
     pub async fn shutdown(&self) {
         if tokio::time::timeout(DELIVERY_TIMEOUT, self.0.shared.ending.zero()).await.is_err() {
-            tracing::warn!("another TaskManager has not taken the end of its records in time");
+            tracing::warn!("another TaskManager has not received the remaining records in time");
         }
         self.0.shared.close();
         self.0.shared.ended().await;

@@ -298,8 +298,8 @@ async fn silence_ends_a_connection_on_either_side() {
     let (client, _outbound) = fixture.connect("a").await;
     let mut client = client.unwrap();
     let error = client.recv().await.unwrap_err();
-    assert!(matches!(&error, ControlError::Refused { reason } if reason.contains("not heard of")), "{error}");
-    assert!(fixture.disconnected().await.contains("not heard of"));
+    assert!(matches!(&error, ControlError::Refused { reason } if reason.contains("no message")), "{error}");
+    assert!(fixture.disconnected().await.contains("no message"));
 
     // The client hears nothing, since the server's heartbeats are far apart.
     let fixture = Fixture::new(Duration::from_secs(600), Duration::from_secs(600));

@@ -34,7 +34,10 @@ impl ResourceCore {
             return;
         }
         if let (Some(former), Some(address)) = (former, &registration.data_address) {
-            let reason = format!("{} has registered from its address {address}, so it has ended", registration.id);
+            let reason = format!(
+                "{} has registered at the same address {address}, so this one must have exited",
+                registration.id
+            );
             self.task_manager_lost(&former, &reason, out);
         }
         let slots = self.granted_before(&registration);
@@ -84,7 +87,7 @@ impl ResourceCore {
             return Some(format!("it has {} slots: 1 to {max} are allowed", registration.slots));
         }
         if self.registry.is_lost(&registration.id) {
-            return Some("it counts as lost under this id: register under a new one".to_owned());
+            return Some("this id was declared lost: register under a new one".to_owned());
         }
         if self.is_stopping(&registration.id) {
             return Some("its process was told to stop".to_owned());
@@ -125,7 +128,7 @@ impl ResourceCore {
             }
         }
         for id in silent {
-            self.task_manager_lost(&id, &format!("it was not heard of for {timeout_ms} ms"), out);
+            self.task_manager_lost(&id, &format!("it sent no message for {timeout_ms} ms"), out);
         }
     }
 }

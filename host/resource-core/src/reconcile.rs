@@ -18,7 +18,7 @@ impl ResourceCore {
         let Some(known) = self.registry.known.get_mut(&heartbeat.id) else {
             self.drop_message(DropReason::UnknownTaskManager);
             let reason = if self.registry.is_lost(&heartbeat.id) {
-                "it counts as lost under this id: register under a new one"
+                "this id was declared lost: register under a new one"
             } else {
                 "it is not registered: register first"
             };

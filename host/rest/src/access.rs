@@ -75,7 +75,7 @@ pub(crate) async fn sign_in(
     let principal = if state.options.authentication {
         identify(&state, token).await?
     } else {
-        return Err(RestError::bad_request("This cluster asks for no tokens."));
+        return Err(RestError::bad_request("This cluster does not require tokens."));
     };
     Ok(WithCookie(cookie(&state, &headers, token, COOKIE_AGE.as_secs())?, session_info(&state, principal)))
 }

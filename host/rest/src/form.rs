@@ -18,7 +18,7 @@ impl<S: Send + Sync> FromRequest<S> for Form {
     async fn from_request(request: Request, state: &S) -> Result<Self, RestError> {
         Multipart::from_request(request, state).await.map(Self).map_err(|rejection| {
             let hint = "send a multipart form with the bundle as its file, such as curl -F jarfile=@app.mrb";
-            RestError::bad_request(format!("The upload is no multipart form ({}): {hint}", rejection.body_text()))
+            RestError::bad_request(format!("The upload is not a multipart form ({}): {hint}", rejection.body_text()))
         })
     }
 }

@@ -165,7 +165,7 @@ impl Gate {
             }
             // Routes never fail, as their type says.
             Some(Err(never)) => match never {},
-            None => unknown("this JobManager has lost its lead while it answered"),
+            None => unknown("this JobManager lost leadership while handling the request"),
         }
     }
 
@@ -190,7 +190,7 @@ impl Gate {
         let (mut parts, body) = request.into_parts();
         let path = parts.uri.path_and_query().cloned().unwrap_or_else(|| PathAndQuery::from_static("/"));
         let uri = Uri::builder().scheme(self.options.tls.scheme()).authority(leader).path_and_query(path).build();
-        let Ok(uri) = uri else { return unavailable(&format!("the leader's REST address \"{leader}\" is none")) };
+        let Ok(uri) = uri else { return unavailable(&format!("the leader's REST address \"{leader}\" is invalid")) };
         parts.uri = uri;
         parts.version = axum::http::Version::HTTP_11;
         // These headers were checked for this server's name. The leader has another one.
@@ -217,7 +217,7 @@ impl Gate {
                 }
                 self.bounded(Response::from_parts(parts, Body::new(body)), leads_still)
             }
-            Err(error) if error.is_connect() => unavailable(&format!("the leader at {leader} is not reached")),
+            Err(error) if error.is_connect() => unavailable(&format!("the leader at {leader} is unreachable")),
             Err(error) => unknown(&format!("the leader at {leader} did not answer ({error})")),
         }
     }
@@ -239,15 +239,15 @@ async fn answer(State(gate): State<Gate>, request: Request) -> Response {
         Lead::Here(dispatcher) if dispatcher.has_valid_lease() => gate.lead(&dispatcher, request).await,
         // It has lost contact with the group, so another member may lead.
         Lead::Here(_) | Lead::Nowhere if is_group_status(&request) => Json(group_info(&gate.group)).into_response(),
-        Lead::Here(_) => unavailable("this JobManager does not hear of the others"),
+        Lead::Here(_) => unavailable("this JobManager has no contact with the other members"),
         Lead::Elsewhere { .. } if request.headers().contains_key(FORWARDED) => {
-            unavailable("the member that was taken for the leader does not lead")
+            unavailable("the request was forwarded to a member that is not the leader")
         }
         Lead::Elsewhere { addresses, .. } if !addresses.rest.is_empty() => gate.forward(&addresses.rest, request).await,
         Lead::Elsewhere { member, .. } => unavailable(&format!(
-            "member {member} leads and has no REST address: `millrace cluster readdress` gives it one"
+            "member {member} is the leader but has no REST address: `millrace cluster readdress` gives it one"
         )),
-        Lead::Nowhere => unavailable("no JobManager leads at the moment"),
+        Lead::Nowhere => unavailable("no JobManager is the leader at the moment"),
     }
 }
 
@@ -264,7 +264,7 @@ fn unavailable(reason: &str) -> Response {
 
 /// Returns the answer for a request whose effect is unknown.
 fn unknown(reason: &str) -> Response {
-    let text = format!("{reason}: it may or may not have done what was asked");
+    let text = format!("{reason}: the request may or may not have taken effect");
     RestError::new(StatusCode::BAD_GATEWAY, text).into_response()
 }
 

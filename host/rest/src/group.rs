@@ -46,7 +46,7 @@ pub(crate) fn group_info(group: &Group) -> GroupInfo {
 /// `POST /cluster/members`.
 pub(crate) async fn add(State(state): State<RestState>, Body(member): Body<NewMember>) -> Answer<Empty> {
     if member.id == 0 {
-        return Err(RestError::bad_request("ids of members begin with 1"));
+        return Err(RestError::bad_request("member ids start at 1"));
     }
     state.dispatcher.group().add(member.id, addresses(member.rpc, member.rest)?).await?;
     Ok(Json(Empty {}))
@@ -73,7 +73,7 @@ fn addresses(rpc: String, rest: String) -> Result<MemberAddresses, RestError> {
     for address in [&rpc, &rest] {
         let port = address.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port.parse::<u16>());
         if !matches!(port, Some(Ok(1..))) {
-            return Err(RestError::bad_request(format!("\"{address}\" is no address: write HOST:PORT")));
+            return Err(RestError::bad_request(format!("\"{address}\" is not a valid address: write HOST:PORT")));
         }
     }
     Ok(MemberAddresses { rpc, rest })

@@ -131,9 +131,9 @@ impl Oidc {
 
     /// Verifies a token and returns its claims.
     async fn claims(&self, token: &str) -> Result<Map<String, Value>, RestError> {
-        let header = decode_header(token).map_err(|_| unauthorized("it is no token of this cluster"))?;
+        let header = decode_header(token).map_err(|_| unauthorized("it is not a token of this cluster"))?;
         if !signatures::ALGORITHMS.contains(&header.alg) {
-            return Err(unauthorized(&format!("it is signed by {:?}", header.alg)));
+            return Err(unauthorized(&format!("its signature algorithm {:?} is not accepted", header.alg)));
         }
         let kid = header.kid.unwrap_or_default();
         let keys = self.keys(&kid).await?;
@@ -191,7 +191,7 @@ impl Oidc {
         let set = self.lock_keys().set.clone();
         set.ok_or_else(|| {
             let text =
-                format!("The identity provider {} does not tell its keys: try again in a moment", self.options.issuer);
+                format!("The identity provider {} did not return its keys: try again in a moment", self.options.issuer);
             RestError::new(StatusCode::SERVICE_UNAVAILABLE, text)
         })
     }
@@ -200,7 +200,7 @@ impl Oidc {
         let issuer = self.options.issuer.trim_end_matches('/');
         let found: Discovery = self.get(&format!("{issuer}/.well-known/openid-configuration")).await?;
         if found.issuer != self.options.issuer {
-            return Err(format!("it calls itself {}: set security.oidc.issuer to that", found.issuer));
+            return Err(format!("its issuer is {}: set security.oidc.issuer to that", found.issuer));
         }
         self.get(&found.jwks_uri).await
     }

@@ -39,7 +39,7 @@ pub struct Origin {
 
 /// A text that is not an origin.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("\"{0}\" is no origin of web pages: write https://HOST or http://HOST:PORT")]
+#[error("\"{0}\" is not a valid web origin: write https://HOST or http://HOST:PORT")]
 pub struct OriginError(String);
 
 impl FromStr for Origin {
@@ -103,8 +103,9 @@ impl Pages {
             let is_allowed = self.allowed.iter().any(|origin| origin.host == host);
             if !is_loopback(&host) && !host.eq_ignore_ascii_case(own) && !is_allowed {
                 return Err(refused(format!(
-                    "This server listens on loopback and is not called \"{name}\": ask for 127.0.0.1. If a proxy or a name of \
-                     yours leads here, start the cluster with -D rest.allowed-origins=http://{name}"
+                    "This server listens on loopback and does not accept the host name \"{name}\": use 127.0.0.1. If \
+                     a proxy or a name of yours leads here, start the cluster with -D \
+                     rest.allowed-origins=http://{name}"
                 )));
             }
         }

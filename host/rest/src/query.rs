@@ -50,5 +50,5 @@ fn refused(unknown: &str, taken: &[String]) -> RestError {
         None if taken.is_empty() => "there is none".to_owned(),
         None => format!("there are {}", taken.join(", ")),
     };
-    RestError::bad_request(format!("Bad request: \"{shown}\" is no query parameter of this path; {hint}"))
+    RestError::bad_request(format!("Bad request: \"{shown}\" is not a query parameter of this path; {hint}"))
 }

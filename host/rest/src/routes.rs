@@ -50,8 +50,8 @@ async fn no_submissions(request: Request, next: Next) -> Response {
         return next.run(request).await;
     }
     drain(request).await;
-    let text =
-        "this cluster runs one application alone and takes no other code: submit to a cluster of `millrace jobmanager`";
+    let text = "this cluster runs a single application and accepts no other code: submit to a cluster of `millrace \
+         jobmanager`";
     RestError::new(StatusCode::FORBIDDEN, text).into_response()
 }
 

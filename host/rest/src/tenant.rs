@@ -117,7 +117,8 @@ async fn principal_of(state: &RestState, headers: &HeaderMap, token: Option<&str
     };
     let Some(tenant) = headers.get(&TENANT) else { return Ok(principal) };
     let tenant = tenant.to_str().ok().and_then(|name| TenantId::new(name).ok());
-    let tenant = tenant.ok_or_else(|| RestError::bad_request("The header Millrace-Tenant has no name of a tenant."))?;
+    let tenant =
+        tenant.ok_or_else(|| RestError::bad_request("The header Millrace-Tenant is not a valid tenant name."))?;
     Ok(state.dispatcher.acting_for(&principal, tenant)?)
 }
 
@@ -157,7 +158,7 @@ async fn check(State(access): State<Access>, request: Request, next: Next) -> Re
 }
 
 fn too_weak(principal: &Principal, least: Role) -> RestError {
-    let text = format!("This takes the role {least}, and your token has the role {}", principal.role);
+    let text = format!("This requires the role {least}, but your token has the role {}", principal.role);
     RestError::new(StatusCode::FORBIDDEN, text)
 }
 

@@ -102,8 +102,7 @@ impl Uploads {
         let mut by_tenant = self.lock_tenants();
         let count = by_tenant.entry(tenant.clone()).or_default();
         if *count >= max {
-            let text =
-                format!("{max} uploads of the tenant are under way, as many as it may have: try again in a while");
+            let text = format!("{max} uploads of the tenant are in progress, which is its limit: try again in a while");
             return Err(RestError::new(StatusCode::TOO_MANY_REQUESTS, text));
         }
         *count += 1;
@@ -114,7 +113,7 @@ impl Uploads {
     pub(crate) async fn receive(&self, tenant: &TenantId, quota: Option<u64>, form: Form) -> Result<Upload, RestError> {
         let _counted = self.begin(tenant, quota)?;
         let Ok(_place) = self.under_way.try_acquire() else {
-            let text = format!("{UPLOADS_MAX} uploads are under way, which is the most: try again in a while");
+            let text = format!("{UPLOADS_MAX} uploads are in progress, which is the limit: try again in a while");
             return Err(RestError::new(StatusCode::SERVICE_UNAVAILABLE, text));
         };
         let Form(mut form) = form;
@@ -162,7 +161,8 @@ impl Uploads {
         }
         if length > self.bytes_max {
             let max = self.bytes_max;
-            let text = format!("The bundle has {length} bytes and may have {max}: rest.upload.size-max sets the limit");
+            let text =
+                format!("The bundle has {length} bytes, but the limit is {max}: rest.upload.size-max sets the limit");
             return Err(RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
         }
         written.and(file.flush().await).map_err(|error| self.storage_error(&error))?;
@@ -198,7 +198,7 @@ fn broken(error: MultipartError) -> RestError {
 
 fn stalled(length: u64) -> RestError {
     let text = format!(
-        "The upload was given up after {length} bytes: at least {PROGRESS_BYTES} have to come every {} s",
+        "The upload was aborted after {length} bytes: at least {PROGRESS_BYTES} must arrive every {} s",
         PROGRESS_TIMEOUT.as_secs()
     );
     RestError::new(StatusCode::REQUEST_TIMEOUT, text)
@@ -277,7 +277,7 @@ mod tests {
         let bodies = [Body::from_stream(never()), Body::from_stream(trickle)];
         for body in bodies {
             let (status, text) = refused(receive(&uploads, form(&["name=\"jarfile\""], body).await).await);
-            assert!(status == StatusCode::REQUEST_TIMEOUT && text.contains("given up"), "{text}");
+            assert!(status == StatusCode::REQUEST_TIMEOUT && text.contains("aborted"), "{text}");
         }
         let waiting = receive(&uploads, form(&["name=\"jarfile\""], Body::from_stream(never())).await);
         let second = async {

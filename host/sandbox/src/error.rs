@@ -45,7 +45,9 @@ pub enum ComponentError {
     #[error("this is a core module; run `millrace build`, which makes a component of it")]
     CoreModule,
     /// The bytes end too early.
-    #[error("the component is truncated: it ends at byte {length}, inside of what begins at or before byte {offset}")]
+    #[error(
+        "the component is truncated: it ends at byte {length}, inside an item that begins at or before byte {offset}"
+    )]
     Truncated {
         /// Number of bytes.
         length: usize,
@@ -62,7 +64,7 @@ pub enum ComponentError {
     #[error("the component was built against `{name}`; this Millrace knows millrace:app@0.4")]
     UnknownVersion { name: String },
     /// The component has no operators.
-    #[error("the component exports no `millrace:app/operator@0.4`: it has neither of the worlds of millrace:app")]
+    #[error("the component exports no `millrace:app/operator@0.4`: it implements neither world of millrace:app")]
     NoOperator,
     /// The bytes do not have the requested digest.
     #[error("the component's bytes do not have the digest {expected}: they were damaged on their way")]
@@ -77,7 +79,7 @@ pub enum ComponentError {
         limit: String,
     },
     /// The compiler cannot run, or its result cannot be stored.
-    #[error("the component could not be compiled for a reason that is not its own: {message}")]
+    #[error("the component could not be compiled because of a problem on the host: {message}")]
     Compiler { message: String },
     /// The component does not fit the contract.
     #[error("the component does not fit the guest contract: {message}")]
@@ -190,9 +192,9 @@ impl GuestError {
                 "look at the innermost frames of the backtrace; test the operator with the SDK's harness on the same \
                  record"
             }
-            GuestErrorKind::Stack => "look for a recursion without end in the frames of the backtrace",
+            GuestErrorKind::Stack => "look for infinite recursion in the frames of the backtrace",
             GuestErrorKind::Deadline => {
-                "look for a loop without end; if the work really takes so long, do less in a call or raise \
+                "look for an infinite loop; if the work really takes so long, do less in a call or raise \
                  taskmanager.sandbox.call-deadline, and limits.call-deadline in millrace.toml if that is lower"
             }
             GuestErrorKind::Blocked => "do not sleep or poll in an operator; use timers",
@@ -205,10 +207,10 @@ impl GuestError {
                  millrace.toml if that is lower"
             }
             GuestErrorKind::Contract => "build the component with the SDK of this Millrace's version",
-            GuestErrorKind::TooMuch => "state fewer or smaller operators, splits or states",
+            GuestErrorKind::TooMuch => "declare fewer or smaller operators, splits or states",
             GuestErrorKind::NonDeterministicGraph => {
-                "the builder must state the same graph whenever it is given the same arguments: remove iteration over \
-                 hash maps and other chance from it"
+                "the builder must return the same graph whenever it is given the same arguments: remove iteration \
+                 over hash maps and other nondeterminism from it"
             }
             GuestErrorKind::Capacity => "raise taskmanager.sandbox.max-instances or add TaskManagers",
             GuestErrorKind::Returned | GuestErrorKind::Host | GuestErrorKind::Cancelled | GuestErrorKind::Discarded => {
@@ -248,8 +250,8 @@ pub(crate) enum Stop {
     #[error("the call handed over {bytes} bytes, limit {limit}")]
     Output { bytes: u64, limit: u64 },
     #[error(
-        "`{function}` was called while the graph was being built: `build` and `splits` may call nothing of the host \
-         but `log` and `report-panic`"
+        "`{function}` was called while the graph was being built: `build` and `splits` may call no host functions \
+         except `log` and `report-panic`"
     )]
     NotWhileBuilding { function: &'static str },
     #[error("`{function}` was called in `flush`, where nothing may be emitted; emit in `pre-barrier`")]

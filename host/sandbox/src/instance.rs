@@ -121,7 +121,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
             if let Some(expected) = spec.graph_digest
                 && graph.digest() != expected
             {
-                let message = "the builder returned another graph in this instance than when the job was submitted";
+                let message = "the builder returned a different graph in this instance than when the job was submitted";
                 return Err(guest.reject(GuestErrorKind::NonDeterministicGraph, message.to_owned()));
             }
         }

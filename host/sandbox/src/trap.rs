@@ -40,7 +40,7 @@ fn cause(error: &wasmtime::Error, circumstances: &Circumstances) -> (GuestErrorK
         return with_panic(GuestErrorKind::Trap, format!("the guest exited with code {}", exit.0), circumstances);
     }
     if error.downcast_ref::<wasmtime::PoolConcurrencyLimitError>().is_some() {
-        return (GuestErrorKind::Capacity, format!("this process runs as many instances as it may: {error}"));
+        return (GuestErrorKind::Capacity, format!("this process has reached its instance limit: {error}"));
     }
     match error.downcast_ref::<Trap>() {
         Some(Trap::StackOverflow) => (GuestErrorKind::Stack, "the guest's stack overflowed".to_owned()),

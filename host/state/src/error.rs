@@ -22,7 +22,7 @@ pub enum StateError {
         count: usize,
     },
     /// The operators of the subtask have too many states.
-    #[error("the state \"{name}\" of operator \"{uid}\" is one too many: a task may have {max} states")]
+    #[error("the state \"{name}\" of operator \"{uid}\" exceeds the limit: a task may have {max} states")]
     TooManyStates {
         uid: String,
         name: String,
@@ -38,7 +38,7 @@ pub enum StateError {
     },
     /// A state's type does not match the stored values.
     #[error(
-        "the state \"{name}\" of operator \"{uid}\" holds values of the type \"{found}\", and open returned the type \
+        "the state \"{name}\" of operator \"{uid}\" holds values of the type \"{found}\", but open returned the type \
          \"{requested}\""
     )]
     Fingerprint {
@@ -50,7 +50,7 @@ pub enum StateError {
         requested: String,
     },
     /// A state's kind has changed.
-    #[error("the state \"{name}\" of operator \"{uid}\" was {found}, and open returned one that is {requested}")]
+    #[error("the state \"{name}\" of operator \"{uid}\" was {found}, but open returned one that is {requested}")]
     OtherKind {
         uid: String,
         name: String,
@@ -111,14 +111,14 @@ pub enum Refusal {
         len: usize,
     },
     /// A state that is not keyed got a state key with a key.
-    #[error("the state is not keyed, and the state key has the key {key}")]
+    #[error("the state is not keyed, but the state key has the key {key}")]
     KeyWithoutKeys {
         /// The beginning of the key.
         key: String,
     },
     /// The key belongs to another subtask.
     #[error(
-        "the key {key} is of key group {}, and this subtask has the key groups {} to {}",
+        "the key {key} belongs to key group {}, but this subtask has the key groups {} to {}",
         group.0, range.start, range.end
     )]
     ForeignKey {
@@ -163,12 +163,12 @@ impl StateError {
     /// Returns the kind of the failure, and what to do about it.
     fn classify(&self) -> (FailureKind, &'static str) {
         const SDK: &str = "This is a fault of the SDK that the component was built with: build it with a current one.";
-        const SCRATCH: &str = "See to it that the TaskManager's folder for scratch files is writable and has room.";
+        const SCRATCH: &str = "Make sure that the TaskManager's folder for scratch files is writable and has room.";
         let (Self::Refused { cause, .. } | Self::Scratch(cause)) = self else {
             return match self {
                 Self::Fingerprint { .. } => (
                     FailureKind::InvalidApplication,
-                    "Give a state of another type another name, or go back to the type that it had.",
+                    "Rename the state if its type has to change, or go back to its previous type.",
                 ),
                 Self::DuplicateState { .. } => (FailureKind::InvalidApplication, "Give each state a name of its own."),
                 Self::TooManyStates { .. } => {
@@ -176,7 +176,7 @@ impl StateError {
                 }
                 Self::OtherKind { .. } => (
                     FailureKind::InvalidApplication,
-                    "Give a state of another kind another name, or go back to the kind that it had.",
+                    "Rename the state if its kind has to change, or go back to its previous kind.",
                 ),
                 Self::NoFingerprint { .. } | Self::Segment { .. } | Self::OperatorState { .. } => {
                     (FailureKind::Internal, "Restore an earlier checkpoint, or the savepoint from a copy.")

@@ -114,13 +114,13 @@ impl OperatorState {
         let end = bytes.len().checked_sub(CHECKSUM_BYTES).ok_or_else(|| fail(bytes.len(), "it is cut off"))?;
         let (body, checksum) = bytes.split_at(end);
         if xxh3_64(body).to_le_bytes() != checksum {
-            return Err(fail(end, "its checksum is another one"));
+            return Err(fail(end, "its checksum does not match"));
         }
         let mut reader = Reader { body, at: 0 };
         let read = reader.read();
         let malformed = |reason| OperatorStateError { offset: reader.at, len: bytes.len(), reason };
         let state = read.ok_or_else(|| malformed("it is malformed"))?;
-        if reader.at == end { Ok(state) } else { Err(malformed("it has bytes too many")) }
+        if reader.at == end { Ok(state) } else { Err(malformed("it has trailing bytes")) }
     }
 }
 

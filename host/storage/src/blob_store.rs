@@ -20,21 +20,27 @@ const UNFINISHED_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
     /// The folder cannot be used.
-    #[error("cannot use {location} as the blob store: {cause}; see that the folder or bucket may be written")]
+    #[error("cannot use {location} as the blob store: {cause}; check that the folder or bucket is writable")]
     Open {
         /// The folder or bucket.
         location: String,
         cause: String,
     },
     /// A blob cannot be written.
-    #[error("cannot write the blob {blob}: {}; see to the disk, or to S3's address and keys, then try again", with_root_cause(cause.as_ref()))]
+    #[error(
+        "cannot write the blob {blob}: {}; check the disk, or S3's address and keys, then try again",
+        with_root_cause(cause.as_ref())
+    )]
     Write {
         /// The blob, by its full name.
         blob: String,
         cause: Box<object_store::Error>,
     },
     /// A blob cannot be read.
-    #[error("cannot read the blob {blob}: {}; see to the disk, or to S3's address and keys, then try again", with_root_cause(cause.as_ref()))]
+    #[error(
+        "cannot read the blob {blob}: {}; check the disk, or S3's address and keys, then try again",
+        with_root_cause(cause.as_ref())
+    )]
     Read {
         /// The blob, by its full name.
         blob: String,

@@ -332,7 +332,7 @@ impl Copier {
         match self.try_append(&path, inner.index().bytes_max(), number, chunk) {
             Ok(()) => true,
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "a local copy of state was given up");
+                tracing::warn!(path = %path.display(), %error, "a local copy of state was discarded");
                 self.give_up(inner, number);
                 false
             }
@@ -346,7 +346,7 @@ impl Copier {
         };
         *bytes += chunk.len() as u64;
         if *bytes > bytes_max {
-            return Err(io::Error::other("it is larger than all copies may be"));
+            return Err(io::Error::other("it exceeds the total size limit for local copies"));
         }
         file.write_all(chunk)
     }

@@ -13,7 +13,9 @@ use crate::checkpoint::StorePath;
 
 /// A text that is not a location.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("\"{text}\" is no place for files: {reason}; write an absolute path, file:///… or s3://bucket/prefix")]
+#[error(
+    "\"{text}\" is not a valid storage location: {reason}; write an absolute path, file:///… or s3://bucket/prefix"
+)]
 pub struct LocationError {
     /// The text, its beginning if it is long.
     pub text: String,
@@ -55,11 +57,11 @@ impl StorageLocation {
         }
         let path = match text.strip_prefix("file:") {
             Some(rest) => rest.strip_prefix("//").unwrap_or(rest),
-            None if text.contains("://") => return refuse("there are local folders and S3"),
+            None if text.contains("://") => return refuse("only local folders and S3 are supported"),
             None => text,
         };
         if path.contains('\0') || !Path::new(path).is_absolute() {
-            return refuse("it is no absolute path");
+            return refuse("it is not an absolute path");
         }
         Ok(Self::Local(PathBuf::from(path)))
     }

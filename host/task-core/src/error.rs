@@ -16,7 +16,7 @@ pub enum ProgressError {
         count: usize,
     },
     /// A node emitted a watermark or became idle, although the graph does not say that it generates watermarks.
-    #[error("operator \"{uid}\" emitted a watermark, and the graph does not say that it generates any")]
+    #[error("operator \"{uid}\" emitted a watermark, but the graph does not declare it as a watermark generator")]
     NotGenerating {
         /// The operator's uid.
         uid: String,
@@ -43,7 +43,7 @@ impl From<ProgressError> for Failure {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TimerError {
     /// Too many timers, or timers with too long keys.
-    #[error("operator {node} set a timer with which the timers of one task exceed {}", format_bytes(*max))]
+    #[error("operator {node} set a timer that makes the timers of one task exceed {}", format_bytes(*max))]
     TooLarge {
         /// The operator.
         node: NodeId,

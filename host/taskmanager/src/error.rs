@@ -29,7 +29,10 @@ pub enum TaskManagerError {
     #[error("a thread of the TaskManager cannot be started: {0}; allow the process more threads (ulimit -u)")]
     Thread(io::Error),
     /// No JobManager accepted the registration.
-    #[error("no JobManager has taken this TaskManager: {0}; is its --jobmanager address right, and does it run?")]
+    #[error(
+        "no JobManager has accepted this TaskManager: {0}; is its --jobmanager address right, and is the JobManager \
+         running?"
+    )]
     Registration(ControlError),
     /// No JobManager address was given.
     #[error("no JobManager is named: give --jobmanager HOST:PORT")]

@@ -53,7 +53,7 @@ impl Leaders {
                 addresses.push(stated.clone());
             }
         }
-        tracing::info!(jobmanagers = %addresses.join(","), "told of the group's JobManagers");
+        tracing::info!(jobmanagers = %addresses.join(","), "received the list of JobManagers");
         self.candidates = addresses.into();
     }
 

@@ -76,7 +76,7 @@ pub async fn serve(
         life.end().await;
         match ended {
             None => return Ok(()),
-            Some(error) => tracing::warn!(%error, "this life of the TaskManager is over; its tasks are stopped"),
+            Some(error) => tracing::warn!(%error, "this TaskManager's registration has ended; stopping its tasks"),
         }
     }
 }
@@ -98,7 +98,7 @@ impl Life {
         loop {
             let epoch = connection.client.epoch();
             if epoch <= self.newest {
-                return format!("the leader of epoch {} has lost it already", epoch.0);
+                return format!("the leader of epoch {} has already declared it lost", epoch.0);
             }
             self.newest = epoch;
             self.components.follow(connection.client.components());

@@ -92,7 +92,7 @@ impl Reloaded {
         });
         let fault = read.as_ref().err().map(ToString::to_string);
         if let Some(fault) = fault.as_ref().filter(|_| fault != newest.fault) {
-            tracing::error!("new certificates cannot be used, the ones before stay: {fault}");
+            tracing::error!("new certificates cannot be used, keeping the previous ones: {fault}");
         }
         newest.fault = fault;
         if let Ok(Some((certificates, contents))) = read {
@@ -128,9 +128,9 @@ impl CertificateFiles {
         let keystore = |reason: String| TlsError::unusable(&self.keystore, reason);
         let chain = certificates(&contents.shown).map_err(keystore)?;
         let key = PrivateKeyDer::from_pem_slice(&contents.shown)
-            .map_err(|_| keystore("it has no private key in PEM, without a password".to_owned()))?;
+            .map_err(|_| keystore("it has no unencrypted private key in PEM".to_owned()))?;
         let shown = CertifiedKey::from_der(chain, key, provider)
-            .map_err(|error| keystore(format!("the certificate and its key do not go together: {error}")))?;
+            .map_err(|error| keystore(format!("the certificate and its key do not match: {error}")))?;
         let mut trusted = RootCertStore::empty();
         if let Some(path) = self.authorities() {
             let authorities = certificates(&contents.trusted).map_err(|reason| TlsError::unusable(&path, reason))?;

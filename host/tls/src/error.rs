@@ -33,9 +33,9 @@ pub(crate) fn explain(error: io::Error) -> io::Error {
         Error::InvalidMessage(_) => "the other side does not speak TLS, and this one does: set the same \
              security.ssl.* on all processes"
             .to_owned(),
-        Error::NoCertificatesPresented => "the other side shows no certificate".to_owned(),
+        Error::NoCertificatesPresented => "the other side presented no certificate".to_owned(),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            "the other side's certificate is of another authority".to_owned()
+            "the other side's certificate was issued by another authority".to_owned()
         }
         Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
             "the other side's certificate has expired: `millrace certs` makes new ones".to_owned()

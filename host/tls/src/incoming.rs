@@ -92,7 +92,7 @@ async fn accept(listener: TcpListener, acceptor: Acceptor, sender: mpsc::Sender<
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!(%error, "cannot take a connection in");
+                tracing::warn!(%error, "cannot accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -106,7 +106,7 @@ async fn accept(listener: TcpListener, acceptor: Acceptor, sender: mpsc::Sender<
                 // Sending fails only if `Incoming` was dropped.
                 Ok(Ok(secured)) => drop(sender.send((secured, from)).await),
                 Ok(Err(error)) => tracing::warn!(%from, "a connection was refused: {error}"),
-                Err(_) => tracing::debug!(%from, "a connection has not shaken hands in time"),
+                Err(_) => tracing::debug!(%from, "a TLS handshake timed out"),
             }
             drop(permit);
         });

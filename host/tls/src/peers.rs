@@ -41,7 +41,7 @@ impl PeerTls {
         let reloaded = Arc::new(Reloaded::open(files, Arc::clone(&provider))?);
         if reloaded.current().trusted.is_empty() {
             return Err(unusable(
-                "no authority is named whose certificates to accept: set security.ssl.internal.truststore, or put ca.crt \
+                "no trusted certificate authority is configured: set security.ssl.internal.truststore, or put ca.crt \
                  beside tls.crt"
                     .to_owned(),
             ));

@@ -85,7 +85,7 @@ pub enum AccumulatorError {
     )]
     Name(usize),
     /// The operator has too many: each is kept per subtask, and is a series of its own in Prometheus.
-    #[error("accumulator \"{0}\" is one too many: an operator may have {max}", max = Accumulators::COUNT_MAX)]
+    #[error("accumulator \"{0}\" exceeds the limit: an operator may have {max}", max = Accumulators::COUNT_MAX)]
     TooMany(String),
 }
 
@@ -160,7 +160,7 @@ mod tests {
             assert_eq!(accumulators.add(&number.to_string(), one), Ok(()));
         }
         let error = accumulators.add("more", one).err().map(|error| error.to_string());
-        assert_eq!(error.as_deref(), Some("accumulator \"more\" is one too many: an operator may have 32"));
+        assert_eq!(error.as_deref(), Some("accumulator \"more\" exceeds the limit: an operator may have 32"));
         assert_eq!(accumulators.add("0", one), Ok(()));
         assert_eq!(accumulators.iter().next(), Some(("0", Accumulated::LongCounter(2))));
     }

@@ -76,7 +76,7 @@ impl fmt::Display for CrashAt {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("\"{0}\" is not POINT:PASSES with a point of {names} and passes from 1", names = names())]
+#[error("\"{0}\" is not POINT:PASSES where POINT is one of {names} and PASSES is at least 1", names = names())]
 pub struct CrashAtError(String);
 
 fn names() -> String {

@@ -27,7 +27,9 @@ pub struct HttpGrant {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("\"{0}\" is no origin: write https://HOST, http://HOST:PORT, or private:http://HOST for a private network")]
+#[error(
+    "\"{0}\" is not a valid origin: write https://HOST, http://HOST:PORT, or private:http://HOST for a private network"
+)]
 pub struct GrantError(String);
 
 impl FromStr for HttpGrant {
@@ -76,7 +78,7 @@ impl fmt::Display for HttpGrant {
 pub struct BrokerAddress(String);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("\"{0}\" is no address of a broker: write HOST:PORT")]
+#[error("\"{0}\" is not a valid broker address: write HOST:PORT")]
 pub struct BrokerAddressError(String);
 
 impl FromStr for BrokerAddress {

@@ -34,7 +34,7 @@ fn parse_hex<const N: usize>(what: &'static str, text: &str) -> Result<[u8; N], 
         let digit = |c: u8| (c as char).to_digit(16);
         match (digit(pair[0]), digit(pair[1])) {
             (Some(high), Some(low)) => *byte = (high * 16 + low) as u8,
-            _ => return Err(IdError::new(what, text, "it has a character that is no hexadecimal digit")),
+            _ => return Err(IdError::new(what, text, "it has a character that is not a hexadecimal digit")),
         }
     }
     Ok(bytes)
@@ -260,7 +260,7 @@ impl FromStr for BundleId {
         let id = Self::new(digest.parse()?, file_name);
         // Some metadata logs have ids that end with the '_'.
         if id.file_name != file_name && !file_name.is_empty() {
-            return Err(IdError::new("bundle id", text, "its file name has characters that no bundle's has"));
+            return Err(IdError::new("bundle id", text, "its file name has invalid characters"));
         }
         Ok(id)
     }

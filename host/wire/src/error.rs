@@ -60,7 +60,7 @@ pub enum BatchError {
         needed: u32,
     },
     /// A key reaches beyond its row.
-    #[error("row {row} at offset {start} states a key of {key_len} bytes and has {room} for it")]
+    #[error("row {row} at offset {start} declares a key of {key_len} bytes but has only {room} for it")]
     Key {
         row: usize,
         /// Where it begins.
@@ -90,7 +90,7 @@ pub enum BatchError {
         max: u32,
     },
     /// The call expects a batch with other flags.
-    #[error("the batch is {found}, and {call} takes one that is {expected}")]
+    #[error("the batch is {found}, but {call} takes one that is {expected}")]
     Flags {
         /// The function of the guest contract.
         call: &'static str,

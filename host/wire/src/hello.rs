@@ -201,7 +201,7 @@ impl ReplyHead {
         let accepted = status == 0;
         let reason_len = usize::from(reason_len);
         if status > 1 || zero != 0 || reason_len > REASON_BYTES_MAX || (accepted && reason_len != 0) {
-            return Err(malformed("the answer's status or the length of its reason cannot be"));
+            return Err(malformed("the response has an invalid status or reason length"));
         }
         Ok(Self { accepted, reason_len })
     }

@@ -210,7 +210,7 @@ fn each_error_names_its_place() {
     assert_eq!(by_hand(2, 1, 21, &[2, 0, 0, 0, 9], &[21]), Err(key));
     let key = BatchError::Key { row: 0, start: 16, key_len: u32::MAX, room: 0 };
     assert_eq!(by_hand(2, 1, 20, &[255, 255, 255, 255], &[20]), Err(key.clone()));
-    assert_eq!(key.to_string(), "row 0 at offset 16 states a key of 4294967295 bytes and has 0 for it");
+    assert_eq!(key.to_string(), "row 0 at offset 16 declares a key of 4294967295 bytes but has only 0 for it");
 }
 
 #[test]

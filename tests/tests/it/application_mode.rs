@@ -34,13 +34,13 @@ async fn an_application_runs_alone_and_its_end_is_the_process_end() -> Result<()
     let mut application = application(folder.path(), "wordcount", &args)?;
     let jobs = Jobs::at(&application.announced("http://")?)?;
     let error = jobs.client.upload(&repository::bundle("flights")?).await.unwrap_err().to_string();
-    assert!(error.contains("one application alone"), "{error}");
+    assert!(error.contains("a single application"), "{error}");
     let (status, _) = jobs.client.raw(Method::GET, "/jars", None).await?;
     assert!(status.is_success());
     let job = only_job(&application).await?;
     let upgrade = format!("/jobs/{job}/upgrade");
     let (status, text) = jobs.client.raw(Method::POST, &upgrade, Some("{}".to_owned())).await?;
-    assert!(status == StatusCode::FORBIDDEN && text.contains("one application alone"), "{status}: {text}");
+    assert!(status == StatusCode::FORBIDDEN && text.contains("a single application"), "{status}: {text}");
     let _task_manager = task_manager(folder.path(), &application)?;
     assert!(application.wait()?, "{}", application.log()?);
     let program = repository::root().join("tests/expected/wordcount.py");

@@ -83,7 +83,7 @@ async fn checkpoints_that_the_jobmanager_does_not_find_do_not_count() -> Result<
     assert_eq!(later.completed, first.completed, "a checkpoint with files that are not there counts");
     let response = checkpoints::get(&jobs.client, &format!("/jobs/{job}/checkpoints")).await?.to_string();
     assert!(
-        response.contains("does not find it there") && response.contains("execution.checkpointing.dir"),
+        response.contains("cannot find it there") && response.contains("execution.checkpointing.dir"),
         "{response}"
     );
     Ok(())

@@ -55,7 +55,7 @@ async fn each_new_document_is_a_record() {
     }
     assert_eq!(found, [b"[1]", b"[2]"]);
     let lines = log.0.lock().unwrap();
-    assert!(lines[0].contains("503") && lines[1].contains("no JSON"), "{lines:?}");
+    assert!(lines[0].contains("503") && lines[1].contains("not JSON"), "{lines:?}");
 }
 
 #[test]

@@ -40,15 +40,17 @@ impl From<KafkaError> for ConnectorError {
                 "check properties.sasl.* and the secret, and the user's rights in Kafka"
             }
             KafkaError::Tls { .. } => {
-                "state the authority of the brokers' certificates in properties.ssl.truststore.certificates, or correct \
-             properties.security.protocol"
+                "put the brokers' CA certificate in properties.ssl.truststore.certificates, or correct \
+                 properties.security.protocol"
             }
             KafkaError::NoTopic { .. } => "create the topic, or correct its name",
             KafkaError::Gone { .. } => {
-                "the topic keeps its records for less time than the job was away, or was made anew: set \"missing\" to \
-             \"earliest\" or \"latest\" to go on without them"
+                "the records expired while the job was down, or the topic was recreated: set \"missing\" to \
+                 \"earliest\" or \"latest\" to continue without them"
             }
-            KafkaError::Refused { .. } => "look up Kafka's name of the error; the user may lack a right",
+            KafkaError::Refused { .. } => {
+                "look up the error name in Kafka's documentation; the user may lack a permission"
+            }
             _ => "see the log of the brokers",
         };
         Self::Service { message: error.to_string(), remedy }

@@ -82,7 +82,7 @@ impl Schema {
             let value: Value = serde_json::from_str(text).or_else(|error| {
                 // A primitive type may be written without quotes.
                 let is_name = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric());
-                if is_name { Ok(Value::from(text)) } else { Err(format!("it is no JSON: {error}")) }
+                if is_name { Ok(Value::from(text)) } else { Err(format!("it is not JSON: {error}")) }
             })?;
             schema.root = schema.add(&value, "", 0)?;
         }
@@ -109,7 +109,7 @@ impl Schema {
                 Ok(self.push(union))
             }
             Value::Object(schema) => self.complex(schema, namespace, depth),
-            other => Err(format!("{other} is no type")),
+            other => Err(format!("{other} is not a type")),
         }
     }
 
@@ -157,12 +157,12 @@ impl Schema {
                         if is_decimal { decimal(Some(length)) } else { Type::Fixed(length) }
                     }
                     "enum" => {
-                        let symbols = part("symbols")?.as_array().ok_or("\"symbols\" is no list")?;
+                        let symbols = part("symbols")?.as_array().ok_or("\"symbols\" is not a list")?;
                         Type::Enum(symbols.iter().map(Value::to_string).collect())
                     }
                     _ => {
                         let inner = full.rsplit_once('.').map_or("", |(namespace, _)| namespace);
-                        let fields = part("fields")?.as_array().ok_or("\"fields\" is no list")?.iter();
+                        let fields = part("fields")?.as_array().ok_or("\"fields\" is not a list")?.iter();
                         let fields = fields.map(|field| {
                             let name = field.get("name").and_then(Value::as_str).ok_or("a field lacks its name")?;
                             let of = field.get("type").ok_or_else(|| format!("the field \"{name}\" lacks its type"))?;
@@ -187,7 +187,7 @@ impl Schema {
         self.read_type(self.root, &mut input, out, 0)?;
         match input.0.len() {
             0 => Ok(()),
-            left => Err(format!("{left} bytes follow its end")),
+            left => Err(format!("it has {left} trailing bytes")),
         }
     }
 
@@ -272,7 +272,7 @@ impl Schema {
                 }
                 item(input, out)?;
                 if number > EMPTY_ITEMS_MAX && input.0.len() == left {
-                    return Err(format!("it names {count} items without content"));
+                    return Err(format!("it declares {count} empty items"));
                 }
             }
         }
@@ -290,13 +290,13 @@ fn json<T: serde::Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
 
 fn chosen<T>(list: &[T], at: i64) -> Result<&T, String> {
     let found = usize::try_from(at).ok().and_then(|at| list.get(at));
-    found.ok_or_else(|| format!("it names choice {at} of {}", list.len()))
+    found.ok_or_else(|| format!("index {at} is out of range for {} alternatives", list.len()))
 }
 
 /// Returns a big-endian number in two's complement as decimal text.
 fn decimal(bytes: &[u8], scale: usize) -> Result<String, String> {
     if bytes.len() > DECIMAL_BYTES_MAX {
-        return Err(format!("a decimal has {} bytes, and at most {DECIMAL_BYTES_MAX} are read", bytes.len()));
+        return Err(format!("a decimal has {} bytes, but the limit is {DECIMAL_BYTES_MAX}", bytes.len()));
     }
     let is_negative = bytes.first().is_some_and(|first| first & 0x80 != 0);
     let begin = if is_negative { -1_i128 } else { 0 };

@@ -52,7 +52,7 @@ fn a_record_is_read_as_another_library_has_written_it() {
     let written = bytes(WRITTEN);
     assert_eq!(read(&schema, &written).unwrap(), expected);
     assert_eq!(read(&schema, &written[..written.len() - 1]).unwrap_err(), "it ends too early");
-    assert_eq!(read(&schema, &[&written[..], b"x"].concat()).unwrap_err(), "1 bytes follow its end");
+    assert_eq!(read(&schema, &[&written[..], b"x"].concat()).unwrap_err(), "1 trailing bytes");
 }
 
 #[test]
@@ -62,12 +62,12 @@ fn schemas_refer_to_earlier_ones_and_say_what_is_wrong_with_them() {
     assert_eq!(read(&schema, &[4, 2, 4, 0]).unwrap(), json!([{"n": 1}, {"n": 2}]));
     assert_eq!(read(&Schema::parse(["string"]).unwrap(), b"\x02x").unwrap(), "x");
     for (schema, wrong) in [
-        ("{", "no JSON"),
+        ("{", "not JSON"),
         (r#""Item""#, "no type \"Item\""),
         (r#"{"type": "record", "name": "x"}"#, "\"fields\""),
         (r#"{"type": "fixed", "name": "x"}"#, "size"),
-        ("3", "3 is no type"),
-        ("", "no JSON"),
+        ("3", "3 is not a type"),
+        ("", "not JSON"),
         (r#"{"type": "bytes", "logicalType": "decimal", "scale": 70000}"#, "scale"),
     ] {
         let error = Schema::parse([schema]).unwrap_err();
@@ -91,7 +91,7 @@ fn json_is_written_as_it_was_read() {
     for (field, value, wrong) in [
         ("id", json!("x"), "\"id\": \"x\" is not an integer of 64 bits"),
         ("price", json!("1.234"), "at most 2 digits"),
-        ("state", json!("LOST"), "none of \"OPEN\", \"SENT\""),
+        ("state", json!("LOST"), "not one of \"OPEN\", \"SENT\""),
         ("weight", json!([]), "none of the types"),
         ("tags", json!(["a", 1]), "\"tags\": item 1: 1 is not text"),
         ("counts", json!({"x": 3_000_000_000_i64}), "32 bits"),

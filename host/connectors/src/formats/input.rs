@@ -22,10 +22,10 @@ impl<'a> Input<'a> {
 
     pub fn sized(&mut self) -> Result<&'a [u8], String> {
         let length = self.long()?;
-        self.take(usize::try_from(length).map_err(|_| format!("it names a length of {length}"))?)
+        self.take(usize::try_from(length).map_err(|_| format!("it declares an invalid length of {length}"))?)
     }
 
     pub fn text(&mut self) -> Result<&'a str, String> {
-        std::str::from_utf8(self.sized()?).map_err(|_| "a text is no UTF-8".to_owned())
+        std::str::from_utf8(self.sized()?).map_err(|_| "a string is not valid UTF-8".to_owned())
     }
 }

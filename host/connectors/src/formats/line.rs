@@ -41,6 +41,6 @@ pub fn too_long(path: &str, offset: u64) -> ConnectorError {
         path,
         offset,
         reason,
-        "check that the file is text of this format; cut longer records up before",
+        "check that the file is text of this format; split longer records first",
     )
 }

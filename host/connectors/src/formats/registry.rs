@@ -97,7 +97,10 @@ impl Registry {
     /// Parses a schema together with those that it refers to.
     async fn complete(&self, id: u32, root: Registered) -> Result<Result<Schema, String>, ConnectorError> {
         if root.language != self.language {
-            return Ok(Err(format!("schema {id} is one of {}, and \"format\" says {}", root.language, self.language)));
+            return Ok(Err(format!(
+                "schema {id} has the type {}, but \"format\" says {}",
+                root.language, self.language
+            )));
         }
         // Each schema comes before those that it refers to. The order is reversed for parsing.
         let mut schemas = vec![(format!("schema-{id}"), root.schema)];

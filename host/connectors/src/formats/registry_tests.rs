@@ -71,7 +71,8 @@ async fn a_schema_comes_with_those_that_it_refers_to() {
     };
     assert_eq!(read(1, b"\x02x").await.unwrap(), "\"x\"");
     assert_eq!(read(2, &[4, 0]).await.unwrap(), "[{},{}]");
-    for (id, wrong) in [(3, "one of Protobuf"), (4, "no type \"Item\""), (5, "no schema 5"), (6, "more than 100")] {
+    for (id, wrong) in [(3, "has the type Protobuf"), (4, "no type \"Item\""), (5, "no schema 5"), (6, "more than 100")]
+    {
         let error = read(id, b"").await.unwrap_err();
         assert!(error.contains(wrong), "{error}");
     }

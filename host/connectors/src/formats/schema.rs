@@ -42,7 +42,7 @@ impl Schema {
         match language {
             Language::Avro => avro::Schema::parse(schemas.into_iter().map(|(_, text)| text)).map(Self::Avro),
             Language::Protobuf => protobuf::Schema::parse(schemas).map(Self::Protobuf),
-            Language::Other(other) => Err(format!("there is no reader of {other}")),
+            Language::Other(other) => Err(format!("the schema type {other} is not supported")),
         }
     }
 

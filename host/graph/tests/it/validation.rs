@@ -30,8 +30,8 @@ fn an_empty_graph() {
 
 #[test]
 fn too_many_operators_and_streams() {
-    refused(|g| g.nodes = vec![source("a"); 1001], &["1001 operators", "may have 1000"]);
-    refused(|g| g.edges = vec![edge(0, 1, Partitioning::Hash); 10_001], &["10001 streams", "may have 10000"]);
+    refused(|g| g.nodes = vec![source("a"); 1001], &["1001 operators", "the limit is 1000"]);
+    refused(|g| g.edges = vec![edge(0, 1, Partitioning::Hash); 10_001], &["10001 streams", "the limit is 10000"]);
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn texts() {
     refused(|g| g.nodes[1].uid.clear(), &["operator \"b\"", "empty uid"]);
     refused(|g| g.nodes[1].name.clear(), &["uid \"b-uid\"", "empty name"]);
     refused(|g| g.nodes[1].slot_sharing_group = Some(String::new()), &["empty slot sharing group"]);
-    refused(|g| g.nodes[1].uid = "x".repeat(257), &["uid of operator \"b\"", "257 bytes", "may have 256"]);
+    refused(|g| g.nodes[1].uid = "x".repeat(257), &["uid of operator \"b\"", "257 bytes", "the limit is 256"]);
     refused(|g| g.nodes[1].name = "a\nb".into(), &["name of operator", "control characters"]);
     refused(|g| g.name = "x".repeat(257), &["application's name has 257 bytes"]);
     refused(|g| g.name = "\u{7}".into(), &["application's name has control characters"]);
@@ -48,7 +48,7 @@ fn texts() {
             let NodeKind::Operator(code) = &mut g.nodes[1].kind else { unreachable!() };
             code.config = "x".repeat((1 << 20) + 1);
         },
-        &["configuration of operator \"b\"", "may have 1048576"],
+        &["configuration of operator \"b\"", "the limit is 1048576"],
     );
 }
 

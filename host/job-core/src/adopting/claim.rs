@@ -94,7 +94,7 @@ impl JobCore {
         // checkpoint.
         self.coordinator.at_once = self.job.spec.lost.is_some();
         self.take_slots(&adoption, slots, out);
-        self.note_takeover(true, "all its tasks were alive and went on from its newest checkpoint", out);
+        self.note_takeover(true, "all its tasks were alive and continued from its newest checkpoint", out);
         let completed = self.coordinator.ladder().next_back().map(|kept| kept.id());
         let over = self.coordinator.ids.last_before();
         for task in self.job.unfinished_tasks() {

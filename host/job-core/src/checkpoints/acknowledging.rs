@@ -33,7 +33,7 @@ impl Coordinator {
             Err(reason) => return job.drop_message(reason),
         };
         if let Err(what) = check_snapshot(job, sources, task, &ack) {
-            let why = format!("{} acknowledged it in a way that makes no sense: {what}", job.task_name(task));
+            let why = format!("{} sent an invalid acknowledgement: {what}", job.task_name(task));
             return self.declined(job, ack.checkpoint, task, &why, out);
         }
         let waits = |pending: &&mut Pending| pending.awaited.contains(&task);
@@ -102,7 +102,7 @@ fn check_snapshot(job: &Job, sources: &Sources, task: Task, ack: &CheckpointAck)
         };
         if let Some(reader) = &snapshot.reader {
             let Some(assigner) = sources.assigner(*node) else {
-                return Err(format!("operator \"{uid}\" is no source"));
+                return Err(format!("operator \"{uid}\" is not a source"));
             };
             assigner.check(ack.attempt, reader)?;
         }
@@ -110,12 +110,12 @@ fn check_snapshot(job: &Job, sources: &Sources, task: Task, ack: &CheckpointAck)
     let uids: BTreeSet<&str> =
         job.spec.graph.vertices.iter().flat_map(|vertex| &vertex.nodes).map(|(_, node)| &*node.uid).collect();
     if let Some(unknown) = ack.snapshot.in_flight.iter().find(|records| !uids.contains(&*records.target_uid)) {
-        return Err(format!("it has records for \"{}\", which is no operator", unknown.target_uid));
+        return Err(format!("it has records for \"{}\", which is not an operator", unknown.target_uid));
     }
     let within =
         |path: &str| path.len() <= PATH_BYTES_MAX && path.split('/').all(|part| !matches!(part, "" | "." | ".."));
     match files_of(&ack.snapshot).find(|path| !within(path)) {
-        Some(path) => Err(format!("\"{}\" is no path within the folder", path.chars().take(80).collect::<String>())),
+        Some(path) => Err(format!("\"{}\" is not a path within the folder", path.chars().take(80).collect::<String>())),
         None => Ok(()),
     }
 }

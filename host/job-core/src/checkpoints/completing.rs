@@ -46,7 +46,9 @@ impl Coordinator {
         let checkpoint = checkpoint.clone();
         let location = match result {
             Ok(location) => location,
-            Err(why) => return self.checkpoint_failed(job, id, &format!("it could not be described: {why}"), out),
+            Err(why) => {
+                return self.checkpoint_failed(job, id, &format!("its metadata could not be written: {why}"), out);
+            }
         };
         let stored = StoredCheckpoint { checkpoint, location };
         if stored.checkpoint.kind == (SnapshotKind::Savepoint { stop: false }) {
@@ -278,7 +280,7 @@ impl Coordinator {
         }
         self.failures = self.failures.saturating_add(1);
         if self.failures > job.spec.checkpoints.tolerable_failures && job.is_running() {
-            let message = format!("checkpoint {id} failed, and no more may fail in a row: {why}");
+            let message = format!("checkpoint {id} failed, exceeding the limit on consecutive failures: {why}");
             let failure = Failure::new(FailureKind::Checkpoint, message).with_remedy(
                 "remove the cause, or let more checkpoints fail with \
                  execution.checkpointing.tolerable-failed-checkpoints",

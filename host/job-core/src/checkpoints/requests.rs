@@ -41,13 +41,13 @@ impl Coordinator {
     fn snapshot_requested(&mut self, job: &Job, request: Request, out: &mut Vec<Command>) {
         // A source may finish while the request is on its way. Once all tasks have ended, it is too late.
         let why = if !job.is_running() || job.unfinished == 0 {
-            Some(format!("the job is {}: its tasks have to run", job.view.status))
+            Some(format!("the job is {}: its tasks must be running", job.view.status))
         } else if self.stop.is_some() {
             Some("the job is being stopped".to_owned())
         } else if request.stop.is_some() && self.upgrade.is_some() {
             Some("the job is being upgraded: ask again when that is over".to_owned())
         } else if self.requests.len() >= REQUESTS_MAX {
-            Some(format!("{REQUESTS_MAX} requests wait already: ask again later"))
+            Some(format!("{REQUESTS_MAX} requests are already waiting: try again later"))
         } else if !job.tasks_run() {
             Some("not all of the job's tasks run yet, or some are about to stop: ask again later".to_owned())
         } else {

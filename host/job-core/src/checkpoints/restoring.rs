@@ -125,10 +125,10 @@ pub fn fit_graph(
             let groups = counted(old, "key group");
             if stated {
                 let message = format!(
-                    "the state of operator \"{}\" has {groups}, and the operator states a max parallelism of {new}",
+                    "the state of operator \"{}\" has {groups}, but the operator declares a max parallelism of {new}",
                     node.uid
                 );
-                return refused(message, "let the operator state the max parallelism of its state");
+                return refused(message, "set the operator's max parallelism to that of its state");
             }
             if vertex.parallelism > old {
                 let message = format!(
@@ -146,8 +146,10 @@ pub fn fit_graph(
             keyed && state.max_parallelism != vertex.max_parallelism
         };
         if let Some((_, node)) = vertex.nodes.iter().find(|(_, node)| state(&node.uid).is_some_and(differs)) {
-            let message =
-                format!("operator \"{}\" and one of its chain have different numbers of key groups", node.uid);
+            let message = format!(
+                "operator \"{}\" and another operator in its chain have different numbers of key groups",
+                node.uid
+            );
             return refused(message, "let one of them begin a chain of its own");
         }
     }

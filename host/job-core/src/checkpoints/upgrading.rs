@@ -97,7 +97,7 @@ impl Coordinator {
     ) -> Result<Option<Graphs>, Failure> {
         let all_tasks = job.all_tasks();
         let why = if !job.is_running() || job.unfinished == 0 {
-            Some(format!("the job is {}: its tasks have to run", job.view.status))
+            Some(format!("the job is {}: its tasks must be running", job.view.status))
         } else if self.upgrade.is_some() {
             Some("another upgrade is under way".to_owned())
         } else if self.stop.is_some() {
@@ -199,7 +199,7 @@ impl Coordinator {
         }
         let has_way_back = self.ladder().next().is_some();
         if !has_way_back && first.is_some() {
-            let why = "the checkpoint that the job could go back to if it failed could not be taken";
+            let why = "the checkpoint needed for a rollback could not be taken";
             return self.refuse_upgrade(job, untouched(why), out);
         }
         let Some(id) = self.ids.take() else { return };
@@ -231,8 +231,8 @@ impl Coordinator {
     pub(crate) fn upgrade_lost(&mut self, why: &str, out: &mut Vec<Command>) {
         let Some(Upgrade { request, .. }) = self.upgrade.take() else { return };
         let message = format!(
-            "the upgrade failed at its barrier, and the job goes back to its newest checkpoint with the code that it \
-             had: {why}"
+            "the upgrade failed at its barrier, and the job rolls back to its newest checkpoint with the old code: \
+             {why}"
         );
         let failure = Failure::new(FailureKind::Checkpoint, message);
         self.undo = Some(failure.clone());

@@ -144,7 +144,7 @@ impl RestartOptions {
             },
             Kind::ExponentialDelay if self.exponential.backoff_ms_initial > self.exponential.backoff_ms_max => {
                 return Err(OptionError::Contradiction(format!(
-                    "{BACKOFF_INITIAL} is longer than {BACKOFF_MAX}: make the one shorter or the other longer"
+                    "{BACKOFF_INITIAL} is longer than {BACKOFF_MAX}: lower the first or raise the second"
                 )));
             }
             Kind::ExponentialDelay => RestartStrategy::ExponentialDelay(self.exponential),

@@ -215,11 +215,11 @@ fn without_checkpoints_the_splits_are_listed_and_compared() {
     let enumeration = harness.enumeration(0);
     let others = Ok(vec![vec![0], vec![9], vec![2]].into());
     let commands = harness.step(Input::SplitsEnumerated { node: NodeId(0), enumeration, result: others });
-    assert!(refused(&harness, &commands).contains("another split 1"));
+    assert!(refused(&harness, &commands).contains("split 1 differs"));
 
     let mut harness = with_presence(recovered());
     let commands = harness.splits(0, 2);
-    assert!(refused(&harness, &commands).contains("split 2, which there is not"));
+    assert!(refused(&harness, &commands).contains("split 2, which does not exist"));
 
     let mut harness = with_presence(recovered());
     let result = Err(failure("the folder is gone"));
@@ -240,16 +240,14 @@ const WRONGS: [Wrong; 16] = [
     ("not recorded: 3", |presence| presence.tasks[0].attempt.attempt = 3),
     ("cannot have 4294967295 subtasks", |presence| presence.tasks[0].parallelism = u32::MAX),
     ("not recorded: 2", |presence| presence.tasks[0].attempt.subtask = u32::MAX),
-    ("which the job does not have", |presence| {
-        presence.tasks[0].attempt.job = millrace_types::JobId::from_bytes([9; 16])
-    }),
-    ("does not go on from checkpoint 5", |presence| presence.tasks[1].acknowledged = vec![CheckpointId(4)]),
-    ("may run it", |presence| presence.tasks[1].code_in_doubt = true),
+    ("which is not in the job", |presence| presence.tasks[0].attempt.job = millrace_types::JobId::from_bytes([9; 16])),
+    ("does not continue from checkpoint 5", |presence| presence.tasks[1].acknowledged = vec![CheckpointId(4)]),
+    ("may be running the new code", |presence| presence.tasks[1].code_in_doubt = true),
     ("collect sink", |presence| presence.tasks[1].collects = true),
     ("before the end of its input", |presence| presence.tasks[0].reader.as_mut().unwrap().drained = true),
     ("does not report its splits", |presence| presence.tasks[0].reader = None),
     ("two readers have split 2", |presence| presence.tasks[0].reader = Some(reader(&[1, 2], &[]))),
-    ("do not agree on their number", |presence| presence.tasks[0].parallelism = 3),
+    ("report different parallelisms", |presence| presence.tasks[0].parallelism = 3),
     ("does not report", |presence| presence.slots.clear()),
     ("do not share slots", |presence| {
         presence.slots.push(offer("b", 1, 9));

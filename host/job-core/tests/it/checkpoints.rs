@@ -176,7 +176,7 @@ fn what_makes_no_sense_is_no_acknowledgement() {
         let commands = harness.step(ack(task, FIRST, nonsense));
         assert_eq!(kinds(&commands), ["aborted"; 4]);
         let failed = harness.core.view().checkpoints.latest_failed.clone().unwrap();
-        assert!(failed.failure.as_ref().is_some_and(|why| why.contains("no sense")), "{failed:?}");
+        assert!(failed.failure.as_ref().is_some_and(|why| why.contains("invalid acknowledgement")), "{failed:?}");
     }
 }
 

@@ -180,7 +180,7 @@ fn a_job_that_cannot_take_a_checkpoint_first_runs_on() {
     let commands = harness.step(Input::CheckpointDeclined(decline));
     let expected = ["aborted"; 4].into_iter().chain(["forget"; 4]).chain(["upgraded"]);
     assert_eq!(kinds(&commands), expected.collect::<Vec<_>>());
-    assert!(answer(&commands).is_err_and(|why| why.contains("go back to")));
+    assert!(answer(&commands).is_err_and(|why| why.contains("for a rollback")));
     assert_eq!(harness.status(), JobStatus::Running);
 }
 
@@ -192,7 +192,7 @@ fn a_declined_checkpoint_restarts_all_tasks_with_the_old_code_whatever_the_strat
     let failure = failure("full");
     let decline = CheckpointDecline { attempt, checkpoint: SECOND, subsumed: false, failure };
     let commands = harness.step(Input::CheckpointDeclined(decline));
-    assert!(answer(&commands).is_err_and(|why| why.contains("full") && why.contains("goes back")));
+    assert!(answer(&commands).is_err_and(|why| why.contains("full") && why.contains("rolls back")));
     assert_eq!(cancelled(&commands).len(), 4);
     let commands = redeployed(&mut harness, &commands);
     assert_eq!(deployed(&commands), [(OLD, Some(FIRST)); 4]);

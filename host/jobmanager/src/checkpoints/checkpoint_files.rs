@@ -72,7 +72,7 @@ pub(crate) async fn write(
 ) -> Result<Written, Failure> {
     let payload = description
         .encode()
-        .map_err(|error| failed(format!("the description of a checkpoint cannot be encoded: {error}")))?;
+        .map_err(|error| failed(format!("the metadata of a checkpoint cannot be encoded: {error}")))?;
     let payload = Bytes::from(payload);
     let bytes = payload.len() as u64;
     let checksum = xxh3_64(&payload);
@@ -94,9 +94,9 @@ async fn find_files(folder: &StorageLocation, checkpoint: &CompletedCheckpoint) 
     let StorageLocation::Local(folder) = folder else { return Ok(()) };
     let files: BTreeSet<PathBuf> = checkpoint.files().map(|file| folder.join(file)).collect();
     let missing = move || files.into_iter().find(|file| matches!(file.try_exists(), Ok(false)));
-    let lost = |error| failed(format!("the search for a checkpoint's files was lost: {error}"));
+    let lost = |error| failed(format!("the search for a checkpoint's files was aborted: {error}"));
     let Some(missing) = tokio::task::spawn_blocking(missing).await.map_err(lost)? else { return Ok(()) };
-    let message = format!("a task has written {}, and the JobManager does not find it there", missing.display());
+    let message = format!("a task has written {}, but the JobManager cannot find it there", missing.display());
     Err(failed(message).with_remedy(
         "use a folder that all processes share, or s3://bucket/prefix: for checkpoints it is the option \
          execution.checkpointing.dir",
@@ -121,7 +121,7 @@ pub(crate) async fn read_pointer(
     if checkpoint.kind.is_savepoint() {
         checkpoint.folder = Some(pointer.folder.as_str().into());
     }
-    tracing::debug!(%job, checkpoint = %pointer.id, folder = pointer.folder, "read a checkpoint's description");
+    tracing::debug!(%job, checkpoint = %pointer.id, folder = pointer.folder, "read a checkpoint's metadata");
     Ok(StoredCheckpoint { checkpoint: Arc::new(checkpoint), location: pointer.folder.as_str().into() })
 }
 
@@ -265,7 +265,7 @@ async fn opened(
     let storage = storage.clone();
     let folder = folder.clone();
     let opening = move || if create { storage.create(&folder) } else { storage.open(&folder) };
-    let lost = |error| failed(format!("the opening of a folder was lost: {error}"));
+    let lost = |error| failed(format!("opening a folder was aborted: {error}"));
     tokio::task::spawn_blocking(opening).await.map_err(lost)
 }
 

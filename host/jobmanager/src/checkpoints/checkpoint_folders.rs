@@ -50,7 +50,7 @@ fn s3(path: &str) -> Result<StorageLocation, DispatcherError> {
 
 fn outside(location: &StorageLocation) -> DispatcherError {
     DispatcherError::Invalid(format!(
-        "{location} is outside of what clients may name: add it, or a prefix of it, to the cluster's option file.roots"
+        "{location} is outside the allowed locations: add it, or a prefix of it, to the cluster's option file.roots"
     ))
 }
 
@@ -135,7 +135,8 @@ fn check_length(location: StorageLocation) -> Result<StorageLocation, Dispatcher
     let unwritable = matches!(&location, StorageLocation::Local(path) if path.to_str().is_none());
     if bytes > SAVEPOINT_FOLDER_BYTES_MAX || unwritable {
         return Err(DispatcherError::Invalid(format!(
-            "a path of {bytes} bytes is no folder for checkpoints: it may have {SAVEPOINT_FOLDER_BYTES_MAX} bytes of UTF-8"
+            "the checkpoint folder's path has {bytes} bytes, but must be UTF-8 of at most \
+             {SAVEPOINT_FOLDER_BYTES_MAX} bytes"
         )));
     }
     Ok(location)

@@ -99,12 +99,12 @@ pub(crate) async fn retained(
                 failure.message
             );
             Err(Failure::new(FailureKind::StateUnreadable, message).with_remedy(
-                "see that the checkpoint folder is there and whole, then run the job again with -s and a checkpoint's \
-                 or savepoint's folder, or without it to begin anew",
+                "check that the checkpoint folder exists and is complete, then run the job again with -s and a \
+                 checkpoint's or savepoint's folder, or without it to start from scratch",
             ))
         }
         Some((id, failure)) => {
-            let message = format!("checkpoint {id} cannot be restored, and an earlier one is: {}", failure.message);
+            let message = format!("checkpoint {id} cannot be restored, so an earlier one is used: {}", failure.message);
             Ok((found, Some(Failure::new(FailureKind::StateUnreadable, message))))
         }
         None => Ok((found, None)),

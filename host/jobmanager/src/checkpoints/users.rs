@@ -64,8 +64,7 @@ impl FoldersInUse {
         match known.entry(folder.clone()) {
             Entry::Vacant(free) => free.insert(FolderUse::Deletion),
             Entry::Occupied(_) => {
-                let text =
-                    format!("a job is being submitted that begins with {folder}, or it is being deleted already");
+                let text = format!("{folder} is in use by a job that is being submitted, or is already being deleted");
                 return Err(DispatcherError::Conflict(text));
             }
         };

@@ -112,8 +112,10 @@ impl Dispatcher {
     ) -> Result<(String, TokenId, TokenRecord), DispatcherError> {
         let NewToken { role, name, lifetime_ms } = wanted;
         if role > principal.role {
-            let text =
-                format!("a token may not do more than its maker: you are {}, and {role} was asked for", principal.role);
+            let text = format!(
+                "a token cannot have a higher role than its creator: you are {}, but requested {role}",
+                principal.role
+            );
             return Err(DispatcherError::Forbidden(text));
         }
         let created_at = clock::now();
@@ -153,7 +155,7 @@ impl Dispatcher {
             .into_iter()
             .any(|(id, known)| id == token && known.role > principal.role);
         if stronger {
-            let text = format!("the token {token} may do more than you, who are {}", principal.role);
+            let text = format!("the token {token} has a higher role than yours ({})", principal.role);
             return Err(DispatcherError::Forbidden(text));
         }
         self.services.records.write(Command::RevokeToken { tenant, token }).await?;

@@ -292,8 +292,8 @@ impl RunRequest {
         let bytes: usize = self.args.iter().map(String::len).sum();
         if self.args.len() > ARGS_MAX || bytes > ARGS_BYTES_MAX {
             return Err(DispatcherError::Invalid(format!(
-                "the run has {} arguments of {bytes} bytes: there may be {ARGS_MAX} of {ARGS_BYTES_MAX} bytes in all; \
-                 put long input into a file and name that",
+                "the run has {} arguments of {bytes} bytes, but the limit is {ARGS_MAX} arguments and \
+                 {ARGS_BYTES_MAX} bytes in total; put long input into a file and pass its path",
                 self.args.len()
             )));
         }

@@ -85,8 +85,8 @@ impl TenantDispatcher {
         while let Ok(Some(answer)) = tokio::time::timeout_at(deadline, asking.next()).await {
             match answer {
                 Ok(Answer::Records(found)) => records.extend(found),
-                Ok(_) => tracing::debug!("a TaskManager answered another question than was asked"),
-                Err(error) => tracing::debug!(%error, "a TaskManager did not tell what its tasks send"),
+                Ok(_) => tracing::debug!("a TaskManager sent a response of the wrong type"),
+                Err(error) => tracing::debug!(%error, "a TaskManager did not return record samples"),
             }
             if records.len() > enough {
                 break;
@@ -107,7 +107,7 @@ fn edge_of(graph: &JobGraph, vertex: usize, output: Option<VertexId>) -> Result<
     found.copied().ok_or_else(|| {
         let targets: Vec<String> = out.iter().filter_map(|edge| id_of(edge)).map(|id| id.to_string()).collect();
         DispatcherError::Invalid(if targets.is_empty() {
-            "the vertex sends no records to other vertices: look at one that it reads".to_owned()
+            "the vertex sends no records to other vertices: sample an upstream vertex".to_owned()
         } else {
             format!("the vertex sends no records to that one, but to {}", targets.join(", "))
         })

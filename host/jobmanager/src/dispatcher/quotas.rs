@@ -45,8 +45,8 @@ impl TenantDispatcher {
             return Ok(());
         }
         Err(DispatcherError::OverQuota(format!(
-            "the state in the tenant's checkpoints has {} and its quota is {}: end a job with much state, or ask an admin of the \
-             cluster for more",
+            "the state in the tenant's checkpoints has {} but its quota is {}: stop a job with large state, or ask an \
+             admin of the cluster for more",
             millrace_types::format_bytes(stored),
             millrace_types::format_bytes(limit)
         )))

@@ -82,7 +82,7 @@ impl TenantDispatcher {
                 "job {job} was stopped with the savepoint {location}, and the new code could not be started: {message}"
             );
             let remedy =
-                format!("`millrace run -s {location} BUNDLE` goes on where it stopped, with the old bundle or another");
+                format!("`millrace run -s {location} BUNDLE` resumes where it stopped, with the old bundle or another");
             Failure::new(kind, message).with_remedy(remedy)
         })?;
         Ok(Outcome::Replaced { reason, location, job: successor })
@@ -108,8 +108,7 @@ impl TenantDispatcher {
             Ok(status) => format!("it is {status}"),
             Err(error) => error.to_string(),
         };
-        let message =
-            format!("job {job} was to stop with the savepoint {location}, which is complete, and did not: {why}");
+        let message = format!("the savepoint {location} is complete, but job {job} did not stop: {why}");
         let remedy = format!("`millrace run -s {location} BUNDLE` begins with the savepoint, once the job has ended");
         Err(Failure::new(FailureKind::Checkpoint, message).with_remedy(remedy))
     }
@@ -120,7 +119,7 @@ impl TenantDispatcher {
         loop {
             match self.run(bundle, run.clone()).await {
                 Err(DispatcherError::Unavailable(reason)) if submissions < SUBMISSIONS_MAX => {
-                    tracing::warn!(tenant = %self.tenant, %replaced, reason, "what replaces a job cannot be submitted for now");
+                    tracing::warn!(tenant = %self.tenant, %replaced, reason, "cannot submit the replacement job yet");
                     submissions += 1;
                     tokio::time::sleep(SUBMISSION_RETRY).await;
                 }

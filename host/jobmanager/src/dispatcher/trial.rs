@@ -86,7 +86,7 @@ fn operators(vertex: &JobVertex, segment: &Segment) -> Vec<OperatorSpec> {
 struct TrialHost;
 
 fn no_state() -> HostError {
-    HostError::Contract("the operators use state before they have said which".to_owned())
+    HostError::Contract("the operators access state before declaring it".to_owned())
 }
 
 #[async_trait]
@@ -120,6 +120,6 @@ impl OperatorHost for TrialHost {
     }
 
     fn log(&mut self, _: LogLevel, line: &str, _: LogSource) {
-        tracing::debug!(line, "an operator on trial logs");
+        tracing::debug!(line, "log output of an operator during a trial run");
     }
 }

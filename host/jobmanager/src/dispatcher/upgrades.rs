@@ -150,7 +150,7 @@ impl TenantDispatcher {
             let run = (recorded.args.as_slice(), recorded.default_parallelism);
             let listed = bundles.guest_splits(&self.tenant, &plan.components, run, (node, &new_code), readers).await?;
             if listed != known {
-                return Ok(Some(format!("the source \"{uid}\" has other splits")));
+                return Ok(Some(format!("the source \"{uid}\" has different splits")));
             }
         }
         Ok(None)

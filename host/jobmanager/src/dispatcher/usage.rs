@@ -15,7 +15,7 @@ impl Dispatcher {
     /// Writes the usage that is not written yet. Call this before the process stops.
     pub async fn write_usage(&self) {
         if tokio::time::timeout(LAST_WRITE_TIMEOUT, self.services.monitoring.meters.write()).await.is_err() {
-            tracing::warn!("what tenants have used in the last seconds could not be written");
+            tracing::warn!("the latest tenant usage could not be stored");
         }
     }
 }

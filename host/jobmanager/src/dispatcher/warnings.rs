@@ -48,9 +48,9 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
     let hidden = after_endless.map(|(_, node)| node).find(publishes).filter(|_| !checkpointed);
     let warning = |sink: &StreamNode| {
         format!(
-            "the job takes no checkpoints and its input has no end: nobody sees what \"{}\" writes, and it is lost when the \
-             job is cancelled or fails. Run it with -D execution.checkpointing.interval=10s, and records appear at each \
-             checkpoint",
+            "the job takes no checkpoints and its input has no end: the output of \"{}\" is never committed, and is \
+             lost when the job is cancelled or fails. Run it with -D execution.checkpointing.interval=10s, and \
+             records appear at each checkpoint",
             sink.name
         )
     };

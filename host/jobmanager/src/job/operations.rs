@@ -125,7 +125,8 @@ impl Operations {
         operations.retain(|_, known| !known.outcome.as_ref().is_some_and(|(at, _)| old(at)));
         if operations.len() >= OPERATIONS_MAX {
             return Err(DispatcherError::Unavailable(format!(
-                "{OPERATIONS_MAX} savepoints and the like are under way or have ended just now: try again in a while"
+                "{OPERATIONS_MAX} savepoints and similar operations are in progress or have just ended: try again in \
+                 a while"
             )));
         }
         operations.insert(key, operation);

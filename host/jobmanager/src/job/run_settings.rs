@@ -105,7 +105,7 @@ impl FromStr for ClaimMode {
         match text.trim().to_ascii_uppercase().replace('-', "_").as_str() {
             "NO_CLAIM" => Ok(Self::NoClaim),
             "CLAIM" => Ok(Self::Claim),
-            "LEGACY" => Err("LEGACY leaves open who deletes the savepoint: write CLAIM or NO_CLAIM"),
+            "LEGACY" => Err("LEGACY does not define who deletes the savepoint: write CLAIM or NO_CLAIM"),
             _ => Err("write CLAIM or NO_CLAIM"),
         }
     }
@@ -281,7 +281,7 @@ impl RunSettings {
         let too_many = |vertex: &&millrace_graph::JobVertex| stated(vertex) > Some(vertex.max_parallelism);
         if let Some(vertex) = graph.vertices.iter().find(too_many) {
             return Err(DispatcherError::Invalid(format!(
-                "the option {PARALLELISM_OVERRIDES} wants more subtasks of vertex {} (\"{}\") than its {}",
+                "the option {PARALLELISM_OVERRIDES} requests more subtasks of vertex {} (\"{}\") than its {}",
                 vertex.id,
                 vertex.name,
                 counted(vertex.max_parallelism, "key group")
@@ -346,7 +346,7 @@ fn no_such_option(key: &str) -> DispatcherError {
     };
     let key: String = key.chars().take(OPTION_BYTES_MAX).collect();
     DispatcherError::Invalid(format!(
-        "\"{key}\" is no option of a run; {hint} `millrace config --describe` lists them all"
+        "\"{key}\" is not an option of a run; {hint} `millrace config --describe` lists them all"
     ))
 }
 
@@ -377,7 +377,7 @@ pub fn state_backend(value: &str) -> Result<StateBackendKind, String> {
     match value.trim().to_ascii_lowercase().as_str() {
         "hashmap" => Ok(StateBackendKind::Hashmap),
         "redb" => Ok(StateBackendKind::Redb),
-        "rocksdb" => Err("the backend that is larger than memory is called redb here".to_owned()),
+        "rocksdb" => Err("the disk-based backend is called redb in Millrace".to_owned()),
         _ => Err("write hashmap or redb".to_owned()),
     }
 }

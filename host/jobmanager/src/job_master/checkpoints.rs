@@ -69,7 +69,7 @@ impl JobMaster {
                     match list_files(&services.options.storage, &services.records, &spec).await {
                         Ok(files) => drop(inbox.send(Input::FilesListed { files }).await),
                         Err(failure) => tracing::warn!(
-                            job = %spec.job, %failure, "files that earlier tasks left are not looked for before the next restart"
+                            job = %spec.job, %failure, "cleanup of orphaned files is postponed to the next restart"
                         ),
                     }
                 });
@@ -137,7 +137,7 @@ impl JobMaster {
             let outcome = match write(&services.options.storage, &spec, &description).await {
                 Ok(written) => MasterInput::Described(Described { id, kind, completed_at, written }),
                 Err(failure) => {
-                    tracing::warn!(job = %spec.job, checkpoint = %id, %failure, "a checkpoint could not be described");
+                    tracing::warn!(job = %spec.job, checkpoint = %id, %failure, "cannot write checkpoint metadata");
                     let result = Err(failure.to_string());
                     MasterInput::Core(Input::CheckpointStored { checkpoint: id, result })
                 }
@@ -225,7 +225,7 @@ async fn persist(
     code: Option<Result<RecordedCode, Failure>>,
 ) -> Input {
     let Some(Described { id, kind, completed_at, written }) = described else {
-        let reason = format!("the description of {location} is not known");
+        let reason = format!("the metadata of {location} is not known");
         return Input::MetadataWriteFailed { write, reason };
     };
     let pointer = CheckpointPointer {
@@ -253,7 +253,7 @@ async fn persist(
             Input::MetadataWritten { write }
         }
         Err(error) => {
-            tracing::warn!(job = %spec.job, checkpoint = %id, %error, "a checkpoint's pointer may not be stored");
+            tracing::warn!(job = %spec.job, checkpoint = %id, %error, "a checkpoint pointer may not have been stored");
             Input::MetadataWriteFailed { write, reason: error.to_string() }
         }
     }
@@ -280,7 +280,7 @@ async fn reserve(records: Records, spec: Arc<JobSpec>, write: WriteId, upto: u64
     match records.write(command).await {
         Ok(_) => Input::MetadataWritten { write },
         Err(error) => {
-            tracing::warn!(%job, upto, %error, "checkpoint ids could not be reserved, which is tried again");
+            tracing::warn!(%job, upto, %error, "checkpoint ids could not be reserved; retrying");
             Input::MetadataWriteFailed { write, reason: error.to_string() }
         }
     }

@@ -53,7 +53,7 @@ pub(super) async fn list(
                 Err(error) => Err(error),
             };
             if let (Err(error), Some(_)) = (&listed, &seen) {
-                tracing::warn!(job = %spec.job, source = %name, %error, "new input cannot be looked for, which is tried again");
+                tracing::warn!(job = %spec.job, source = %name, %error, "input discovery failed; retrying");
             }
             let Listing { splits, seen } = listed.map_err(|error| Failure::from(error).in_operator(name))?;
             Ok(SplitListing { splits, seen: seen.map(Bytes::from) })
@@ -63,7 +63,7 @@ pub(super) async fn list(
             let listed = bundles.guest_splits(&spec.tenant, &spec.components, run, (node, code), parallelism).await;
             listed.map(SplitListing::from).map_err(|error| error.in_operator(name))
         }
-        _ => Err(internal(format!("node {node} of job {} is no source", spec.job))),
+        _ => Err(internal(format!("node {node} of job {} is not a source", spec.job))),
     }
 }
 

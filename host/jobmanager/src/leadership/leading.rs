@@ -101,7 +101,7 @@ pub(crate) async fn run(member: Arc<Member>) {
                     member.leads_with(services);
                 }
                 Err(error) => {
-                    tracing::error!(%error, "this JobManager was elected and cannot begin");
+                    tracing::error!(%error, "this JobManager was elected but cannot start as leader");
                     end(&member, term.take(), Lead::Nowhere);
                     tokio::time::sleep(RETRY_DELAY).await;
                 }
@@ -127,7 +127,7 @@ async fn begun(term: &mut Option<Term>) -> Result<Arc<Services>, DispatcherError
     if let Some(term) = term {
         term.beginning = None;
     }
-    begun.unwrap_or_else(|_| Err(DispatcherError::Internal("the beginning of a tenure was lost".to_owned())))
+    begun.unwrap_or_else(|_| Err(DispatcherError::Internal("the leader's startup was aborted".to_owned())))
 }
 
 /// Begins a tenure; returns `None` if the process cannot start its threads.
@@ -141,7 +141,7 @@ fn begin(member: &Arc<Member>, tenure: Tenure, lease: Lease) -> Option<Term> {
     let runtime = match runtime {
         Ok(runtime) => runtime,
         Err(error) => {
-            tracing::error!(%error, "this JobManager was elected and has no threads to lead");
+            tracing::error!(%error, "this JobManager was elected but cannot start the leader's threads");
             return None;
         }
     };
@@ -212,13 +212,13 @@ async fn services(
 fn end(member: &Member, term: Option<Term>, now: Lead) {
     member.lead.send_replace(now);
     let Some(mut term) = term else { return };
-    tracing::warn!(term = term.tenure.term, "this JobManager does not lead any more");
+    tracing::warn!(term = term.tenure.term, "this JobManager is no longer the leader");
     if let Some(runtime) = term.runtime.take() {
         runtime.shutdown_background();
     }
     if let Some(services) = term.services.take() {
         for gateway in services.gateways.all() {
-            gateway.refuse("this JobManager does not lead any more");
+            gateway.refuse("this JobManager is no longer the leader");
         }
     }
 }

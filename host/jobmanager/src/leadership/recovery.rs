@@ -34,7 +34,7 @@ pub(crate) fn clean_up(services: &Arc<Services>) {
         match services.bundles.remove_unfinished().await {
             Ok(0) => {}
             Ok(files) => tracing::info!(files, "removed blobs whose writers had been killed"),
-            Err(error) => tracing::warn!(%error, "blobs whose writers were killed could not be looked for"),
+            Err(error) => tracing::warn!(%error, "could not scan for incomplete blobs"),
         }
     });
 }

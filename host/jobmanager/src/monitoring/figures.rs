@@ -124,8 +124,8 @@ impl FigureStore {
                     let tasks = tasks.into_iter().map(Arc::new).collect();
                     last.insert(id.clone(), LastAnswer { at: Instant::now(), tasks });
                 }
-                Ok(_) => tracing::debug!(task_manager = %id, "it answered another question than was asked"),
-                Err(error) => tracing::debug!(%error, "a TaskManager did not tell its figures"),
+                Ok(_) => tracing::debug!(task_manager = %id, "it sent a response of the wrong type"),
+                Err(error) => tracing::debug!(%error, "a TaskManager did not report its metrics"),
             }
         }
         last.retain(|id, answer| present.contains_key(id) && answer.at.elapsed() < KEPT);

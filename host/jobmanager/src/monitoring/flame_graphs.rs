@@ -139,8 +139,8 @@ pub(crate) async fn sample(
     for answer in join_all(asking).await {
         match answer {
             Ok(Answer::Flame(found)) => add(&mut subtasks, found),
-            Ok(_) => tracing::debug!("a TaskManager answered another question than was asked"),
-            Err(error) => tracing::debug!(%error, "a TaskManager did not tell what its tasks do"),
+            Ok(_) => tracing::debug!("a TaskManager sent a response of the wrong type"),
+            Err(error) => tracing::debug!(%error, "a TaskManager did not return stack samples"),
         }
     }
     subtasks

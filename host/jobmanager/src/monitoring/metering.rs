@@ -78,7 +78,7 @@ impl Meters {
             return;
         }
         if let Err(error) = self.records.write(Command::RecordUsage { at: clock::now(), used: used.clone() }).await {
-            tracing::warn!(%error, "what tenants use could not be written");
+            tracing::warn!(%error, "tenant usage could not be stored");
             // If the outcome is unknown, the usage may have been written: it is not added again, so that nobody pays
             // twice.
             if !matches!(error, MetadataError::OutcomeUnknown(_)) {

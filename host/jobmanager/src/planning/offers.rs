@@ -64,7 +64,8 @@ pub(crate) fn check(graph: &StreamGraph, component: &str, offered: &StreamGraph)
                 && wanted != offered
             {
                 let message = format!(
-                    "the component \"{component}\" {way} records in the format {offered:?}, and the application has {wanted:?}"
+                    "the component \"{component}\" {way} records in the format {offered:?}, but the application uses \
+                     {wanted:?}"
                 );
                 return Err(
                     refused(message).with_remedy("use the same format in `via` and where the operator is offered")
@@ -111,9 +112,9 @@ mod tests {
         let unknown = refused("scroe", ["json", "json"]).unwrap();
         assert!(unknown.contains("has no operator \"scroe\"") && unknown.contains("offers: score"), "{unknown}");
         let format = refused("score", ["msgpack", "json"]).unwrap();
-        assert!(format.contains("takes records in the format Json, and the application has Msgpack"), "{format}");
+        assert!(format.contains("takes records in the format Json, but the application uses Msgpack"), "{format}");
         let format = refused("score", ["json", "raw"]).unwrap();
-        assert!(format.contains("returns records in the format Json, and the application has Raw"), "{format}");
+        assert!(format.contains("returns records in the format Json, but the application uses Raw"), "{format}");
     }
 
     #[test]

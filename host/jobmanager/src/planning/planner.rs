@@ -205,7 +205,7 @@ fn check_formats(graph: &StreamGraph, edge: &StreamEdge) -> Result<(), Failure> 
         let emitted = of_node(node, emitted)?;
         if emitted != edge.format {
             return Err(invalid(format!(
-                "the {what} emits {emitted:?} and its stream is declared as {:?}",
+                "the {what} emits {emitted:?} but its stream is declared as {:?}",
                 edge.format
             ))
             .in_operator(&node.name)

@@ -173,7 +173,7 @@ impl MemberSupervisor {
         let pid = child.id();
         let waiting = move || match child.wait() {
             Ok(status) => tracing::warn!(member, pid, %status, "a JobManager that was started here has ended"),
-            Err(error) => tracing::warn!(member, pid, %error, "a JobManager that was started here is lost sight of"),
+            Err(error) => tracing::warn!(member, pid, %error, "lost track of a JobManager that was started here"),
         };
         std::thread::Builder::new().name(format!("jobmanager-{member}")).spawn(waiting)?;
         Ok(pid)
@@ -216,7 +216,7 @@ impl MemberSupervisor {
                 },
                 Ok(Some(_)) => known.warn_once(id),
                 Ok(None) => known.dead_since = None,
-                Err(error) => tracing::warn!(member = id, %error, "the note of a JobManager cannot be read"),
+                Err(error) => tracing::warn!(member = id, %error, "the process record of a JobManager cannot be read"),
             }
         }
     }
@@ -258,8 +258,8 @@ impl Watched {
         if self.starts >= STARTS_MAX && !std::mem::replace(&mut self.warned, true) {
             tracing::error!(
                 member,
-                "a JobManager died {STARTS_MAX} times and is left alone: see its log, and start it by hand or remove it \
-                 by `millrace cluster remove {member}`"
+                "a JobManager died {STARTS_MAX} times and will not be restarted: see its log, and start it by hand or \
+                 remove it by `millrace cluster remove {member}`"
             );
         }
     }

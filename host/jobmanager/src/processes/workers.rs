@@ -71,7 +71,7 @@ impl Workers {
             if !running.contains_key(worker)
                 && let Some(handle) = table::handle(*pid, worker, self.folders.root())
             {
-                tracing::info!(%worker, pid = pid.as_raw_pid(), "a TaskManager of an earlier JobManager is here");
+                tracing::info!(%worker, pid = pid.as_raw_pid(), "found a TaskManager started by an earlier JobManager");
                 running.insert(worker.clone(), Running { handle, child: None, kill_at: None });
             }
         }

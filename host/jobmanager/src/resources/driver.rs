@@ -91,7 +91,7 @@ async fn run(driver: Arc<dyn ResourceDriver>, mut orders: mpsc::Receiver<Order>,
         let (input, interval) = match listed {
             Ok(workers) => (Some(Input::WorkersListed { workers }), LIST_INTERVAL),
             Err(error) => {
-                tracing::warn!(%error, "it cannot be told which TaskManagers run");
+                tracing::warn!(%error, "cannot determine which TaskManagers are running");
                 (None, RETRY_INTERVAL)
             }
         };

@@ -49,7 +49,7 @@ impl LeaderHandler for Handler {
             tracing::info!(task_manager = %id, "a TaskManager has connected");
             Ok(())
         } else {
-            Err("a TaskManager of this id is connected already: use a new id in every life".to_owned())
+            Err("a TaskManager of this id is connected already: use a new id for every start".to_owned())
         }
     }
 

@@ -16,7 +16,7 @@ impl MetadataState {
         if self.knows_tenant(&tenant) {
             return Err(Rejection::TenantExists(tenant));
         }
-        check_count("tenants", self.access.tenants.len(), TENANTS_MAX, "remove some that are of no use")?;
+        check_count("tenants", self.access.tenants.len(), TENANTS_MAX, "remove unused ones")?;
         self.access.tenants.insert(tenant, Arc::new(TenantRecord { added_at: at, quotas: BTreeMap::new() }));
         Ok(Applied::done())
     }
@@ -96,7 +96,7 @@ impl MetadataState {
         check_size("the token's name", token.name.len() as u64, NAME_BYTES_MAX as u64)?;
         let others = self.access.tokens.values().filter(|other| other.tenant == token.tenant);
         let valid = others.filter(|other| !other.has_expired(token.created_at)).count();
-        check_count("tokens", valid, TOKENS_PER_TENANT_MAX, "revoke some that are of no use")?;
+        check_count("tokens", valid, TOKENS_PER_TENANT_MAX, "revoke unused ones")?;
         self.access.tokens.retain(|_, other| !other.has_expired(token.created_at));
         self.access.tokens.insert(digest, Arc::new(token));
         Ok(Applied::done())

@@ -91,7 +91,7 @@ impl Peer {
             Answer::Refused(reason) => reason.clone(),
             other => format!("it gave an answer of another kind: {other:?}"),
         };
-        tracing::warn!(member = self.target, address = %self.addresses, %reason, "a member refuses to speak");
+        tracing::warn!(member = self.target, address = %self.addresses, %reason, "a member refused the request");
         RPCError::Unreachable(Unreachable::new(&self.failed(reason)))
     }
 
@@ -118,7 +118,7 @@ impl Peer {
         // openraft drops this future when its time is up, and the task continues.
         let answer = call.await;
         self.under_way = None;
-        answer.unwrap_or_else(|_| Err(self.failed("the call was given up")))
+        answer.unwrap_or_else(|_| Err(self.failed("the call was abandoned")))
     }
 }
 
@@ -131,7 +131,7 @@ async fn call(
 ) -> Result<Answer, CallError> {
     let failed = |reason: String| CallError::new(target, &addresses, reason);
     let answer = tokio::time::timeout(CALL_TIMEOUT, transport.call(target, &addresses, bytes)).await;
-    let answer = answer.map_err(|_| failed(format!("not within {} s", CALL_TIMEOUT.as_secs())))??;
+    let answer = answer.map_err(|_| failed(format!("timed out after {} s", CALL_TIMEOUT.as_secs())))??;
     decode(&answer).map_err(failed)
 }
 

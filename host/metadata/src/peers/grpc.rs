@@ -135,7 +135,7 @@ impl PeerEndpoint {
 
     pub async fn answer(&self, request: http::Request<tonic::body::Body>) -> http::Response<tonic::body::Body> {
         if request.uri().path() != PEER_PATH {
-            return Status::unimplemented("members speak to each other here").into_http();
+            return Status::unimplemented("listening for other members").into_http();
         }
         let mut grpc = tonic::server::Grpc::new(Raw)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)

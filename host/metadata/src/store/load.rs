@@ -84,7 +84,7 @@ fn check_log(
         let what = format!("log entry {index}");
         let expected = loaded.last.map_or(0, |last| last.index + 1);
         if index != expected {
-            return Err(MetadataError::corrupt(path, format!("{what} stands where {expected} has to")));
+            return Err(MetadataError::corrupt(path, format!("found {what} where {expected} was expected")));
         }
         let id = match decode_entry(index, entry) {
             Ok(entry) => *entry.get_log_id(),
@@ -105,7 +105,7 @@ fn check_log(
             Err(cause) => return Err(unreadable(path, &what, &cause)),
         };
         if loaded.last.is_some_and(|last| id.leader_id < last.leader_id) {
-            return Err(MetadataError::corrupt(path, format!("{what} is of an older leader than the one before it")));
+            return Err(MetadataError::corrupt(path, format!("{what} has an older term than the entry before it")));
         }
         loaded.last = Some(id);
         loaded.log_bytes += entry.len() as u64;
@@ -195,7 +195,7 @@ fn check_format(txn: &ReadTransaction, path: &Path) -> Result<(), MetadataError>
 /// Refuses the file of another member: two members voting as one would elect two leaders.
 fn check_member(txn: &ReadTransaction, path: &Path, expected: MemberId) -> Result<(), MetadataError> {
     let sealed = read_sealed(txn, MEMBER_KEY).map_err(|cause| MetadataError::while_opening(path, cause))?;
-    let sealed = sealed.ok_or_else(|| MetadataError::corrupt(path, "it does not say whose it is"))?;
+    let sealed = sealed.ok_or_else(|| MetadataError::corrupt(path, "it has no member id"))?;
     let member = record::open(MEMBER_PLACE, &sealed).map_err(|cause| unreadable(path, "the member's id", &cause))?;
     let found = <[u8; 8]>::try_from(member).map(MemberId::from_le_bytes);
     let found = found.map_err(|_| MetadataError::corrupt(path, "the member's id is unreadable"))?;

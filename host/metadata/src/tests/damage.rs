@@ -68,12 +68,12 @@ fn change<K: redb::Key, T>(
 #[test]
 fn a_missing_or_changed_entry_is_named() {
     let cases: [(MetadataError, &str); 6] = [
-        (error_after(change(LOG, |log| log.remove(6).map(drop))), "log entry 7 stands where 6 has to"),
-        (error_after(change(LOG, |log| log.remove(5).map(drop))), "log entry 6 stands where 5 has to"),
+        (error_after(change(LOG, |log| log.remove(6).map(drop))), "log entry 7 where 6 was expected"),
+        (error_after(change(LOG, |log| log.remove(5).map(drop))), "log entry 6 where 5 was expected"),
         (error_after(change(SNAPSHOT, |pieces| pieces.remove((1, 0)).map(drop))), "0 of 1 pieces"),
         (error_after(change(META, |meta| meta.remove("snapshot").map(drop))), "purged that are in no snapshot"),
-        (error_after(change(META, |meta| meta.remove("purged").map(drop))), "log entry 5 stands where 0 has to"),
-        (error_after(change(META, |meta| meta.remove("member").map(drop))), "does not say whose it is"),
+        (error_after(change(META, |meta| meta.remove("purged").map(drop))), "log entry 5 where 0 was expected"),
+        (error_after(change(META, |meta| meta.remove("member").map(drop))), "has no member id"),
     ];
     for (error, expected) in cases {
         assert!(matches!(error, MetadataError::Corrupt { .. }), "{error}");

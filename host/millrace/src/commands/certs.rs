@@ -36,7 +36,8 @@ pub(crate) fn run(options: &Certs) -> Result<()> {
     let both = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     issue(options, "internal", &["millrace.internal".to_owned()], both)?;
     println_stdout(&format!(
-        "Certificates are in {0}/rest and {0}/internal, valid for {1} days. {0}/authorities can make others: keep it to yourself.",
+        "Certificates are in {0}/rest and {0}/internal, valid for {1} days. {0}/authorities can issue more: keep it \
+         private.",
         options.folder.display(),
         options.days
     ));

@@ -58,7 +58,7 @@ fn show(group: &GroupInfo) {
     match group.leader {
         Some(leader) => println_stdout(&format!("Member {leader} leads (term {}).", group.term)),
         None => println_stdout(&format!(
-            "No member leads, as member {} sees it: see that most of them run and reach each other.",
+            "Member {} sees no leader: check that a majority of members are running and can reach each other.",
             group.answered_by
         )),
     }

@@ -143,7 +143,7 @@ impl Session {
         let request = UpgradeRequest { jar_id: bundle, may_restart: Some(true), ..UpgradeRequest::default() };
         let outcome = upgrade::ask(&self.client, &job, &request).await?;
         if let Some(cause) = outcome.failure_cause {
-            anyhow::bail!("job {job} goes on with the old code: {}", cause.stack_trace);
+            anyhow::bail!("job {job} continues with the old code: {}", cause.stack_trace);
         }
         let successor = outcome.job_id.unwrap_or(job);
         self.job = Some(successor.clone());

@@ -32,7 +32,7 @@ pub(crate) async fn run(options: Login) -> Result<()> {
     args.token.clone_from(&found.token);
     let session = clusters::client(&args, &ClientOptions::default())?.session().await?;
     println_stdout(&format!(
-        "{name}: {} of the tenant {}. Commands speak to this cluster from now on.",
+        "{name}: {} of the tenant {}. Commands use this cluster from now on.",
         session.role, session.tenant
     ));
     known.clusters.insert(name.clone(), found);
@@ -60,12 +60,12 @@ fn ask_for_token() -> Result<String> {
         std::io::stderr().flush().context("cannot write to the terminal")?;
         let mut hidden = shown.clone();
         hidden.local_modes.remove(LocalModes::ECHO);
-        tcsetattr(&input, OptionalActions::Now, &hidden).context("cannot hide what is typed")?;
+        tcsetattr(&input, OptionalActions::Now, &hidden).context("cannot turn off terminal echo")?;
     }
     let mut token = String::new();
     let read = input.lock().read_line(&mut token);
     if let Some(shown) = &shown {
-        tcsetattr(&input, OptionalActions::Now, shown).context("cannot show again what is typed: `stty echo` does")?;
+        tcsetattr(&input, OptionalActions::Now, shown).context("cannot turn terminal echo back on: run `stty echo`")?;
         eprintln!();
     }
     read.context("cannot read the token")?;
@@ -82,6 +82,9 @@ pub(crate) fn forget(options: &Logout) -> Result<()> {
     }
     known.current.take_if(|current| *current == options.name);
     known.save()?;
-    println_stdout(&format!("{} is forgotten. Its token stays valid: `millrace token revoke` ends one.", options.name));
+    println_stdout(&format!(
+        "{} was removed. Its token stays valid: `millrace token revoke` revokes it.",
+        options.name
+    ));
     Ok(())
 }

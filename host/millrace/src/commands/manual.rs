@@ -20,7 +20,7 @@ pub(crate) fn completions(options: &Completions) -> Result<()> {
 pub(crate) fn man(options: &Man) -> Result<()> {
     let Some(folder) = &options.output else {
         let mut page = Vec::new();
-        Page::new(Cli::command()).render(&mut page).context("the page cannot be made")?;
+        Page::new(Cli::command()).render(&mut page).context("cannot generate the man page")?;
         return write(&page);
     };
     std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;

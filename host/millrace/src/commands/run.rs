@@ -44,7 +44,7 @@ pub(crate) async fn run(options: Run) -> Result<()> {
         if options.cluster.json {
             return print_json(&json!({ "jobid": job, "warnings": warnings }));
         }
-        println_stdout(&format!("Job {job} has been submitted. `millrace list` shows how it fares."));
+        println_stdout(&format!("Job {job} has been submitted. `millrace list` shows its status."));
         return Ok(());
     }
     if !options.cluster.json {

@@ -44,23 +44,23 @@ pub(crate) async fn run(options: Tenant) -> Result<()> {
         TenantAction::Add { name, cluster } => {
             client(&cluster)?.add_tenant(&name).await?;
             let hint = format!("`millrace token create --tenant {name} --role developer` makes its first token");
-            (cluster, format!("The tenant {name} is there. {hint}."))
+            (cluster, format!("The tenant {name} was added. {hint}."))
         }
         TenantAction::Quota { name, quotas, cluster } => {
             client(&cluster)?.set_quotas(&name, &quotas.into_iter().collect()).await?;
-            (cluster, format!("The quotas of {name} are changed. What runs is left alone."))
+            (cluster, format!("The quotas of {name} were changed. Running jobs are not affected."))
         }
         TenantAction::Remove { name, cluster } => {
             client(&cluster)?.remove_tenant(&name).await?;
-            (cluster, format!("The tenant {name} is gone, with its tokens."))
+            (cluster, format!("The tenant {name} and its tokens were removed."))
         }
         TenantAction::Allow { name, what, cluster } => {
             change_grants(&client(&cluster)?, &name, what, true).await?;
-            (cluster, format!("The code of {name} may reach that, from the next start of its jobs on."))
+            (cluster, format!("Access granted to {name}. It applies the next time each job starts."))
         }
         TenantAction::Forbid { name, what, cluster } => {
             change_grants(&client(&cluster)?, &name, what, false).await?;
-            (cluster, format!("The code of {name} reaches that no longer, from the next start of its jobs on."))
+            (cluster, format!("Access revoked from {name}. It applies the next time each job starts."))
         }
         TenantAction::Usage { name, cluster } => {
             let client = client(&cluster)?;

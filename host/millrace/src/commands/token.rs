@@ -37,7 +37,7 @@ pub(crate) async fn run(options: Token) -> Result<()> {
         TokenAction::Revoke { id, cluster } => {
             client(&cluster)?.revoke_token(&id).await?;
             if !cluster.json {
-                println_stdout(&format!("The token {id} is refused from now on."));
+                println_stdout(&format!("The token {id} was revoked."));
             }
         }
     }

@@ -71,7 +71,7 @@ fn replaced(job: &str, outcome: &UpgradeOutcome, json: bool) -> Result<()> {
     }
     println_stdout(&format!("The code could not be replaced at a barrier: {reason}."));
     println_stdout(&format!("Job {job} was stopped with the savepoint {location},"));
-    println_stdout(&format!("and job {successor} goes on from it with the new code (by savepoint and restart)."));
+    println_stdout(&format!("and job {successor} resumes from it with the new code (by savepoint and restart)."));
     Ok(())
 }
 

@@ -89,7 +89,8 @@ impl Configuration {
         let is_plain = token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         ensure!(
             token.len() >= ADMIN_TOKEN_LENGTH_MIN && is_plain,
-            "{ADMIN_TOKEN} needs {ADMIN_TOKEN_LENGTH_MIN} or more letters and digits: `openssl rand -hex 32` makes some"
+            "{ADMIN_TOKEN} needs {ADMIN_TOKEN_LENGTH_MIN} or more letters and digits: `openssl rand -hex 32` \
+             generates such a token"
         );
         Ok(Some(AdminToken::new(token)))
     }
@@ -119,7 +120,7 @@ impl Configuration {
             role_claim: self.text(OIDC_ROLE).to_owned(),
             roles: stated.map(role).collect::<Result<_>>()?,
         };
-        Oidc::new(options).context("the identity provider cannot be asked over TLS").map(Some)
+        Oidc::new(options).context("cannot set up TLS for the identity provider").map(Some)
     }
 
     /// Returns the file of the audit log.

@@ -45,7 +45,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         };
         let submitting = dispatcher.clone();
         let submission = async move { submit(&submitting, &file, Bytes::from(bytes), request).await };
-        let job = dispatcher.spawn(submission).await.context("the submission was lost")??;
+        let job = dispatcher.spawn(submission).await.context("the submission was aborted")??;
         println_stdout(&format!("Job {job} has been submitted."));
         let (ending, ended) = tokio::sync::oneshot::channel();
         let watched = dispatcher.clone();

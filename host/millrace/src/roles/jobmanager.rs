@@ -34,7 +34,7 @@ pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
         let note = supervisor.and_then(|supervisor| {
             let noted = supervisor.note_this_process(core.job_manager.group().status().member);
             let warning =
-                |error: &std::io::Error| tracing::warn!(%error, "if this process dies nobody starts another one");
+                |error: &std::io::Error| tracing::warn!(%error, "this process will not be restarted if it dies");
             noted.inspect_err(warning).ok()
         });
         announce(&server, control);

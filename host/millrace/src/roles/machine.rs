@@ -43,7 +43,7 @@ pub(crate) fn job_managers(configuration: &Configuration) -> Result<Vec<String>>
 /// Resolves `HOST:PORT` to its first address.
 pub(crate) fn resolve(address: &str) -> Result<SocketAddr> {
     let found = address.to_socket_addrs().with_context(|| format!("cannot listen on {address}"))?.next();
-    found.with_context(|| format!("{address} stands for no address"))
+    found.with_context(|| format!("{address} does not resolve to an address"))
 }
 
 /// Returns the number of processors that this process may use.
@@ -56,7 +56,8 @@ pub(crate) fn slots(configuration: &Configuration) -> Result<u32> {
     let stated = configuration.count(config::SLOTS)?;
     if stated > SLOTS_PER_TASK_MANAGER_MAX {
         bail!(
-            "{} is {stated}, and a TaskManager has at most {SLOTS_PER_TASK_MANAGER_MAX} slots: start several TaskManagers",
+            "{} is {stated}, but a TaskManager has at most {SLOTS_PER_TASK_MANAGER_MAX} slots: start several \
+             TaskManagers",
             config::SLOTS
         );
     }

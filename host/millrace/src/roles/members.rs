@@ -89,7 +89,8 @@ pub(crate) fn rpc_addresses(configuration: &Configuration) -> Result<Vec<String>
 fn parse_peers(text: &str, rest_port: &str) -> Result<BTreeMap<MemberId, MemberAddresses>> {
     let mut peers = BTreeMap::new();
     for peer in text.split(',').map(str::trim).filter(|peer| !peer.is_empty()) {
-        let wrong = || format!("\"{peer}\" is no member: write ID=HOST:RPC_PORT or ID=HOST:RPC_PORT:REST_PORT");
+        let wrong =
+            || format!("\"{peer}\" is not a valid member: write ID=HOST:RPC_PORT or ID=HOST:RPC_PORT:REST_PORT");
         let (id, address) = peer.split_once('=').with_context(wrong)?;
         let id: MemberId = id.trim().parse().ok().filter(|id| *id > 0).with_context(wrong)?;
         let addresses = parse_addresses(address.trim(), rest_port).with_context(wrong)?;

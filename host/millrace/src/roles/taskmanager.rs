@@ -66,7 +66,7 @@ fn end_with(parent: u32) -> Result<()> {
     set_parent_process_death_signal(Some(Signal::TERM)).context("--end-with")?;
     // The parent may have exited before that.
     let present = getppid().and_then(|pid| u32::try_from(pid.as_raw_pid()).ok());
-    ensure!(present == Some(parent), "--end-with {parent}: this process was not started by that one, or it has ended");
+    ensure!(present == Some(parent), "--end-with {parent}: that process is not the parent of this one, or has exited");
     Ok(())
 }
 

@@ -103,7 +103,7 @@ impl ControlClient {
                 Ok(Some(FromJobManager::NotLeader { leader })) => {
                     Err(ControlError::NotLeader { address: options.jobmanager.clone(), leader })
                 }
-                Ok(Some(_)) => Err(unreachable("it spoke before it welcomed this TaskManager".to_owned())),
+                Ok(Some(_)) => Err(unreachable("it sent a message before completing the handshake".to_owned())),
                 Ok(None) => Err(unreachable("it closed the connection at once".to_owned())),
                 Err(status) => Err(unreachable(describe(&status))),
             }

@@ -32,7 +32,7 @@ pub enum ControlError {
     #[error("the connection to the JobManager has ended: {reason}")]
     Closed { reason: String },
     /// The JobManager was silent for too long.
-    #[error("the JobManager was not heard of for {} ms", waited.as_millis())]
+    #[error("no message from the JobManager for {} ms", waited.as_millis())]
     Silent { waited: Duration },
 }
 

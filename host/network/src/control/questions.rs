@@ -25,7 +25,7 @@ impl Questions {
         let mut waiters = self.lock();
         waiters.retain(|_, waiter| !waiter.is_closed());
         if waiters.len() >= QUESTIONS_MAX {
-            return Err(format!("{QUESTIONS_MAX} questions to it are under way: try again later"));
+            return Err(format!("{QUESTIONS_MAX} requests to it are in progress: try again later"));
         }
         waiters.insert(request, answer);
         Ok((request, answered))

@@ -158,7 +158,8 @@ impl Service<tonic::Request<ComponentRequest>> for FetchComponent {
         let shared = Arc::clone(&self.0);
         Box::pin(async move {
             let ComponentRequest { tenant, digest } = request.into_inner();
-            let leader = shared.handler.leader().map_err(|_| Status::unavailable("this JobManager does not lead"))?;
+            let leader =
+                shared.handler.leader().map_err(|_| Status::unavailable("this JobManager is not the leader"))?;
             let found = leader.component(&tenant, &digest).await;
             let mut rest = found.map_err(|failure| Status::not_found(failure.to_string()))?;
             let mut chunks = Vec::with_capacity(rest.len().div_ceil(CHUNK_BYTES));

@@ -100,16 +100,16 @@ async fn hello(shared: &Shared, incoming: &mut Streaming<FromTaskManager>) -> Re
         }
         Ok(Ok(Some(_))) => {
             shared.refuse("no-hello");
-            Err("its first message does not say who it is".to_owned())
+            Err("its first message does not identify it".to_owned())
         }
-        Ok(Ok(None)) => Err("it left without a word".to_owned()),
+        Ok(Ok(None)) => Err("it disconnected before sending a message".to_owned()),
         Ok(Err(status)) => {
             shared.refuse("malformed");
             Err(describe(&status))
         }
         Err(_) => {
             shared.refuse("handshake-timeout");
-            Err("it did not say in time who it is".to_owned())
+            Err("it did not identify itself in time".to_owned())
         }
     }
 }
@@ -139,7 +139,7 @@ async fn serve(
                 continue;
             }
             () = tokio::time::sleep_until(silent_at) => {
-                return format!("it was not heard of for {} ms", timeout.as_millis());
+                return format!("it sent no message for {} ms", timeout.as_millis());
             }
             message = incoming.message() => message,
         };
@@ -172,7 +172,7 @@ async fn handle(
     match message {
         FromTaskManager::Hello { .. } => {
             shared.refuse("second-hello");
-            Err("it said twice who it is".to_owned())
+            Err("it identified itself twice".to_owned())
         }
         FromTaskManager::Log { request, text } => {
             if !link.log_answered(request, text) {

@@ -55,7 +55,7 @@ pub(crate) async fn accept(shared: Arc<Shared>, exchange: Exchange, listener: Tc
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot take a connection of another TaskManager in");
+                tracing::warn!(%error, "cannot accept a connection from another TaskManager");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -135,7 +135,7 @@ async fn reply(stream: &mut Stream, reply: &HelloReply) -> Result<(), Fault> {
 fn check_hello(shared: &Shared, hello: Hello) -> Result<(String, Counted), Fault> {
     if hello.receiver != shared.id.0 {
         let text = format!(
-            "this is TaskManager {}, not {}: that one has ended and its address was given away; deploy again with the \
+            "this is TaskManager {}, not {}: that one has ended and its address was reused; deploy again with the \
              TaskManagers that are registered now",
             shared.id, hello.receiver
         );
@@ -145,7 +145,7 @@ fn check_hello(shared: &Shared, hello: Hello) -> Result<(String, Counted), Fault
     match shared.gauges.connections.count_up_to(max) {
         Some(counted) => Ok((hello.sender, counted)),
         None => {
-            let text = format!("this TaskManager has {max} connections, and takes no more");
+            let text = format!("this TaskManager has {max} connections, which is the limit");
             Err(Fault::refused(Refusal::TooManyConnections, text))
         }
     }

@@ -121,7 +121,7 @@ impl Incoming {
         let mut handles = 0..u32::MAX;
         while let Some(header) = reader.header().await? {
             if self.queue.len() > ANSWERS_MAX {
-                return Err(Fault::refused(Refusal::UnreadAnswers, "the other side does not read what it is told"));
+                return Err(Fault::refused(Refusal::UnreadAnswers, "the peer is not reading from the connection"));
             }
             if header.kind == FrameKind::Batch {
                 self.batch(&mut reader, header).await?;
@@ -149,7 +149,7 @@ impl Incoming {
     fn open(self: &Arc<Self>, handle: u32, id: ChannelId) {
         let Some(counted) = self.shared.gauges.channels_in.count_up_to(CHANNELS_MAX) else {
             self.shared.refusals.count(Refusal::TooManyChannels);
-            let reason = format!("this TaskManager has {CHANNELS_MAX} channels from others, and takes no more");
+            let reason = format!("this TaskManager has {CHANNELS_MAX} channels from others, which is the limit");
             self.lock().insert(handle, Channel { stage: Stage::Closed, _keeper: None, _counted: None });
             return self.queue.push(Frame::Refused { handle, reason }, None);
         };

@@ -92,7 +92,8 @@ impl RemoteLink {
         }
         if item.byte_len() > BATCH_FRAME_BYTES_MAX as usize {
             let len = item.byte_len();
-            let cause = Cause::of(&format!("a batch of {len} bytes; a frame carries {BATCH_FRAME_BYTES_MAX}"));
+            let cause =
+                Cause::of(&format!("a batch of {len} bytes exceeds the frame limit of {BATCH_FRAME_BYTES_MAX}"));
             self.grants.close(cause.clone());
             return Err(cause);
         }
@@ -213,7 +214,7 @@ impl Outgoing {
             return Err(Fault::refused(Refusal::UnknownHandle, format!("no channel has the handle {}", header.handle)));
         };
         if channel.they_are_done {
-            return Err(Fault::refused(Refusal::SaidTwice, "something follows the last word of a channel"));
+            return Err(Fault::refused(Refusal::SaidTwice, "a frame arrived after the channel's final frame"));
         }
         match frame {
             Frame::Opened { .. } => match channel.opening.take() {

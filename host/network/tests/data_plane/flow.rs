@@ -159,7 +159,7 @@ async fn what_no_frame_carries_is_refused_where_it_is_sent() {
     let item = Item::Batch(builder.finish_view());
     let credit = with_timeout(senders[0].reserve(item.byte_len())).await;
     let error = senders[0].send(credit, item).unwrap_err().to_string();
-    assert!(error.contains("a frame carries"), "{error}");
+    assert!(error.contains("exceeds the frame limit"), "{error}");
     drop(senders);
     assert!(with_timeout(gate.recv()).await.is_err());
     drop(gate);

@@ -98,7 +98,7 @@ async fn connections_are_limited() {
     let b = Node::with("b", BUDGET_BYTES, Duration::from_secs(30), |options| options.connections_max = 1);
     let raw = Raw::accepted(&b, "b").await;
     let error = with_timeout(a.plane.connect(&id("b"), b.plane.address(), &[channel(0, 0)])).await.unwrap_err();
-    assert!(error.to_string().contains("takes no more"), "{error}");
+    assert!(error.to_string().contains("which is the limit"), "{error}");
     b.wait_refused("too-many-connections", 1).await;
     drop(raw);
     eventually("the place is free", || b.plane.figures().connections == 0).await;

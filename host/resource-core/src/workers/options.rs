@@ -38,7 +38,7 @@ pub const WORKER_OPTIONS: [WorkerOption; 7] = [
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WorkerOptionError {
-    #[error("\"{0}\" is no option of native mode")]
+    #[error("\"{0}\" is not an option of native mode")]
     Unknown(String),
     #[error("the option {key} is \"{value}\": {what}")]
     Invalid {

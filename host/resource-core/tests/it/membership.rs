@@ -30,7 +30,7 @@ fn a_silent_task_manager_is_lost_and_its_jobs_hear_of_it() {
             _ => None,
         })
         .collect();
-    let reason = "it was not heard of for 3000 ms";
+    let reason = "it sent no message for 3000 ms";
     assert_eq!(notified, [(job(1), &tm("a"), reason), (job(2), &tm("a"), reason)]);
     // The first job gets the remaining slot.
     assert_eq!(requests(&commands), [(slot("b", 0), grant(3), job(1))]);

@@ -58,7 +58,7 @@ impl Hub {
         look: impl FnOnce(Topic, watch::Sender<Picture>),
     ) -> Result<EventStream, RestError> {
         let Ok(permit) = self.streams.clone().try_acquire_owned() else {
-            let text = format!("{STREAMS_MAX} streams of events are open, which is the most: close some pages");
+            let text = format!("{STREAMS_MAX} event streams are open, which is the limit: close some pages");
             return Err(RestError::new(StatusCode::SERVICE_UNAVAILABLE, text));
         };
         let mut topics = self.lock();

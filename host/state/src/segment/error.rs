@@ -32,7 +32,7 @@ pub enum SegmentFault {
         len: u64,
     },
     /// It is not a state segment.
-    #[error("its {part} at offset {offset} does not begin as one of a state segment does")]
+    #[error("its {part} at offset {offset} has the wrong magic number")]
     Magic {
         part: &'static str,
         /// Offset of the part.
@@ -64,7 +64,7 @@ pub enum SegmentFault {
         reason: &'static str,
     },
     /// It belongs to an operator with another number of key groups.
-    #[error("it has {found} key groups, and the operator has {expected}")]
+    #[error("it has {found} key groups, but the operator has {expected}")]
     MaxParallelism {
         /// Its max parallelism.
         found: u32,

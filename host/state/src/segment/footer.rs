@@ -95,7 +95,7 @@ impl Footer {
         check_version(version)?;
         let malformed = |reason| SegmentFault::Malformed { part: "trailer", offset: at, reason };
         if footer_len > FOOTER_BYTES_MAX {
-            return Err(malformed("the footer is longer than any"));
+            return Err(malformed("the footer exceeds the maximum length"));
         }
         if offset < HEADER_BYTES || offset.checked_add(footer_len) != Some(at) {
             return Err(malformed("the footer does not end where the trailer begins"));
@@ -134,7 +134,7 @@ impl Footer {
             blocks.push(Block { section, offset, len, entries, checksum });
         }
         if !rest.bytes.is_empty() {
-            return Err(rest.malformed("it has bytes too many"));
+            return Err(rest.malformed("it has trailing bytes"));
         }
         Ok(Self { max_parallelism, base, states, blocks })
     }
@@ -158,11 +158,11 @@ impl Footer {
                 return malformed("a block belongs to no key group");
             }
             if block.offset != end || block.entries == 0 {
-                return malformed("its blocks do not lie back to back");
+                return malformed("its blocks are not contiguous");
             }
             end += u64::from(block.len);
         }
-        if end == offset { Ok(()) } else { malformed("its blocks do not end where it begins") }
+        if end == offset { Ok(()) } else { malformed("its blocks do not end where the footer begins") }
     }
 }
 

@@ -74,7 +74,7 @@ fn errors_say_what_is_damaged_and_where() {
     assert!(
         block.starts_with("operator \"op\": the state segment within the metadata: the block at offset 12 is damaged")
     );
-    assert!(damaged(0).contains("its header at offset 0 does not begin"));
+    assert!(damaged(0).contains("its header at offset 0 has the wrong magic"));
     assert!(damaged(8).contains("it has the version 0"));
     assert!(damaged(bytes.len() - 1).contains("its trailer at offset"));
     assert!(damaged(bytes.len() - 40).contains("the footer at offset"));

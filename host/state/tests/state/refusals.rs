@@ -45,8 +45,8 @@ fn keys_of_other_subtasks_are_refused_by_every_call() {
     assert!(get == put && put == scan);
     let group = key_group_for_key(&foreign, MAX_PARALLELISM).0;
     let message = format!(
-        "state \"s\" of operator \"op\": the key 0x{:02x} is of key group {group}, and this subtask has the key groups \
-         0 to 63",
+        "state \"s\" of operator \"op\": the key 0x{:02x} belongs to key group {group}, but this subtask has the \
+         key groups 0 to 63",
         foreign[0]
     );
     assert_eq!(get.to_string(), message);

@@ -110,7 +110,7 @@ fn a_state_that_nobody_opens_is_carried_on() {
         let other = backend.open_segment([descriptor("s", "text")]).unwrap_err();
         assert_eq!(
             other.to_string(),
-            "the state \"s\" of operator \"op\" holds values of the type \"u64\", and open returned the type \"text\""
+            "the state \"s\" of operator \"op\" holds values of the type \"u64\", but open returned the type \"text\""
         );
     }
 }

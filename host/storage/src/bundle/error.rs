@@ -6,7 +6,7 @@ use crate::manifest::ManifestError;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BundleError {
-    #[error("the bundle has {}, where {} are allowed", format_bytes(*actual), format_bytes(*limit))]
+    #[error("the bundle has {}, but the limit is {}", format_bytes(*actual), format_bytes(*limit))]
     BundleTooLarge {
         /// Its size, in bytes.
         actual: u64,
@@ -19,7 +19,7 @@ pub enum BundleError {
     NotABundle,
     #[error("the bundle is a broken zip: {0}; make it again with `millrace build`")]
     BrokenZip(String),
-    #[error("the bundle has {actual} files and folders, where {limit} are allowed")]
+    #[error("the bundle has {actual} files and folders, but the limit is {limit}")]
     TooManyEntries {
         /// Number of files and folders.
         actual: usize,
@@ -32,7 +32,7 @@ pub enum BundleError {
         /// What is wrong with it, such as "is empty".
         reason: String,
     },
-    #[error("the bundle has two entries {path:?}: which one is meant cannot be told")]
+    #[error("the bundle has two entries {path:?}: paths must be unique")]
     DuplicatePath { path: String },
     /// An entry is neither a plain file nor a folder.
     #[error("the bundle's entry {path:?} is {what}: only plain files, stored or deflated, are allowed")]

@@ -113,12 +113,12 @@ impl CheckpointStoreError {
     pub fn remedy(&self) -> Option<&'static str> {
         Some(match self {
             Self::Folder { folder, .. } if StorageLocation::is_s3_text(folder) => {
-                "write s3://bucket/prefix, and see to the options s3.* and the credentials of every process"
+                "write s3://bucket/prefix, and check the options s3.* and the credentials of every process"
             }
             Self::Folder { .. } => "give an absolute path of a folder that the user of every process may write",
             Self::Taken { .. } => {
-                "a process that counts as lost wrote it, or two clusters share the folder: give each one of its own; \
-                 the next checkpoint has other names"
+                "a process that was declared lost wrote it, or two clusters share the folder: give each its own \
+                 folder; the next checkpoint uses new file names"
             }
             Self::BadPath { .. } => "the metadata names a file that no process would write: use another checkpoint",
             Self::Full { .. } => "free space, or put the checkpoints on another file system",
@@ -144,7 +144,7 @@ impl CheckpointStoreError {
                 "check the file system and its permissions"
             }
             Self::Scratch { .. } => {
-                "free space below data.dir, which takes the largest files of the state while a task is restored"
+                "free space below data.dir, which holds the largest files of the state while a task is restored"
             }
             Self::Closed => return None,
         })

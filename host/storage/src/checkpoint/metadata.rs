@@ -40,7 +40,7 @@ pub fn encode(payload: Bytes) -> [Bytes; 3] {
 /// Checks whether a file of that length is worth reading.
 pub fn check_length(bytes: u64) -> Result<(), String> {
     if bytes > FILE_BYTES_MAX {
-        return Err(format!("it has {bytes} bytes, and a checkpoint's metadata at most {FILE_BYTES_MAX}"));
+        return Err(format!("it has {bytes} bytes, but the limit for checkpoint metadata is {FILE_BYTES_MAX}"));
     }
     Ok(())
 }
@@ -48,19 +48,19 @@ pub fn check_length(bytes: u64) -> Result<(), String> {
 /// Returns the payload of an intact file, or what is wrong with the file.
 pub fn decode(file: &Bytes) -> Result<Bytes, String> {
     if !file.starts_with(&MAGIC) {
-        return Err("it does not begin as the metadata of a checkpoint does".to_owned());
+        return Err("it does not start with the header of checkpoint metadata".to_owned());
     }
     let number = |at: usize| Some(u64::from_le_bytes(file.get(at..at.checked_add(8)?)?.try_into().ok()?));
     let short = || format!("it ends after {} bytes", file.len());
     let version = u32::from_le_bytes(file.get(4..8).and_then(|bytes| bytes.try_into().ok()).ok_or_else(short)?);
     if !(VERSION_MIN..=VERSION).contains(&version) {
-        return Err(format!("its version is {version}, and versions {VERSION_MIN} to {VERSION} are read here"));
+        return Err(format!("its version is {version}, but only versions {VERSION_MIN} to {VERSION} are supported"));
     }
     let length = number(8).and_then(|length| usize::try_from(length).ok()).ok_or_else(short)?;
     let end = HEAD_BYTES.saturating_add(length);
     let checksum = number(end).ok_or_else(short)?;
     if file.len() != end + TAIL_BYTES {
-        return Err(format!("{} bytes follow its end", file.len() - end - TAIL_BYTES));
+        return Err(format!("it has {} trailing bytes", file.len() - end - TAIL_BYTES));
     }
     let found = xxh3_64(&file[..end]);
     if found != checksum {

@@ -98,7 +98,7 @@ impl RangedFile {
     pub fn read_at(&self, offset: u64, out: &mut [u8]) -> Result<(), CheckpointStoreError> {
         let end = offset.checked_add(out.len() as u64);
         if end.is_none_or(|end| end > self.bytes) {
-            let what = format!("{} bytes from {offset} on were asked for, and it has {}", out.len(), self.bytes);
+            let what = format!("{} bytes at offset {offset} were requested, but it has {}", out.len(), self.bytes);
             return Err(CheckpointStoreError::read_io(&self.name, io::Error::new(io::ErrorKind::InvalidInput, what)));
         }
         match &self.content {
@@ -120,7 +120,7 @@ pub fn check_length(name: &str, expected: u64, found: u64) -> Result<(), Checkpo
     if found == expected {
         return Ok(());
     }
-    let reason = format!("it has {found} bytes, and {expected} were written");
+    let reason = format!("it has {found} bytes, but {expected} were written");
     Err(CheckpointStoreError::Damaged { path: name.to_owned(), reason })
 }
 

@@ -181,7 +181,7 @@ impl Drop for Upload {
             runtime.spawn(async move {
                 if let Err(error) = upload.abort().await {
                     // It takes space until a rule of the bucket ends it, and has no name.
-                    tracing::debug!(%location, %error, "an unfinished upload could not be given up");
+                    tracing::debug!(%location, %error, "an unfinished upload could not be aborted");
                 }
             });
         }

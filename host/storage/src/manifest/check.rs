@@ -27,7 +27,7 @@ impl Manifest {
             check_parallelism("application.parallelism", parallelism)?;
         }
         if self.components.len() > COMPONENTS_MAX {
-            let reason = format!("{} components, where {COMPONENTS_MAX} are allowed", self.components.len());
+            let reason = format!("{} components, but the limit is {COMPONENTS_MAX}", self.components.len());
             return Err(ManifestError::invalid("components", reason));
         }
         let mut paths = BTreeMap::new();
@@ -65,7 +65,7 @@ impl Manifest {
         for (key, list) in lists {
             let key = format!("capabilities.{key}");
             if list.len() > CAPABILITIES_MAX {
-                let reason = format!("{} entries, where {CAPABILITIES_MAX} are allowed", list.len());
+                let reason = format!("{} entries, but the limit is {CAPABILITIES_MAX}", list.len());
                 return Err(ManifestError::invalid(key, reason));
             }
             let bad = |c: char| c.is_control() || c.is_whitespace() || c == '=';
@@ -129,7 +129,7 @@ fn check_component(name: &str, component: &ComponentSpec) -> Result<(), Manifest
     if component.runtime.is_some() && component.files.is_empty() {
         return Err(ManifestError::invalid(
             key("files"),
-            "it is missing: a runtime runs the application in these files",
+            "it is missing: list the application's files for the runtime to run",
         ));
     }
     Ok(())

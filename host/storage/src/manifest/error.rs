@@ -5,7 +5,7 @@ pub enum ManifestError {
     /// It is not TOML, lacks a key, or has one that is not known; the text says where.
     #[error("millrace.toml cannot be read: {0}")]
     Syntax(String),
-    #[error("millrace.toml has {actual} bytes, where {limit} are allowed")]
+    #[error("millrace.toml has {actual} bytes, but the limit is {limit}")]
     TooLarge {
         /// Its size, in bytes.
         actual: usize,

@@ -111,7 +111,7 @@ impl Manifest {
         let Some(graph) = &self.graph else { return Ok(None) };
         for (key, count) in [("graph.nodes", graph.nodes.len()), ("graph.edges", graph.edges.len())] {
             if count > GRAPH_PARTS_MAX {
-                return Err(ManifestError::invalid(key, format!("{count}, where {GRAPH_PARTS_MAX} are allowed")));
+                return Err(ManifestError::invalid(key, format!("{count}, but the limit is {GRAPH_PARTS_MAX}")));
             }
         }
         let nodes = graph.nodes.iter().map(|(uid, node)| self.node(uid, node)).collect::<Result<_, _>>()?;

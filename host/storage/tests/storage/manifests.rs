@@ -105,7 +105,7 @@ fn what_is_wrong_is_named() {
         ("[components.splitter]", "[components.\"split ter\"]", "a component's name has 1 to 64 ASCII letters"),
         ("\"512 MiB\"", "\"many\"", "\"many\" is not an amount of memory"),
         ("\"512 MiB\"", "\"5 gb\"", "is more than 4 GiB"),
-        ("\"2 s\"", "\"0 s\"", "is no time at all"),
+        ("\"2 s\"", "\"0 s\"", "is zero"),
         ("\"2 s\"", "\"2 h\"", "is more than 1 h"),
         ("[\"cargo\", \"build\", \"--release\"]", "[]", "components.main.build: it names no program"),
         ("\"HOME\"", "\"A=B\"", "capabilities.env: \"A=B\" is empty or has"),
@@ -140,7 +140,7 @@ fn a_graph_or_an_entry_is_needed() {
 #[test]
 fn a_huge_or_deep_manifest_is_refused() {
     let huge = format!("{FULL}#{}", "x".repeat(300_000));
-    assert!(Manifest::parse(&huge).unwrap_err().to_string().contains("where 262144 are allowed"));
+    assert!(Manifest::parse(&huge).unwrap_err().to_string().contains("the limit is 262144"));
     let deep = format!("{FULL}\nx = {}{}", "[".repeat(50_000), "]".repeat(50_000));
     assert!(Manifest::parse(&deep).is_err());
     let deep = format!("x{} = 1", ".x".repeat(100_000));

@@ -218,7 +218,7 @@ impl OperatorHost for SegmentHost {
             let failure = Failure::new(FailureKind::Contract, error.to_string());
             self.refuse(
                 Some(node),
-                failure.with_remedy("count under a few fixed names, and send what is more as records"),
+                failure.with_remedy("use a few fixed accumulator names, and emit other data as records"),
             )
         })
     }

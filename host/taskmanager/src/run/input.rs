@@ -258,7 +258,7 @@ impl TaskBody for InputTask<'_> {
         if let Some(open) = intake.unfinished.as_ref().map(|open| open.barrier.checkpoint) {
             intake.end_capture(operators.snapshots).await?;
             intake.gate.abandon_capture(open);
-            intake.give_up_capture(operators.snapshots, "a newer one has come").await?;
+            intake.give_up_capture(operators.snapshots, "a newer checkpoint has started").await?;
         }
         let extras = SnapshotExtras { begun: intake.alignments.taken(barrier.checkpoint), unaligned, reader: None };
         if in_flight.is_empty() {
@@ -334,7 +334,7 @@ impl Intake {
     /// Hands over a snapshot that cannot be completed, since the state changes in it must not be lost.
     async fn give_up_capture(&mut self, snapshots: &Snapshots, why: &str) -> Result<(), TaskError> {
         let Some(mut snapshot) = self.unfinished.take() else { return Ok(()) };
-        let message = format!("checkpoint {} was given up: {why}", snapshot.barrier.checkpoint);
+        let message = format!("checkpoint {} was abandoned: {why}", snapshot.barrier.checkpoint);
         snapshot.refused = Some(Failure::new(FailureKind::Checkpoint, message));
         snapshots.submit_snapshot(snapshot).await
     }

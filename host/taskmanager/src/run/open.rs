@@ -146,7 +146,7 @@ impl Opener<'_> {
             let senders = match (data, address) {
                 _ if peer == here => exchange.connect(&ids).await?,
                 (Some(data), Some(address)) => data.connect(peer, address, &ids).await?,
-                _ => return Err(TaskError::from(broken(format!("no way leads to TaskManager {peer}")))),
+                _ => return Err(TaskError::from(broken(format!("there is no route to TaskManager {peer}")))),
             };
             Ok(positions.into_iter().zip(senders))
         });
@@ -246,7 +246,9 @@ impl Opener<'_> {
 
     fn node(&self, id: NodeId) -> Result<&StreamNode, Failure> {
         let found = self.task.vertex.nodes.iter().find(|(node, _)| *node == id);
-        found.map(|(_, node)| node).ok_or_else(|| broken(format!("a segment has node {id}, which the vertex has not")))
+        found
+            .map(|(_, node)| node)
+            .ok_or_else(|| broken(format!("a segment has node {id}, which is not in the vertex")))
     }
 
     async fn open_segment(
@@ -259,7 +261,7 @@ impl Opener<'_> {
             return self.open_guest(component, segment, outlet, restored).await;
         }
         let &[id] = segment.nodes.as_slice() else {
-            return Err(broken("a segment without a component has other than one operator").into());
+            return Err(broken("a segment without a component must have exactly one operator").into());
         };
         let node = self.node(id)?;
         let opened = match &node.kind {
@@ -280,7 +282,7 @@ impl Opener<'_> {
             NodeKind::NativeOperator(connector) => return self.open_operator(id, node, connector, outlet).await,
             NodeKind::NativeSink(connector) => self.open_sink(id, node, connector).await,
             NodeKind::Source(_) | NodeKind::Operator(_) => {
-                return Err(broken(format!("node {id} is a guest's and its segment names no component")).into());
+                return Err(broken(format!("node {id} is a guest operator, but its segment names no component")).into());
             }
         };
         opened.map_err(|error| Failure::from(error).in_operator(&node.name).into())

@@ -293,7 +293,7 @@ impl Outlet {
 }
 
 fn no_edge(node: NodeId, port: u32) -> Failure {
-    let message = format!("emitted to port {port} of node {node}, which no edge leads out of");
+    let message = format!("emitted to port {port} of node {node}, which has no outgoing edge");
     Failure::new(FailureKind::Contract, message).with_remedy(
         "emit only to ports that the graph has edges for, and not to those whose edges stay inside of the instance; \
          with an SDK, build the component with a current one",

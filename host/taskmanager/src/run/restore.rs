@@ -108,7 +108,7 @@ pub(crate) async fn restore(
         state,
     };
     let restoring = tokio::task::spawn_blocking(move || restorer.restore_all(found));
-    let lost = |error| Failure::new(FailureKind::Internal, format!("restoring state was given up: {error}"));
+    let lost = |error| Failure::new(FailureKind::Internal, format!("restoring state was aborted: {error}"));
     restoring.await.unwrap_or_else(|error| Err(lost(error)))
 }
 

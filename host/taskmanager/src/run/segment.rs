@@ -120,7 +120,7 @@ impl Segment {
                 Ok((polled.offset, status))
             }
             Self::Source(source) => source.read(split).await,
-            Self::Async(_) | Self::Sink(_) => Err(not_meant("an operator that is no source was read")),
+            Self::Async(_) | Self::Sink(_) => Err(not_meant("an operator that is not a source was read")),
         }
     }
 

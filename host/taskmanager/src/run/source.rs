@@ -327,5 +327,5 @@ fn queue_of(kind: Option<&NodeKind>) -> SplitQueue {
 }
 
 fn gone() -> TaskError {
-    Failure::new(FailureKind::Internal, "the source asked for splits, and nobody is there to give them").into()
+    Failure::new(FailureKind::Internal, "the source requested splits, but no split assigner is available").into()
 }

@@ -228,7 +228,7 @@ fn check(task: &TaskDeployment) -> Result<(), Failure> {
     let fits = task.attempt.subtask < vertex.parallelism && vertex.parallelism <= vertex.max_parallelism;
     if !fits || task.attempt.vertex != vertex.id {
         let message = format!(
-            "subtask {} of a vertex of parallelism {} and {} key groups cannot be",
+            "subtask {} is invalid for a vertex with parallelism {} and {} key groups",
             task.attempt.subtask, vertex.parallelism, vertex.max_parallelism
         );
         return Err(Failure::new(FailureKind::Internal, message));
@@ -256,7 +256,7 @@ fn check_peers(task: &TaskDeployment, environment: &TaskEnvironment) -> Result<(
             return Ok(());
         };
         (
-            format!("the task sends records to TaskManager {peer}, which has not told where it takes any"),
+            format!("the task sends records to TaskManager {peer}, which has not announced a data address"),
             "start that TaskManager with an address for records, and run the job again",
         )
     };

@@ -105,7 +105,7 @@ impl Uploads {
         if taken {
             return Ok(());
         }
-        let gone = Failure::new(FailureKind::Internal, "nobody is there to write the task's part of a checkpoint");
+        let gone = Failure::new(FailureKind::Internal, "no writer is available for the task's part of a checkpoint");
         Err(self.shared.guest_failed(gone))
     }
 
@@ -214,7 +214,7 @@ impl Worker {
             Some((uid, files)) => {
                 let count = files.unwritten.len();
                 let message = format!("the changes of \"{uid}\" could not be written in {count} checkpoints");
-                Err(Failure::new(FailureKind::Checkpoint, message).with_remedy("see to the checkpoint folder's disk"))
+                Err(Failure::new(FailureKind::Checkpoint, message).with_remedy("check the checkpoint folder's disk"))
             }
         }
     }

@@ -12,7 +12,7 @@ pub enum FrameError {
         kind: u8,
     },
     /// A flag that does not exist, or not for this kind, or nonzero bytes that should be zero.
-    #[error("a frame of the kind {kind:?} has the flags {flags:#04x} and {zeros:#06x} where zero belongs")]
+    #[error("a frame of the kind {kind:?} has the flags {flags:#04x} and {zeros:#06x} in fields that must be zero")]
     UnknownFlags {
         kind: FrameKind,
         flags: u8,
@@ -20,7 +20,7 @@ pub enum FrameError {
         zeros: u16,
     },
     /// A length that the kind does not allow.
-    #[error("a frame of the kind {kind:?} has {len} bytes; it takes {}", kind.lengths())]
+    #[error("a frame of the kind {kind:?} has {len} bytes; expected {}", kind.lengths())]
     Length {
         kind: FrameKind,
         /// The length of its body, in bytes.
@@ -30,6 +30,6 @@ pub enum FrameError {
     #[error("the reason of a refusal, or the folder of a barrier, is not UTF-8")]
     Text,
     /// A number in the body that has no meaning.
-    #[error("the body of a frame of the kind {kind:?} has a value that does not exist")]
+    #[error("the body of a frame of the kind {kind:?} has an invalid value")]
     Value { kind: FrameKind },
 }

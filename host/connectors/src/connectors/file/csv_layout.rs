@@ -30,7 +30,7 @@ impl CsvLayout {
             Some(columns) if columns.len() == fields => (0..fields).collect(),
             Some(columns) => {
                 let count = columns.len();
-                return Err(refuse(format!("its first record has {fields} fields, and \"columns\" names {count}")));
+                return Err(refuse(format!("its first record has {fields} fields, but \"columns\" names {count}")));
             }
         };
         Ok(Self { fields, wanted })

@@ -112,7 +112,7 @@ impl Input {
         if before[0] == self.form.line_end {
             return Ok(());
         }
-        let detail = format!("no line begins at byte {position}, where the job was to go on");
+        let detail = format!("no line begins at byte {position}, where the job should resume");
         Err(ConnectorError::Changed { path: self.path.clone(), detail })
     }
 

@@ -213,7 +213,7 @@ impl Pattern {
                 continue;
             }
             if !matches!(component, Component::Normal(_)) {
-                return Err(refuse("a pattern cannot go up after a wildcard".to_owned()));
+                return Err(refuse("a pattern cannot contain \"..\" after a wildcard".to_owned()));
             }
             parts.push(match text {
                 "**" => Part::AnyFolders,
@@ -296,7 +296,7 @@ mod tests {
             ("none/*.csv", "no file matches"),
             ("empty", "has no files to read"),
             ("[", "not a valid pattern"),
-            ("*/../a.txt", "cannot go up"),
+            ("*/../a.txt", "after a wildcard"),
         ] {
             let error = list(&base, &[path]).unwrap_err().to_string();
             assert!(error.contains(message) && error.contains(path), "{path}: {error}");

@@ -187,13 +187,13 @@ impl FileSinkOptions {
             |reason: &str| Err(ConnectorError::Options { kind: "sink", connector: "file", reason: reason.to_owned() });
         let named = |text: &str| text.len() <= 100 && !text.contains(['/', '\0']);
         if options.prefix.is_empty() || !named(&options.prefix) || options.prefix.starts_with(['.', '_']) {
-            return refuse("option \"prefix\": 1 to 100 bytes without \"/\" that do not begin with \".\" or \"_\"");
+            return refuse("option \"prefix\": use 1 to 100 bytes without \"/\" that do not begin with \".\" or \"_\"");
         }
         if !named(&options.suffix) {
             return refuse("option \"suffix\": at most 100 bytes without \"/\"");
         }
         if options.header.as_ref().is_some_and(|header| header.contains('\n')) {
-            return refuse("option \"header\": one line");
+            return refuse("option \"header\": it must be a single line");
         }
         Ok(options)
     }

@@ -35,7 +35,7 @@ impl PreparedPart {
     pub fn to_committable(&self) -> Result<Bytes, ConnectorError> {
         let folder = self.folder.to_str().ok_or_else(|| ConnectorError::Path {
             path: self.folder.display().to_string(),
-            reason: "a folder whose output is part of checkpoints needs a name in UTF-8".to_owned(),
+            reason: "the name of the output folder must be valid UTF-8 to be stored in checkpoints".to_owned(),
         })?;
         let committable = Committable::V1 { folder: folder.to_owned(), complete: self.complete.clone() };
         postcard::to_stdvec(&committable).map(Bytes::from).map_err(|_| bad_committable())

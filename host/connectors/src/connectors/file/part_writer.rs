@@ -119,7 +119,7 @@ impl PartWriter {
     fn begin(&mut self) -> Result<File, ConnectorError> {
         if self.written.len() + self.prepared.len() >= PARTS_MAX {
             let what = format!("a subtask of the file sink to \"{}\" has too many parts", self.folder.display());
-            let remedy = "set \"roll-size\" to more, and see that checkpoints are completed";
+            let remedy = "increase \"roll-size\", and check that checkpoints complete";
             return Err(ConnectorError::Limit { what, limit: PARTS_MAX as u64, remedy });
         }
         let number = self.next;

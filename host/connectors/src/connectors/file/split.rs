@@ -48,7 +48,7 @@ impl FileStamp {
     /// Returns the difference, if there is a relevant one.
     pub fn difference(&self, now: &Self) -> Option<String> {
         if self.length == now.length {
-            return (self.modified_ns != now.modified_ns).then(|| "its modification time is another".to_owned());
+            return (self.modified_ns != now.modified_ns).then(|| "its modification time has changed".to_owned());
         }
         let grown = self.length < now.length && self.inode.is_some() && self.inode == now.inode;
         (!grown).then(|| format!("it had {} bytes, and the file of this name now has {}", self.length, now.length))
@@ -151,7 +151,7 @@ pub fn cut(
         let count = if is_whole { length.min(1) } else { length.div_ceil(split_bytes) };
         if count.saturating_add(splits.len() as u64) > SPLITS_MAX {
             let what = "the input of the file source has too many splits".to_owned();
-            return Err(ConnectorError::Limit { what, limit: SPLITS_MAX, remedy: "set \"split-size\" to more" });
+            return Err(ConnectorError::Limit { what, limit: SPLITS_MAX, remedy: "increase \"split-size\"" });
         }
         let path = file.path.into_os_string().into_vec();
         for number in 0..count {

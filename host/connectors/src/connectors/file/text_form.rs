@@ -91,7 +91,7 @@ impl<R: Read> Transcoder<R> {
         let (result, _, written) =
             self.decoder.decode_to_utf8_without_replacement(&self.bytes[..count], &mut self.text, self.ended);
         if matches!(result, DecoderResult::Malformed(..)) {
-            let what = format!("it begins with the mark of {}, and is no valid text of it", self.encoding.name());
+            let what = format!("it has a {} byte order mark, but is not valid in that encoding", self.encoding.name());
             return Err(io::Error::new(io::ErrorKind::InvalidData, what));
         }
         self.text.truncate(written);

@@ -21,7 +21,9 @@ pub fn decode(body: Bytes, encoding: &str, bytes_max: usize) -> Result<Bytes, St
             // Some servers omit the zlib header, whose first byte ends in 8.
             "deflate" if body.first().is_some_and(|first| first & 0x0f == 8) => Box::new(ZlibDecoder::new(&body[..])),
             "deflate" => Box::new(DeflateDecoder::new(&body[..])),
-            other => return Err(format!("its answer is compressed with \"{other}\", and only {ACCEPTED} are read")),
+            other => {
+                return Err(format!("its answer is compressed with \"{other}\", but only {ACCEPTED} are supported"));
+            }
         };
         read(decoder, bytes_max)
     })
@@ -36,5 +38,5 @@ fn read(decoder: impl Read, bytes_max: usize) -> Result<Bytes, String> {
 
 /// Returns the error text for a response that is too long.
 pub fn too_long(bytes_max: usize) -> String {
-    format!("its answer has more than {bytes_max} bytes, which is \"body-max\"")
+    format!("its answer has more than {bytes_max} bytes, the limit set by \"body-max\"")
 }

@@ -150,7 +150,10 @@ impl AsyncFunction for HttpLookup {
         let body = serde_json::Value::from(String::from_utf8_lossy(&body)).to_string();
         let result = format!("{{\"input\":{input},\"status\":{},\"body\":{body}}}", status.as_u16());
         if result.len() > millrace_types::RECORD_BYTES_MAX as usize {
-            return Err(bad(format!("with its answer it has {} bytes, more than a record may have", result.len())));
+            return Err(bad(format!(
+                "together with the response it has {} bytes, which exceeds the record size limit",
+                result.len()
+            )));
         }
         Ok(vec![Bytes::from(result)])
     }

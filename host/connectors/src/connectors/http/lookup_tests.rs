@@ -136,7 +136,7 @@ async fn compressed_answers_are_decompressed_within_the_limit() {
     }
     for (options, reason) in [
         (r#"{"url": "ORIGIN"}"#, "cannot be decompressed"),
-        (r#"{"url": "ORIGIN"}"#, "compressed with \"br\", and only gzip, deflate are read"),
+        (r#"{"url": "ORIGIN"}"#, "compressed with \"br\", but only gzip, deflate are supported"),
         (r#"{"url": "ORIGIN", "body-max": 999}"#, "more than 999 bytes"),
     ] {
         let error = lookup(&origin, options, "x").await.unwrap_err().to_string();

@@ -139,7 +139,7 @@ impl HttpLookupPlan {
             (Method::Get, None) => GET_RETRIES,
             (Method::Get, Some(retries)) if retries <= RETRIES_MAX => retries,
             (Method::Get, Some(_)) => {
-                return Err(refuse(format!("option \"retries\": at most {RETRIES_MAX} are made")));
+                return Err(refuse(format!("option \"retries\": at most {RETRIES_MAX} are allowed")));
             }
         };
         let order = match options.mode {

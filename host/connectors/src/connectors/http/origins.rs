@@ -45,7 +45,7 @@ impl Origin {
         let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
         let (authority, rest) = rest.split_at(end);
         if authority.contains(['@', '{', '}']) {
-            return Err("host and port stand as they are, without a user and without placeholders".to_owned());
+            return Err("the host and port must be literal, without a user name or placeholders".to_owned());
         }
         let parsed: Authority = authority.parse().map_err(|_| format!("\"{authority}\" is not HOST or HOST:PORT"))?;
         let stated = authority.len() > parsed.host().len();
@@ -91,7 +91,7 @@ impl HttpOrigins {
             let refuse = |reason| ConnectorError::Origin { text: text.to_owned(), reason };
             match Origin::split(text).map_err(refuse)? {
                 (origin, "" | "/") => Ok(origin),
-                _ => Err(refuse("an origin ends with its host or port".to_owned())),
+                _ => Err(refuse("nothing may follow the host and port of an origin".to_owned())),
             }
         };
         let origins: Result<BTreeSet<_>, _> = origins.into_iter().map(parse).collect();
@@ -127,7 +127,7 @@ impl HttpOrigins {
         let allowed = match &self.0 {
             Origins::Unrestricted => return Ok(()),
             Origins::Only(origins) if origins.contains(origin) => return Ok(()),
-            Origins::Only(origins) if origins.is_empty() => "this process has none".to_owned(),
+            Origins::Only(origins) if origins.is_empty() => "none are configured for this process".to_owned(),
             Origins::Only(origins) => origins.iter().map(Origin::to_string).collect::<Vec<_>>().join(", "),
         };
         Err(ConnectorError::OutsideOrigins { origin: origin.to_string(), allowed })

@@ -73,7 +73,7 @@ impl<'a> Record<'a> {
             Self::Json(_, value) => match value.as_ref().and_then(|value| value.get(name)) {
                 Some(Value::String(text)) => Ok(text.clone()),
                 Some(value @ (Value::Number(_) | Value::Bool(_))) => Ok(value.to_string()),
-                Some(_) => Err(format!("its member \"{name}\" is neither a text, nor a number, nor true or false")),
+                Some(_) => Err(format!("its member \"{name}\" is not a string, number or boolean")),
                 None => Err(format!("it has no member \"{name}\"")),
             },
             Self::Fields(fields) => {

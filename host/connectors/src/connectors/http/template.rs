@@ -24,18 +24,18 @@ pub struct UrlTemplate {
 impl UrlTemplate {
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.len() > URL_BYTES_MAX {
-            return Err(format!("it has {} bytes, and at most {URL_BYTES_MAX} are taken", text.len()));
+            return Err(format!("it has {} bytes, but the limit is {URL_BYTES_MAX}", text.len()));
         }
         let (origin, mut rest) = Origin::split(text)?;
         if rest.contains('#') {
-            return Err("a fragment is not sent to a service".to_owned());
+            return Err("it must not have a fragment (#...)".to_owned());
         }
         let mut parts = Vec::new();
         while let Some(brace) = rest.find(['{', '}']) {
             let (before, placeholder) = rest.split_at(brace);
             parts.push(Part::Text(before.to_owned()));
             let name = placeholder.strip_prefix('{').and_then(|after| after.split_once('}'));
-            let (name, after) = name.filter(|(name, _)| !name.contains('{')).ok_or("a brace has no partner")?;
+            let (name, after) = name.filter(|(name, _)| !name.contains('{')).ok_or("it has an unmatched brace")?;
             parts.push(if name.is_empty() { Part::Record } else { Part::Field(name.to_owned()) });
             rest = after;
         }
@@ -78,7 +78,7 @@ impl UrlTemplate {
             url.insert(path, '/');
         }
         if url.len() > URL_BYTES_MAX {
-            return Err(format!("its URL has {} bytes, and at most {URL_BYTES_MAX} are sent", url.len()));
+            return Err(format!("its URL has {} bytes, but the limit is {URL_BYTES_MAX}", url.len()));
         }
         Ok(url)
     }

@@ -77,7 +77,7 @@ pub fn write(columns: &[Column], parts: &Parts<'_>, out: &mut Vec<u8>) -> Result
 pub fn read<'a>(columns: &[Column], payload: &'a [u8]) -> Result<Parts<'a>, String> {
     let fields = Fields::parse(payload).map_err(|error| error.to_string())?;
     if fields.len() != columns.len() {
-        return Err(format!("it has {} fields, and \"fields\" names {}", fields.len(), columns.len()));
+        return Err(format!("it has {} fields, but \"fields\" names {}", fields.len(), columns.len()));
     }
     let mut parts = Parts::default();
     let mut missing = "";
@@ -107,14 +107,14 @@ pub fn read<'a>(columns: &[Column], payload: &'a [u8]) -> Result<Parts<'a>, Stri
             "" => {}
             "key" => parts.key = None,
             "value" => parts.value = None,
-            other => return Err(format!("the field \"null\" names \"{other}\", and may name key and value")),
+            other => return Err(format!("the field \"null\" names \"{other}\", but only key and value are allowed")),
         }
     }
     Ok(parts)
 }
 
 fn number<T: std::str::FromStr>(text: &str) -> Result<T, String> {
-    text.parse().map_err(|_| format!("\"{text}\" is no such number"))
+    text.parse().map_err(|_| format!("\"{text}\" is not a valid number for this field"))
 }
 
 #[cfg(test)]

@@ -265,7 +265,8 @@ fn check_registry(is_needed: bool, stated: Option<&RegistryOptions>) -> Result<(
     if is_needed == stated.is_some() {
         return Ok(());
     }
-    Err("option \"schema-registry\": formats of Avro and Protobuf need it, and no others do".to_owned())
+    Err("option \"schema-registry\": it is required for Avro and Protobuf formats, and not allowed for others"
+        .to_owned())
 }
 
 impl SourceOptions {
@@ -279,7 +280,7 @@ impl SourceOptions {
         self.properties.check()?;
         match (&self.topic_pattern, self.topics.len()) {
             (None, 0) => return Err("option \"topics\": it names no topic".to_owned()),
-            (Some(_), 1..) => return Err("option \"topic-pattern\": it stands instead of \"topics\"".to_owned()),
+            (Some(_), 1..) => return Err("option \"topic-pattern\": it cannot be combined with \"topics\"".to_owned()),
             (None, count) if count > TOPICS_MAX => {
                 return Err(format!("option \"topics\": it has {count} topics; at most {TOPICS_MAX}"));
             }
@@ -296,7 +297,7 @@ impl SourceOptions {
             let wrong = offsets.into_iter().flatten().find(|(key, at)| partition_of(key).is_none() || **at < 0);
             if let Some((key, _)) = wrong {
                 return Err(format!(
-                    "option \"{option}\": \"{key}\" has to be TOPIC:PARTITION, with an offset from 0 on"
+                    "option \"{option}\": \"{key}\" has to be TOPIC:PARTITION, with an offset of 0 or more"
                 ));
             }
         }
@@ -325,14 +326,14 @@ impl SinkOptions {
             return Err("option \"topic\" is missing".to_owned());
         }
         if self.format != WrittenFormat::Raw && !self.fields.is_empty() {
-            return Err("option \"format\": with \"fields\" values are what the application gives".to_owned());
+            return Err("option \"format\": it must be \"raw\" when \"fields\" is set".to_owned());
         }
         check_registry(self.format != WrittenFormat::Raw, self.schema_registry.as_ref())?;
         if self.format == WrittenFormat::Raw && self.subject.is_some() {
-            return Err("option \"subject\": only formats of Avro and Protobuf have one".to_owned());
+            return Err("option \"subject\": it applies only to Avro and Protobuf formats".to_owned());
         }
         if self.fields.contains(&Column::Offset) {
-            return Err("option \"fields\": Kafka gives records their offsets".to_owned());
+            return Err("option \"fields\": a sink cannot set offsets, because Kafka assigns them".to_owned());
         }
         if self.transaction_timeout_ms.is_some_and(|timeout| !(1_000..=i32::MAX as u64).contains(&timeout)) {
             return Err("option \"transaction-timeout-ms\": it has to be at least 1000".to_owned());
@@ -386,7 +387,7 @@ mod tests {
             (r#"{"bootstrap.server": "a:1"}"#, "did you mean \"bootstrap.servers\"?"),
             (r#"{"bootstrap.servers": "a:1", "sasl.mechanism": "PLAIN"}"#, "security.protocol"),
             (r#"{"bootstrap.servers": "a:1", "security.protocol": "SASL_SSL"}"#, "sasl.mechanism"),
-            (r#"{"bootstrap.servers": "a:1", "sasl.password": "hunter2"}"#, "must not stand here"),
+            (r#"{"bootstrap.servers": "a:1", "sasl.password": "hunter2"}"#, "must not be written inline"),
         ] {
             let error = SinkOptions::parse(&format!(r#"{{"topic": "a", "properties": {properties}}}"#)).unwrap_err();
             assert!(

@@ -144,7 +144,7 @@ impl KafkaWriter {
             };
             let number = known.numbers.get(number).ok_or_else(|| {
                 bad_record(&format!(
-                    "topic \"{topic}\" has {} partitions, and the record names {number}",
+                    "topic \"{topic}\" has {} partitions, but the record specifies partition {number}",
                     known.numbers.len()
                 ))
             })?;

@@ -13,7 +13,7 @@ const SHOWN_MAX: usize = 50;
 impl Schema {
     /// Encodes a JSON value as Avro, and appends it.
     pub fn write(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        let value: Value = serde_json::from_slice(json).map_err(|error| format!("it is no JSON: {error}"))?;
+        let value: Value = serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
         self.write_type(self.root, &value, out, 0)
     }
 
@@ -49,7 +49,8 @@ impl Schema {
                     Some(length) => {
                         let short = shortest(&number);
                         let sign = if number[0] & 0x80 == 0 { 0 } else { 0xff };
-                        let missing = length.checked_sub(short.len()).ok_or("it has more digits than its type")?;
+                        let missing =
+                            length.checked_sub(short.len()).ok_or("it has more digits than its type allows")?;
                         out.extend(std::iter::repeat_n(sign, missing));
                         out.extend(short);
                     }
@@ -58,7 +59,7 @@ impl Schema {
             (Type::Enum(symbols), Value::String(_)) => {
                 let text = value.to_string();
                 let symbol = symbols.iter().position(|symbol| *symbol == text);
-                varint::put(out, symbol.ok_or_else(|| format!("{text} is none of {}", symbols.join(", ")))? as i64);
+                varint::put(out, symbol.ok_or_else(|| format!("{text} is not one of {}", symbols.join(", ")))? as i64);
             }
             (Type::Array(items), Value::Array(values)) => {
                 if !values.is_empty() {

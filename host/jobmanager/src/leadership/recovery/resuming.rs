@@ -122,7 +122,7 @@ async fn spec_of(
     let unusable = |error: DispatcherError| Failure::new(FailureKind::Internal, error.to_string());
     let unreadable = |error: DispatcherError| {
         Failure::new(FailureKind::StateUnreadable, error.to_string()).with_remedy(
-            "the job had no checkpoint of its own yet: see to the savepoint that it began with, and run it again",
+            "the job had no checkpoint of its own yet: check the savepoint that it started from, and run it again",
         )
     };
     let settings = RunSettings::parse(&submission.settings).map_err(unusable)?;
@@ -135,7 +135,7 @@ async fn spec_of(
         Err(error) if restored.is_empty() => return Err(unreadable(error)),
         // A job with checkpoints of its own needs the one that it started from only if none of its own can be restored.
         Err(error) => {
-            tracing::info!(job = %submission.id, %error, "what the job began with is gone");
+            tracing::info!(job = %submission.id, %error, "the savepoint that the job started from cannot be read");
             None
         }
         Ok(start_from) => start_from,

@@ -46,7 +46,7 @@ async fn retry_until_ready(services: Arc<Services>, mut jobs: Vec<UnreadyJob>) {
         let pause_s = pause.as_secs();
         tracing::warn!(
             jobs_waiting, pause_s, %job, %because,
-            "unfinished jobs cannot run again, since what they need cannot be read for now: they are tried again"
+            "unfinished jobs cannot be recovered yet because their data cannot be read; retrying"
         );
         tokio::select! {
             () = tokio::time::sleep(pause) => {}

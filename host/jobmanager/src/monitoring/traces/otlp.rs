@@ -56,9 +56,9 @@ impl Exporter {
             // Logged once: a collector that is down stays down for many spans.
             match &taken {
                 Err(error) if is_taken => {
-                    tracing::warn!(url = %self.url, %error, "traces are not taken and are dropped")
+                    tracing::warn!(url = %self.url, %error, "the collector is not accepting traces; dropping them")
                 }
-                Ok(_) if !is_taken => tracing::info!(url = %self.url, "traces are taken again"),
+                Ok(_) if !is_taken => tracing::info!(url = %self.url, "the collector is accepting traces again"),
                 _ => {}
             }
             is_taken = taken.is_ok();

@@ -120,7 +120,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     }
     ensure!(
         !CORE.is_empty(),
-        "this binary was built without the core of other languages: build Millrace where `rustup target add \
+        "this binary was built without the core for other languages: build Millrace where `rustup target add \
          wasm32-unknown-unknown` was done, and without MILLRACE_WITHOUT_CORE"
     );
     let folder = tempfile::tempdir()?;

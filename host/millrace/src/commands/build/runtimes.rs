@@ -50,7 +50,7 @@ pub(super) fn make(project: &Path, runtime: Runtime) -> Result<Vec<u8>> {
     };
     let Compiler { program, install, .. } = compiler;
     let Some(path) = programs::find(project, program) else {
-        bail!("{program} is not installed, which makes the runtime: `{install}` in {}", project.display());
+        bail!("building the runtime needs {program}, which is not installed: run `{install}` in {}", project.display());
     };
     let work = tempfile::tempdir()?;
     copy::<CoreWit>(&work.path().join("wit"), "")?;

@@ -107,7 +107,7 @@ fn head_lines(look: &Look, shown: &Shown) -> Vec<Line<'static>> {
     let second = match &shown.error {
         Some(error) => {
             let text = error.lines().next().unwrap_or_default().to_owned();
-            Line::styled(format!("{text} (asking again; below is what was)"), Style::new().fg(Color::Red))
+            Line::styled(format!("{text} (retrying; showing the last known state)"), Style::new().fg(Color::Red))
         }
         None => Line::raw(format!(
             "Jobs: {} unfinished   {} finished   {} cancelled   {} failed",

@@ -30,7 +30,7 @@ impl Drop for Guard {
 
 impl Taken {
     pub(super) fn new() -> Result<Self> {
-        enable_raw_mode().context("the terminal does not report single keys: use --once")?;
+        enable_raw_mode().context("the terminal does not support raw mode: use --once")?;
         let guard = Guard;
         execute!(stdout(), EnterAlternateScreen).context("the terminal cannot be drawn on: use --once")?;
         let terminal =

@@ -151,6 +151,6 @@ fn keys_select_a_job_show_the_ended_ones_and_end() {
 fn trouble_is_told_and_what_was_seen_stays() {
     let shown = Shown { error: Some("no answer from the cluster\nIs it running?".to_owned()), ..Shown::default() };
     let lines = screen(&looks(), &shown, 120, 30);
-    assert!(lines[1].starts_with("no answer from the cluster (asking again"), "{}", lines[1]);
+    assert!(lines[1].starts_with("no answer from the cluster (retrying"), "{}", lines[1]);
     assert!(lines.iter().any(|line| line.contains("clicks")));
 }

@@ -57,7 +57,7 @@ pub(super) struct Writer {
 
 /// Returns the failure for a blocking thread that crashed, or ended with the runtime.
 pub(super) fn lost(error: &JoinError) -> Failure {
-    Failure::new(FailureKind::Internal, format!("writing a part of a checkpoint was given up: {error}"))
+    Failure::new(FailureKind::Internal, format!("writing a part of a checkpoint was aborted: {error}"))
 }
 
 /// Returns the failure for lost segments.

@@ -103,7 +103,7 @@ fn columns_that_are_not_there_are_named_with_those_that_are() {
         ("a;b\n1;2\n", r#", "columns": ["a"]"#, "its columns are \"a;b\" (should \"delimiter\" be \";\"?)"),
         ("a\u{feff} ,b\n1,2\n", r#", "columns": ["a"]"#, "its columns are \"a\\u{feff} \", \"b\""),
         ("a,a\n1,2\n", r#", "columns": ["a"]"#, "several columns \"a\""),
-        ("1,2\n", r#", "columns": ["a"], "header": false"#, "its first record has 2 fields, and \"columns\" names 1"),
+        ("1,2\n", r#", "columns": ["a"], "header": false"#, "its first record has 2 fields, but \"columns\" names 1"),
     ] {
         let case = case(text, options);
         let error = case.read().unwrap_err();
