@@ -47,7 +47,7 @@ pub(crate) enum Access {
 
 /// For what a client needs to know before it has a token.
 pub(crate) const PUBLIC: Access = Access::Public;
-/// For everything that changes nothing.
+/// For read-only requests.
 pub(crate) const VIEWER: Access = Access::From(Role::Viewer);
 /// For actions on jobs.
 pub(crate) const OPERATOR: Access = Access::From(Role::Operator);

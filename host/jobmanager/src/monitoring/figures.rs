@@ -135,7 +135,7 @@ impl FigureStore {
     }
 }
 
-/// Allows the next request when this one has ended, however it did.
+/// Clears `is_asking` on drop, so that the next request can start even if this one fails or is cancelled.
 struct Asking(FigureStore);
 
 impl Drop for Asking {

@@ -1,6 +1,6 @@
-//! The producer's copy of the rights that a gate of another TaskManager has granted to it.
+//! The producer's copy of the credits that a gate of another TaskManager has granted to it.
 //!
-//! Granted bytes are used before the exclusive right: they are reserved already, while the right has to be granted
+//! Granted bytes are used before the exclusive credit: they are already reserved, while that credit must be granted
 //! again after every batch that uses it.
 
 use std::sync::{Arc, OnceLock};
@@ -11,7 +11,7 @@ use crate::budget::WINDOW_BYTES_MAX;
 use crate::error::Cause;
 use crate::item::{BARRIERS_MAX, CHANNEL_ITEMS_MAX};
 
-/// The unused rights of a channel.
+/// The unused credits of a channel.
 #[derive(Debug)]
 pub(crate) struct Grants {
     items: Arc<Semaphore>,
@@ -23,7 +23,7 @@ pub(crate) struct Grants {
     closed: OnceLock<Cause>,
 }
 
-/// The right to send one item. [`Self::spend`] uses it up; dropping it returns it.
+/// The credit to send one item. [`Self::spend`] consumes it; dropping it returns it.
 #[derive(Debug)]
 pub(crate) struct Granted {
     item: OwnedSemaphorePermit,
@@ -37,7 +37,7 @@ enum Buffer {
 }
 
 impl Granted {
-    /// Uses the right up. Returns whether it was the exclusive one.
+    /// Spends the credit. Returns whether it was the exclusive one.
     pub(crate) fn spend(self) -> bool {
         self.item.forget();
         match self.buffer {
@@ -55,13 +55,13 @@ impl Granted {
 }
 
 impl Grants {
-    /// Creates the rights of a new channel, which has none yet.
+    /// Creates the credits of a new channel, which has none yet.
     pub(crate) fn new() -> Self {
         let none = || Arc::new(Semaphore::new(0));
         Self { items: none(), window: none(), exclusive: none(), barriers: none(), closed: OnceLock::new() }
     }
 
-    /// Adds granted rights. Returns `false`, and adds nothing, if the channel would have more than its maximum.
+    /// Adds granted credits. Returns `false`, and adds nothing, if the channel would have more than its maximum.
     #[must_use]
     pub(crate) fn add(&self, items: u32, bytes: u32, barriers: u32, exclusive: bool) -> bool {
         let fits = |rights: &Semaphore, more: u32, max: usize| {
@@ -91,7 +91,7 @@ impl Grants {
         Some(Granted { item, buffer })
     }
 
-    /// Waits for the right to send an item; `None` once the channel is closed. Cancel-safe.
+    /// Waits for the credit to send an item; `None` once the channel is closed. Cancel-safe.
     pub(crate) async fn reserve(&self, bytes: usize) -> Option<Granted> {
         let item = Arc::clone(&self.items).acquire_owned().await.ok()?;
         let buffer = match u32::try_from(bytes) {
@@ -106,7 +106,7 @@ impl Grants {
         Some(Granted { item, buffer })
     }
 
-    /// Uses up the right to send an overtaking barrier. Returns whether there was one.
+    /// Spends the credit for an overtaking barrier. Returns whether there was one.
     pub(crate) fn try_spend_barrier(&self) -> bool {
         self.barriers.try_acquire().map(tokio::sync::SemaphorePermit::forget).is_ok()
     }
@@ -137,7 +137,7 @@ mod tests {
         assert!(grants.add(2, 100, 0, true));
         drop(grants.try_reserve(100).unwrap());
         assert!(!grants.try_reserve(100).unwrap().spend());
-        // No bytes are left: only the exclusive right admits another batch.
+        // No bytes are left: only the exclusive credit admits another batch.
         assert!(grants.try_reserve(1).unwrap().spend());
         assert!(grants.try_reserve(0).is_none());
         assert!(grants.add(1, 0, 0, false));

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::run::host::SegmentHost;
 use crate::run::shared::{TaskError, TaskShared};
 
-/// In the mode that discards instances, one in this many calls is followed by a discard.
+/// When `GuestPlan::discard` is set, the instance is discarded after one in this many calls, on average.
 const DISCARD_ONE_IN: u32 = 3;
 
 /// What each instance of a segment is opened with.

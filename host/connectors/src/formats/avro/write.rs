@@ -123,7 +123,7 @@ impl Schema {
         first(false).or_else(|| first(true))
     }
 
-    /// Returns whether a value may be of a type, without checking nested values.
+    /// Returns whether `value` matches the type at `place`. Nested values are not checked.
     fn fits(&self, place: Place, value: &Value) -> bool {
         match (&self.types[place], value) {
             (Type::Null, Value::Null)
