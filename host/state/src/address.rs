@@ -5,7 +5,7 @@
 
 use std::ops::RangeInclusive;
 
-use millrace_types::{KeyGroup, KeyGroupRange, key_group_for_key};
+use millrace_types::{KeyGroup, KeyGroupRange, key_group_amid, key_group_for_key};
 
 use crate::error::{Refusal, show_key};
 
@@ -13,6 +13,7 @@ use crate::error::{Refusal, show_key};
 const LEN_BYTES: usize = 4;
 
 /// Returns the key in a state key, or in the beginning of one; `None`: it is cut off.
+#[inline]
 fn key_of(state_key: &[u8]) -> Option<&[u8]> {
     let (len, rest) = state_key.split_first_chunk::<LEN_BYTES>()?;
     rest.get(..u32::from_le_bytes(*len) as usize)
@@ -46,13 +47,14 @@ impl Space {
     }
 
     /// Returns the slot of a state key.
+    #[inline(always)]
     pub(crate) fn slot_of(self, state_key: &[u8]) -> Result<usize, Refusal> {
         let Some(key) = key_of(state_key) else {
             return Err(Refusal::MalformedKey { key: show_key(state_key), len: state_key.len() });
         };
         match self {
             Self::Keyed { range, max_parallelism } => {
-                let group = key_group_for_key(key, max_parallelism);
+                let group = key_group_amid(state_key, LEN_BYTES, key.len(), max_parallelism);
                 if range.contains(group) {
                     return Ok(usize::from(group.0 - range.start));
                 }

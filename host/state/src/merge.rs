@@ -1,5 +1,6 @@
 //! Merges segments: all entries in order, where a later entry replaces earlier ones with its address.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use millrace_types::KeyGroupRange;
@@ -52,8 +53,11 @@ impl<S: SegmentSource> Run<S> {
         Ok(())
     }
 
-    fn address(&self) -> Option<(Section, &[u8])> {
-        Some((self.section?, self.cursor.key()?))
+    /// Compares the addresses of two current entries.
+    #[inline]
+    fn compare(&self, other: &Self) -> Ordering {
+        let fronts = (self.section, self.cursor.head()).cmp(&(other.section, other.cursor.head()));
+        fronts.then_with(|| self.cursor.key().cmp(&other.cursor.key()))
     }
 }
 
@@ -98,21 +102,21 @@ impl<S: SegmentSource> Merger<S> {
     ) -> Result<(), E> {
         loop {
             self.least.clear();
-            let mut found: Option<(Section, &[u8])> = None;
-            for (at, run) in self.runs.iter().enumerate() {
-                let Some(address) = run.address() else { continue };
-                if found.is_none_or(|least| address < least) {
-                    self.least.clear();
-                    found = Some(address);
+            // Of the runs with the lowest address, the last one has the latest entry.
+            let mut latest: Option<&Run<S>> = None;
+            for (at, run) in self.runs.iter().enumerate().filter(|(_, run)| run.section.is_some()) {
+                match latest.map_or(Ordering::Less, |latest| run.compare(latest)) {
+                    Ordering::Less => self.least.clear(),
+                    Ordering::Equal => {}
+                    Ordering::Greater => continue,
                 }
-                if found == Some(address) {
-                    self.least.push(at);
-                }
+                self.least.push(at);
+                latest = Some(run);
             }
-            let Some((section, key)) = found else { return Ok(()) };
-            // The last run has the latest entry.
-            let latest = self.least.last().and_then(|at| self.runs.get(*at));
-            visit(Merged { section, key, value: latest.and_then(|run| run.cursor.value()) })?;
+            let Some((section, entry)) = latest.and_then(|run| run.section.zip(run.cursor.entry())) else {
+                return Ok(());
+            };
+            visit(Merged { section, key: entry.key(), value: entry.value() })?;
             for at in &self.least {
                 if let Some(run) = self.runs.get_mut(*at) {
                     run.advance()?;

@@ -67,9 +67,7 @@ impl SealedSegment {
         let mut writer = SegmentWriter::new(self.stamp.clone(), &mut sink);
         self.body.write(&mut writer)?;
         for (group, timers) in timer::by_key_group(&self.timers, self.stamp.max_parallelism) {
-            for (timer, value) in Run::new(timers).iter() {
-                writer.push((TIMERS, group), timer, value)?;
-            }
+            writer.push_all((TIMERS, group), &Run::new(timers).sorted())?;
         }
         writer.finish()
     }

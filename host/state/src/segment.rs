@@ -43,12 +43,14 @@
 //! - Reading takes the memory of the footer and one block.
 
 mod cursor;
+mod entry;
 mod error;
 mod footer;
 mod source;
 mod writer;
 
 pub(crate) use cursor::Cursor;
+pub(crate) use entry::Entry;
 pub use error::{SegmentError, SegmentFault};
 pub(crate) use footer::SegmentState;
 pub use source::{FileSource, SegmentInput, SegmentSource};

@@ -6,6 +6,7 @@ pub(crate) mod buffer;
 mod disk;
 pub(crate) mod log;
 pub(crate) mod scratch;
+mod sort;
 pub(crate) mod table;
 
 use std::path::Path;
@@ -77,6 +78,7 @@ impl Store {
     }
 
     /// Applies a change.
+    #[inline(always)]
     pub(crate) fn change(
         &mut self,
         table: usize,

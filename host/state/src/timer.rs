@@ -1,7 +1,5 @@
 //! Timers as segments store them. The task keeps them in memory; their changes are sealed with those of the state.
 
-use std::collections::BTreeMap;
-
 use millrace_types::{Timer, TimerClock, TimerUpdate, key_group_for_key};
 
 use crate::store::arena::Arena;
@@ -32,14 +30,17 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<Timer> {
 
 /// Returns encoded timers by key group, in the order in which they were changed. Timers that are set have empty values,
 /// deleted ones have none.
-pub(crate) fn by_key_group(updates: &[TimerUpdate], max_parallelism: u32) -> BTreeMap<u16, Arena> {
-    let mut groups: BTreeMap<u16, Arena> = BTreeMap::new();
+pub(crate) fn by_key_group(updates: &[TimerUpdate], max_parallelism: u32) -> impl Iterator<Item = (u16, Arena)> {
+    let mut groups: Vec<Arena> = Vec::new();
     let mut encoded = Vec::new();
     for TimerUpdate { timer, set } in updates {
         encoded.clear();
         encode(timer, &mut encoded);
-        let group = key_group_for_key(timer.key(), max_parallelism);
-        groups.entry(group.0).or_default().push(&encoded, set.then_some(&[]));
+        let group = usize::from(key_group_for_key(timer.key(), max_parallelism).0);
+        if groups.len() <= group {
+            groups.resize_with(group + 1, Arena::default);
+        }
+        groups[group].push(&encoded, set.then_some(&[]));
     }
-    groups
+    (0..).zip(groups).filter(|(_, timers)| !timers.is_empty())
 }

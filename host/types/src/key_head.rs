@@ -4,10 +4,19 @@
 /// keys' bytes decide.
 #[inline]
 pub fn key_head(key: &[u8]) -> u128 {
-    let mut head = [0; size_of::<u128>()];
-    let len = key.len().min(head.len());
-    head[..len].copy_from_slice(&key[..len]);
-    u128::from_be_bytes(head)
+    u128::from(key_word(key, 0)) << 64 | u128::from(key_word(key, 8))
+}
+
+/// Returns the eight bytes of a key from an offset on as a big-endian number. Bytes after its end count as zeros.
+#[inline(always)]
+pub fn key_word(key: &[u8], at: usize) -> u64 {
+    let rest = key.get(at..).unwrap_or_default();
+    // Reads whole words where it can: a copy of a variable length is a function call.
+    match (rest.first_chunk(), key.last_chunk()) {
+        (Some(word), _) => u64::from_be_bytes(*word),
+        (None, Some(last)) => u64::from_be_bytes(*last).unbounded_shl(64 - 8 * rest.len() as u32),
+        (None, None) => rest.iter().rev().fold(0, |word, byte| word >> 8 | u64::from(*byte) << 56),
+    }
 }
 
 #[cfg(test)]
@@ -18,6 +27,12 @@ mod tests {
     use super::*;
 
     proptest! {
+        #[test]
+        fn words_are_padded_with_zeros(key in vec(any::<u8>(), 0..20), at in 0..24_usize) {
+            let expected = std::array::from_fn(|index| key.get(at + index).copied().unwrap_or(0));
+            prop_assert_eq!(key_word(&key, at), u64::from_be_bytes(expected));
+        }
+
         #[test]
         fn heads_are_in_the_order_of_their_keys(a in vec(0u8..3, 0..20), b in vec(0u8..3, 0..20)) {
             let heads = key_head(&a).cmp(&key_head(&b));

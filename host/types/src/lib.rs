@@ -43,7 +43,7 @@ pub use key_group::{
     KeyGroup, KeyGroupRange, MAX_PARALLELISM_LIMIT, MIN_DEFAULT_MAX_PARALLELISM, default_max_parallelism,
     key_group_amid, key_group_for_key,
 };
-pub use key_head::key_head;
+pub use key_head::{key_head, key_word};
 pub use limits::{
     AUTO_WATERMARK_INTERVAL_MS, BATCH_BYTES, BUFFER_TIMEOUT_MS, MAX_PARALLELISM_PER_VERTEX, RECORD_BYTES_MAX,
     STATE_CACHE_BYTES, STATE_DISK_OPTION, STATE_HEAP_OPTION, SandboxLimits, TIMERS_OPTION,

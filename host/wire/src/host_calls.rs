@@ -62,6 +62,7 @@ fn require(batch: &BatchView, call: &'static str, expected: BatchFlags) -> Resul
 }
 
 /// Splits a payload into its first byte and the rest.
+#[inline(always)]
 fn tagged<'a>(
     call: &'static str,
     expected: &'static str,
@@ -77,6 +78,7 @@ fn tagged<'a>(
 }
 
 /// Checks that nothing follows the first byte of a payload.
+#[inline]
 fn nothing(call: &'static str, expected: &'static str, row: usize, rest: &[u8]) -> Result<(), BatchError> {
     if rest.is_empty() {
         return Ok(());
@@ -84,6 +86,7 @@ fn nothing(call: &'static str, expected: &'static str, row: usize, rest: &[u8]) 
     Err(BatchError::Payload { call, row, expected, found: format!("has {} bytes too many", rest.len()) })
 }
 
+#[inline]
 fn key<'a>(row: &Row<'a>) -> &'a [u8] {
     row.key.unwrap_or_default()
 }

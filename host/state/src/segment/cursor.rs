@@ -1,20 +1,17 @@
 //! Reads the entries of a segment, one after the other.
 
+use std::ops::Range;
+
 use bytes::Bytes;
-use millrace_types::{KeyGroup, KeyGroupRange};
+use millrace_types::{KeyGroup, KeyGroupRange, key_head};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::{SegmentError, SegmentFault};
 use super::footer::{Block, Footer, read};
 use super::source::{SegmentInput, SegmentSource};
-use super::{Section, SegmentState};
+use super::{Entry, Section, SegmentState};
 
-/// Where the key and the value of an entry are in its block.
-#[derive(Debug, Clone, Copy)]
-struct Place {
-    key: (usize, usize),
-    value: Option<(usize, usize)>,
-}
+const OUT_OF_ORDER: &str = "its entries are out of order";
 
 /// Walks over the entries of some key groups. Holds one block.
 #[derive(Debug)]
@@ -25,9 +22,12 @@ pub(crate) struct Cursor<S> {
     blocks: Vec<Block>,
     block: Option<Block>,
     bytes: Bytes,
-    at: usize,
+    /// The current entry's range in the block.
+    entry: Range<usize>,
+    /// The first bytes of its key, which decide most comparisons.
+    head: u128,
+    /// Number of entries after it in the block.
     left: u32,
-    place: Option<Place>,
 }
 
 impl<S: SegmentSource> Cursor<S> {
@@ -48,7 +48,7 @@ impl<S: SegmentSource> Cursor<S> {
             key_groups.contains(group) && own.contains(group)
         });
         blocks.reverse();
-        Ok(Self { source, states, blocks, block: None, bytes: Bytes::new(), at: 0, left: 0, place: None })
+        Ok(Self { source, states, blocks, block: None, bytes: Bytes::new(), entry: 0..0, head: 0, left: 0 })
     }
 
     pub(crate) fn states(&self) -> &[SegmentState] {
@@ -64,23 +64,21 @@ impl<S: SegmentSource> Cursor<S> {
         if self.left == 0 {
             let Some(block) = self.blocks.pop() else {
                 self.block = None;
-                self.place = None;
+                self.entry = 0..0;
                 return Ok(false);
             };
-            let last_key = match (self.block, self.key()) {
-                (Some(last), Some(key)) if last.section == block.section => Some(key.to_vec()),
-                _ => None,
-            };
+            let continues = self.section() == Some(block.section);
+            let last_key = self.key().filter(|_| continues).map(<[u8]>::to_vec);
             self.load(block)?;
-            self.place = Some(self.parse(last_key.as_deref())?);
+            self.read_entry()?;
+            if last_key.as_deref() >= self.key() {
+                return Err(self.malformed(OUT_OF_ORDER));
+            }
         } else {
-            self.place = Some(self.parse(self.key())?);
-        }
-        if let Some(Place { key, value }) = self.place {
-            self.at = value.unwrap_or(key).1;
+            self.read_entry()?;
         }
         self.left -= 1;
-        if self.left == 0 && self.at != self.bytes.len() {
+        if self.left == 0 && self.entry.end != self.bytes.len() {
             return Err(self.malformed("it has bytes after its last entry"));
         }
         Ok(true)
@@ -94,36 +92,25 @@ impl<S: SegmentSource> Cursor<S> {
             let expected = block.checksum;
             return Err(SegmentFault::Checksum { part: "block", offset, expected, found });
         }
-        (self.bytes, self.at, self.left, self.block) = (bytes, 0, block.entries, Some(block));
+        self.bytes = bytes;
+        self.entry = 0..0;
+        self.left = block.entries;
+        self.block = Some(block);
         Ok(())
     }
 
-    /// Parses the entry at the current offset, and checks that it comes after `last_key`.
-    fn parse(&self, last_key: Option<&[u8]>) -> Result<Place, SegmentFault> {
-        let cut_off = || self.malformed("an entry is cut off");
-        let tag = self.bytes.get(self.at).copied();
-        let key = self.span(self.at.saturating_add(1)).ok_or_else(cut_off)?;
-        let value = match tag {
-            Some(0) => None,
-            Some(1) => Some(self.span(key.1).ok_or_else(cut_off)?),
-            _ => return Err(self.malformed("an entry is neither a set nor a delete")),
-        };
-        if last_key.is_some_and(|last| last >= self.slice(key)) {
-            return Err(self.malformed("its entries are out of order"));
+    /// Moves to the next entry of the block, and checks that it comes after the current one.
+    #[inline(always)]
+    fn read_entry(&mut self) -> Result<(), SegmentFault> {
+        let at = self.entry.end;
+        let next = Entry::parse(self.bytes.get(at..).unwrap_or_default()).map_err(|reason| self.malformed(reason))?;
+        let head = key_head(next.key());
+        if head <= self.head && self.key() >= Some(next.key()) {
+            return Err(self.malformed(OUT_OF_ORDER));
         }
-        Ok(Place { key, value })
-    }
-
-    /// Returns the range of the bytes that follow their length.
-    fn span(&self, at: usize) -> Option<(usize, usize)> {
-        let len = self.bytes.get(at..)?.first_chunk().copied().map(u32::from_le_bytes)?;
-        let start = at.checked_add(4)?;
-        let end = start.checked_add(len as usize)?;
-        (end <= self.bytes.len()).then_some((start, end))
-    }
-
-    fn slice(&self, (start, end): (usize, usize)) -> &[u8] {
-        self.bytes.get(start..end).unwrap_or_default()
+        self.entry = at..at + next.bytes.len();
+        self.head = head;
+        Ok(())
     }
 
     fn malformed(&self, reason: &'static str) -> SegmentFault {
@@ -136,13 +123,19 @@ impl<S: SegmentSource> Cursor<S> {
         self.block.map(|block| block.section)
     }
 
-    /// Returns the key of the current entry.
-    pub(crate) fn key(&self) -> Option<&[u8]> {
-        self.place.map(|place| self.slice(place.key))
+    /// Returns the current entry.
+    #[inline]
+    pub(crate) fn entry(&self) -> Option<Entry<'_>> {
+        Entry::parse(self.bytes.get(self.entry.clone())?).ok()
     }
 
-    /// Returns the value of the current entry; `None`: it is a delete.
-    pub(crate) fn value(&self) -> Option<&[u8]> {
-        self.place.and_then(|place| place.value).map(|value| self.slice(value))
+    /// Returns the key of the current entry.
+    pub(crate) fn key(&self) -> Option<&[u8]> {
+        self.entry().map(Entry::key)
+    }
+
+    /// Returns the [`key_head`] of the current entry.
+    pub(crate) fn head(&self) -> u128 {
+        self.head
     }
 }

@@ -7,13 +7,19 @@ use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use super::error::{SegmentError, SegmentFault};
 use super::footer::{Block, Footer, SegmentState};
-use super::{BLOCK_BYTES, HEADER_BYTES, MAGIC, SEGMENT_CHUNK_BYTES, Section, VERSION};
+use super::{BLOCK_BYTES, Entry, MAGIC, SEGMENT_CHUNK_BYTES, Section, VERSION};
 
 /// Receives a segment's chunks, in order, each of [`SEGMENT_CHUNK_BYTES`] at most.
 pub type SegmentSink<'a> = dyn FnMut(Bytes) -> io::Result<()> + 'a;
 
 /// Name that errors show for a segment that is being written.
 const NAME: &str = "that is being written";
+
+/// Size from which on complete blocks are passed to the sink, in bytes.
+const FLUSH_BYTES: usize = 2 * BLOCK_BYTES;
+
+/// Room for one more block. The allocator reuses buffers of this size, while the system would have to clear larger ones.
+const CHUNK_CAPACITY_BYTES: usize = FLUSH_BYTES + BLOCK_BYTES + BLOCK_BYTES / 8;
 
 /// Size and checksum of a whole segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,107 +45,100 @@ pub(crate) struct Stamp {
 pub(crate) struct SegmentWriter<'a> {
     sink: &'a mut SegmentSink<'a>,
     footer: Footer,
+    /// The bytes that the sink has not received yet.
     chunk: Vec<u8>,
-    block: Vec<u8>,
+    /// Where the chunk begins in the segment.
+    offset: u64,
+    /// Where the current block begins in the chunk.
+    block_at: usize,
     block_entries: u32,
     section: Section,
-    /// Where the current block begins.
-    offset: u64,
-    entries: u64,
     checksum: Xxh3Default,
 }
 
 impl<'a> SegmentWriter<'a> {
     pub(crate) fn new(stamp: Stamp, sink: &'a mut SegmentSink<'a>) -> Self {
         let Stamp { max_parallelism, base, states } = stamp;
-        let mut chunk = Vec::with_capacity(BLOCK_BYTES);
-        chunk.extend_from_slice(&MAGIC);
-        chunk.extend_from_slice(&VERSION.to_le_bytes());
-        let mut checksum = Xxh3Default::new();
-        checksum.update(&chunk);
+        let chunk = [&MAGIC[..], &VERSION.to_le_bytes()].concat();
         Self {
             sink,
             footer: Footer { max_parallelism, base, states, blocks: Vec::new() },
+            offset: 0,
+            block_at: chunk.len(),
             chunk,
-            block: Vec::new(),
             block_entries: 0,
             section: (0, 0),
-            offset: HEADER_BYTES,
-            entries: 0,
-            checksum,
+            checksum: Xxh3Default::new(),
         }
     }
 
     /// Appends an entry after all others; `None`: a delete.
+    #[inline]
     pub(crate) fn push(&mut self, section: Section, key: &[u8], value: Option<&[u8]>) -> Result<(), SegmentError> {
+        self.begin_entry(section)?;
+        Entry::encode(key, value, &mut self.chunk);
+        Ok(())
+    }
+
+    /// Appends encoded entries after all others.
+    pub(crate) fn push_all(&mut self, section: Section, entries: &[Entry<'_>]) -> Result<(), SegmentError> {
+        for entry in entries {
+            self.begin_entry(section)?;
+            self.chunk.extend_from_slice(entry.bytes);
+        }
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn begin_entry(&mut self, section: Section) -> Result<(), SegmentError> {
         debug_assert!(section >= self.section, "entries come in order");
-        if section != self.section || self.block.len() >= BLOCK_BYTES {
-            self.end_block()?;
+        if section != self.section || self.chunk.len() - self.block_at >= BLOCK_BYTES {
+            self.end_block();
             self.section = section;
-        }
-        self.block.push(u8::from(value.is_some()));
-        self.block.extend_from_slice(&(key.len() as u32).to_le_bytes());
-        self.block.extend_from_slice(key);
-        if let Some(value) = value {
-            self.block.extend_from_slice(&(value.len() as u32).to_le_bytes());
-            self.block.extend_from_slice(value);
-        }
-        self.block_entries += 1;
-        self.entries += 1;
-        Ok(())
-    }
-
-    fn end_block(&mut self) -> Result<(), SegmentError> {
-        if self.block_entries == 0 {
-            return Ok(());
-        }
-        let len = self.block.len() as u32;
-        self.footer.blocks.push(Block {
-            section: self.section,
-            offset: self.offset,
-            len,
-            entries: self.block_entries,
-            checksum: xxh3_64(&self.block),
-        });
-        let mut block = std::mem::take(&mut self.block);
-        self.write(&block)?;
-        block.clear();
-        block.shrink_to(2 * BLOCK_BYTES);
-        self.block = block;
-        self.offset += u64::from(len);
-        self.block_entries = 0;
-        Ok(())
-    }
-
-    fn write(&mut self, mut bytes: &[u8]) -> Result<(), SegmentError> {
-        self.checksum.update(bytes);
-        while !bytes.is_empty() {
-            let room = SEGMENT_CHUNK_BYTES - self.chunk.len();
-            let (now, later) = bytes.split_at(room.min(bytes.len()));
-            self.chunk.extend_from_slice(now);
-            bytes = later;
-            if self.chunk.len() == SEGMENT_CHUNK_BYTES {
+            if self.chunk.len() >= FLUSH_BYTES {
                 self.flush()?;
+                self.chunk.reserve(CHUNK_CAPACITY_BYTES);
             }
         }
+        self.block_entries += 1;
         Ok(())
     }
 
+    fn end_block(&mut self) {
+        if self.block_entries == 0 {
+            return;
+        }
+        let block = &self.chunk[self.block_at..];
+        self.footer.blocks.push(Block {
+            section: self.section,
+            offset: self.offset + self.block_at as u64,
+            len: block.len() as u32,
+            entries: std::mem::take(&mut self.block_entries),
+            checksum: xxh3_64(block),
+        });
+        self.block_at = self.chunk.len();
+    }
+
+    /// Passes the chunk to the sink, between two blocks.
     fn flush(&mut self) -> Result<(), SegmentError> {
-        let chunk = std::mem::take(&mut self.chunk);
-        let written = (self.sink)(chunk.into());
-        written.map_err(|error| SegmentFault::io("writing before", self.offset, &error).of(NAME))
+        let mut rest = Bytes::from(std::mem::take(&mut self.chunk));
+        self.checksum.update(&rest);
+        self.offset += rest.len() as u64;
+        self.block_at = 0;
+        while !rest.is_empty() {
+            let written = (self.sink)(rest.split_to(rest.len().min(SEGMENT_CHUNK_BYTES)));
+            written.map_err(|error| SegmentFault::io("writing before", self.offset, &error).of(NAME))?;
+        }
+        Ok(())
     }
 
     /// Writes the last block and the footer.
     pub(crate) fn finish(mut self) -> Result<SegmentSummary, SegmentError> {
-        self.end_block()?;
-        let footer = self.footer.encode(self.offset);
-        self.write(&footer)?;
-        if !self.chunk.is_empty() {
-            self.flush()?;
-        }
-        let bytes = self.offset + footer.len() as u64;
-        Ok(SegmentSummary { bytes, checksum: self.checksum.digest(), entries: self.entries })
+        self.end_block();
+        let footer = self.footer.encode(self.offset + self.chunk.len() as u64);
+        self.chunk.extend_from_slice(&footer);
+        self.flush()?;
+        let entries = self.footer.blocks.iter().map(|block| u64::from(block.entries)).sum();
+        Ok(SegmentSummary { bytes: self.offset, checksum: self.checksum.digest(), entries })
     }
 }

@@ -1,109 +1,82 @@
-//! Copied entries, stored back to back: copying one costs no allocation.
+//! Copied entries, stored back to back in the encoding of segments: copying one costs no allocation.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use millrace_types::key_head;
-
+use super::sort::latest_by_key;
 use crate::limits::StateLimits;
-
-/// A key with its value; `None`: it was deleted.
-type Entry<'a> = (&'a [u8], Option<&'a [u8]>);
-
-/// Where the key of an entry ends, and the length of its value, in bytes; `None`: it was deleted.
-#[derive(Debug, Clone, Copy)]
-struct Span {
-    key_end: usize,
-    value_len: Option<u32>,
-}
-
-impl Span {
-    fn end(self) -> usize {
-        self.key_end + self.value_len.unwrap_or_default() as usize
-    }
-}
+use crate::segment::Entry;
 
 /// Entries in the order in which they were added.
 #[derive(Debug, Default)]
 pub(crate) struct Arena {
     bytes: Vec<u8>,
-    spans: Vec<Span>,
+    len: usize,
+    cost: u64,
 }
 
 impl Arena {
-    pub(crate) fn push(&mut self, key: &[u8], value: Option<&[u8]>) {
-        self.bytes.extend_from_slice(key);
-        let key_end = self.bytes.len();
-        self.bytes.extend_from_slice(value.unwrap_or_default());
-        // Entries are much shorter than 4 GiB.
-        self.spans.push(Span { key_end, value_len: value.map(|value| value.len() as u32) });
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
+        Self { bytes: Vec::with_capacity(bytes), len: 0, cost: 0 }
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.spans.len()
+    /// Adds an entry; `None`: a delete.
+    #[inline(always)]
+    pub(crate) fn push(&mut self, key: &[u8], value: Option<&[u8]>) {
+        Entry::encode(key, value, &mut self.bytes);
+        self.len += 1;
+        self.cost += StateLimits::cost(key, value.map_or(0, <[u8]>::len));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.len == 0
     }
 
     /// Returns the size of its entries, as limits count it.
     pub(crate) fn cost(&self) -> u64 {
-        self.bytes.len() as u64 + StateLimits::ENTRY_BYTES * self.spans.len() as u64
-    }
-
-    fn entry(&self, at: usize) -> Option<Entry<'_>> {
-        let span = self.spans.get(at)?;
-        let start = at.checked_sub(1).and_then(|before| self.spans.get(before)).map_or(0, |before| before.end());
-        let key = self.bytes.get(start..span.key_end).unwrap_or_default();
-        let value = self.bytes.get(span.key_end..span.end()).unwrap_or_default();
-        Some((key, span.value_len.map(|_| value)))
-    }
-
-    fn iter(&self) -> impl Iterator<Item = Entry<'_>> {
-        (0..self.spans.len()).filter_map(|at| self.entry(at))
-    }
-
-    /// Returns the positions of the last change of each key, in the order of the keys.
-    fn order(&self) -> Vec<u32> {
-        // The heads of the keys nearly always decide, and are next to each other in memory.
-        let heads = (0u32..).zip(self.iter()).map(|(at, (key, _))| (key_head(key), at));
-        let mut places: Vec<(u128, u32)> = heads.collect();
-        let key = |at: u32| self.entry(at as usize).unwrap_or_default().0;
-        places.sort_unstable_by(|(head, at), (other_head, other)| {
-            head.cmp(other_head).then_with(|| key(*at).cmp(key(*other))).then(at.cmp(other))
-        });
-        let is_last = |[(head, at), (next_head, next)]: &[(u128, u32); 2]| head != next_head || key(*at) != key(*next);
-        let mut order: Vec<u32> = places.array_windows().filter(|pair| is_last(pair)).map(|[(_, at), _]| *at).collect();
-        order.extend(places.last().map(|(_, at)| at));
-        order
+        self.cost
     }
 }
 
-/// Immutable entries, in the order of their keys. Of several changes of one key, the last one counts.
+/// Immutable entries. Of several changes of one key, the last one counts.
 ///
-/// The first reader sorts them. That is mostly the thread that writes them to a segment, and not the task.
+/// Readers sort them. That is mostly the thread that writes them to a segment, and not the task.
 #[derive(Debug)]
 pub(crate) struct Run {
     entries: Arena,
-    /// The positions of the entries that count; `None`: all do, and they are in order.
-    order: OnceLock<Option<Vec<u32>>>,
+    /// Whether the entries are in order and have different keys.
+    is_sorted: bool,
 }
 
 impl Run {
-    pub(crate) fn new(entries: Arena) -> Self {
-        Self { entries, order: OnceLock::new() }
+    pub(crate) fn new(mut entries: Arena) -> Self {
+        entries.bytes.shrink_to_fit();
+        Self { entries, is_sorted: false }
     }
 
     /// Returns a run of entries that are in order and have different keys.
     pub(crate) fn in_order(entries: Arena) -> Self {
-        Self { entries, order: OnceLock::from(None) }
+        Self { is_sorted: true, ..Self::new(entries) }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.entries.len() == 0
+        self.entries.is_empty()
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = Entry<'_>> {
-        let order = self.order.get_or_init(|| Some(self.entries.order())).as_deref();
-        let count = order.map_or(self.entries.len(), <[u32]>::len);
-        let position = move |at: usize| order.map_or(Some(at), |order| order.get(at).map(|at| *at as usize));
-        (0..count).filter_map(move |at| self.entries.entry(position(at)?))
+    /// Returns all changes in the order in which they were added.
+    pub(crate) fn changes(&self) -> impl Iterator<Item = Entry<'_>> {
+        let mut rest = self.entries.bytes.as_slice();
+        std::iter::from_fn(move || {
+            let entry = Entry::parse(rest).ok()?;
+            rest = rest.get(entry.bytes.len()..)?;
+            Some(entry)
+        })
+    }
+
+    /// Returns the last change of each key, in the order of the keys.
+    pub(crate) fn sorted(&self) -> Vec<Entry<'_>> {
+        let mut changes = Vec::with_capacity(self.entries.len);
+        changes.extend(self.changes());
+        if self.is_sorted { changes } else { latest_by_key(&changes) }
     }
 
     /// Returns the size of its entries, as limits count it.
@@ -111,25 +84,20 @@ impl Run {
         self.entries.cost()
     }
 
-    /// Returns its approximate size in memory, in bytes.
+    /// Returns its size in memory, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.entries.bytes.len() + size_of::<Span>() * self.entries.len()
+        self.entries.bytes.len()
     }
 
     /// Merges runs, the earliest first, and leaves out deleted entries.
     pub(crate) fn merged(runs: &[Arc<Self>]) -> Self {
-        let mut places: Vec<(u128, Entry<'_>)> = Vec::with_capacity(runs.iter().map(|run| run.entries.len()).sum());
-        places.extend(runs.iter().flat_map(|run| run.iter()).map(|entry| (key_head(entry.0), entry)));
-        // This sort is stable, and fast with runs that are in order.
-        places.sort_by(|(head, (key, _)), (other_head, (other, _))| head.cmp(other_head).then_with(|| key.cmp(other)));
-        let mut live = Arena::default();
-        for (at, (head, (key, value))) in places.iter().enumerate() {
-            let is_last = places.get(at + 1).is_none_or(|(next, (next_key, _))| next != head || next_key != key);
-            if is_last && value.is_some() {
-                live.push(key, *value);
-            }
-        }
-        Self::in_order(live)
+        let mut changes = Vec::with_capacity(runs.iter().map(|run| run.entries.len).sum());
+        runs.iter().for_each(|run| changes.extend(run.changes()));
+        let mut live = latest_by_key(&changes);
+        live.retain(|entry| entry.value().is_some());
+        let mut merged = Arena::with_capacity(live.iter().map(|entry| entry.bytes.len()).sum());
+        live.iter().for_each(|entry| merged.push(entry.key(), entry.value()));
+        Self::in_order(merged)
     }
 }
 
@@ -145,9 +113,10 @@ mod tests {
     type Changes = Vec<(Vec<u8>, Option<u8>)>;
 
     fn changes() -> impl Strategy<Value = Changes> {
-        // Some keys share more than their heads.
-        let key = (0u8..3, 0usize..2).prop_map(|(last, long)| [vec![0; 20 * long], vec![last]].concat());
-        vec((key, any::<Option<u8>>()), 0..12)
+        // Keys share short or long prefixes, end in zeros, and differ in more bytes than a sorted word holds.
+        let key = (prop_oneof![Just(0), Just(5), Just(60)], vec(0u8..2, 0..12));
+        let key = key.prop_map(|(shared, rest)| [vec![0; shared], rest].concat());
+        vec((key, any::<Option<u8>>()), 0..150)
     }
 
     fn run(changes: &Changes) -> Arc<Run> {
@@ -157,7 +126,7 @@ mod tests {
     }
 
     fn entries(run: &Run) -> Vec<(Vec<u8>, Option<u8>)> {
-        run.iter().map(|(key, value)| (key.to_vec(), value.map(|value| value[0]))).collect()
+        run.sorted().iter().map(|entry| (entry.key().to_vec(), entry.value().map(|value| value[0]))).collect()
     }
 
     proptest! {

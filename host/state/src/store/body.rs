@@ -39,9 +39,7 @@ impl Body {
         match self {
             Self::Copied { sections, .. } => {
                 for (section, run) in sections {
-                    for (key, value) in run.iter() {
-                        writer.push(*section, key, value)?;
-                    }
+                    writer.push_all(*section, &run.sorted())?;
                 }
             }
             Self::Buffered { buffer, tables } => {

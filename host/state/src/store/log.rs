@@ -35,6 +35,8 @@ impl LogMerge {
 pub(crate) struct Log {
     /// Changes since the last seal, in the order in which they were made.
     recent: Arena,
+    /// Size of the changes of the last seal, in bytes. The next ones are probably as large.
+    last_bytes: usize,
     /// Changes of earlier seals.
     runs: Vec<Arc<Run>>,
     /// Its result will replace the first runs.
@@ -45,20 +47,25 @@ pub(crate) struct Log {
 
 impl Log {
     pub(crate) fn is_empty(&self) -> bool {
-        self.recent.len() == 0 && self.runs.is_empty()
+        self.recent.is_empty() && self.runs.is_empty()
     }
 
     /// Adds a change; `None`: a delete.
+    #[inline(always)]
     pub(crate) fn push(&mut self, key: &[u8], value: Option<&[u8]>) {
+        if self.recent.is_empty() {
+            self.recent = Arena::with_capacity(self.last_bytes + self.last_bytes / 8);
+        }
         self.recent.push(key, value);
     }
 
     /// Seals and returns the changes since the last seal; `None`: there are none.
     pub(crate) fn seal(&mut self) -> Option<Arc<Run>> {
-        if self.recent.len() == 0 {
+        if self.recent.is_empty() {
             return None;
         }
         let run = Arc::new(Run::new(std::mem::take(&mut self.recent)));
+        self.last_bytes = run.bytes();
         self.runs.push(Arc::clone(&run));
         Some(run)
     }
@@ -102,8 +109,8 @@ impl Log {
     /// sealed.
     pub(crate) fn drain(&mut self, mut change: impl FnMut(&[u8], Option<&[u8]>, bool)) {
         let Self { recent, runs, .. } = std::mem::take(self);
-        runs.iter().flat_map(|run| run.iter()).for_each(|(key, value)| change(key, value, true));
-        Run::new(recent).iter().for_each(|(key, value)| change(key, value, false));
+        runs.iter().flat_map(|run| run.sorted()).for_each(|entry| change(entry.key(), entry.value(), true));
+        Run::new(recent).sorted().iter().for_each(|entry| change(entry.key(), entry.value(), false));
     }
 
     /// Returns the size of its changes, as limits count it.

@@ -1,7 +1,7 @@
 //! The entries of one state in memory, by key group and then by state key, and which of them have changed.
 //!
-//! If the state was not read between two seals, the following changes go to the [log](crate::store::log) of their slot
-//! instead. The first read applies them.
+//! If the state is new, or was not read between two seals, tracked changes go to the [log](crate::store::log) of their
+//! slot instead. The first read applies them.
 //!
 //! Invariant: while changes are tracked, the list of a slot names each entry that changed since the last seal, unless
 //! the log has it. An existing entry is on the list at most once, which its epoch ensures.
@@ -18,6 +18,7 @@ use crate::error::{Refusal, show_key};
 use crate::expiry::Sweep;
 use crate::key::Key;
 use crate::limits::StateLimits;
+use crate::segment::Entry;
 use crate::store::arena::{Arena, Run};
 use crate::store::log::{Log, LogMerge};
 
@@ -116,7 +117,7 @@ impl Table {
             slots: (0..space.slots()).map(|_| Slot::default()).collect(),
             epoch: 1,
             swept: (0, None),
-            is_logging: false,
+            is_logging: matches!(space, Space::Keyed { .. }),
             is_read: false,
             owed: Growth::default(),
         }
@@ -185,6 +186,7 @@ impl Table {
     }
 
     /// Applies a change. Only a tracked one is part of the next seal.
+    #[inline(always)]
     pub(crate) fn change(
         &mut self,
         slot: usize,
@@ -239,6 +241,11 @@ impl Table {
         after: Option<(usize, &[u8])>,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) {
+        // A new instance scans its states. If it finds nothing, it may never read again.
+        let is_empty = |slot: &Slot| slot.entries.is_empty() && slot.log.is_empty();
+        if self.is_logging && prefix.is_empty() && self.slots.iter().all(is_empty) {
+            return;
+        }
         self.settle_for_reading();
         for slot in slots {
             let Some(Slot { entries, .. }) = self.slots.get(slot) else { return };
@@ -343,7 +350,7 @@ fn seal_log(slot: &mut Slot, owed: &mut Growth, merges: &mut Vec<Arc<LogMerge>>)
         if entries.is_empty() {
             break;
         }
-        for (key, _) in run.iter() {
+        for key in run.changes().map(Entry::key) {
             let replaced = entries.remove(key);
             owed.before += replaced.map_or(0, |value| StateLimits::cost(key, value.bytes.len()));
         }
@@ -419,6 +426,7 @@ fn delete_prefix(slot: &mut Slot, prefix: &[u8], epoch: u32, tracked: bool) -> G
 }
 
 /// Refuses an entry that is too long to be read back.
+#[inline(always)]
 pub(crate) fn check_entry(key: &[u8], value_len: usize, limits: &StateLimits) -> Result<(), Refusal> {
     let len = (key.len() + value_len) as u64;
     let max = limits.entry_bytes_max;
