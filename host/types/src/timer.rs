@@ -1,4 +1,4 @@
-//! Timers. Each is one block of memory that the task, its state and its snapshots share.
+//! Timers, as the task, its state and its snapshots keep them.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -13,6 +13,9 @@ const LEN_BYTES: usize = 4;
 const TIME_BYTES: usize = 8;
 const CLOCK_BYTES: usize = 1;
 
+/// Maximum length of a timer that is stored in place, in bytes: with its length and the tag, it fills four words.
+const SHORT_BYTES_MAX: usize = 30;
+
 /// The clock that a timer follows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TimerClock {
@@ -24,7 +27,14 @@ pub enum TimerClock {
 
 /// A timer of an operator; cheap to clone. Timers of one clock are ordered by the time at which they fire.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Timer(Arc<[u8]>);
+pub struct Timer(TimerBytes);
+
+/// Windows hand over a timer for each key at a barrier. Most keys are short, and their timers need no allocation.
+#[derive(Clone, PartialEq, Eq)]
+enum TimerBytes {
+    Short { len: u8, bytes: [u8; SHORT_BYTES_MAX] },
+    Long(Arc<[u8]>),
+}
 
 /// A timer that was set or removed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,6 +54,7 @@ impl Timer {
     }
 
     /// Writes the bytes by which a table finds a timer. Replaces the content of `out`.
+    #[inline]
     pub fn write(clock: TimerClock, timestamp: EventTime, key: &[u8], namespace: &[u8], out: &mut Vec<u8>) {
         out.clear();
         out.reserve(key.len() + namespace.len() + LEN_BYTES + TIME_BYTES + CLOCK_BYTES);
@@ -56,12 +67,25 @@ impl Timer {
     }
 
     /// Creates a timer from the bytes that [`Self::write`] wrote.
-    pub fn from_written(bytes: &[u8]) -> Self {
-        Self(bytes.into())
+    #[inline]
+    pub fn from_written(written: &[u8]) -> Self {
+        let mut bytes = [0; SHORT_BYTES_MAX];
+        let Some(place) = bytes.get_mut(..written.len()) else { return Self(TimerBytes::Long(written.into())) };
+        place.copy_from_slice(written);
+        Self(TimerBytes::Short { len: written.len() as u8, bytes })
     }
 
+    #[inline]
+    fn bytes(&self) -> &[u8] {
+        match &self.0 {
+            TimerBytes::Short { len, bytes } => bytes.get(..usize::from(*len)).unwrap_or_default(),
+            TimerBytes::Long(bytes) => bytes,
+        }
+    }
+
+    #[inline]
     fn parts(&self) -> (TimerClock, EventTime, &[u8], &[u8]) {
-        let (clock, rest) = self.0.split_last().unwrap_or((&0, &[]));
+        let (clock, rest) = self.bytes().split_last().unwrap_or((&0, &[]));
         let (rest, timestamp) = rest.split_last_chunk::<TIME_BYTES>().unwrap_or((&[], &[0; TIME_BYTES]));
         let (rest, len) = rest.split_last_chunk::<LEN_BYTES>().unwrap_or((&[], &[0; LEN_BYTES]));
         let (key, namespace) = rest.split_at_checked(u32::from_le_bytes(*len) as usize).unwrap_or_default();
@@ -69,27 +93,32 @@ impl Timer {
         (clock, EventTime::from_le_bytes(*timestamp), key, namespace)
     }
 
+    #[inline]
     pub fn clock(&self) -> TimerClock {
         self.parts().0
     }
 
     /// Returns when it fires.
+    #[inline]
     pub fn timestamp(&self) -> EventTime {
         self.parts().1
     }
 
+    #[inline]
     pub fn key(&self) -> &[u8] {
         self.parts().2
     }
 
     /// Returns what distinguishes timers with the same key and timestamp.
+    #[inline]
     pub fn namespace(&self) -> &[u8] {
         self.parts().3
     }
 
     /// Returns the length of key and namespace.
+    #[inline]
     pub fn byte_len(&self) -> usize {
-        self.0.len() - LEN_BYTES - TIME_BYTES - CLOCK_BYTES
+        self.bytes().len() - LEN_BYTES - TIME_BYTES - CLOCK_BYTES
     }
 }
 
@@ -107,13 +136,14 @@ impl PartialOrd for Timer {
 
 impl Hash for Timer {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.hash(state);
+        self.bytes().hash(state);
     }
 }
 
 impl Borrow<[u8]> for Timer {
+    #[inline]
     fn borrow(&self) -> &[u8] {
-        &self.0
+        self.bytes()
     }
 }
 

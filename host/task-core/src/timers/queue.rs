@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hashbrown::HashMap;
+use hashbrown::hash_map::EntryRef;
 use millrace_types::{EventTime, Timer, TimerClock, TimerUpdate, key_head};
 
 /// Number of stale entries that are tolerated before a cleanup.
@@ -57,7 +58,7 @@ impl Moment {
     /// Removes and returns the first timer.
     fn pop(&mut self) -> Option<Timer> {
         let timers = &mut self.timers;
-        let order = self.order.get_or_insert_with(|| in_reverse(std::mem::take(timers)));
+        let order = self.order.get_or_insert_with(|| in_reverse(&std::mem::take(timers)));
         match (order.last(), self.late.first()) {
             (Some(next), Some(late)) if late < next => self.late.pop_first(),
             (None, _) => self.late.pop_first(),
@@ -79,10 +80,16 @@ impl Moment {
 }
 
 /// Sorts timers of one timestamp in reverse order.
-fn in_reverse(timers: Vec<Timer>) -> Vec<Timer> {
-    let mut keyed: Vec<_> = timers.into_iter().map(|timer| (key_head(timer.key()), timer)).collect();
-    keyed.sort_unstable_by(|(head, timer), (other_head, other)| other_head.cmp(head).then_with(|| other.cmp(timer)));
-    keyed.into_iter().map(|(_, timer)| timer).collect()
+fn in_reverse(timers: &[Timer]) -> Vec<Timer> {
+    // Plain numbers sort fastest: the first bytes of the key, then the position.
+    let place = |(at, timer): (u32, &Timer)| key_head(timer.key()) >> u32::BITS << u32::BITS | u128::from(at);
+    let mut places: Vec<u128> = (0..).zip(timers).map(place).collect();
+    places.sort_unstable();
+    let timer = |place: &u128| &timers[*place as u32 as usize];
+    for similar in places.chunk_by_mut(|one, other| (one ^ other) >> u32::BITS == 0) {
+        similar.sort_unstable_by_key(timer);
+    }
+    places.iter().rev().map(timer).cloned().collect()
 }
 
 /// The timers of one operator and clock.
@@ -120,16 +127,16 @@ impl Queue {
     /// Sets a timer and returns its size; `None` if it is already set. It is tracked as a change if `is_change`.
     pub(super) fn set(&mut self, timestamp: EventTime, key: &[u8], namespace: &[u8], is_change: bool) -> Option<u64> {
         Timer::write(self.clock, timestamp, key, namespace, &mut self.wanted);
-        let timer = match self.table.get_key_value_mut(self.wanted.as_slice()) {
-            Some((timer, mark @ Mark::Gone)) => {
+        let timer = match self.table.entry_ref(self.wanted.as_slice()) {
+            EntryRef::Occupied(mut entry) if *entry.get() == Mark::Gone => {
                 // Deleted and set again: unchanged.
-                *mark = Mark::Known;
-                timer.clone()
+                entry.insert(Mark::Known);
+                entry.key().clone()
             }
-            Some(_) => return None,
-            None => {
+            EntryRef::Occupied(_) => return None,
+            EntryRef::Vacant(entry) => {
                 let timer = Timer::from_written(&self.wanted);
-                self.table.insert(timer.clone(), if is_change { Mark::New } else { Mark::Known });
+                entry.insert_with_key(timer.clone(), if is_change { Mark::New } else { Mark::Known });
                 if is_change {
                     self.note(timer.clone());
                 }
@@ -253,18 +260,17 @@ impl Queue {
 
     /// Adds the changes since they were last taken.
     pub(super) fn take_changes(&mut self, out: &mut Vec<TimerUpdate>) {
+        out.reserve(self.changes.len());
         for timer in std::mem::take(&mut self.changes) {
-            match self.table.get_mut(&timer) {
-                Some(mark @ Mark::New) => {
-                    *mark = Mark::Known;
-                    out.push(TimerUpdate { timer, set: true });
-                }
-                Some(Mark::Gone) => {
-                    self.table.remove(&timer);
+            // A timer may have been set and deleted again, or be listed twice.
+            let EntryRef::Occupied(mut entry) = self.table.entry_ref(&timer) else { continue };
+            match entry.insert(Mark::Known) {
+                Mark::New => out.push(TimerUpdate { timer, set: true }),
+                Mark::Gone => {
+                    entry.remove();
                     out.push(TimerUpdate { timer, set: false });
                 }
-                // It was set and deleted again, or is listed twice.
-                Some(Mark::Known) | None => {}
+                Mark::Known => {}
             }
         }
         // Releases the memory that the largest number of timers needed.
