@@ -276,7 +276,9 @@ impl Writer<'_> {
         let partition = &mut partitions[number];
         for (timestamp, value) in records {
             partition.make_room(value.len(), spares, self.shared.settings.compression);
-            *bytes += partition.open.append_value(timestamp, value);
+            let before = partition.open.len();
+            partition.open.append(timestamp, None, Some(value), std::iter::empty());
+            *bytes += partition.open.len() - before;
         }
     }
 }

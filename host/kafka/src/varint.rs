@@ -9,32 +9,37 @@ fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
-/// Passes the bytes of an integer to `push`, one by one.
-#[inline]
-pub(crate) fn each_byte(value: i64, mut push: impl FnMut(u8)) {
-    let mut rest = zigzag(value);
-    while rest >= 0x80 {
-        push(rest as u8 | 0x80);
-        rest >>= 7;
+/// Appends an integer.
+#[inline(always)]
+pub fn put(out: &mut Vec<u8>, value: i64) {
+    // Nearly all integers in a record have one or two bytes.
+    match zigzag(value) {
+        short @ 0..0x80 => out.push(short as u8),
+        short @ 0x80..0x4000 => out.extend_from_slice(&[short as u8 | 0x80, (short >> 7) as u8]),
+        long => put_long(out, long),
     }
-    push(rest as u8);
 }
 
-/// Appends an integer.
-#[inline]
-pub fn put(out: &mut Vec<u8>, value: i64) {
-    each_byte(value, |byte| out.push(byte));
+fn put_long(out: &mut Vec<u8>, mut rest: u64) {
+    while rest >= 0x80 {
+        out.push(rest as u8 | 0x80);
+        rest >>= 7;
+    }
+    out.push(rest as u8);
 }
 
 /// Returns the number of bytes that [`put`] writes.
-#[inline]
+#[inline(always)]
 pub(crate) fn len(value: i64) -> usize {
-    let bits = 64 - (zigzag(value) | 1).leading_zeros() as usize;
-    bits.div_ceil(7)
+    match zigzag(value) {
+        0..0x80 => 1,
+        0x80..0x4000 => 2,
+        long => (64 - long.leading_zeros() as usize).div_ceil(7),
+    }
 }
 
 /// Takes an integer off the front. Returns `None` if the bytes end too early.
-#[inline]
+#[inline(always)]
 pub fn take(bytes: &mut &[u8]) -> Option<i64> {
     // Nearly all integers in a record have one or two bytes.
     match **bytes {

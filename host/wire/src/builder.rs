@@ -20,11 +20,8 @@ const SHORT_ROW_BYTES: usize = 48;
 #[derive(Debug)]
 pub struct BatchBuilder {
     flags: BatchFlags,
-    /// Space for the header, the rows, and zeros for further rows; empty as long as there is no row. Rows are written
-    /// in place: extending a vector for each row costs more than the row.
+    /// Space for the header, and the rows; without memory as long as there is no row.
     buffer: Vec<u8>,
-    /// End of the rows in the buffer.
-    end: usize,
     ends: Vec<u32>,
     reserve_bytes: usize,
     reserve_rows: usize,
@@ -33,7 +30,7 @@ pub struct BatchBuilder {
 impl BatchBuilder {
     /// Returns a builder for batches with these flags.
     pub fn new(flags: BatchFlags) -> Self {
-        Self { flags, buffer: Vec::new(), end: 0, ends: Vec::new(), reserve_bytes: 0, reserve_rows: 0 }
+        Self { flags, buffer: Vec::new(), ends: Vec::new(), reserve_bytes: 0, reserve_rows: 0 }
     }
 
     /// Returns a builder that expects this many bytes of rows in its first batch.
@@ -59,7 +56,7 @@ impl BatchBuilder {
     /// Returns the length of the batch that [`Self::finish`] would return now, in bytes.
     #[inline]
     pub fn byte_len(&self) -> usize {
-        self.end.max(HEADER_BYTES) + 4 * self.ends.len()
+        self.buffer.len().max(HEADER_BYTES) + 4 * self.ends.len()
     }
 
     /// Appends a row.
@@ -67,32 +64,10 @@ impl BatchBuilder {
     /// # Panics
     /// If the row's timestamp and key do not match the builder's flags, or if the batch grows beyond 4 GiB: callers
     /// finish a batch long before.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, timestamp: Option<i64>, key: Option<&[u8]>, payload: &[u8]) {
         self.begin_row(timestamp, key, payload.len());
         self.write(payload);
-        self.end_row();
-    }
-
-    /// Appends a row that has a timestamp and no key, as most rows of sources do.
-    ///
-    /// # Panics
-    /// As for [`Self::push`].
-    #[inline]
-    pub fn push_timed(&mut self, timestamp: i64, payload: &[u8]) {
-        assert_eq!(
-            self.flags,
-            BatchFlags { timestamped: true, keyed: false },
-            "a row must have what its batch's flags say"
-        );
-        let len = size_of::<i64>() + payload.len();
-        self.make_room(len);
-        // One bounds check for both.
-        if let Some((time, rest)) = self.buffer[self.end..self.end + len].split_first_chunk_mut() {
-            *time = timestamp.to_le_bytes();
-            rest.copy_from_slice(payload);
-        }
-        self.end += len;
         self.end_row();
     }
 
@@ -122,11 +97,11 @@ impl BatchBuilder {
     /// If the batch grows beyond 4 GiB.
     #[inline]
     pub fn push_front(&mut self, rows: &[u8], len: usize) {
-        let place = self.buffer.get_mut(self.end..).and_then(<[u8]>::first_chunk_mut::<SHORT_ROW_BYTES>);
-        match (rows.first_chunk(), place) {
-            (Some(front), Some(place)) if len <= SHORT_ROW_BYTES => {
-                *place = *front;
-                self.end += len;
+        let end = self.buffer.len() + len;
+        match rows.first_chunk::<SHORT_ROW_BYTES>() {
+            Some(front) if len <= SHORT_ROW_BYTES && self.room() >= SHORT_ROW_BYTES => {
+                self.write(front);
+                self.buffer.truncate(end);
                 self.end_row();
             }
             _ => self.push_encoded(rows.get(..len).unwrap_or(rows)),
@@ -144,7 +119,7 @@ impl BatchBuilder {
             return;
         }
         self.make_room(batch.row_bytes().len());
-        let moved = (self.end - HEADER_BYTES) as u32;
+        let moved = (self.buffer.len() - HEADER_BYTES) as u32;
         self.write(batch.row_bytes());
         self.ends.extend(batch.row_ends().map(|end| end.wrapping_add(moved)));
     }
@@ -159,7 +134,7 @@ impl BatchBuilder {
         let rows = self.ends.len();
         let mut buffer = std::mem::take(&mut self.buffer);
         let ends = std::mem::take(&mut self.ends);
-        let index = std::mem::take(&mut self.end).max(HEADER_BYTES);
+        let index = buffer.len().max(HEADER_BYTES);
         buffer.resize(index, 0);
         buffer.reserve_exact(4 * rows);
         buffer.extend(ends.iter().flat_map(|end| end.to_le_bytes()));
@@ -169,17 +144,17 @@ impl BatchBuilder {
         for (slot, word) in buffer.as_chunks_mut::<4>().0.iter_mut().zip(words) {
             *slot = word;
         }
-        self.reserve_bytes = buffer.len().min(RESERVE_BYTES_MAX);
+        self.reserve_bytes = (buffer.len() + buffer.len() / 16).min(RESERVE_BYTES_MAX);
         self.reserve_rows = rows.min(RESERVE_BYTES_MAX / 4);
         BatchView::trusted(Bytes::from(buffer), self.flags, index)
     }
 
-    #[inline]
+    #[inline(always)]
     fn begin_row(&mut self, timestamp: Option<i64>, key: Option<&[u8]>, payload_len: usize) {
         let found = BatchFlags { timestamped: timestamp.is_some(), keyed: key.is_some() };
-        assert_eq!(found, self.flags, "a row must have what its batch's flags say");
+        assert!(found == self.flags, "a row must have what its batch's flags say");
         let key_len = key.map_or(0, <[u8]>::len);
-        self.make_room(self.flags.row_bytes_min() as usize + key_len + payload_len);
+        self.make_room(found.row_bytes_min() as usize + key_len + payload_len);
         if let Some(timestamp) = timestamp {
             self.write(&timestamp.to_le_bytes());
         }
@@ -189,17 +164,20 @@ impl BatchBuilder {
         }
     }
 
-    /// Writes into space that was already reserved.
-    #[inline]
+    #[inline(always)]
     fn write(&mut self, bytes: &[u8]) {
-        let end = self.end + bytes.len();
-        self.buffer[self.end..end].copy_from_slice(bytes);
-        self.end = end;
+        self.buffer.extend_from_slice(bytes);
     }
 
-    #[inline]
+    #[inline(always)]
+    fn room(&self) -> usize {
+        self.buffer.capacity() - self.buffer.len()
+    }
+
+    #[inline(always)]
     fn make_room(&mut self, len: usize) {
-        if self.buffer.len() < self.end.max(HEADER_BYTES) + len {
+        // Even a first row without bytes needs the header.
+        if self.room() <= len {
             self.grow(len);
         }
     }
@@ -207,19 +185,18 @@ impl BatchBuilder {
     /// Reserves space for a row, and for as many more as the last batch had.
     #[cold]
     fn grow(&mut self, len: usize) {
-        if self.end == 0 {
-            self.end = HEADER_BYTES;
-            self.ends.reserve(self.reserve_rows);
-        }
-        let needed = self.end + len;
+        let end = self.buffer.len().max(HEADER_BYTES);
         let most = u32::MAX as usize;
-        assert!(needed <= most, "a batch grew beyond 4 GiB");
-        self.buffer.resize(self.reserve_bytes.max(2 * self.buffer.len()).clamp(needed, most), 0);
+        assert!(end + len <= most, "a batch grew beyond 4 GiB");
+        let capacity = self.reserve_bytes.max(2 * end).clamp(end + len, most);
+        self.buffer.reserve_exact(capacity - self.buffer.len());
+        self.buffer.resize(end, 0);
+        self.ends.reserve(self.reserve_rows.saturating_sub(self.ends.len()));
     }
 
-    #[inline]
+    #[inline(always)]
     fn end_row(&mut self) {
-        // The end is within the buffer, whose length `grow` limits.
-        self.ends.push(self.end as u32);
+        // `grow` limits the length of the buffer.
+        self.ends.push(self.buffer.len() as u32);
     }
 }

@@ -18,10 +18,6 @@ fn owned_rows() -> impl Strategy<Value = Vec<OwnedRow>> {
 
 fn push(builder: &mut BatchBuilder, (timestamp, key, payload): &OwnedRow) {
     let flags = builder.flags();
-    // Both functions write the same row.
-    if flags == (BatchFlags { timestamped: true, keyed: false }) && payload.len().is_multiple_of(2) {
-        return builder.push_timed(*timestamp, payload);
-    }
     builder.push(flags.timestamped.then_some(*timestamp), flags.keyed.then_some(key.as_slice()), payload);
 }
 

@@ -161,7 +161,7 @@ impl Fetched {
     ///
     /// # Errors
     /// As for [`Self::next_record`].
-    #[inline]
+    #[inline(never)]
     pub fn read_while(&mut self, mut take: impl FnMut(Record<'_>) -> bool) -> Result<bool, KafkaError> {
         while let Some((batch, next_offset)) = self.open_batch()? {
             let origin = batch.origin;

@@ -10,12 +10,6 @@ use super::{
 };
 use crate::varint;
 
-/// Bytes reserved in addition to a record's content: enough for the length before it.
-const RECORD_OVERHEAD_BYTES: usize = 32;
-
-/// Maximum bytes before a record's value: lengths and counts take up to five bytes each, a timestamp ten.
-const FRONT_BYTES_MAX: usize = 32;
-
 /// Identifies a batch, so that a broker recognizes it when it is sent twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stamp {
@@ -53,7 +47,7 @@ impl BatchWriter {
         self.bytes.len()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn append<'a>(
         &mut self,
         timestamp: i64,
@@ -73,26 +67,13 @@ impl BatchWriter {
             + field_len(value)
             + varint::len(header_count)
             + header_bytes;
-        self.bytes.reserve(length + RECORD_OVERHEAD_BYTES);
-        let mut front = Front::default();
-        front.put(length as i64);
+        varint::put(&mut self.bytes, length as i64);
         // The attributes are always 0.
-        front.put(0);
-        front.put(timestamp);
-        front.put(offset);
-        if key.is_none()
-            && let Some(value) = value
-        {
-            // The most common case.
-            front.put(-1);
-            front.put(value.len() as i64);
-            self.bytes.extend_from_slice(front.bytes());
-            self.bytes.extend_from_slice(value);
-        } else {
-            self.bytes.extend_from_slice(front.bytes());
-            put_field(&mut self.bytes, key);
-            put_field(&mut self.bytes, value);
-        }
+        self.bytes.push(0);
+        varint::put(&mut self.bytes, timestamp);
+        varint::put(&mut self.bytes, offset);
+        put_field(&mut self.bytes, key);
+        put_field(&mut self.bytes, value);
         varint::put(&mut self.bytes, header_count);
         for (name, value) in headers {
             put_field(&mut self.bytes, Some(name));
@@ -101,47 +82,8 @@ impl BatchWriter {
         self.count += 1;
     }
 
-    /// Adds a record that has only a timestamp and a value. Returns its length in bytes.
-    #[inline]
-    pub(crate) fn append_value(&mut self, timestamp: i64, value: &[u8]) -> usize {
-        /// Maximum bytes of a record's length prefix.
-        const LENGTH_BYTES_MAX: usize = 5;
-        let before = self.bytes.len();
-        self.begin(timestamp);
-        // The fields are: attributes (none), time, offset, no key, and the value's length. The record's length comes
-        // before them, but is known only after them.
-        let mut front = [0; LENGTH_BYTES_MAX + FRONT_BYTES_MAX];
-        let mut end = LENGTH_BYTES_MAX + 1;
-        let parts = [timestamp.wrapping_sub(self.first_timestamp), i64::from(self.count), -1, value.len() as i64];
-        for part in parts {
-            varint::each_byte(part, |byte| {
-                front[end] = byte;
-                end += 1;
-            });
-        }
-        // The last byte is the header count, 0.
-        let length = (end - LENGTH_BYTES_MAX + value.len() + 1) as i64;
-        let start = LENGTH_BYTES_MAX - varint::len(length);
-        let mut at = start;
-        varint::each_byte(length, |byte| {
-            front[at] = byte;
-            at += 1;
-        });
-        self.bytes.reserve(FRONT_BYTES_MAX + value.len() + 1);
-        // Copying a fixed length takes only a few instructions.
-        let rows_end = self.bytes.len() + end - start;
-        if let Some(front) = front.get(start..).and_then(<[u8]>::first_chunk::<FRONT_BYTES_MAX>) {
-            self.bytes.extend_from_slice(front);
-        }
-        self.bytes.truncate(rows_end);
-        self.bytes.extend_from_slice(value);
-        self.bytes.push(0);
-        self.count += 1;
-        self.bytes.len() - before
-    }
-
     /// Updates the timestamps for the next record, and reserves the header before the first one.
-    #[inline]
+    #[inline(always)]
     fn begin(&mut self, timestamp: i64) {
         if self.count == 0 {
             self.bytes.resize(HEADER_BYTES, 0);
@@ -178,36 +120,12 @@ impl BatchWriter {
     }
 }
 
-/// The numbers before a record's value, collected so that they can be appended at once.
-#[derive(Default)]
-struct Front {
-    bytes: [u8; FRONT_BYTES_MAX],
-    length: usize,
-}
-
-impl Front {
-    #[inline]
-    fn put(&mut self, value: i64) {
-        varint::each_byte(value, |byte| {
-            if let Some(place) = self.bytes.get_mut(self.length) {
-                *place = byte;
-                self.length += 1;
-            }
-        });
-    }
-
-    #[inline]
-    fn bytes(&self) -> &[u8] {
-        self.bytes.get(..self.length).unwrap_or_default()
-    }
-}
-
-#[inline]
+#[inline(always)]
 fn field_len(field: Option<&[u8]>) -> usize {
     field.map_or(1, |field| varint::len(field.len() as i64) + field.len())
 }
 
-#[inline]
+#[inline(always)]
 fn put_field(out: &mut Vec<u8>, field: Option<&[u8]>) {
     match field {
         None => varint::put(out, -1),

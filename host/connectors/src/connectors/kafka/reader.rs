@@ -94,7 +94,7 @@ impl KafkaReader {
     }
 
     /// Handles an unreadable record as the user has chosen.
-    async fn pass_over(
+    async fn skip_undecodable(
         &mut self,
         of: &TopicPartition,
         record: &Record<'_>,
@@ -144,33 +144,42 @@ impl KafkaReader {
         };
         let columns = self.options.fields.as_slice();
         let payload = &mut self.payload;
-        let is_raw = decoder.is_raw();
         let end = split.end.unwrap_or(i64::MAX);
         let mut is_special = false;
         let mut is_over = offset >= end;
         let mut failed = None;
-        let is_read = records.read_while(|record| {
+        let mut admits = |record: &Record<'_>, out: &BatchBuilder| {
             is_over |= record.offset >= end;
-            if is_over || out.byte_len() >= max_bytes {
-                return false;
-            }
-            if !columns.is_empty() {
-                failed = Self::push(columns, &split.of, &record, payload, out).err();
-                return failed.is_none();
-            }
-            let Some(value) = record.value else { return true };
-            if is_raw {
-                out.push_timed(record.timestamp, value);
-                return true;
-            }
-            let decoded = if decoder.lacks(value).is_none() { decoder.decode(value).ok() } else { None };
-            if let Some(decoded) = decoded {
-                out.push(Some(record.timestamp), None, decoded);
-            } else {
-                is_special = true;
-            }
-            !is_special
-        })?;
+            !is_over && out.byte_len() < max_bytes
+        };
+        let is_read = if columns.is_empty() && decoder.is_raw() {
+            // The most common case has a loop of its own, whose values fit into registers.
+            records.read_while(|record| {
+                let is_admitted = admits(&record, out);
+                if is_admitted && let Some(value) = record.value {
+                    out.push(Some(record.timestamp), None, value);
+                }
+                is_admitted
+            })?
+        } else {
+            records.read_while(|record| {
+                if !admits(&record, out) {
+                    return false;
+                }
+                if !columns.is_empty() {
+                    failed = Self::push(columns, &split.of, &record, payload, out).err();
+                    return failed.is_none();
+                }
+                let Some(value) = record.value else { return true };
+                let decoded = if decoder.lacks(value).is_none() { decoder.decode(value).ok() } else { None };
+                if let Some(decoded) = decoded {
+                    out.push(Some(record.timestamp), None, decoded);
+                } else {
+                    is_special = true;
+                }
+                !is_special
+            })?
+        };
         if let Some(error) = failed {
             return Err(error);
         }
@@ -200,7 +209,7 @@ impl KafkaReader {
                 out.push(Some(record.timestamp), None, value);
                 Ok(())
             }
-            Err(reason) => self.pass_over(&split.of, &record, &reason).await,
+            Err(reason) => self.skip_undecodable(&split.of, &record, &reason).await,
         }
     }
 
