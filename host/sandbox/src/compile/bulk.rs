@@ -5,17 +5,23 @@
 //! than most copies, which are a few bytes. So each module gets two functions that are called instead: they move short
 //! runs inline, and long ones piece by piece.
 //!
+//! Compilers move structs by copies of a constant length. wasmtime inlines these, but checks the bounds of both ends,
+//! which takes as many instructions as the copy. They become plain loads and stores, which guard pages check for free.
+//!
 //! Invariants:
 //! - Guests see no difference, except that copying zero bytes from or to an address outside of memory does not trap.
 //! - A binary that cannot be parsed stays unchanged: the compiler refuses it with a reason.
 
+mod body;
 mod functions;
 
-use wasm_encoder::{CodeSection, Encode, Instruction, Section, SectionId};
+use wasm_encoder::{CodeSection, Encode, Section, SectionId};
 use wasmparser::{
-    BinaryReader, BinaryReaderError, CodeSectionReader, FunctionBody, FunctionSectionReader, ImportSectionReader,
-    MemorySectionReader, MemoryType, Operator, TypeRef, TypeSectionReader,
+    BinaryReader, BinaryReaderError, CodeSectionReader, CompositeInnerType, FunctionSectionReader, ImportSectionReader,
+    MemorySectionReader, MemoryType, TypeRef, TypeSectionReader,
 };
+
+use body::Added;
 
 type Parsed<T> = Result<T, BinaryReaderError>;
 
@@ -26,8 +32,6 @@ const CORE_MODULE_SECTION: u8 = 1;
 const COMPONENT_SECTION: u8 = 4;
 /// The subsection of a module's names for functions.
 const FUNCTION_NAMES: u8 = 1;
-/// wasmtime itself copies up to this many bytes inline if the length is a constant.
-const INLINE_COPY_BYTES: i32 = 128;
 
 /// Rewrites a component so that its modules can be interrupted while they copy or fill memory.
 pub(super) fn rewrite(component: Vec<u8>) -> Vec<u8> {
@@ -71,7 +75,10 @@ fn push(binary: &mut Vec<u8>, id: u8, content: &[u8]) {
 /// Counts of a module's types and functions, and its first memory, before anything is added.
 #[derive(Debug, Default)]
 struct Counts {
-    types: u32,
+    /// Number of parameters of each type.
+    types: Vec<usize>,
+    /// Number of parameters of each function with a body.
+    parameters: Vec<usize>,
     functions: u32,
     memory: Option<MemoryType>,
 }
@@ -83,7 +90,10 @@ impl Counts {
             let reader = BinaryReader::new(content, 0);
             if *id == SectionId::Type as u8 {
                 for group in TypeSectionReader::new(reader)? {
-                    counts.types += u32::try_from(group?.types().len()).unwrap_or(u32::MAX);
+                    counts.types.extend(group?.types().map(|ty| match &ty.composite_type.inner {
+                        CompositeInnerType::Func(function) => function.params().len(),
+                        _ => 0,
+                    }));
                 }
             } else if *id == SectionId::Import as u8 {
                 for import in ImportSectionReader::new(reader)?.into_imports() {
@@ -94,7 +104,10 @@ impl Counts {
                     }
                 }
             } else if *id == SectionId::Function as u8 {
-                counts.functions += FunctionSectionReader::new(reader)?.count();
+                for ty in FunctionSectionReader::new(reader)? {
+                    counts.parameters.push(counts.types.get(ty? as usize).copied().unwrap_or(0));
+                    counts.functions += 1;
+                }
             } else if *id == SectionId::Memory as u8 && counts.memory.is_none() {
                 counts.memory = MemorySectionReader::new(reader)?.into_iter().next().transpose()?;
             }
@@ -103,16 +116,9 @@ impl Counts {
     }
 }
 
-/// Indices of the added functions in the module.
-#[derive(Debug, Clone, Copy)]
-struct Added {
-    copy: u32,
-    fill: u32,
-}
-
 fn in_module(module: &[u8]) -> Parsed<Vec<u8>> {
     let (header, sections) = sections(module)?;
-    let Counts { types, functions, memory } = Counts::of(&sections)?;
+    let Counts { types, parameters, functions, memory } = Counts::of(&sections)?;
     let has = |section: SectionId| sections.iter().any(|(id, _)| *id == section as u8);
     let has_code = has(SectionId::Type) && has(SectionId::Function) && has(SectionId::Code);
     if !has_code || memory.is_none_or(|memory| memory.memory64 || memory.shared) {
@@ -124,12 +130,12 @@ fn in_module(module: &[u8]) -> Parsed<Vec<u8>> {
         if id == SectionId::Type as u8 {
             push(&mut rewritten, id, &with_more(content, &[functions::TYPE])?);
         } else if id == SectionId::Function as u8 {
-            let ty = encoded(types);
+            let ty = encoded(types.len() as u32);
             push(&mut rewritten, id, &with_more(content, &[&ty, &ty])?);
         } else if id == SectionId::Code as u8 {
             let mut code = CodeSection::new();
-            for body in CodeSectionReader::new(BinaryReader::new(content, 0))? {
-                code.raw(&in_body(&body?, added)?);
+            for (at, function) in CodeSectionReader::new(BinaryReader::new(content, 0))?.into_iter().enumerate() {
+                code.raw(&body::rewrite(&function?, parameters.get(at).copied().unwrap_or(0), added)?);
             }
             code.function(&functions::copy()).function(&functions::fill());
             code.append_to(&mut rewritten);
@@ -183,31 +189,6 @@ fn with_names(section: &[u8], added: Added) -> Parsed<Vec<u8>> {
         }
     }
     Ok(named)
-}
-
-/// Rewrites the code of a function to call the added ones.
-fn in_body(body: &FunctionBody<'_>, added: Added) -> Parsed<Vec<u8>> {
-    let mut code = body.get_binary_reader();
-    let mut operators = body.get_operators_reader()?;
-    let mut rewritten = Vec::with_capacity(body.as_bytes().len());
-    let mut is_inline = false;
-    while !operators.eof() {
-        let at = operators.original_position();
-        let operator = operators.read()?;
-        let function = match operator {
-            Operator::MemoryCopy { dst_mem: 0, src_mem: 0 } if !is_inline => Some(added.copy),
-            Operator::MemoryFill { mem: 0 } => Some(added.fill),
-            _ => None,
-        };
-        if let Some(function) = function {
-            rewritten.extend_from_slice(code.read_bytes(at - code.original_position())?);
-            Instruction::Call(function).encode(&mut rewritten);
-            code.read_bytes(operators.original_position() - at)?;
-        }
-        is_inline = matches!(operator, Operator::I32Const { value: 0..=INLINE_COPY_BYTES });
-    }
-    rewritten.extend_from_slice(code.read_bytes(code.bytes_remaining())?);
-    Ok(rewritten)
 }
 
 #[cfg(test)]

@@ -71,6 +71,34 @@ fn a_rewritten_module_moves_the_same_bytes() {
 }
 
 #[test]
+fn copies_of_a_constant_length_move_the_same_bytes_and_trap_alike() {
+    const END: i32 = 65_536;
+    let lengths = 1..=230;
+    // The local and the third parameter must survive the copy.
+    let function = |length| {
+        format!(
+            "(func (export \"{length}\") (param i32 i32 i32) (local i64) (local.set 3 (i64.const {length}))
+               (memory.copy (local.get 0) (local.get 1) (i32.const {length})) (i64.store (local.get 2) (local.get 3)))"
+        )
+    };
+    let functions: String = lengths.clone().map(function).collect();
+    let module = format!(r#"(module (import "" "" (func (param i64))) (memory (export "memory") 1) {functions})"#);
+    let original = wat::parse_str(module).unwrap();
+    let mut expected = Guest::new(&original);
+    let mut got = Guest::new(&in_module(&original).unwrap());
+    for length in lengths {
+        let at = 250 * length;
+        let last = END - length;
+        for (to, from) in [(at, at + 3), (at + 3, at), (last, at), (last + 1, at), (at, last + 1), (-4, at), (at, -4)] {
+            let [should_run, ran] =
+                [&mut expected, &mut got].map(|guest| guest.run(&length.to_string(), (to, from, 8)).is_ok());
+            let same = expected.memory.data(&expected.store) == got.memory.data(&got.store);
+            assert!(ran == should_run && same, "{length} bytes from {from} to {to}");
+        }
+    }
+}
+
+#[test]
 fn a_run_that_leaves_the_memory_is_a_fault() {
     let rewritten = in_module(&wat::parse_str(MODULE).unwrap()).unwrap();
     let end = 8 * 65_536;
