@@ -25,18 +25,8 @@ use millrace_types::{parse_bytes, parse_duration_ms, parse_seconds_ms, suggestio
 
 pub(crate) use lists::{origins, parse_definitions, split_roots};
 pub(crate) use native::{DRIVER, PROCESS_DIR, PROCESS_DRIVER, PROCESS_ENDS, REPLACES};
-pub(crate) use options::{
-    ADOPTION_TIMEOUT, BUFFER_TIMEOUT, BUNDLE_MAX, CHECKPOINT_DIR, DATA_ADDRESS, DATA_DIR, DATA_PORT, FILE_ROOTS,
-    FLAME_CLEANUP, FLAME_DELAY, FLAME_DEPTH, FLAME_ENABLED, FLAME_REFRESH, FLAME_SAMPLES, FROM_LOCAL, HA_STORAGE_DIR,
-    HEARTBEAT_INTERVAL, HEARTBEAT_TIMEOUT, HTTP_ORIGINS, INLINE_MAX, JOBSTORE_CAPACITY, JOBSTORE_EXPIRATION,
-    KAFKA_BROKERS, LOCAL_BACKUP, LOCAL_DIRS, LOCAL_MAX, NETWORK_MEMORY, OPTIONS, ORPHAN_TIMEOUT, OptionSpec,
-    PARALLELISM, RAFT_ID, RAFT_JOIN, RAFT_PEERS, REGISTRATION_TIMEOUT, RESOURCE_ID, REST_ADDRESS, REST_ORIGINS,
-    REST_PORT, RPC_ADDRESS, RPC_PEERS, RPC_PORT, S3_ACCESS_KEY, S3_ENDPOINT, S3_PATH_STYLE, S3_REGION,
-    S3_RETRY_TIMEOUT, S3_SECRET_KEY, SANDBOX_DEADLINE, SANDBOX_LOG_RATE, SANDBOX_MEMORY, SANDBOX_OUTPUT, SAVEPOINT_DIR,
-    SECRETS_DIR, SKIPPED_ENTRIES, SLOTS, STATE_BACKEND, STATE_MEMORY, TRACES_ENDPOINT, TRACES_SERVICE, TRACES_TIMEOUT,
-    WATERMARK_INTERVAL,
-};
-use options::{Kind, option};
+// All keys, so that a new option needs no line here.
+pub(crate) use options::*;
 pub(crate) use security::is_loopback;
 
 /// The effective options.
@@ -75,7 +65,7 @@ impl Configuration {
         let spec = OPTIONS.iter().find(|spec| spec.key == key).ok_or_else(|| {
             let known = suggestion(key, OPTIONS.iter().map(|spec| spec.key));
             let hint = known.map_or_else(|| ":".to_owned(), |known| format!("; did you mean \"{known}\"?"));
-            anyhow!("{origin} sets \"{key}\", which is no option{hint} `millrace config --describe` lists them all")
+            anyhow!("{origin} sets \"{key}\", which is not an option{hint} `millrace config --describe` lists them all")
         })?;
         let checked = match spec.kind {
             Kind::Text | Kind::Secret => Ok(()),
