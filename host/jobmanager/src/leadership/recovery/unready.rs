@@ -14,6 +14,7 @@ use millrace_job_core::Input;
 use millrace_types::{Failure, JobId, JobStatus, TenantId};
 
 use super::resuming::{KnownComponents, RESUMED_AT_ONCE, end, resume};
+use crate::records::Records;
 use crate::services::Services;
 
 /// The first and the longest pause between attempts to resume all of them. The pause doubles each time.
@@ -50,7 +51,7 @@ async fn retry_until_ready(services: Arc<Services>, mut jobs: Vec<UnreadyJob>) {
         );
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
-            () = one_is_cancelled(&services, &jobs) => {}
+            () = one_is_cancelled(&services.records, &jobs) => {}
         }
         pause = (pause * 2).min(PAUSE_MAX);
         // A new cache, so that bundles that could not be read are read again.
@@ -69,7 +70,7 @@ async fn attempt(services: &Arc<Services>, known: &KnownComponents, unready: &Un
     if let Some(record) = record {
         let resumed = tokio::select! {
             resumed = resume(services, known, tenant, &record) => resumed,
-            () = one_is_cancelled(services, std::slice::from_ref(unready)) => {
+            () = one_is_cancelled(&services.records, std::slice::from_ref(unready)) => {
                 end(services, tenant, &record, JobStatus::Canceled, None).await;
                 Ok(())
             }
@@ -80,7 +81,7 @@ async fn attempt(services: &Arc<Services>, known: &KnownComponents, unready: &Un
         }
     }
     // The job may have been cancelled before its JobMaster existed to receive the request.
-    if is_cancelled(services, unready)
+    if is_cancelled(&services.records, unready)
         && let Some(master) = services.registry.master(*job)
     {
         master.send(Input::CancelRequested).await;
@@ -90,9 +91,9 @@ async fn attempt(services: &Arc<Services>, known: &KnownComponents, unready: &Un
 }
 
 /// Waits until the user cancels any of these jobs.
-async fn one_is_cancelled(services: &Services, jobs: &[UnreadyJob]) {
-    let mut state = services.records.watch();
-    while !jobs.iter().any(|unready| is_cancelled(services, unready)) {
+async fn one_is_cancelled(records: &Records, jobs: &[UnreadyJob]) {
+    let mut state = records.watch();
+    while !jobs.iter().any(|unready| is_cancelled(records, unready)) {
         if state.changed().await.is_none() {
             // The metadata are closed: no further cancellation can arrive.
             std::future::pending::<()>().await;
@@ -100,7 +101,7 @@ async fn one_is_cancelled(services: &Services, jobs: &[UnreadyJob]) {
     }
 }
 
-fn is_cancelled(services: &Services, unready: &UnreadyJob) -> bool {
-    let state = services.records.state();
+fn is_cancelled(records: &Records, unready: &UnreadyJob) -> bool {
+    let state = records.state();
     state.job(&unready.tenant, unready.job).is_some_and(|record| record.status == JobStatus::Cancelling)
 }
