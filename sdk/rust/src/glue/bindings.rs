@@ -1,10 +1,10 @@
 //! What `wit-bindgen` makes of `sdk/wit`; `scripts/bindings` writes it.
-//! Made from: ff55bb164d5ec690a677b0fbdb0207d2041722a07f7f7649a394ae9beb76de03
+//! Made from: d62e6e6f553aaf406a8b34f0bde45eb28ab36deb20ce9a2bd42db1a16b3cfff7
 #[allow(dead_code, clippy::all)]
 pub mod millrace {
     pub mod app {
-        /// What the host does for operators. While `program.build` and `program.splits` run, every function here but
-        /// `log` and `report-panic` traps.
+        /// The host functions that operators call. During `program.build` and `program.splits`, all of them trap except `log`
+        /// and `report-panic`.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod host {
             #[used]
@@ -44,19 +44,19 @@ pub mod millrace {
                     }
                 }
             }
-            /// What was added to an accumulator. Each kind has one rule by which two of them become one: those of a subtask's calls,
-            /// and those of all subtasks. The names are Flink's.
+            /// A value added to an accumulator. Each kind has one rule for merging two values, used both across the calls of a
+            /// subtask and across subtasks. The names are Flink's.
             #[derive(Clone, Copy)]
             pub enum Accumulated {
                 /// The sum, which wraps around.
                 LongCounter(i64),
                 /// The sum.
                 DoubleCounter(f64),
-                /// The smaller one; infinity where there is nothing.
+                /// The minimum; infinity if nothing was added.
                 DoubleMinimum(f64),
-                /// The larger one; minus infinity where there is nothing.
+                /// The maximum; minus infinity if nothing was added.
                 DoubleMaximum(f64),
-                /// The sum of some numbers, and how many they are: what is shown is their average.
+                /// A sum and a count, shown as the average.
                 AverageAccumulator((f64, u64)),
             }
             impl ::core::fmt::Debug for Accumulated {
@@ -141,8 +141,8 @@ pub mod millrace {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Hands over a batch of output. The bytes are copied at once; then the call waits until there is a buffer
-            /// for them, which is backpressure. Traps if the batch is malformed or the port has no edge.
+            /// Emits a batch. The host copies the bytes at once, then blocks until a buffer is free (backpressure). Traps if the
+            /// batch is malformed or the port has no edge.
             #[allow(async_fn_in_trait)]
             pub fn emit(node: u32, port: u32, batch: &[u8]) -> () {
                 unsafe {
@@ -173,10 +173,11 @@ pub mod millrace {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Sets the output watermark of a node that generates watermarks, after all that it emitted so far; in one task with
-            /// a source, that of the split that its records come from (see `turn`).
-            /// A timestamp that does not exceed the last one changes nothing, but shows that the node is not idle: it is called
-            /// for every batch with records.
+            /// Sets the output watermark of a node that generates watermarks. The watermark follows everything the node has
+            /// emitted so far. In a source's task it applies to the current split (see `turn`).
+            ///
+            /// Call it for every batch that has records: a timestamp that does not exceed the last one leaves the watermark
+            /// unchanged, but shows that the node is not idle.
             #[allow(async_fn_in_trait)]
             pub fn emit_watermark(node: u32, timestamp: i64) -> () {
                 unsafe {
@@ -194,9 +195,9 @@ pub mod millrace {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Reads state. `keys` is a KEYED batch of state keys with empty payloads; the answer is a batch without keys with a row
-            /// for each, in order: one byte 0 for an absent key, or one byte 1 and the value. A long answer ends early, after at least
-            /// one row: the guest asks again for the keys that are left.
+            /// Reads state. `keys` is a KEYED batch of state keys with empty payloads. Returns a batch without keys that has one
+            /// row per key, in order: the byte 0 if the key is absent, or the byte 1 and the value. A large result is cut short
+            /// after at least one row; the guest then requests the remaining keys.
             #[allow(async_fn_in_trait)]
             pub fn get(state: u32, keys: &[u8]) -> _rt::Vec<u8> {
                 unsafe {
@@ -243,10 +244,10 @@ pub mod millrace {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Reads state in the order of (key group, state key): a KEYED batch of state keys and values, from the first one
-            /// whose bytes start with `prefix` and that comes after the state key `after` (none: from the beginning),
-            /// about `max-bytes` of them and at least one. No rows: there is nothing more. Sees what was `put`. With the length
-            /// of a key, the key and the beginning of a sub-key as its prefix, it reads what belongs to that key.
+            /// Reads state in the order of (key group, state key), including earlier `put`s. Returns a KEYED batch of state keys
+            /// and values: about `max-bytes`, and at least one row unless the scan is complete. It starts at the first state key
+            /// that begins with `prefix` and comes after `after` (none: from the beginning). To read the entries of one key, pass
+            /// the key's length, the key and the beginning of a sub-key as `prefix`.
             #[allow(async_fn_in_trait)]
             pub fn scan(
                 state: u32,
@@ -329,10 +330,14 @@ pub mod millrace {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Changes state. A KEYED batch of state keys, in order: payload of one byte 0 deletes the entry; one byte 1 and a
-            /// value sets it; one byte 2 and some bytes appends these to the value (to a missing one in a state that
-            /// `expires`: they begin with the time); one byte 3 deletes all entries of the key whose sub-keys begin with
-            /// this one.
+            /// Changes state. `changes` is a KEYED batch of state keys, applied in order. The first byte of each payload selects
+            /// the operation:
+            ///
+            /// * 0, alone: deletes the entry.
+            /// * 1, then a value: sets the entry.
+            /// * 2, then bytes: appends them to the value. If the value is missing and the state `expires`, the bytes begin with
+            ///   the expiry time.
+            /// * 3, alone: deletes all entries of the key whose sub-keys begin with the row's sub-key.
             #[allow(async_fn_in_trait)]
             pub fn put(state: u32, changes: &[u8]) -> () {
                 unsafe {
@@ -353,9 +358,9 @@ pub mod millrace {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Sets and deletes timers of a node. A KEYED and TIMESTAMPED batch: the row's timestamp is the timer's, its
-            /// payload one byte (1 set, 0 delete) and the namespace. A timer is identified by (key, namespace,
-            /// timestamp): setting it twice is setting it once; deleting one that is not set does nothing.
+            /// Sets and deletes timers of a node. `changes` is a KEYED and TIMESTAMPED batch. Each row has the timer's timestamp,
+            /// and a payload of one byte (1 set, 0 delete) followed by the namespace. A timer is identified by (key, namespace,
+            /// timestamp). Setting an existing timer or deleting a missing one has no effect.
             #[allow(async_fn_in_trait)]
             pub fn set_timers(node: u32, clock: Clock, changes: &[u8]) -> () {
                 unsafe {
@@ -386,10 +391,12 @@ pub mod millrace {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Adds to accumulators: figures that people see while the job runs, and that stay with it when it has ended. Each is a
-            /// metric of its operator, too. They are the attempt's: no checkpoint has them, and one that is restored begins with none.
-            /// To be called once for many records, at the end of a call, with what was added since the last time; with nothing for an
-            /// accumulator that is to be seen from the beginning. A node may have 32 of them; traps if there are more.
+            /// Adds to accumulators, which users can read while the job runs and after it ends. Each is also a metric of its
+            /// operator. Accumulators belong to the attempt: they are not checkpointed, and a restored attempt starts without
+            /// them.
+            ///
+            /// Call this once for many records, at the end of a call, with what was added since the last time. To show an
+            /// accumulator from the start, add its empty value. Traps if a node has more than 32 accumulators.
             #[allow(async_fn_in_trait)]
             pub fn accumulate(additions: &[Addition]) -> () {
                 unsafe {
@@ -518,7 +525,7 @@ pub mod millrace {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Tells why the guest is about to trap. The message becomes part of the task's failure.
+            /// Reports why the guest is about to trap. The message becomes part of the task's failure.
             #[allow(async_fn_in_trait)]
             pub fn report_panic(message: &str) -> () {
                 unsafe {
@@ -552,9 +559,9 @@ pub mod millrace {
             pub enum Partitioning {
                 /// Subtask i to subtask i; both ends have the same parallelism.
                 Forward,
-                /// To all targets in turn, a batch at a time.
+                /// Round-robin to all targets, a batch at a time.
                 Rebalance,
-                /// In turn within the group of targets that is local to the producer.
+                /// Round-robin within the group of targets that is local to the producer.
                 Rescale,
                 /// By the key group of the record's key; the records of the port carry keys.
                 Hash,
@@ -613,7 +620,7 @@ pub mod millrace {
                     }
                 }
             }
-            /// What the payload of a record is. See the package's documentation.
+            /// The encoding of a record's payload. See the package's documentation.
             #[repr(u8)]
             #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
             pub enum Format {
@@ -695,9 +702,9 @@ pub mod millrace {
             pub struct GuestCode {
                 /// The component's name in the manifest; none: the component whose builder returned this graph.
                 pub component: ::core::option::Option<_rt::String>,
-                /// What the component is to run, for components that find their code by name; else empty.
+                /// The function to run, for components that look up their code by name; otherwise empty.
                 pub function: _rt::String,
-                /// Configuration handed through to the operator, opaque to the host; else empty.
+                /// Configuration for the operator, opaque to the host; empty if there is none.
                 pub config: _rt::String,
             }
             impl ::core::fmt::Debug for GuestCode {
@@ -731,7 +738,6 @@ pub mod millrace {
                         .finish()
                 }
             }
-            /// What a node is.
             #[derive(Clone)]
             pub enum NodeKind {
                 /// A source in the guest, read by `poll`.
@@ -769,14 +775,14 @@ pub mod millrace {
                     }
                 }
             }
-            /// Holds back sources that are ahead of others of their group. Flink's watermark alignment.
+            /// Flink's watermark alignment: pauses sources that are ahead of the others in their group.
             #[derive(Clone)]
             pub struct WatermarkAlignment {
                 /// Sources of one group wait for each other.
                 pub group: _rt::String,
-                /// How far a source's watermark may be ahead of the group's least one, in milliseconds.
+                /// How far a source's watermark may be ahead of the group's minimum, in milliseconds.
                 pub max_drift_ms: u64,
-                /// How often the sources tell and learn, in milliseconds.
+                /// The interval at which sources report their watermark and receive the group's, in milliseconds.
                 pub update_interval_ms: u64,
             }
             impl ::core::fmt::Debug for WatermarkAlignment {
@@ -796,7 +802,7 @@ pub mod millrace {
             pub struct Node {
                 /// Names the operator's state and metrics; unique in the graph; stable between versions.
                 pub uid: _rt::String,
-                /// For people.
+                /// The display name.
                 pub name: _rt::String,
                 pub kind: NodeKind,
                 /// The number of subtasks; none: the default of the run.
@@ -806,18 +812,20 @@ pub mod millrace {
                 /// none: the inputs' group if they agree, else `default`.
                 pub slot_sharing_group: ::core::option::Option<_rt::String>,
                 pub chaining: Chaining,
-                /// The operator decides its output watermark itself, by `emit-watermark`; otherwise the host forwards
-                /// the least watermark of its inputs.
+                /// The operator sets its own output watermark with `emit-watermark`. Otherwise the host forwards the minimum of the
+                /// input watermarks.
                 pub generates_watermarks: bool,
-                /// For a node that generates watermarks: they depend on the time as well as on records. Whenever Flink's
-                /// `pipeline.auto-watermark-interval` is over, `timers` is called for it with the clock `processing-time` and no rows,
-                /// for each split that is not idle (see `turn`). What it emits then does not show that it has records.
+                /// For a node that generates watermarks: they depend on the clock as well as on records. Every
+                /// `pipeline.auto-watermark-interval` (Flink's option), the host calls `timers` with the clock `processing-time`
+                /// and no rows, once for each split that is not idle (see `turn`). What the node emits in these calls does not
+                /// count as activity for the idle timeout.
                 pub periodic_watermarks: bool,
-                /// For a node that generates watermarks: it is idle, and holds back no watermark of those after it, when it has not called
-                /// `emit-watermark` for so many milliseconds. none: never. In one task with a source this holds for each split, and
-                /// the node is idle when all are; a split is not idle while it has more and waits for its turn.
+                /// For a node that generates watermarks: it becomes idle after this many milliseconds without a call to
+                /// `emit-watermark`; none: never. An idle node does not hold back downstream watermarks. In a source's task the
+                /// timeout applies to each split, and the node is idle when all splits are. A split that has more records and is
+                /// waiting for its turn is not idle.
                 pub idle_timeout_ms: ::core::option::Option<u64>,
-                /// For a node that generates watermarks and runs in one task with a source: how that source waits for others.
+                /// For a node that generates watermarks in a source's task: how that source waits for others.
                 pub alignment: ::core::option::Option<WatermarkAlignment>,
             }
             impl ::core::fmt::Debug for Node {
@@ -840,8 +848,8 @@ pub mod millrace {
                         .finish()
                 }
             }
-            /// A stream between two nodes. A producer has one port for each way in which its records leave it
-            /// (the main output, a side output, an output that carries keys): all edges of a port see the same rows.
+            /// A stream between two nodes. A producer has one port for each of its outputs (the main output, a side output, an
+            /// output with keys). All edges of a port receive the same rows.
             #[repr(C)]
             #[derive(Clone, Copy)]
             pub struct Edge {
@@ -869,7 +877,7 @@ pub mod millrace {
             }
             #[derive(Clone)]
             pub struct StreamGraph {
-                /// The application's name, shown unless the run names it otherwise.
+                /// The application's name, shown unless the run overrides it.
                 pub name: _rt::String,
                 pub nodes: _rt::Vec<Node>,
                 pub edges: _rt::Vec<Edge>,
@@ -893,7 +901,7 @@ pub mod millrace {
 pub mod exports {
     pub mod millrace {
         pub mod app {
-            /// The application's builder. A component that runs operators for another's graph does not export it.
+            /// The application's builder. A component that runs operators for another component's graph does not export it.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod program {
                 #[used]
@@ -905,7 +913,7 @@ pub mod exports {
                 pub struct BuildContext {
                     /// The arguments of the run, after `--`.
                     pub args: _rt::Vec<_rt::String>,
-                    /// The parallelism of nodes that name none.
+                    /// The default parallelism of nodes.
                     pub parallelism: u32,
                 }
                 impl ::core::fmt::Debug for BuildContext {
@@ -1737,16 +1745,18 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
-                    /// Returns the application's graph. A component that only offers operators to others may return a graph of these: each between a
-                    /// native source and a native sink, named by the `function` of its code. The host then checks names and formats before a job
-                    /// starts. Runs without any I/O, with constant clocks and random numbers, and must
-                    /// be deterministic: it runs again in every instance, and the host compares the digests of the graphs.
+                    /// Returns the application's graph. Runs without I/O, with constant clocks and random numbers. It must be
+                    /// deterministic: it runs again in every instance, and the host compares the digests of the graphs.
+                    ///
+                    /// A component that only offers operators to others may return a graph that lists them. Each operator is placed
+                    /// between a native source and a native sink, and named by the `function` of its code. The host then checks names and
+                    /// formats before a job starts.
                     #[allow(async_fn_in_trait)]
                     fn build(
                         context: BuildContext,
                     ) -> ::core::result::Result<StreamGraph, _rt::String>;
-                    /// The splits of a guest source of the graph that `build` returned, for a source of that parallelism.
-                    /// A split is opaque to the host.
+                    /// Returns the splits of a guest source at the given parallelism. `node` refers to the graph that `build` returned. A
+                    /// split is opaque to the host.
                     #[allow(async_fn_in_trait)]
                     fn splits(
                         node: u32,
@@ -1788,9 +1798,9 @@ pub mod exports {
                         * ::core::mem::size_of::<*const u8>()],
                 );
             }
-            /// The operators of a component. The host calls one function at a time. An instance may be thrown away after any
-            /// `flush` and another one opened in its place: what must last goes through the state functions of `host`.
-            /// An error or a trap fails the task's attempt.
+            /// The operators of a component. The host calls one function at a time. It may replace the instance after any `flush`,
+            /// so the guest must store lasting data with the state functions of `host`. An error or a trap fails the task's
+            /// attempt.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod operator {
                 #[used]
@@ -1805,8 +1815,8 @@ pub mod exports {
                     pub node: u32,
                     pub uid: _rt::String,
                     pub code: GuestCode,
-                    /// The node's watermark so far; -9223372036854775808 before the first. An instance that takes the place of
-                    /// another one begins where that was.
+                    /// The node's current watermark; -9223372036854775808 before the first. A replacement instance starts at the
+                    /// watermark of the instance it replaces.
                     pub watermark: i64,
                 }
                 impl ::core::fmt::Debug for OperatorInfo {
@@ -1832,11 +1842,11 @@ pub mod exports {
                     pub subtask: u32,
                     pub parallelism: u32,
                     pub max_parallelism: u32,
-                    /// What a batch aims at.
+                    /// The target size of a batch.
                     pub batch_bytes: u32,
-                    /// No row may be longer.
+                    /// The maximum size of a row.
                     pub record_bytes_max: u32,
-                    /// What the guest may keep cached of its state, approximately.
+                    /// The approximate size limit of the guest's state cache.
                     pub state_cache_bytes: u32,
                 }
                 impl ::core::fmt::Debug for OpenContext {
@@ -1856,15 +1866,15 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// Whose a state is, and what becomes of it at another parallelism.
+                /// The scope of a state, and how it is redistributed when the parallelism changes.
                 #[repr(u8)]
                 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
                 pub enum StateKind {
-                    /// Each key's. Goes where its key group goes.
+                    /// Per key. Moves with its key group.
                     Keyed,
-                    /// The subtask's: a list whose elements are dealt out among the new subtasks.
+                    /// A list per subtask. Its elements are distributed among the new subtasks.
                     List,
-                    /// The subtask's: a list; each new subtask gets the elements of all.
+                    /// A list per subtask. Each new subtask gets the elements of all lists.
                     Union,
                     /// The same in each subtask.
                     Broadcast,
@@ -1909,18 +1919,28 @@ pub mod exports {
                     pub node: u32,
                     /// Unique within the node.
                     pub name: _rt::String,
-                    /// Names the types of the key and of the value, and whether values expire; a changed one is refused when state is
-                    /// restored, but for fields added at the end. The host compares texts. `new` accepts the values of `old` if both are
-                    /// equal; or if neither contains `^` (a type that contains itself) and `old` is H T and `new` is H A T, where T
-                    /// consists of `}`, `>` and `]` alone and begins with `}`, and A is one or more fields, each of them `,+` and a
-                    /// description in which all brackets are closed (the first without its comma if H ends with `{`). So an SDK writes a
-                    /// record as `Name{a:u32,b:string}` and a field that was added later, and is a default where the bytes end before
-                    /// it, as `+c:u8`; and it closes with `)` what may have other bytes after its last part: the elements of a list.
-                    /// `expires` of a keyed state may change unless its fingerprint ends with `)`: the host puts the time in front of each
-                    /// value or takes it away, and compares without the `expiring-` that the fingerprint of an expiring state may begin with.
+                    /// Describes the key type, the value type and whether values expire. A restore refuses a changed fingerprint,
+                    /// unless fields were added at the end.
+                    ///
+                    /// The host compares fingerprints as text. `new` accepts the values of `old` if they are equal, or if all of these
+                    /// hold:
+                    ///
+                    /// * Neither contains `^`, which marks a recursive type.
+                    /// * `old` is H T and `new` is H A T.
+                    /// * T begins with `}` and contains only `}`, `>` and `]`.
+                    /// * A is one or more fields. Each is `,+` followed by a description in which all brackets are closed. The first
+                    ///   has no comma if H ends with `{`.
+                    ///
+                    /// So an SDK writes a record as `Name{a:u32,b:string}`, and a field added later as `+c:u8`. That field gets its
+                    /// default if a value's bytes end before it. The SDK closes a type with `)` if other bytes may follow its last
+                    /// part, as with the elements of a list.
+                    ///
+                    /// `expires` of a keyed state may change unless the fingerprint ends with `)`. The host then adds or removes the
+                    /// expiry time at the start of each value. An expiring state's fingerprint may begin with `expiring-`; the host
+                    /// ignores that prefix in this comparison.
                     pub fingerprint: _rt::String,
                     pub kind: StateKind,
-                    /// Values begin with the time from which on the host may drop them.
+                    /// Each value begins with its expiry time, from which the host may drop it.
                     pub expires: bool,
                 }
                 impl ::core::fmt::Debug for StateDescriptor {
@@ -1939,11 +1959,11 @@ pub mod exports {
                 }
                 #[derive(Clone, Copy)]
                 pub enum PollStatus {
-                    /// There is more to read at once.
+                    /// More records are available now.
                     More,
-                    /// There is nothing for so many milliseconds.
+                    /// No records are available for this many milliseconds.
                     Idle(u32),
-                    /// The split is read to its end.
+                    /// The split has been read to its end.
                     Finished,
                 }
                 impl ::core::fmt::Debug for PollStatus {
@@ -1966,7 +1986,7 @@ pub mod exports {
                 }
                 #[derive(Clone)]
                 pub struct Polled {
-                    /// Where to go on reading; opaque to the host.
+                    /// Where to resume reading; opaque to the host.
                     pub offset: _rt::Vec<u8>,
                     pub status: PollStatus,
                 }
@@ -2741,21 +2761,21 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
-                    /// Prepares the operators. The position of a descriptor in the answer is the state's id in `host`. In a
-                    /// component with a builder, `program.build` was called before in this instance.
+                    /// Prepares the operators. A descriptor's index in the result is the state's id in `host`. If the component has a
+                    /// builder, the host has already called `program.build` in this instance.
                     #[allow(async_fn_in_trait)]
                     fn open(
                         context: OpenContext,
                     ) -> ::core::result::Result<_rt::Vec<StateDescriptor>, _rt::String>;
-                    /// Input for a node.
+                    /// Delivers a batch to an input port of a node.
                     #[allow(async_fn_in_trait)]
                     fn process(
                         node: u32,
                         port: u32,
                         batch: _rt::Vec<u8>,
                     ) -> ::core::result::Result<(), _rt::String>;
-                    /// Reads about `max-bytes` from a split of a source and emits them. `offset` is empty at the first call
-                    /// and else what the last call for the split returned.
+                    /// Reads about `max-bytes` from a split of a source and emits them. `offset` is empty in the first call for the
+                    /// split; later it is the offset that the previous call for it returned.
                     #[allow(async_fn_in_trait)]
                     fn poll(
                         node: u32,
@@ -2763,12 +2783,13 @@ pub mod exports {
                         offset: _rt::Vec<u8>,
                         max_bytes: u32,
                     ) -> ::core::result::Result<Polled, _rt::String>;
-                    /// The records that follow come from this split of the source, until the next call. Called for each node that generates
-                    /// watermarks and runs in one task with a source: before the first record, when the source turns to another split,
-                    /// and for an instance that takes the place of another one. `split` is a number that is the split's own within the
-                    /// task. What the node calls `emit-watermark` with holds for this split alone; `watermark` is what it has come to,
-                    /// -9223372036854775808 before the first. The node's own watermark is the least of the splits that are read and not
-                    /// idle. Nothing may be emitted.
+                    /// Announces the split that records come from until the next `turn`. The host calls it for each node that generates
+                    /// watermarks in a source's task: before the first record, when the source switches splits, and in a replacement
+                    /// instance. The guest must not emit anything.
+                    ///
+                    /// `split` identifies the split within the task. `watermark` is the split's current watermark, -9223372036854775808
+                    /// before the first. The node's calls to `emit-watermark` apply to this split only. The node's own watermark is the
+                    /// minimum over the splits that are being read and are not idle.
                     #[allow(async_fn_in_trait)]
                     fn turn(
                         node: u32,
@@ -2783,11 +2804,15 @@ pub mod exports {
                         node: u32,
                         timestamp: i64,
                     ) -> ::core::result::Result<(), _rt::String>;
-                    /// Timers that are due: a KEYED and TIMESTAMPED batch in the order of their timestamps, the payload being
-                    /// the namespace. `watermark` is the node's: for timers of event time the one that has made them due, of which
-                    /// `watermark` tells when all have fired. They are the earliest timers of the node and clock, which the host forgets by
-                    /// delivering them; a long list comes in chunks. What is set or deleted meanwhile takes effect at once: a timer that is
-                    /// set for a time before one of this chunk fires before that one, which is the guest's business.
+                    /// Fires due timers. `due` is a KEYED and TIMESTAMPED batch, sorted by timestamp, whose payloads are the namespaces.
+                    /// It holds the earliest timers of the node and clock; a long list comes in chunks. The host removes the timers that
+                    /// it delivers.
+                    ///
+                    /// The parameter `watermark` is the node's watermark. For event-time timers it is the one that made them due; the
+                    /// host passes it to the function `watermark` after all of them have fired.
+                    ///
+                    /// Setting or deleting a timer takes effect at once. If a new timer is earlier than one in this chunk, the guest
+                    /// itself must fire the new one first.
                     #[allow(async_fn_in_trait)]
                     fn timers(
                         node: u32,
@@ -2795,10 +2820,10 @@ pub mod exports {
                         watermark: i64,
                         due: _rt::Vec<u8>,
                     ) -> ::core::result::Result<(), _rt::String>;
-                    /// A flush follows: emit now what should not wait for it.
+                    /// Announces a flush. The guest emits any output that should not wait for it.
                     #[allow(async_fn_in_trait)]
                     fn pre_barrier() -> ::core::result::Result<(), _rt::String>;
-                    /// Hand over all state that has changed, by `put`. Nothing may be emitted.
+                    /// Writes all changed state to the host with `put`. The guest must not emit anything.
                     #[allow(async_fn_in_trait)]
                     fn flush() -> ::core::result::Result<(), _rt::String>;
                     /// All input of the node has ended and its timers have fired. Called in topological order.
