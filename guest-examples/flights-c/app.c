@@ -18,7 +18,7 @@ static int64_t days(int64_t year, int64_t month, int64_t day) {
 static int64_t hour(mr_value flight) {
   mr_str text = mr_as_str(mr_member(flight, "time_hour"));
   if (text.length != 20) {
-    mr_fail("time_hour is '%.*s', which is no time", (int)text.length, text.data);
+    mr_fail("time_hour is '%.*s', which is not a time", (int)text.length, text.data);
     return 0;
   }
   const char *at = text.data;
@@ -40,7 +40,7 @@ static mr_value add(mr_value totals, mr_value flight) {
     char *end;
     minutes += strtol(delay.data, &end, 10);
     delays++;
-    if (end != delay.data + delay.length) mr_fail("dep_delay is '%.*s', which is no number", (int)delay.length, delay.data);
+    if (end != delay.data + delay.length) mr_fail("dep_delay is '%.*s', which is not a number", (int)delay.length, delay.data);
   }
   return mr_list(3, mr_integer(flights + 1), mr_integer(delays), mr_integer(minutes));
 }

@@ -27,7 +27,7 @@ func add(t totals, flight map[string]string) totals {
 	if delay := flight["dep_delay"]; delay != "" && delay != "NA" {
 		minutes, err := strconv.Atoi(delay)
 		if err != nil {
-			panic(fmt.Errorf("dep_delay is %q, which is no number", delay))
+			panic(fmt.Errorf("dep_delay is %q, which is not a number", delay))
 		}
 		t.Delays++
 		t.Minutes += minutes

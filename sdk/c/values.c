@@ -137,7 +137,7 @@ mr_value mr_integer(int64_t number) {
 
 mr_value mr_number(double number) {
   if (!isfinite(number)) {
-    mr_fail("%f is no JSON value", number);
+    mr_fail("%f is not a JSON value", number);
     return mr_null();
   }
   char *json = mr_allocate(32);

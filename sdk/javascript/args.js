@@ -32,7 +32,7 @@ export class Args {
   number(name, otherwise) {
     const value = this.get(name, otherwise === undefined ? undefined : String(otherwise));
     const number = Number(value);
-    if (value.trim() === "" || Number.isNaN(number)) throw new Error(`argument --${name} is '${value}', which is no number`);
+    if (value.trim() === "" || Number.isNaN(number)) throw new Error(`argument --${name} is '${value}', which is not a number`);
     return number;
   }
 

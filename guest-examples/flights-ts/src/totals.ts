@@ -10,7 +10,7 @@ export interface Totals {
 export function add(totals: Totals = { flights: 0, delays: 0, minutes: 0 }, flight: { dep_delay: string }): Totals {
   const isKnown = flight.dep_delay !== "" && flight.dep_delay !== "NA";
   const minutes = isKnown ? Number(flight.dep_delay) : 0;
-  if (!Number.isInteger(minutes)) throw new RangeError(`dep_delay is '${flight.dep_delay}', which is no number`);
+  if (!Number.isInteger(minutes)) throw new RangeError(`dep_delay is '${flight.dep_delay}', which is not a number`);
   return { flights: totals.flights + 1, delays: totals.delays + Number(isKnown), minutes: totals.minutes + minutes };
 }
 

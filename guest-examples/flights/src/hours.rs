@@ -33,7 +33,7 @@ pub fn parse_hour(text: &str) -> Result<i64, String> {
         (Some(year), Some(month @ 1..=12), Some(day @ 1..=31), Some(hour @ 0..=23)) if is_hour => {
             Ok((days(year, month, day) * 24 + hour) * HOUR_MS)
         }
-        _ => Err(format!("time_hour is '{text}', which is no hour like 2013-01-01T10:00:00Z")),
+        _ => Err(format!("time_hour is '{text}', which is not an hour like 2013-01-01T10:00:00Z")),
     }
 }
 

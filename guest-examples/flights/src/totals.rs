@@ -16,7 +16,7 @@ pub struct Totals {
 pub fn parse_delay(text: &str) -> Result<Option<i64>, String> {
     match text {
         "" | "NA" => Ok(None),
-        number => number.parse().map(Some).map_err(|_| format!("dep_delay is '{number}', which is no number")),
+        number => number.parse().map(Some).map_err(|_| format!("dep_delay is '{number}', which is not a number")),
     }
 }
 

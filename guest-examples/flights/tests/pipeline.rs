@@ -40,7 +40,7 @@ fn instances_may_be_thrown_away_at_any_time() {
 fn a_delay_that_is_no_number_fails_with_the_operators_name() {
     let options = options().csv("flights", [["JFK", "late"]]);
     let error = run_pipeline(flights::build, &options).err().map(|error| error.to_string());
-    assert_eq!(error.as_deref(), Some("operator 'parse': dep_delay is 'late', which is no number"));
+    assert_eq!(error.as_deref(), Some("operator 'parse': dep_delay is 'late', which is not a number"));
 }
 
 #[test]

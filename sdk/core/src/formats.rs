@@ -57,7 +57,7 @@ impl Decode<Json> for JsonText {
 
     fn decode(bytes: &[u8]) -> Result<Json, DecodeError> {
         let value: &RawValue =
-            serde_json::from_slice(bytes).map_err(|error| DecodeError::Refused(format!("it is no JSON: {error}")))?;
+            serde_json::from_slice(bytes).map_err(|error| DecodeError::Refused(format!("it is not JSON: {error}")))?;
         Ok(value.get().to_owned())
     }
 }

@@ -74,7 +74,7 @@ impl Args {
         let parsed = value.parse();
         parsed
             .map(Some)
-            .map_err(|_| wrong(name, format_args!("is '{value}', which is no {}", std::any::type_name::<T>())))
+            .map_err(|_| wrong(name, format_args!("is '{value}', which is not a valid {}", std::any::type_name::<T>())))
     }
 
     /// Returns the parsed value of an argument, or the default if it was not given.

@@ -30,7 +30,7 @@ pub struct FieldError {
 
 impl fmt::Display for FieldError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "field {} is {:?}, which is no {}", self.index + 1, self.text, self.wanted)
+        write!(f, "field {} is {:?}, which is not a valid {}", self.index + 1, self.text, self.wanted)
     }
 }
 

@@ -99,7 +99,7 @@ fn check(name: &str, graph: &StreamGraph) -> Result<()> {
     if let Some(node) =
         inner.iter().find(|node| !matches!(&node.kind, NodeKind::Operator(code) if code.component.is_none()))
     {
-        return Err(refused(name, &format!("'{}' is no operator of this component", node.name)));
+        return Err(refused(name, &format!("'{}' is not an operator of this component", node.name)));
     }
     if let Some(node) = inner.iter().find(|node| node.generates_watermarks) {
         return Err(refused(name, &format!("'{}' assigns timestamps, which the application has to do", node.name)));

@@ -59,7 +59,7 @@ impl Program {
         let source = self.definition.nodes.get(node as usize).and_then(|node| node.source.as_ref());
         match source {
             Some(source) => source.splits(parallelism),
-            None => Err(Error::msg(format_args!("node {node} is no source of this component"))),
+            None => Err(Error::msg(format_args!("node {node} is not a source of this component"))),
         }
     }
 

@@ -254,7 +254,7 @@ impl Decode<KafkaRecord> for KafkaFields {
 
     fn decode(bytes: &[u8]) -> Result<KafkaRecord, DecodeError> {
         let [key, value, missing, headers, topic, partition, offset, timestamp] = read(bytes)?[..] else {
-            return Err(DecodeError::Refused("it is no record of the kafka source".into()));
+            return Err(DecodeError::Refused("it is not a record of the kafka source".into()));
         };
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).map_err(|_| DecodeError::BadUtf8);
         let number = |bytes| text(bytes)?.parse::<i64>().map_err(|error| DecodeError::Refused(error.to_string()));

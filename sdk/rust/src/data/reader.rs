@@ -47,7 +47,7 @@ impl fmt::Display for DecodeError {
             Self::Trailing { bytes } => write!(f, "{bytes} bytes too many"),
             Self::BadLength => f.write_str("a length is not a minimal LEB128 number"),
             Self::BadUtf8 => f.write_str("a string is not UTF-8"),
-            Self::BadValue { type_name, value } => write!(f, "{value} is no {type_name}"),
+            Self::BadValue { type_name, value } => write!(f, "{value} is not a valid {type_name}"),
             Self::BadOrder => f.write_str("the keys of a map are not ascending"),
             Self::TooDeep => write!(f, "values nest more than {DEPTH_MAX} deep"),
             Self::Refused(reason) => f.write_str(reason),

@@ -41,7 +41,7 @@ impl<U: DeserializeOwned + 'static> Decode<U> for MessagePack<U> {
     const FORMAT: Format = Format::Msgpack;
 
     fn decode(bytes: &[u8]) -> Result<U, DecodeError> {
-        let refused = |reason: String| DecodeError::Refused(format!("it is no MessagePack value: {reason}"));
+        let refused = |reason: String| DecodeError::Refused(format!("it is not a MessagePack value: {reason}"));
         let mut reader = rmp_serde::Deserializer::new(bytes);
         let value = U::deserialize(&mut reader).map_err(|error| refused(error.to_string()))?;
         match reader.get_ref().len() {

@@ -25,7 +25,7 @@ fn mistakes_are_named() {
         read(&args(line)).err().map(|error| error.to_string()).unwrap_or_default()
     };
     let get = |args: &Args| args.get::<u32>("n").map(drop);
-    assert_eq!(error("--n x", get), "argument --n is 'x', which is no u32");
+    assert_eq!(error("--n x", get), "argument --n is 'x', which is not a valid u32");
     assert_eq!(error("--n 1 --n 2", get), "argument --n is given more than once");
     assert_eq!(error("--n", get), "argument --n needs a value");
     assert_eq!(error("--n yes", |args| args.has("n").map(drop)), "argument --n takes no value, but 'yes' follows");

@@ -116,8 +116,8 @@ fn nesting_has_an_end() {
 
 #[test]
 fn wrong_values_are_named() {
-    assert_eq!(bool::from_bytes(&[2]).unwrap_err().to_string(), "2 is no bool");
-    assert_eq!(Shape::from_bytes(&[3]).unwrap_err().to_string(), "3 is no Shape");
+    assert_eq!(bool::from_bytes(&[2]).unwrap_err().to_string(), "2 is not a valid bool");
+    assert_eq!(Shape::from_bytes(&[3]).unwrap_err().to_string(), "3 is not a valid Shape");
     assert_eq!(String::from_bytes(&[1, 0xff]), Err(DecodeError::BadUtf8));
     assert_eq!(BTreeSet::<u8>::from_bytes(&[2, 5, 5]), Err(DecodeError::BadOrder));
 }
