@@ -2,6 +2,7 @@
 
 mod copy;
 mod read;
+mod vector;
 mod write;
 
 pub use copy::Room;
@@ -11,6 +12,7 @@ pub(crate) use copy::{
 };
 pub(crate) use read::Place;
 pub use read::{BatchError, BatchReader, Row, Rows};
+pub(crate) use vector::Vector;
 pub use write::BatchWriter;
 
 /// The first four bytes of a batch.

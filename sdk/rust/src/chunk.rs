@@ -4,10 +4,14 @@
 //! records are passed on in chunks, and each operator processes a chunk in a loop of its own. Invariants: nothing stays
 //! in a chunk between two calls of the host; the records of a chunk all have timestamps, or none has.
 
+use std::mem::needs_drop;
+
 use crate::batch::NO_TIMESTAMP;
 
-/// Approximate size of a chunk's records, without their heap memory: a part of the nearest cache.
-const CHUNK_BYTES: usize = 4096;
+/// Approximate size of a chunk's records: a part of the nearest cache.
+const CHUNK_BYTES: usize = 8192;
+/// Assumed minimum size of a record that may own heap memory, such as a `String`, in bytes.
+const OWNER_BYTES: usize = 64;
 /// Minimum number of records that makes the call cheap.
 const RECORDS_MIN: usize = 32;
 /// Maximum number of records: more make the call no cheaper.
@@ -18,13 +22,13 @@ pub(crate) struct Chunk<T> {
     values: Vec<T>,
     /// One for each value; empty if the records have none.
     times: Vec<i64>,
-    is_timed: bool,
 }
 
 impl<T> Chunk<T> {
     /// Maximum number of records in a chunk.
     const CAPACITY: usize = {
-        let fit = if size_of::<T>() == 0 { RECORDS_MAX } else { CHUNK_BYTES / size_of::<T>() };
+        let bytes = if needs_drop::<T>() && size_of::<T>() < OWNER_BYTES { OWNER_BYTES } else { size_of::<T>() };
+        let fit = CHUNK_BYTES / if bytes == 0 { 1 } else { bytes };
         if fit < RECORDS_MIN {
             RECORDS_MIN
         } else if fit > RECORDS_MAX {
@@ -35,7 +39,7 @@ impl<T> Chunk<T> {
     };
 
     pub const fn new() -> Self {
-        Self { values: Vec::new(), times: Vec::new(), is_timed: false }
+        Self { values: Vec::new(), times: Vec::new() }
     }
 
     #[inline]
@@ -43,23 +47,52 @@ impl<T> Chunk<T> {
         self.values.is_empty()
     }
 
-    /// Returns whether there is room for a record with this timestamp.
-    #[inline(always)]
-    pub fn accepts(&self, at: i64) -> bool {
-        let fits = self.values.len() < Self::CAPACITY && self.is_timed == (at != NO_TIMESTAMP);
-        fits || self.values.is_empty()
+    #[inline]
+    fn is_timed(&self) -> bool {
+        !self.times.is_empty()
     }
 
-    /// Adds a record that the chunk accepts.
+    /// Adds a record. It has to have a timestamp if the others have.
     #[inline(always)]
     pub fn push(&mut self, value: T, at: i64) {
         if at != NO_TIMESTAMP {
             self.times.push(at);
-            self.is_timed = true;
-        } else {
-            self.is_timed = false;
         }
         self.values.push(value);
+    }
+
+    /// Empties the chunk, and reserves the memory that [`Self::append`] needs.
+    pub fn prepare(&mut self) {
+        self.clear();
+        self.values.reserve_exact(Self::CAPACITY);
+        self.times.reserve_exact(Self::CAPACITY);
+    }
+
+    /// Adds a record to a prepared chunk. Returns whether the chunk has to be passed on now: it is full, or the record
+    /// does not fit the others ([`Self::take_misfit`]).
+    ///
+    /// Checking afterwards means that no function is called while the record is in registers.
+    #[inline(always)]
+    pub fn append(&mut self, value: T, at: i64) -> bool {
+        let records = self.values.len();
+        let times = self.times.len();
+        push_reserved(&mut self.values, value);
+        if at == NO_TIMESTAMP {
+            return records + 1 == Self::CAPACITY || times != 0;
+        }
+        push_reserved(&mut self.times, at);
+        records + 1 == Self::CAPACITY || times != records
+    }
+
+    /// Removes the last record, whose timestamp is `at`, if it alone has a timestamp, or it alone has none.
+    pub fn take_misfit(&mut self, at: i64) -> Option<T> {
+        if !self.is_timed() || self.times.len() == self.values.len() {
+            return None;
+        }
+        if at != NO_TIMESTAMP {
+            self.times.clear();
+        }
+        self.values.pop()
     }
 
     /// Returns the records.
@@ -72,6 +105,16 @@ impl<T> Chunk<T> {
         &self.times
     }
 
+    /// Returns the earliest timestamp; `i64::MAX` if there is none.
+    pub fn earliest(&self) -> i64 {
+        fold_times(&self.times, i64::MAX, i64::min)
+    }
+
+    /// Returns the latest timestamp; `i64::MIN` if there is none.
+    pub fn latest(&self) -> i64 {
+        fold_times(&self.times, i64::MIN, i64::max)
+    }
+
     pub fn clear(&mut self) {
         self.values.clear();
         self.times.clear();
@@ -82,7 +125,6 @@ impl<T> Chunk<T> {
     #[inline]
     pub fn map_from<S>(&mut self, other: &mut Chunk<S>, map: impl FnMut(S) -> T) {
         std::mem::swap(&mut self.times, &mut other.times);
-        self.is_timed = other.is_timed;
         self.values.extend(other.values.drain(..).map(map));
         other.times.clear();
     }
@@ -91,43 +133,41 @@ impl<T> Chunk<T> {
     /// empty.
     #[inline]
     pub fn filter_map_from<S>(&mut self, other: &Chunk<S>, mut map: impl FnMut(&S) -> Option<T>) {
-        self.is_timed = other.is_timed;
-        if other.is_timed {
-            for (value, at) in other.values.iter().zip(&other.times) {
-                if let Some(value) = map(value) {
-                    self.values.push(value);
-                    self.times.push(*at);
-                }
+        self.values.reserve(other.values.len());
+        self.times.reserve(other.times.len());
+        // The lengths of local vectors stay in registers.
+        let Self { mut values, mut times } = std::mem::replace(self, Self::new());
+        for (index, value) in other.values.iter().enumerate() {
+            let Some(value) = map(value) else { continue };
+            push_reserved(&mut values, value);
+            if let Some(at) = other.times.get(index) {
+                push_reserved(&mut times, *at);
             }
-        } else {
-            self.values.extend(other.values.iter().filter_map(map));
         }
+        *self = Self { values, times };
     }
 
     /// Sets the timestamps, computed from the records and their current timestamps.
     #[inline]
     pub fn set_times(&mut self, mut time_of: impl FnMut(&T, Option<i64>) -> i64) {
-        if self.is_timed {
+        if self.is_timed() {
             for (value, at) in self.values.iter().zip(&mut self.times) {
                 *at = time_of(value, Some(*at));
             }
         } else {
-            self.times.clear();
             self.times.extend(self.values.iter().map(|value| time_of(value, None)));
-            self.is_timed = true;
         }
     }
 
     /// Sets the timestamps, one for each record.
     pub fn replace_times(&mut self, times: Vec<i64>) {
         self.times = times;
-        self.is_timed = true;
     }
 
     /// Keeps the records for which `keeps` returns `true`.
     #[inline]
     pub fn retain(&mut self, mut keeps: impl FnMut(&T) -> bool) {
-        if self.is_timed {
+        if self.is_timed() {
             let times = &mut self.times;
             let mut read = 0;
             let mut written = 0;
@@ -155,18 +195,33 @@ impl<T> Chunk<T> {
     /// Takes the records out, with their timestamps or `NO_TIMESTAMP`.
     #[inline]
     pub fn drain(&mut self) -> impl Iterator<Item = (T, i64)> {
-        let is_timed = self.is_timed;
         let mut times = self.times.drain(..);
-        self.values.drain(..).map(move |value| {
-            let at = if is_timed { times.next().unwrap_or(NO_TIMESTAMP) } else { NO_TIMESTAMP };
-            (value, at)
-        })
+        self.values.drain(..).map(move |value| (value, times.next().unwrap_or(NO_TIMESTAMP)))
     }
+}
+
+/// Folds eight timestamps per turn of the loop: the engine's check for an interruption costs more than one comparison.
+#[inline(always)]
+fn fold_times(times: &[i64], start: i64, pick: impl Fn(i64, i64) -> i64 + Copy) -> i64 {
+    let (groups, rest) = times.as_chunks::<8>();
+    let mut lanes = [start; 2];
+    for group in groups {
+        lanes =
+            [0, 1].map(|at| pick(lanes[at], pick(pick(group[at], group[at + 2]), pick(group[at + 4], group[at + 6]))));
+    }
+    rest.iter().copied().fold(pick(lanes[0], lanes[1]), pick)
+}
+
+/// Pushes without the code that grows the vector.
+#[inline(always)]
+fn push_reserved<T>(values: &mut Vec<T>, value: T) {
+    assert!(values.len() != values.capacity(), "room was reserved");
+    values.push(value);
 }
 
 impl<T: Clone> Clone for Chunk<T> {
     fn clone(&self) -> Self {
-        Self { values: self.values.clone(), times: self.times.clone(), is_timed: self.is_timed }
+        Self { values: self.values.clone(), times: self.times.clone() }
     }
 }
 
@@ -178,7 +233,6 @@ mod tests {
     fn chunk(records: &[(u32, i64)]) -> Chunk<u32> {
         let mut chunk = Chunk::new();
         for (value, at) in records {
-            assert!(chunk.accepts(*at));
             chunk.push(*value, *at);
         }
         chunk
@@ -200,26 +254,44 @@ mod tests {
 
     #[test]
     fn records_with_and_without_timestamps_do_not_mix() {
-        let mut plain = chunk(&[(1, NO_TIMESTAMP), (2, NO_TIMESTAMP)]);
-        assert!(!plain.accepts(5) && plain.accepts(NO_TIMESTAMP));
-        plain.retain(|value| *value == 2);
-        assert_eq!(plain.drain().collect::<Vec<_>>(), [(2, NO_TIMESTAMP)]);
-        assert!(plain.accepts(5));
-        plain.push(3, 5);
-        assert!(!plain.times().is_empty() && !plain.accepts(NO_TIMESTAMP));
-        plain.set_times(|value, at| i64::from(*value) * 7 + at.unwrap_or(0));
-        assert_eq!(plain.drain().collect::<Vec<_>>(), [(3, 26)]);
+        for (usual, other) in [(NO_TIMESTAMP, 5), (5, NO_TIMESTAMP)] {
+            for records in 1..4 {
+                let mut mixed = Chunk::new();
+                mixed.prepare();
+                assert!((0..records).all(|_| !mixed.append(1, usual)));
+                assert!(mixed.append(2, other));
+                assert_eq!(mixed.take_misfit(other), Some(2));
+                assert_eq!(mixed.drain().collect::<Vec<_>>(), vec![(1, usual); records]);
+            }
+        }
+    }
+
+    #[test]
+    fn new_timestamps_are_computed_from_the_old_ones() {
+        for (old, new) in [(5, 26), (NO_TIMESTAMP, 21)] {
+            let mut one = chunk(&[(3, old)]);
+            one.set_times(|value, at| i64::from(*value) * 7 + at.unwrap_or(0));
+            assert_eq!(one.drain().collect::<Vec<_>>(), [(3, new)]);
+        }
+    }
+
+    #[test]
+    fn the_earliest_and_latest_timestamps_are_found_in_every_place() {
+        for place in 0..19 {
+            let mut records = [(0, 5); 19];
+            records[place].1 = 9;
+            records[(place + 1) % 19].1 = -3;
+            assert_eq!((chunk(&records).earliest(), chunk(&records).latest()), (-3, 9));
+        }
     }
 
     #[test]
     fn a_chunk_is_bounded() {
         let mut full = Chunk::new();
-        (0..RECORDS_MAX).for_each(|_| {
-            assert!(full.accepts(NO_TIMESTAMP));
-            full.push(7u8, NO_TIMESTAMP);
-        });
-        assert!(!full.accepts(NO_TIMESTAMP));
-        assert_eq!((Chunk::<()>::CAPACITY, Chunk::<[u64; 8]>::CAPACITY), (RECORDS_MAX, 64));
+        full.prepare();
+        assert_eq!((1..).find(|_| full.append(7u8, 5)), Some(RECORDS_MAX));
+        assert_eq!(full.take_misfit(5), None);
+        assert_eq!((Chunk::<()>::CAPACITY, Chunk::<[u64; 8]>::CAPACITY), (RECORDS_MAX, 128));
         assert_eq!(Chunk::<[u8; CHUNK_BYTES]>::CAPACITY, RECORDS_MIN);
     }
 }

@@ -25,7 +25,9 @@ pub struct Collector<T> {
 
 impl<T> Collector<T> {
     pub(crate) fn new(receiver: BoxReceiver<T>, label: Label) -> Self {
-        Self { receiver, chunk: Chunk::new(), label, at: NO_TIMESTAMP, failure: None }
+        let mut chunk = Chunk::new();
+        chunk.prepare();
+        Self { receiver, chunk, label, at: NO_TIMESTAMP, failure: None }
     }
 
     /// Emits a record with the timestamp of the record, or timer, that is being handled.
@@ -37,22 +39,32 @@ impl<T> Collector<T> {
     /// Emits a record with the given timestamp, in milliseconds since 1970.
     #[inline(always)]
     pub fn collect_at(&mut self, value: T, timestamp_ms: i64) {
-        if !self.chunk.accepts(timestamp_ms) {
-            self.hand_on();
+        if self.chunk.append(value, timestamp_ms) {
+            self.begin_chunk(timestamp_ms);
         }
-        self.chunk.push(value, timestamp_ms);
+    }
+
+    /// Passes the chunk on after a record with this timestamp has ended it.
+    #[cold]
+    #[inline(never)]
+    fn begin_chunk(&mut self, at: i64) {
+        let misfit = self.chunk.take_misfit(at);
+        self.forward();
+        if let Some(value) = misfit {
+            self.chunk.push(value, at);
+        }
     }
 
     /// Passes the collected records on.
     #[inline(never)]
-    fn hand_on(&mut self) {
+    fn forward(&mut self) {
         if self.chunk.is_empty() {
             return;
         }
         if self.failure.is_none() {
             self.failure = self.receiver.push(&mut self.chunk).err();
         }
-        self.chunk.clear();
+        self.chunk.prepare();
         self.label.enter();
     }
 
@@ -65,13 +77,17 @@ impl<T> Collector<T> {
         mut function: impl FnMut(S, &mut Self) -> Result<(), E>,
     ) -> Result<()> {
         self.label.enter();
-        for (value, at) in chunk.drain() {
-            self.at = at;
+        // Not `drain`: a large record would be copied into a pair with its timestamp, and out again.
+        let (values, times) = chunk.take();
+        let mut times = times.iter();
+        for value in values {
+            self.at = times.next().copied().unwrap_or(NO_TIMESTAMP);
             if let Err(error) = function(value, self) {
                 self.check()?;
                 return Err(self.label.error(error));
             }
         }
+        chunk.clear();
         self.check()
     }
 
@@ -81,7 +97,7 @@ impl<T> Collector<T> {
 
     /// Passes the collected records on, and returns the error if something downstream failed.
     pub(crate) fn check(&mut self) -> Result<()> {
-        self.hand_on();
+        self.forward();
         match self.failure.take() {
             None => Ok(()),
             Some(error) => Err(error),

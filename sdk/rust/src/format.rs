@@ -182,7 +182,7 @@ impl RawRecord for Vec<u8> {
 impl<T: RawRecord> Encode<T> for Raw {
     const FORMAT: Format = Format::Raw;
 
-    #[inline]
+    #[inline(always)]
     fn encode(value: &T, out: &mut Vec<u8>) -> Result<()> {
         append(out, value.as_raw());
         Ok(())

@@ -79,9 +79,15 @@ impl Text {
         [self.front[0], self.front[1], self.last.get() ^ SHORT.get()]
     }
 
+    #[inline(always)]
+    fn long(text: &str) -> Self {
+        Self { front: [Self::allocate(text) as u64, text.len() as u64], last: SHARED, shared: PhantomData }
+    }
+
+    /// Copies the bytes of a long text, and returns their address.
     #[cold]
     #[inline(never)]
-    fn long(text: &str) -> Self {
+    fn allocate(text: &str) -> usize {
         let mut shared = Rc::<[u8]>::new_uninit_slice(text.len() + SPARE_BYTES);
         let shared = Rc::into_raw(match Rc::get_mut(&mut shared) {
             Some(bytes) => {
@@ -97,8 +103,7 @@ impl Text {
             // Nobody else knows of them.
             None => Rc::from([text.as_bytes(), &[0; SPARE_BYTES]].concat()),
         });
-        let address = shared.cast::<u8>().expose_provenance();
-        Self { front: [address as u64, text.len() as u64], last: SHARED, shared: PhantomData }
+        shared.cast::<u8>().expose_provenance()
     }
 
     /// Returns the same text with bytes that are never freed. Its copies are not counted, so making and dropping one
@@ -119,30 +124,33 @@ impl Text {
         leaked
     }
 
-    /// Returns the allocation of a long text as `Rc::into_raw` gave it: its bytes and the spare ones. Takes words, not
-    /// a reference, which would keep the text in memory where it is made.
-    fn shared(front: [u64; 2]) -> *const [u8] {
-        let bytes = std::ptr::with_exposed_provenance::<u8>(front[0] as usize);
-        std::ptr::slice_from_raw_parts(bytes, front[1] as usize + SPARE_BYTES)
+    /// Returns the allocation of a long text as `Rc::into_raw` gave it: its bytes and the spare ones. Functions that are
+    /// not inlined take this: a reference or an array would force the whole record around the text into memory.
+    #[inline(always)]
+    fn shared(&self) -> *const [u8] {
+        let bytes = std::ptr::with_exposed_provenance::<u8>(self.front[0] as usize);
+        std::ptr::slice_from_raw_parts(bytes, self.front[1] as usize + SPARE_BYTES)
     }
 
     /// Adds an owner to the bytes of a long text.
+    #[cold]
     #[inline(never)]
-    fn share(front: [u64; 2]) {
+    fn share(bytes: *const [u8]) {
         #[expect(unsafe_code, reason = "see the type")]
         // SAFETY: a long text's bytes came from `Rc::into_raw`, and this text still owns a share.
         unsafe {
-            Rc::increment_strong_count(Self::shared(front));
+            Rc::increment_strong_count(bytes);
         }
     }
 
     /// Removes an owner from the bytes of a long text.
+    #[cold]
     #[inline(never)]
-    fn release(front: [u64; 2]) {
+    fn release(bytes: *const [u8]) {
         #[expect(unsafe_code, reason = "see the type")]
         // SAFETY: as in `share`; this text is not read after it.
         unsafe {
-            Rc::decrement_strong_count(Self::shared(front));
+            Rc::decrement_strong_count(bytes);
         }
     }
 
@@ -155,7 +163,7 @@ impl Text {
         #[expect(unsafe_code, reason = "see the type")]
         // SAFETY: this text owns a share of the bytes, all of which were written.
         unsafe {
-            &*Self::shared(self.front)
+            &*self.shared()
         }
     }
 
@@ -224,7 +232,7 @@ impl Clone for Text {
     #[inline(always)]
     fn clone(&self) -> Self {
         if self.last == SHARED {
-            Self::share(self.front);
+            Self::share(self.shared());
         }
         Self { front: self.front, last: self.last, shared: PhantomData }
     }
@@ -234,7 +242,7 @@ impl Drop for Text {
     #[inline(always)]
     fn drop(&mut self) {
         if self.last == SHARED {
-            Self::release(self.front);
+            Self::release(self.shared());
         }
     }
 }

@@ -6,10 +6,9 @@
 
 use std::mem::MaybeUninit;
 
-/// Maximum length that is copied in a few words, in bytes.
-const SHORT_BYTES_MAX: usize = 64;
+use super::vector::Vector;
 
-/// Maximum length that is copied in words at all, in bytes. Longer strings are left to the instruction.
+/// Maximum length that is copied in words, in bytes. Longer strings are left to the instruction.
 const WORDWISE_BYTES_MAX: usize = 512;
 
 /// Returns the eight bytes at an offset.
@@ -48,66 +47,47 @@ pub(crate) fn append(out: &mut Vec<u8>, bytes: &[u8]) {
     #[expect(unsafe_code, reason = "safe code asks for room at every word, which costs more than the words")]
     // SAFETY: there is room up to `end`, and everything in front of it has been written.
     unsafe {
-        let to = out.as_mut_ptr().add(out.len());
-        let _ = if bytes.len() > SHORT_BYTES_MAX { copy_long(bytes, to) } else { copy_short(bytes, to) };
+        copy(bytes, out.as_mut_ptr().add(out.len()));
         out.set_len(end);
     }
 }
 
-/// Copies at most [`SHORT_BYTES_MAX`] bytes in words, which may overlap. Returns all of them joined by *or*, from which
-/// [`is_ascii`] tells whether a byte is above 127.
+/// Copies bytes in words, which may overlap. Returns whether all of them are ASCII.
 ///
 /// # Safety
 /// `to` must be valid for writing this many bytes.
 #[inline(always)]
 #[expect(unsafe_code, reason = "see `append`")]
-unsafe fn copy_short(bytes: &[u8], to: *mut u8) -> u128 {
+unsafe fn copy(bytes: &[u8], to: *mut u8) -> bool {
     let from = bytes.as_ptr();
     let count = bytes.len();
-    /// Copies a word at an offset.
+    /// Copies a word at an offset, and returns it.
     macro_rules! word {
         ($type:ty, $at:expr) => {{
             let word = from.add($at).cast::<$type>().read_unaligned();
             to.add($at).cast::<$type>().write_unaligned(word);
-            u128::from(word)
+            word
         }};
     }
     // SAFETY: every word lies within the `count` bytes of both.
     unsafe {
         match count {
-            33.. => word!(u128, 0) | word!(u128, 16) | word!(u128, count - 32) | word!(u128, count - 16),
-            16..=32 => word!(u128, 0) | word!(u128, count - 16),
-            8..=15 => word!(u64, 0) | word!(u64, count - 8),
-            4..=7 => word!(u32, 0) | word!(u32, count - 4),
-            1..=3 => word!(u8, 0) | word!(u8, count / 2) | word!(u8, count - 1),
-            0 => 0,
+            33.. => {
+                let mut joined = word!(Vector, count - 32).or(word!(Vector, count - 16));
+                let mut at = 0;
+                while at < count - 32 {
+                    joined = joined.or(word!(Vector, at)).or(word!(Vector, at + 16));
+                    at += 32;
+                }
+                joined.is_ascii()
+            }
+            16..=32 => word!(Vector, 0).or(word!(Vector, count - 16)).is_ascii(),
+            8..=15 => (word!(u64, 0) | word!(u64, count - 8)) & 0x8080_8080_8080_8080 == 0,
+            4..=7 => (word!(u32, 0) | word!(u32, count - 4)) & 0x8080_8080 == 0,
+            1..=3 => (word!(u8, 0) | word!(u8, count / 2) | word!(u8, count - 1)).is_ascii(),
+            0 => true,
         }
     }
-}
-
-/// Copies any number of bytes as [`copy_short`] does.
-///
-/// # Safety
-/// As for [`copy_short`].
-#[inline]
-#[expect(unsafe_code, reason = "see `append`")]
-unsafe fn copy_long(bytes: &[u8], to: *mut u8) -> u128 {
-    let mut joined = 0;
-    let mut at = 0;
-    // SAFETY: the pieces lie within the bytes, and the last one ends with them.
-    unsafe {
-        while at + SHORT_BYTES_MAX < bytes.len() {
-            joined |= copy_short(&bytes[at..at + SHORT_BYTES_MAX], to.add(at));
-            at += SHORT_BYTES_MAX;
-        }
-        joined | copy_short(&bytes[at..], to.add(at))
-    }
-}
-
-/// Returns whether joined bytes are all below 128.
-#[inline]
-fn is_ascii(joined: u128) -> bool {
-    joined & u128::from_ne_bytes([0x80; 16]) == 0
 }
 
 /// Returns the bytes as text, if they are UTF-8.
@@ -117,10 +97,9 @@ pub(crate) fn text(bytes: &[u8]) -> Option<String> {
     #[expect(unsafe_code, reason = "see `append`; checking for UTF-8 costs more than all else")]
     // SAFETY: there is room for the bytes, which are written, and bytes below 128 are UTF-8.
     unsafe {
-        let to = text.as_mut_ptr();
-        let joined = if bytes.len() > SHORT_BYTES_MAX { copy_long(bytes, to) } else { copy_short(bytes, to) };
+        let is_ascii = copy(bytes, text.as_mut_ptr());
         text.set_len(bytes.len());
-        if is_ascii(joined) { Some(String::from_utf8_unchecked(text)) } else { String::from_utf8(text).ok() }
+        if is_ascii { Some(String::from_utf8_unchecked(text)) } else { String::from_utf8(text).ok() }
     }
 }
 
@@ -265,19 +244,14 @@ impl<'a> Room<'a> {
 /// Writes the number of packed bytes and the bytes themselves.
 #[inline(always)]
 pub(crate) fn put_packed(room: &mut Room<'_>, words: &Words) -> bool {
-    let [first, second, last] = *words;
-    let moved = [first << 8 | last >> 56, second << 8 | first >> 56, last << 8 | second >> 56];
-    room.put(bytes_of::<3, 24>(moved), 1 + packed_count(words))
+    let count = packed_count(words);
+    room.put([count as u8], 1) && room.put(bytes_of::<3, 24>(*words), count)
 }
 
-/// Writes the output of [`put_packed`] after its length: all of it is put together in registers.
+/// Writes the output of [`put_packed`] after its length.
 #[inline(always)]
 pub(crate) fn put_packed_counted(room: &mut Room<'_>, words: &Words) -> bool {
-    let [first, second, last] = *words;
-    let count = last >> 56;
-    let front = (count + 1) | count << 32 | first << 40;
-    let moved = [front, first >> 24 | second << 40, second >> 24 | last << 40, last >> 24];
-    room.put(bytes_of::<4, 32>(moved), 5 + count as usize)
+    room.put((packed_count(words) as u32 + 1).to_le_bytes(), 4) && put_packed(room, words)
 }
 
 /// Returns the bytes of some words.
@@ -337,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn packed_bytes_are_written_behind_their_number() {
+    fn packed_bytes_are_written_after_their_number() {
         let letters: Vec<u8> = (b'a'..=b'w').collect();
         for count in 0..=WORDS_BYTES_MAX {
             let words = pack(&letters[..count]).unwrap_or_default();
@@ -354,8 +328,8 @@ mod tests {
             };
             assert_eq!(written(32, &|room| put_packed_counted(room, &words)).as_ref(), Some(&appended));
             let apart = |room: &mut Room<'_>| room.put_counted(|room| put_packed(room, &words));
-            assert_eq!(written(28, &apart).as_ref(), Some(&appended));
-            assert_eq!(written(27, &apart), None, "there is no room for what is read along");
+            assert_eq!(written(29, &apart).as_ref(), Some(&appended));
+            assert_eq!(written(28, &apart), None, "there is no room for what is read along");
         }
     }
 

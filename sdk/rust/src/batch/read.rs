@@ -242,19 +242,30 @@ pub struct Rows<'a> {
 }
 
 impl<'a> Rows<'a> {
-    /// Skips a row of a keyed batch and returns its key: the key's length, and all bytes from its first one on.
+    /// Skips `count` rows of a keyed batch and returns their keys: the length of each, and all bytes from its first one
+    /// on.
+    ///
+    /// # Panics
+    /// Panics if there are fewer rows.
     #[inline(always)]
-    pub(crate) fn next_key(&mut self) -> Option<(usize, &'a [u8])> {
-        let end = u32::from_le_bytes(*self.ends.next()?) as usize;
-        let start = std::mem::replace(&mut self.start, end) + if self.batch.is_timestamped() { 8 } else { 0 };
-        let (length, onwards) = self.batch.bytes.get(start..)?.split_first_chunk()?;
-        Some((u32::from_le_bytes(*length) as usize, onwards))
+    pub(crate) fn take_keys(&mut self, count: usize) -> impl Iterator<Item = (usize, &'a [u8])> + use<'a> {
+        let (ends, later) = self.ends.as_slice().split_at(count);
+        let bytes = &self.batch.bytes[if self.batch.is_timestamped() { 8 } else { 0 }..];
+        let mut start = self.start;
+        self.start = ends.last().map_or(start, |end| u32::from_le_bytes(*end) as usize);
+        self.ends = later.iter();
+        ends.iter().map(move |end| {
+            let (length, onwards) = bytes[start..].split_at(4);
+            start = u32::from_le_bytes(*end) as usize;
+            (u32_at(length, 0) as usize, onwards)
+        })
     }
 
     /// Returns the row that is `rows` rows ahead.
     ///
     /// # Panics
     /// Panics if the row does not exist.
+    #[inline]
     pub(crate) fn ahead(&self, rows: usize) -> Row<'a> {
         self.batch.row(self.place().row + rows)
     }

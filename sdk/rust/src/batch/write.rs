@@ -1,6 +1,8 @@
 //! Writes batches in place, into a reusable buffer.
 
-use super::copy::{Room, append_counted};
+use std::mem::MaybeUninit;
+
+use super::copy::{Room, append, append_counted};
 use super::{HEADER_BYTES, KEYED, MAGIC, TIMESTAMPED};
 
 /// Maximum capacity that a buffer keeps after its batch, in bytes.
@@ -14,7 +16,7 @@ const KEPT_BYTES_MAX: usize = 1 << 20;
 pub struct BatchWriter {
     /// Header and rows; between `finish` and `clear`, the index too.
     bytes: Vec<u8>,
-    ends: Vec<u32>,
+    ends: Vec<[u8; 4]>,
     flags: u32,
 }
 
@@ -102,7 +104,7 @@ impl BatchWriter {
     /// Ends the current row.
     #[inline]
     pub fn end_row(&mut self) {
-        self.ends.push(self.bytes.len() as u32);
+        self.ends.push((self.bytes.len() as u32).to_le_bytes());
     }
 
     /// Writes a row of at most `room` bytes for each record, until `write` finds one that is not short. Returns that
@@ -115,26 +117,25 @@ impl BatchWriter {
         write: impl Fn(&V, &mut Room<'_>) -> bool,
     ) -> Option<(V, I)> {
         let count = records.len();
-        self.bytes.reserve(count * room);
+        self.bytes.reserve(count.saturating_mul(room));
         self.ends.reserve(count);
         let mut end = self.bytes.len();
         let mut rest = None;
-        let mut bytes = self.bytes.spare_capacity_mut();
-        let mut ends = self.ends.spare_capacity_mut().iter_mut();
-        let mut rows = 0;
-        while let Some(record) = records.next() {
-            let mut front = Room::new(bytes.get_mut(..room).unwrap_or_default());
-            let is_short = write(&record, &mut front);
-            let (used, Some(place)) = (front.used(), ends.next().filter(|_| is_short)) else {
+        let bytes = self.bytes.as_mut_ptr().cast::<MaybeUninit<u8>>();
+        let mut rows = self.ends.len();
+        for place in &mut self.ends.spare_capacity_mut()[..count] {
+            let Some(record) = records.next() else { break };
+            #[expect(unsafe_code, reason = "a slice of the remaining room would take two more registers")]
+            // SAFETY: `room` bytes are reserved for each of the `count` rows, and no earlier row has used more.
+            let mut front = Room::new(unsafe { std::slice::from_raw_parts_mut(bytes.add(end), room) });
+            if !write(&record, &mut front) {
                 rest = Some((record, records));
                 break;
-            };
-            end += used;
-            place.write(end as u32);
+            }
+            end += front.used();
+            place.write((end as u32).to_le_bytes());
             rows += 1;
-            bytes = bytes.get_mut(used..).unwrap_or_default();
         }
-        let rows = self.ends.len() + rows;
         #[expect(unsafe_code, reason = "as in `append`: rows ask for room together")]
         // SAFETY: the bytes that `Room` counts as used were written, and an end for each row.
         unsafe {
@@ -157,12 +158,13 @@ impl BatchWriter {
     }
 
     /// Appends a whole row.
+    #[inline]
     pub fn row(&mut self, timestamp: i64, key: &[u8], payload: &[u8]) {
         self.begin_row(timestamp);
         if self.flags & KEYED != 0 {
-            self.key(|out| out.extend_from_slice(key));
+            self.key(|out| append(out, key));
         }
-        self.bytes.extend_from_slice(payload);
+        append(&mut self.bytes, payload);
         self.end_row();
     }
 
@@ -172,11 +174,7 @@ impl BatchWriter {
         self.bytes[4..8].copy_from_slice(&self.flags.to_le_bytes());
         self.bytes[8..12].copy_from_slice(&(self.ends.len() as u32).to_le_bytes());
         self.bytes[12..16].copy_from_slice(&offset.to_le_bytes());
-        self.bytes.resize(self.bytes.len() + 4 * self.ends.len(), 0);
-        let index = &mut self.bytes[offset as usize..];
-        for (slot, end) in index.as_chunks_mut::<4>().0.iter_mut().zip(&self.ends) {
-            *slot = end.to_le_bytes();
-        }
+        self.bytes.extend_from_slice(self.ends.as_flattened());
         &self.bytes
     }
 }

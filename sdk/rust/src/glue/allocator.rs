@@ -36,15 +36,22 @@ unsafe impl Sync for GuestAllocator {}
 /// Returns the class of a layout, if it has one.
 #[inline]
 fn class_of(layout: Layout) -> Option<usize> {
-    let is_small = layout.size() <= CLASS_BYTES_MAX && layout.align() <= STEP_BYTES;
     // A layout without bytes is never requested.
-    is_small.then(|| layout.size().saturating_sub(1) / STEP_BYTES)
+    let last_byte = layout.size().wrapping_sub(1);
+    let is_small = last_byte < CLASS_BYTES_MAX && layout.align() <= STEP_BYTES;
+    is_small.then_some(last_byte / STEP_BYTES)
 }
 
 impl GuestAllocator {
     /// Allocates memory for a class, returns one of its blocks, and lists the others.
+    /// Layouts without a class come here too, so that the rest of an allocation is small enough to be inlined.
     #[cold]
-    unsafe fn refill(&self, class: usize) -> *mut u8 {
+    #[inline(never)]
+    unsafe fn refill(&self, layout: Layout) -> *mut u8 {
+        let Some(class) = class_of(layout) else {
+            // SAFETY: the caller's layout.
+            return unsafe { System.alloc(layout) };
+        };
         let block_bytes = (class + 1) * STEP_BYTES;
         let Ok(layout) = Layout::from_size_align(REFILL_BYTES, STEP_BYTES) else { return ptr::null_mut() };
         // SAFETY: the layout has bytes. Blocks lie within the allocated memory, and one thread uses the list.
@@ -64,25 +71,28 @@ impl GuestAllocator {
     }
 }
 
+/// Frees a block without a class. Not inlined, so that the code that drops a record stays small.
+#[cold]
+#[inline(never)]
+unsafe fn free_large(memory: *mut u8, layout: Layout) {
+    // SAFETY: the caller's block and layout.
+    unsafe { System.dealloc(memory, layout) }
+}
+
 // SAFETY: a block has one owner until it is freed; it is as large as its class, which is no smaller than its layout,
 // and aligned as every class is.
 unsafe impl GlobalAlloc for GuestAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        let Some(class) = class_of(layout) else {
-            // SAFETY: the caller's layout.
-            return unsafe { System.alloc(layout) };
-        };
         // SAFETY: one thread uses the list, and what is listed are free blocks.
         unsafe {
-            let list = &mut (*self.free.get())[class];
-            match *list {
-                Some(block) => {
-                    *list = block.as_ref().next;
-                    block.as_ptr().cast()
-                }
-                None => self.refill(class),
+            if let Some(list) = class_of(layout).map(|class| &mut (*self.free.get())[class])
+                && let Some(block) = *list
+            {
+                *list = block.as_ref().next;
+                return block.as_ptr().cast();
             }
+            self.refill(layout)
         }
     }
 
@@ -90,7 +100,7 @@ unsafe impl GlobalAlloc for GuestAllocator {
     unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
         let Some(class) = class_of(layout) else {
             // SAFETY: it came from there, with this layout.
-            return unsafe { System.dealloc(memory, layout) };
+            return unsafe { free_large(memory, layout) };
         };
         // SAFETY: one thread uses the list, and the block is free from here on.
         unsafe {

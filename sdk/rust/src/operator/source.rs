@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use crate::batch::NO_TIMESTAMP;
 use crate::collector::Collector;
 use crate::data::Data;
 use crate::error::{Error, Result};
@@ -85,14 +86,14 @@ pub struct SourceOutput<T> {
 
 impl<T: Data> SourceOutput<T> {
     /// Emits a record without a timestamp.
-    #[inline]
+    #[inline(always)]
     pub fn collect(&mut self, value: T) {
         self.bytes += size_of::<T>().max(1);
-        self.collector.collect(value);
+        self.collector.collect_at(value, NO_TIMESTAMP);
     }
 
     /// Emits a record with a timestamp, in milliseconds since 1970.
-    #[inline]
+    #[inline(always)]
     pub fn collect_at(&mut self, value: T, timestamp_ms: i64) {
         self.bytes += size_of::<T>().max(1);
         self.collector.collect_at(value, timestamp_ms);

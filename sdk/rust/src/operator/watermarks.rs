@@ -253,7 +253,7 @@ impl<T: 'static> Receiver<T> for Watermarks<T> {
         (self.stamp)(chunk).map_err(|error| self.label.error(error))?;
         match &mut self.current.running {
             Running::Bounded(bounded) => {
-                bounded.latest = chunk.times().iter().copied().fold(bounded.latest, i64::max);
+                bounded.latest = bounded.latest.max(chunk.latest());
             }
             Running::Custom(generator) => {
                 for (value, at) in chunk.values().iter().zip(chunk.times()) {

@@ -11,6 +11,7 @@ pub(crate) mod entry;
 pub(crate) mod function;
 pub(crate) mod general;
 pub(crate) mod local;
+pub(crate) mod local_keyed;
 pub(crate) mod pane_list;
 pub(crate) mod panes;
 pub(crate) mod time;

@@ -37,8 +37,8 @@ pub(crate) trait Control {
     fn turn(&mut self, _split: u32, _watermark: i64) {}
     /// Ends a call: sends timers and brings caches back within their limits.
     fn end_call(&mut self);
-    /// Emits the output that is held back. A flush follows.
-    fn pre_barrier(&mut self) -> Result<()> {
+    /// Emits the records that were held back during a call, before it ends.
+    fn emit_held(&mut self) -> Result<()> {
         Ok(())
     }
     /// Writes changed state to the host.

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use super::current::Label;
 use super::receiver::BoxReceiver;
 use crate::batch::BatchReader;
-use crate::chunk::Chunk;
+use crate::collector::Collector;
 use crate::error::Result;
 use crate::format::Decode;
 
@@ -18,29 +18,28 @@ pub(crate) trait BatchInput {
 pub(crate) type InputFactory<T> = fn(BoxReceiver<T>, Label) -> Box<dyn BatchInput>;
 
 struct Plain<T, D> {
-    receiver: BoxReceiver<T>,
-    label: Label,
-    /// Empty between two batches.
-    chunk: Chunk<T>,
+    output: Collector<T>,
     format: PhantomData<D>,
 }
 
 impl<T, D: Decode<T>> BatchInput for Plain<T, D> {
     fn process(&mut self, batch: &BatchReader<'_>) -> Result<()> {
-        for (index, row) in batch.rows().enumerate() {
-            if !self.chunk.accepts(row.timestamp) {
-                self.receiver.push(&mut self.chunk)?;
-            }
+        let mut rows = batch.rows();
+        while let Some(row) = rows.next() {
             match D::decode(row.payload) {
-                Ok(value) => self.chunk.push(value, row.timestamp),
-                Err(error) => return Err(self.label.error(format_args!("record {index} of a batch: {error}"))),
+                Ok(value) => self.output.collect_at(value, row.timestamp),
+                Err(error) => {
+                    self.output.check()?;
+                    let index = batch.len() - rows.len() - 1;
+                    return Err(self.output.label().error(format_args!("record {index} of a batch: {error}")));
+                }
             }
         }
-        self.receiver.push(&mut self.chunk)
+        self.output.check()
     }
 }
 
 /// Creates an input whose records are in the format `D`.
 pub(crate) fn plain_input<T: 'static, D: Decode<T>>(receiver: BoxReceiver<T>, label: Label) -> Box<dyn BatchInput> {
-    Box::new(Plain::<T, D> { receiver, label, chunk: Chunk::new(), format: PhantomData })
+    Box::new(Plain::<T, D> { output: Collector::new(receiver, label), format: PhantomData })
 }

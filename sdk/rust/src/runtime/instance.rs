@@ -123,7 +123,11 @@ impl Instance {
     }
 
     /// Sends all output of the call, and brings the caches back within their limits.
-    fn end_call(&mut self) {
+    fn end_call(&mut self) -> Result<()> {
+        // From the first operator to the last, so that the output of one does not stay in another.
+        for control in &self.controls {
+            control.borrow_mut().emit_held()?;
+        }
         for port in &self.ports {
             port.borrow_mut().emit();
         }
@@ -132,6 +136,7 @@ impl Instance {
         }
         self.accumulators.hand_over(&*self.host);
         current::leave();
+        Ok(())
     }
 
     /// Processes a batch for a node.
@@ -140,16 +145,15 @@ impl Instance {
         let input = self.node(node)?.inputs.get_mut(&port);
         let input = input.ok_or_else(|| Error::msg(format_args!("node {node} has no open input port {port}")))?;
         input.process(&batch)?;
-        self.end_call();
-        Ok(())
+        self.end_call()
     }
 
     /// Reads from a split of a source.
     pub fn poll(&mut self, node: u32, split: &[u8], offset: &[u8], bytes_max: u32) -> Result<Polled> {
         let source = self.node(node)?.source.as_mut();
-        let source = source.ok_or_else(|| Error::msg(format_args!("node {node} is no source")))?;
+        let source = source.ok_or_else(|| Error::msg(format_args!("node {node} is not a source")))?;
         let polled = source.poll(split, offset, bytes_max)?;
-        self.end_call();
+        self.end_call()?;
         Ok(polled)
     }
 
@@ -173,7 +177,7 @@ impl Instance {
     pub fn watermark(&mut self, node: u32, timestamp: i64) -> Result<()> {
         if let Some(control) = self.control(node)? {
             control.borrow_mut().watermark(timestamp)?;
-            self.end_call();
+            self.end_call()?;
         }
         Ok(())
     }
@@ -185,17 +189,12 @@ impl Instance {
         let control = control.ok_or_else(|| Error::msg(format_args!("node {node} has no timers")))?;
         control.borrow_mut().set_watermark(watermark);
         control.borrow_mut().timers(clock, &due)?;
-        self.end_call();
-        Ok(())
+        self.end_call()
     }
 
-    /// Emits all output that operators hold back. A flush follows.
+    /// Prepares a flush. Operators hold no records between two calls, so there is nothing to emit.
     pub fn pre_barrier(&mut self) -> Result<()> {
-        // From the first operator to the last, so that output released by one does not stay in another.
-        let mut controls: Vec<_> = self.nodes.values().filter_map(|node| node.control.clone()).collect();
-        controls.drain(..).try_for_each(|control| control.borrow_mut().pre_barrier())?;
-        self.end_call();
-        Ok(())
+        self.end_call()
     }
 
     /// Writes all changed state to the host, after `pre_barrier`. Emits nothing.

@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell, RefMut};
 use std::rc::Rc;
 
 use super::hash::Packed;
-use crate::batch::{BatchReader, BatchWriter};
+use crate::batch::{BatchReader, BatchWriter, append};
 use crate::error::{Error, Result};
 use crate::host::Host;
 
@@ -25,13 +25,6 @@ pub(crate) const DELETE_ALL: u8 = 3;
 enum KeyBytes {
     Short(Packed),
     Long(Box<[u8]>),
-}
-
-impl KeyBytes {
-    fn new(key: &[u8]) -> Self {
-        let packed = Packed::new(key);
-        if packed.is_long() { Self::Long(key.into()) } else { Self::Short(packed) }
-    }
 }
 
 /// The host, and the bytes of the keys by slot.
@@ -61,7 +54,8 @@ impl Backing {
         self.now_ms.set(None);
     }
 
-    /// Calls a function with the bytes of a slot's key, which are empty if the slot has none.
+    /// Calls a function with the bytes of the key of a slot that is in use; they are empty for states without keys.
+    #[inline(always)]
     pub fn with_key<R>(&self, slot: u32, look: impl FnOnce(&[u8]) -> R) -> R {
         match self.keys.borrow().get(slot as usize) {
             Some(KeyBytes::Short(packed)) => packed.with_bytes(look),
@@ -71,19 +65,21 @@ impl Backing {
     }
 
     /// Sets the bytes of a slot's key.
-    pub fn set_key(&self, slot: u32, bytes: &[u8]) {
+    #[inline(always)]
+    pub fn set_key(&self, slot: u32, packed: Packed, bytes: &[u8]) {
         let mut keys = self.keys.borrow_mut();
         if keys.len() <= slot as usize {
-            keys.resize_with(slot as usize + 1, || KeyBytes::new(&[]));
+            keys.resize_with(slot as usize + 1, || KeyBytes::Short(Packed::new(&[])));
         }
-        keys[slot as usize] = KeyBytes::new(bytes);
+        keys[slot as usize] = if packed.is_long() { KeyBytes::Long(bytes.into()) } else { KeyBytes::Short(packed) };
     }
 
     /// Appends the state key of an entry.
+    #[inline(always)]
     pub fn write_state_key(&self, slot: u32, sub_key: &[u8], out: &mut Vec<u8>) {
         self.with_key(slot, |key| {
             out.extend_from_slice(&(key.len() as u32).to_le_bytes());
-            out.extend_from_slice(key);
+            append(out, key);
         });
         out.extend_from_slice(sub_key);
     }

@@ -35,6 +35,13 @@ pub(crate) trait CachedState {
     fn forget(&mut self, slot: u32);
     /// Returns whether a slot can be forgotten without having to read anything again.
     fn is_vacant(&self, slot: u32) -> bool;
+    /// Keeps only the vacant slots. One virtual call serves all keys of a window that has ended.
+    fn retain_vacant(&self, slots: &mut Vec<u32>) {
+        slots.retain(|slot| self.is_vacant(*slot));
+    }
+    fn forget_all(&mut self, slots: &[u32]) {
+        slots.iter().for_each(|slot| self.forget(*slot));
+    }
     /// At the end of a call, frees entries that are neither here nor in the host, and adds slots that may have become
     /// vacant.
     fn settle(&mut self, vacated: &mut Vec<u32>);

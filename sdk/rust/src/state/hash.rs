@@ -1,5 +1,7 @@
 //! Key bytes as words, and a fast hash of them, only for tables in this instance's memory: the host assigns key groups.
 
+use std::hash::{Hash, Hasher};
+
 use crate::batch::{Words, pack_front, packed_count, short_word};
 
 const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
@@ -45,7 +47,14 @@ impl Packed {
         self.0[2] == LONG
     }
 
+    /// Returns the length of the key, in bytes.
+    #[inline]
+    pub fn key_len(self) -> usize {
+        if self.is_long() { self.0[1] as usize } else { packed_count(&self.0) }
+    }
+
     /// Calls a function with the bytes of a key that is not long.
+    #[inline]
     pub fn with_bytes<R>(self, look: impl FnOnce(&[u8]) -> R) -> R {
         let mut bytes = [0; 24];
         for (place, word) in bytes.as_chunks_mut::<8>().0.iter_mut().zip(self.0) {
@@ -64,9 +73,34 @@ impl Packed {
     #[inline]
     pub fn hash_of(self, table: u32) -> u64 {
         let [a, b, c] = self.0;
-        let hash = mix(mix(mix(u64::from(table), a), b), c);
-        // The table uses the lowest and the highest bits; multiplication mixes the low ones badly.
-        (hash ^ hash >> 32).wrapping_mul(MULTIPLIER) ^ hash >> 29
+        // The three products do not wait for each other.
+        let hash = (a ^ u64::from(table).wrapping_mul(MULTIPLIER)).wrapping_mul(MULTIPLIER)
+            ^ b.wrapping_mul(0xBF58_476D_1CE4_E5B9).rotate_left(21)
+            ^ c.wrapping_mul(0x94D0_49BB_1331_11EB).rotate_left(42);
+        // The index uses the upper half, which has to depend on all bits.
+        (hash ^ hash >> 32).wrapping_mul(MULTIPLIER)
+    }
+}
+
+/// Returns a hash whose upper bits suit a cache. It is too weak for a table, where collisions add up.
+#[inline]
+pub(crate) fn hash_value(value: &impl Hash) -> u64 {
+    let mut hasher = WordHasher(0);
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+struct WordHasher(u64);
+
+impl Hasher for WordHasher {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 = mix(self.0, if bytes.len() <= 8 { short_word(bytes) } else { hash_bytes(bytes) });
+    }
+
+    #[inline]
+    fn finish(&self) -> u64 {
+        self.0
     }
 }
 

@@ -4,18 +4,19 @@
 //! touches little of it: an entry of the index, and the key as a few words. The keys of a batch are looked up in steps,
 //! many keys a step, so that the processor waits for many of them at once.
 
+use std::hint::black_box;
 use std::rc::Rc;
 
 use super::backing::Backing;
 use super::hash::Packed;
-use super::index::{Guess, Index};
+use super::index::Index;
 use crate::batch::Rows;
 use crate::data::{Data, DecodeError};
 
 /// Approximate size of a slot besides its key and values, in bytes.
 const SLOT_BYTES: usize = 64;
 
-/// Number of keys of a batch that are looked up together.
+/// Number of keys of a batch that are looked up together: one for each bit of a word.
 const LOOKED_UP_TOGETHER: usize = 64;
 
 /// A key to look up.
@@ -28,12 +29,10 @@ struct Wanted {
 /// Packs the keys of the next rows. Returns their number.
 #[inline(never)]
 fn pack_keys(rows: &mut Rows<'_>, keys: &mut [Wanted; LOOKED_UP_TOGETHER]) -> usize {
-    let mut count = 0;
-    for place in keys {
-        let Some((length, onwards)) = rows.next_key() else { break };
+    let count = rows.len().min(LOOKED_UP_TOGETHER);
+    for (place, (length, onwards)) in keys.iter_mut().zip(rows.take_keys(count)) {
         let packed = Packed::front(length, onwards);
         *place = Wanted { packed, hash: packed.hash() };
-        count += 1;
     }
     count
 }
@@ -75,60 +74,59 @@ impl<K: Data> KeyTable<K> {
     pub fn slots_of(&mut self, rows: &mut Rows<'_>, slots: &mut Vec<u32>) -> Result<bool, DecodeError> {
         let first = rows.clone();
         let count = pack_keys(rows, &mut self.wanted);
-        slots.reserve(count);
-        self.look_up(&first, count, slots)?;
+        let known = slots.len();
+        slots.resize(known + count, 0);
+        let slots = &mut slots[known..];
+        let mut missed = self.look_up(slots);
+        while missed != 0 {
+            let at = missed.trailing_zeros() as usize;
+            let Wanted { packed, hash } = self.wanted[at];
+            slots[at] = self.slot_of(|| first.ahead(at).key, packed, hash)?;
+            missed &= missed - 1;
+        }
         Ok(count > 0)
     }
 
-    /// Appends the slots of the packed keys, which belong to these rows.
-    // A function of its own, like `pack_keys`: in a large one the loop's values do not stay in registers.
+    /// Finds the slots of the short keys that are in the first place of their hash. Returns a bit for each other key.
+    // A function of its own without calls, like `pack_keys`: otherwise the loops' values do not stay in registers. The
+    // first loop has no branches, so the processor loads the data of many keys at once.
     #[inline(never)]
-    fn look_up(&mut self, rows: &Rows<'_>, count: usize, slots: &mut Vec<u32>) -> Result<(), DecodeError> {
-        let mut guesses = [Guess::NONE; LOOKED_UP_TOGETHER];
-        for (guess, wanted) in guesses.iter_mut().zip(&self.wanted[..count]) {
-            *guess = self.index.first(wanted.hash);
+    fn look_up(&mut self, slots: &mut [u32]) -> u64 {
+        for (slot, wanted) in slots.iter_mut().zip(&*self.wanted) {
+            *slot = self.index.first(wanted.hash);
         }
-        for (at, guess) in guesses.iter().enumerate().take(count) {
-            let Wanted { packed, hash } = self.wanted[at];
-            let slot = match guess.slot(hash) {
-                Some(slot) if self.packed[slot as usize].is_short_key(&packed) => slot,
-                _ => self.slot_of_row(rows, at)?,
-            };
-            self.is_used[slot as usize] = true;
-            slots.push(slot);
+        let is_used = &mut self.is_used[..self.packed.len()];
+        let mut missed = 0;
+        for (slot, wanted) in slots.iter().zip(&*self.wanted).rev() {
+            missed = missed << 1 | 1;
+            if let Some(packed) = self.packed.get(*slot as usize) {
+                let is_found = packed.is_short_key(&wanted.packed);
+                is_used[*slot as usize] |= is_found;
+                missed ^= u64::from(is_found);
+            }
         }
-        Ok(())
-    }
-
-    /// Returns the slot of the key of one of the rows that are looked up.
-    #[cold]
-    #[inline(never)]
-    fn slot_of_row(&mut self, rows: &Rows<'_>, at: usize) -> Result<u32, DecodeError> {
-        let Wanted { packed, hash } = self.wanted[at];
-        self.slot_of(rows.ahead(at).key, packed, hash)
+        missed
     }
 
     /// Returns the slot of a key, and creates it if needed.
     pub fn slot(&mut self, key: &[u8]) -> Result<u32, DecodeError> {
         let packed = Packed::new(key);
-        let slot = self.slot_of(key, packed, packed.hash())?;
+        self.slot_of(|| key, packed, packed.hash())
+    }
+
+    /// Does the same for a packed key. Its bytes are needed only if it is long or new.
+    #[inline(always)]
+    fn slot_of<'a>(&mut self, key: impl Fn() -> &'a [u8], packed: Packed, hash: u64) -> Result<u32, DecodeError> {
+        let is_key = |slot: u32| {
+            let known = &self.packed[slot as usize];
+            known.is_short_key(&packed) || (*known == packed && self.backing.with_key(slot, |bytes| bytes == key()))
+        };
+        let Some(slot) = self.index.find(hash, is_key) else { return self.insert(packed, key()) };
         self.is_used[slot as usize] = true;
         Ok(slot)
     }
 
-    #[inline]
-    fn is_key(&self, slot: u32, packed: Packed, key: &[u8]) -> bool {
-        let slot = slot as usize;
-        self.packed[slot] == packed && (!packed.is_long() || self.backing.with_key(slot as u32, |bytes| bytes == key))
-    }
-
-    fn slot_of(&mut self, key: &[u8], packed: Packed, hash: u64) -> Result<u32, DecodeError> {
-        match self.index.find(hash, |slot| self.is_key(slot, packed, key)) {
-            Some(slot) => Ok(slot),
-            None => self.insert(packed, key),
-        }
-    }
-
+    #[inline(never)]
     fn insert(&mut self, packed: Packed, bytes: &[u8]) -> Result<u32, DecodeError> {
         let key = Some(K::from_bytes(bytes)?);
         self.weight += SLOT_BYTES + size_of::<K>() + bytes.len();
@@ -141,9 +139,9 @@ impl<K: Data> KeyTable<K> {
         let at = slot as usize;
         self.packed[at] = packed;
         self.is_used[at] = true;
-        self.backing.set_key(slot, bytes);
+        self.backing.set_key(slot, packed, bytes);
         self.keys[at] = key;
-        self.index.insert(packed.hash(), slot, |slot| self.packed[slot as usize].hash());
+        self.index.insert(packed.hash(), slot);
         Ok(slot)
     }
 
@@ -173,12 +171,23 @@ impl<K: Data> KeyTable<K> {
         self.weight
     }
 
-    /// Forgets a key.
-    pub fn remove(&mut self, slot: u32) {
-        let bytes = self.backing.with_key(slot, <[u8]>::len);
-        self.backing.set_key(slot, &[]);
-        self.index.remove(self.packed[slot as usize].hash(), slot, |slot| self.packed[slot as usize].hash());
-        self.weight -= SLOT_BYTES + size_of::<K>() + bytes;
+    /// Forgets the keys of these slots.
+    pub fn remove_all(&mut self, slots: &[u32]) {
+        for slots in slots.chunks(LOOKED_UP_TOGETHER) {
+            // Lets the processor fetch many entries of the index at once.
+            black_box(slots.iter().fold(0, |all, slot| all ^ self.index.first(self.packed(*slot).hash())));
+            slots.iter().for_each(|slot| self.remove(*slot));
+        }
+    }
+
+    #[inline]
+    fn remove(&mut self, slot: u32) {
+        let packed = self.packed[slot as usize];
+        if packed.is_long() {
+            self.backing.set_key(slot, Packed::new(&[]), &[]);
+        }
+        self.index.remove(packed.hash(), slot);
+        self.weight -= SLOT_BYTES + size_of::<K>() + packed.key_len();
         self.keys[slot as usize] = None;
         self.free.push(slot);
     }

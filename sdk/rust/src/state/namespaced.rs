@@ -249,13 +249,7 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
             let entry = &self.entries[entry as usize];
             entry.slot == slot && entry.packed == packed && (!packed.is_long() || entry.bytes == sub_key)
         };
-        match self.index.first(hash).slot(hash).filter(|entry| is_entry(*entry)) {
-            Some(entry) => entry,
-            None => match self.index.find(hash, is_entry) {
-                Some(entry) => entry,
-                None => self.add(slot, packed, sub_key),
-            },
-        }
+        self.index.find(hash, is_entry).unwrap_or_else(|| self.add(slot, packed, sub_key))
     }
 
     #[cold]
@@ -285,7 +279,7 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
             }
         };
         self.heads[slot as usize].entries.push(&mut self.entries, number, Entry::of_key);
-        self.index.insert(packed.hash_of(slot + 1), number, |number| hash_of(&self.entries[number as usize]));
+        self.index.insert(packed.hash_of(slot + 1), number);
         number
     }
 
@@ -305,7 +299,7 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
             self.heads[slot as usize].is_whole = false;
         }
         self.weight -= bytes;
-        self.index.remove(hash, entry, |number| hash_of(&self.entries[number as usize]));
+        self.index.remove(hash, entry);
         self.heads[slot as usize].entries.remove(&mut self.entries, entry, Entry::of_key);
         let found = &mut self.entries[entry as usize];
         (found.slot, found.value, found.bytes) = (NO_SLOT, None, Vec::new());

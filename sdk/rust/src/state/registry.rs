@@ -77,6 +77,14 @@ impl States {
         self.single(name, "value")
     }
 
+    /// Declares the same state without a time to live, for an operator that works with slots itself.
+    pub(crate) fn value_table<V: Data>(&mut self, name: &str) -> Result<Rc<RefCell<ValueTable<V>>>> {
+        match self.value(name)?.values {
+            Values::Lasting(table) => Ok(table),
+            Values::Expiring(..) => Err(Error::msg(format_args!("state '{name}' cannot have a time to live"))),
+        }
+    }
+
     /// Declares a state with a list for each key.
     pub fn list<T: Data>(&mut self, name: &str) -> Result<ListState<T>> {
         let ttl = self.take_ttl();

@@ -140,6 +140,11 @@ impl<K: Data> KeyedStore<K> {
         self.keys.key(self.current.get())
     }
 
+    /// Returns the key of a slot; `None` if the slot is free.
+    pub fn key_of(&self, slot: u32) -> Option<&K> {
+        self.keys.key(slot)
+    }
+
     /// Returns the slot of the current key.
     pub fn current_slot(&self) -> u32 {
         self.current.get()
@@ -232,18 +237,28 @@ impl<K: Data> KeyedStore<K> {
         for table in &self.tables {
             table.borrow_mut().settle(&mut self.vacated);
         }
-        while let Some(slot) = self.vacated.pop() {
-            if self.keys.key(slot).is_some() && self.tables.iter().all(|table| table.borrow().is_vacant(slot)) {
-                self.forget(slot);
-            }
+        if self.vacated.is_empty() {
+            return;
         }
+        let mut vacated = std::mem::take(&mut self.vacated);
+        vacated.retain(|slot| self.key_of(*slot).is_some());
+        for table in &self.tables {
+            table.borrow().retain_vacant(&mut vacated);
+        }
+        // New keys get the slots in ascending order, so that keys of the same age are neighbours in memory.
+        vacated.sort();
+        vacated.dedup();
+        vacated.reverse();
+        self.forget(&vacated);
+        vacated.clear();
+        self.vacated = vacated;
     }
 
-    fn forget(&mut self, slot: u32) {
+    fn forget(&mut self, slots: &[u32]) {
         for table in &self.tables {
-            table.borrow_mut().forget(slot);
+            table.borrow_mut().forget_all(slots);
         }
-        self.keys.remove(slot);
+        self.keys.remove_all(slots);
     }
 
     /// Evicts clean keys and entries, the least recently used first, until the cache weighs at most `target`.
@@ -259,7 +274,7 @@ impl<K: Data> KeyedStore<K> {
             }
             let Some(slot) = self.keys.advance_hand() else { continue };
             if self.tables.iter().all(|table| !table.borrow().is_dirty(slot)) {
-                self.forget(slot);
+                self.forget(&[slot]);
             }
         }
         self.weight() <= target

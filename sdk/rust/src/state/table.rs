@@ -1,6 +1,7 @@
 //! The cached values of one state, by slot.
 
 use std::collections::VecDeque;
+use std::hint::black_box;
 use std::rc::Rc;
 
 use super::backing::{ABSENT, Backing, PRESENT, SubKey};
@@ -13,9 +14,11 @@ pub(crate) const CHANGE_BYTES: usize = 20;
 
 struct Cell<V> {
     value: Option<V>,
-    /// Whether `value` is the host's value, or newer.
+    /// Whether `value` is the host's value, or newer. In a complete table, that holds for all cells.
     is_loaded: bool,
     is_dirty: bool,
+    /// Whether the slot is in the queue of dirty slots. It stays there if its change is cancelled.
+    is_queued: bool,
     /// Whether the host has a value.
     is_stored: bool,
     /// Size of the value when it was last encoded or decoded, in bytes.
@@ -23,7 +26,8 @@ struct Cell<V> {
 }
 
 impl<V> Cell<V> {
-    const EMPTY: Self = Self { value: None, is_loaded: false, is_dirty: false, is_stored: false, weight: 0 };
+    const EMPTY: Self =
+        Self { value: None, is_loaded: false, is_dirty: false, is_queued: false, is_stored: false, weight: 0 };
 }
 
 /// The cache of a state with one value for each key.
@@ -68,25 +72,48 @@ impl<V: Data> ValueTable<V> {
     #[inline]
     pub fn value_mut(&mut self, slot: u32) -> &mut Option<V> {
         let cell = &self.cells[slot as usize];
-        debug_assert!(cell.is_loaded, "the slot was wanted and fetched");
+        debug_assert!(cell.is_loaded || self.is_complete, "the slot was wanted and fetched");
         if !cell.is_dirty {
             self.set_dirty(slot);
         }
         &mut self.cells[slot as usize].value
     }
 
+    /// Does the same if the value has changed since it was last written, so that there is nothing to track.
+    #[inline(always)]
+    pub fn changed_value_mut(&mut self, slot: u32) -> Option<&mut Option<V>> {
+        self.cells.get_mut(slot as usize).filter(|cell| cell.is_dirty).map(|cell| &mut cell.value)
+    }
+
     #[inline(never)]
     fn set_dirty(&mut self, slot: u32) {
         let cell = &mut self.cells[slot as usize];
         cell.is_dirty = true;
+        cell.is_loaded = true;
         if cell.weight == 0 {
             cell.weight = size_of::<V>() as u32;
             self.weight += size_of::<V>();
         }
-        self.dirty.push_back(slot);
+        if !std::mem::replace(&mut cell.is_queued, true) {
+            self.dirty.push_back(slot);
+        }
         self.dirty_weight += cell.weight as usize + CHANGE_BYTES;
     }
 
+    /// Cancels the change of a slot that has no value, here or in the host, so that its key can be forgotten after this
+    /// call rather than after the next flush.
+    #[inline]
+    pub fn release(&mut self, slot: u32) {
+        let cell = &mut self.cells[slot as usize];
+        if cell.is_dirty && !cell.is_stored && cell.value.is_none() {
+            cell.is_dirty = false;
+            self.dirty_weight -= cell.weight as usize + CHANGE_BYTES;
+            self.set_weight(slot, 0);
+            self.vacated.push(slot);
+        }
+    }
+
+    #[inline]
     fn set_weight(&mut self, slot: u32, weight: usize) {
         let cell = &mut self.cells[slot as usize];
         self.weight = self.weight - cell.weight as usize + weight;
@@ -152,14 +179,17 @@ impl<V: Data> CachedState for ValueTable<V> {
     }
 
     fn want(&mut self, slots: &[u32]) {
+        if self.is_complete {
+            // Nothing is missing. Reading the cells now lets the processor fetch many of them at once.
+            black_box(slots.iter().fold(false, |any, slot| any | self.cells[*slot as usize].is_dirty));
+            return;
+        }
         for slot in slots {
             let cell = &mut self.cells[*slot as usize];
             if !cell.is_loaded {
                 // An earlier row of the batch may want the same key, so this also prevents a second read.
                 cell.is_loaded = true;
-                if !self.is_complete {
-                    self.missing.push(*slot);
-                }
+                self.missing.push(*slot);
             }
         }
     }
@@ -190,7 +220,10 @@ impl<V: Data> CachedState for ValueTable<V> {
         while self.dirty_weight > weight_max {
             let Some(slot) = self.dirty.pop_front() else { break };
             let cell = &mut self.cells[slot as usize];
-            cell.is_dirty = false;
+            cell.is_queued = false;
+            if !std::mem::take(&mut cell.is_dirty) {
+                continue;
+            }
             self.dirty_weight -= cell.weight as usize + CHANGE_BYTES;
             let mut weight = 0;
             if let Some(value) = &cell.value {
@@ -225,6 +258,6 @@ impl<V: Data> CachedState for ValueTable<V> {
             self.is_complete = false;
         }
         self.weight -= cell.weight as usize;
-        *cell = Cell::EMPTY;
+        *cell = Cell { is_queued: cell.is_queued, ..Cell::EMPTY };
     }
 }

@@ -214,7 +214,7 @@ where
         let assemble: OperatorFactory = match grid {
             Some(grid) => Box::new(move |assembly| {
                 let ((panes, passed), context) =
-                    assembly.keyed::<K, U, _>(|states| Ok((states.value(CONTENTS)?, passed(states)?)))?;
+                    assembly.keyed::<K, U, _>(|states| Ok((states.value_table(CONTENTS)?, passed(states)?)))?;
                 lateness.passed = passed;
                 let label = assembly.label();
                 let timers = HeldTimers::default();

@@ -1,6 +1,7 @@
 //! Streams whose records are grouped by key and window.
 
 use std::cell::RefCell;
+use std::hash::Hash;
 use std::marker::PhantomData;
 use std::rc::Rc;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use crate::operator::window::contents::{Aggregated, Collected, Contents, Reduced
 use crate::operator::window::function::ClearWindow;
 use crate::operator::window::general::{WindowInput, WindowOperator};
 use crate::operator::window::local::LocalReduce;
+use crate::operator::window::local_keyed::KeyedLocalReduce;
 use crate::operator::window::panes::{PaneInput, PaneOperator};
 use crate::operator::window::time::{Grid, Pane};
 use crate::operator::window::timers::HeldTimers;
@@ -188,7 +190,7 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
             "window",
             self.assigner.name(),
             Box::new(move |assembly| {
-                let (panes, context) = assembly.keyed::<K, U, _>(|states| states.value(CONTENTS))?;
+                let (panes, context) = assembly.keyed::<K, U, _>(|states| states.value_table(CONTENTS))?;
                 let emit = move |key: &K, window: &TimeWindow, kept, ctx: &mut WindowContext<'_, U>| {
                     let window = A::Window::of_time(*window);
                     emit(key, &window.ok_or_else(|| Error::msg("panes of windows that are no time"))?, kept, ctx)
@@ -275,7 +277,7 @@ pub struct AllWindowedStream<T, A, R> {
 }
 
 impl<T: Data> Stream<T> {
-    /// Reduces the records that each subtask has of a window to one or a few, before
+    /// Reduces the records that a batch has of a window to one, before
     /// `window_all(windows).reduce(function)`, so that fewer records are sent. The function has to be associative.
     ///
     /// ```
@@ -294,6 +296,46 @@ impl<T: Data> Stream<T> {
             "Local Reduce",
             Box::new(move |assembly| {
                 let reduce = LocalReduce::new(function, windows.grid(), assembly.collector::<T>()?);
+                let reduce = Rc::new(RefCell::new(reduce));
+                assembly.control(Rc::clone(&reduce) as Rc<RefCell<dyn Control>>);
+                assembly.accept::<T>(0, Box::new(reduce))
+            }),
+        ))
+    }
+
+    /// Reduces the records that a batch has of a key and window to one or a few, before `key_by`: Flink's local-global
+    /// aggregation. It pays if keys repeat within some thousand records, and it relieves the subtask of a hot key.
+    ///
+    /// The function has to be associative, and must keep the key. A result has the latest timestamp of its records, so
+    /// the borders of later windows must be borders of `windows`, too.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use millrace::prelude::*;
+    ///
+    /// /// The clicks on each page in the last hour, every minute.
+    /// fn clicks(pages: &Stream<u64>) -> Stream<(u64, u64)> {
+    ///     let minute = Duration::from_secs(60);
+    ///     let sum = |one: (u64, u64), other: (u64, u64)| (one.0, one.1 + other.1);
+    ///     pages
+    ///         .map(|page| (page, 1))
+    ///         .local_reduce_by(|(page, _)| *page, TumblingEventTimeWindows::of(minute), sum)
+    ///         .key_by(|(page, _)| *page)
+    ///         .window(SlidingEventTimeWindows::of(60 * minute, minute))
+    ///         .reduce(sum)
+    /// }
+    /// ```
+    pub fn local_reduce_by<K: Hash + Eq + 'static>(
+        &self,
+        key: impl Fn(&T) -> K + 'static,
+        windows: TumblingEventTimeWindows,
+        function: impl Fn(T, T) -> T + 'static,
+    ) -> Self {
+        self.operator(NodeDef::operator(
+            "local-reduce-by",
+            "Local Reduce",
+            Box::new(move |assembly| {
+                let reduce = KeyedLocalReduce::new(key, function, windows.grid(), assembly.collector::<T>()?);
                 let reduce = Rc::new(RefCell::new(reduce));
                 assembly.control(Rc::clone(&reduce) as Rc<RefCell<dyn Control>>);
                 assembly.accept::<T>(0, Box::new(reduce))

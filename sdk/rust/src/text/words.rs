@@ -4,7 +4,7 @@
 //! of its length: the end of a loop over its bytes would be unpredictable for the processor.
 
 use super::Text;
-use crate::batch::{pack_front, short_word};
+use crate::batch::{Vector, pack_front, short_word};
 
 /// Number of bytes whose white space is found at once: one for each bit.
 const BLOCK_BYTES: usize = 64;
@@ -26,26 +26,27 @@ pub(super) struct Words<'a> {
 impl<'a> Words<'a> {
     #[inline]
     pub fn new(text: &'a Text) -> Self {
-        let spaces = spaces(text.as_bytes());
+        let spaces = spaces(text.with_spare(), text.len());
         Self { text, bytes: text.with_spare(), block: 0, spaces, letters: !spaces }
     }
 
     /// Advances to the next block. Returns whether there is one.
-    #[inline(never)]
+    #[inline(always)]
     fn advance(&mut self) -> bool {
         let next = self.block + BLOCK_BYTES;
-        let rest = self.text.as_bytes().get(next..).filter(|rest| !rest.is_empty());
-        self.spaces = rest.map_or(u64::MAX, spaces);
-        self.letters = !self.spaces;
-        if rest.is_some() {
-            self.block = next;
+        if next >= self.text.len() {
+            self.letters = 0;
+            return false;
         }
-        rest.is_some()
+        self.block = next;
+        self.spaces = spaces(&self.bytes[next..], self.text.len() - next);
+        self.letters = !self.spaces;
+        true
     }
 
     /// Returns the end of a word that reaches the end of the block.
-    #[inline(never)]
-    fn end_behind(&mut self) -> usize {
+    #[inline(always)]
+    fn end_in_later_block(&mut self) -> usize {
         while self.advance() {
             if self.spaces != 0 {
                 let end = self.spaces.trailing_zeros();
@@ -71,7 +72,7 @@ impl Iterator for Words<'_> {
         let start = self.block + first as usize;
         let spaces = self.spaces & u64::MAX << first;
         let end = if spaces == 0 {
-            self.end_behind()
+            self.end_in_later_block()
         } else {
             let end = spaces.trailing_zeros();
             self.letters &= u64::MAX << end;
@@ -85,51 +86,28 @@ impl Iterator for Words<'_> {
     }
 }
 
-/// Returns the same byte eight times.
-const fn all(byte: u8) -> u64 {
-    u64::from_le_bytes([byte; 8])
-}
-
-/// Returns the highest bit of each byte below a limit, which is at most 128.
-#[inline(always)]
-fn below(bytes: u64, limit: u8) -> u64 {
-    // No byte borrows from the next one.
-    !((bytes | all(0x80)).wrapping_sub(all(limit)) | bytes) & all(0x80)
-}
-
-/// Returns the highest bits of all bytes, gathered in one byte.
-#[inline(always)]
-fn highest_bits(bytes: u64) -> u64 {
-    (bytes >> 7).wrapping_mul(0x0102_0408_1020_4080) >> 56
-}
-
-/// Returns which of the first 64 bytes are white space or missing.
-#[inline]
-fn spaces(bytes: &[u8]) -> u64 {
-    let block = &bytes[..bytes.len().min(BLOCK_BYTES)];
-    let (words, rest) = block.as_chunks::<8>();
-    let mut found = 0;
-    let mut controls = 0;
-    let mut look = |word: u64, at: usize| {
-        found |= highest_bits(below(word, b' ' + 1)) << at;
-        controls |= below(word, b' ');
+/// Returns which of the first 64 bytes of a text are white space or missing. `readable` are its `length` bytes, and
+/// those after them that may be read.
+#[inline(never)]
+fn spaces(readable: &[u8], length: usize) -> u64 {
+    let part = |at: usize| {
+        let rest = readable.get(at..).unwrap_or_default();
+        let found = match rest.first_chunk() {
+            Some(bytes) => Vector::load(bytes).white_space(),
+            None if at < length => spaces_of_few(rest),
+            None => 0,
+        };
+        u64::from(found) << at
     };
-    for (index, word) in words.iter().enumerate() {
-        look(u64::from_le_bytes(*word), 8 * index);
-    }
-    if !rest.is_empty() {
-        look(short_word(rest) | all(b' ') << (8 * rest.len()), 8 * words.len());
-    }
-    if controls != 0 {
-        found = spaces_among_controls(block);
-    }
-    found | u64::MAX.checked_shl(block.len() as u32).unwrap_or(0)
+    let missing = if length < BLOCK_BYTES { u64::MAX << length } else { 0 };
+    part(0) | part(16) | part(32) | part(48) | missing
 }
 
-/// Does the same for bytes with control characters, of which only some are white space.
-#[cold]
-fn spaces_among_controls(block: &[u8]) -> u64 {
-    block.iter().rev().fold(0, |found, byte| found << 1 | u64::from(byte.is_ascii_whitespace()))
+/// Returns the white space at the end of a short text, after which nothing may be read.
+#[inline(never)]
+fn spaces_of_few(bytes: &[u8]) -> u16 {
+    let words = u128::from(short_word(bytes)) | u128::from(short_word(bytes.get(8..).unwrap_or_default())) << 64;
+    Vector::load(&words.to_le_bytes()).white_space()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod args;
 mod data;
 mod every_record;
 mod graph;
+mod local_reduce;
 mod operators;
 mod own_triggers;
 mod pipelines;

@@ -60,13 +60,22 @@ impl<T: Data> Contents<T> for Collected {
     type Kept = Vec<T>;
 
     fn add(&self, kept: &mut Option<Vec<T>>, value: T) {
-        kept.get_or_insert_default().push(value);
+        push(kept.get_or_insert_default(), value);
     }
 
     fn merge(&self, mut one: Vec<T>, other: Vec<T>) -> Vec<T> {
         one.extend(other);
         one
     }
+}
+
+/// Adds a record to a list. Many lists keep a single record, while a vector would reserve room for four.
+#[inline]
+fn push<T>(records: &mut Vec<T>, value: T) {
+    if records.capacity() == 0 {
+        *records = Vec::with_capacity(1);
+    }
+    records.push(value);
 }
 
 /// A record of either of two streams: Flink's `TaggedUnion`.
@@ -87,8 +96,8 @@ impl<A: Data, B: Data> Contents<Either<A, B>> for CollectedApart<A, B> {
     fn add(&self, kept: &mut Option<(Vec<A>, Vec<B>)>, value: Either<A, B>) {
         let (first, second) = kept.get_or_insert_default();
         match value {
-            Either::First(value) => first.push(value),
-            Either::Second(value) => second.push(value),
+            Either::First(value) => push(first, value),
+            Either::Second(value) => push(second, value),
         }
     }
 

@@ -59,12 +59,14 @@ impl<'a, U> WindowContext<'a, U> {
     }
 }
 
-/// Lends a keyed operator's context to a window function, with the key.
+/// Lends a keyed operator's context to a window function, with the key of a slot.
+#[inline(always)]
 pub(crate) fn split<'a, K: Data, U: Data>(
     context: &'a mut KeyedContext<K, U>,
+    slot: u32,
     at: i64,
 ) -> (Option<&'a K>, WindowContext<'a, U>) {
     context.output.at = at;
     let KeyedContext { output, sides, store, host, watermark, accumulators, .. } = context;
-    (store.key(), WindowContext { output, sides, host: &**host, watermark: *watermark, accumulators })
+    (store.key_of(slot), WindowContext { output, sides, host: &**host, watermark: *watermark, accumulators })
 }

@@ -208,7 +208,8 @@ where
             return Ok(());
         }
         let Some(contents) = contents.or_else(|| entry.contents.clone()) else { return Ok(()) };
-        let (key, mut ctx) = split(&mut self.context, entry.window.max_timestamp());
+        let slot = self.context.store.current_slot();
+        let (key, mut ctx) = split(&mut self.context, slot, entry.window.max_timestamp());
         let key = key.ok_or_else(|| Error::msg("a window without a key"))?;
         (self.emit)(key, &entry.window, contents, &mut ctx)
     }

@@ -1,11 +1,11 @@
 //! Reduces the records of a window in each subtask, before an exchange.
 //!
-//! A window's record is held until the watermark passes the window's end, or until the next flush: so no state is
-//! needed, but a window may send another record later. The operator after the exchange reduces the records of all
-//! subtasks.
+//! A window's record is held until the end of the call, so no state is needed. It must not wait for the watermark: if
+//! the subtask becomes idle, the window ends without it. The operator after the exchange reduces the records of all
+//! calls and subtasks.
 
 use super::NO_TIMESTAMP_HINT;
-use super::time::{Grid, TimeWindow, Window};
+use super::time::{Grid, TimeWindow};
 use crate::batch::{BatchReader, NO_TIMESTAMP};
 use crate::chunk::Chunk;
 use crate::collector::Collector;
@@ -14,7 +14,7 @@ use crate::host::Clock;
 use crate::runtime::assembly::Control;
 use crate::runtime::receiver::Receiver;
 
-/// Maximum number of windows with a held record. If there are more, the earliest record is sent before its window ends.
+/// Maximum number of windows with a held record. If there are more, the earliest record is sent at once.
 const WINDOWS_MAX: usize = 64;
 
 /// The records of a window so far, reduced to one.
@@ -41,6 +41,21 @@ impl<T, F: Fn(T, T) -> T> LocalReduce<T, F> {
         Self { function, grid, output, held: Vec::new(), watermark: i64::MIN }
     }
 
+    /// Reduces a whole chunk in one loop if all of it belongs to the last window, as nearly all do. Returns whether it
+    /// did.
+    #[inline(never)]
+    fn add_all(&mut self, chunk: &mut Chunk<T>) -> bool {
+        let Some(held) = self.held.last_mut() else { return false };
+        let latest = chunk.latest();
+        if latest == NO_TIMESTAMP || chunk.earliest() < held.window.start || latest >= held.window.end {
+            return false;
+        }
+        held.value = held.value.take().map(|so_far| chunk.take().0.fold(so_far, &self.function));
+        held.at = held.at.max(latest);
+        chunk.clear();
+        true
+    }
+
     #[inline]
     fn add(&mut self, value: T, at: i64) {
         let holds = |held: &Held<T>| held.window.start <= at && at < held.window.end;
@@ -56,7 +71,7 @@ impl<T, F: Fn(T, T) -> T> LocalReduce<T, F> {
             None if at <= self.watermark => self.output.collect_at(value, at),
             None => {
                 if self.held.len() >= WINDOWS_MAX {
-                    self.let_go_first();
+                    self.emit_earliest();
                 }
                 let start = self.grid.last_start(at);
                 let window = self.grid.windows(at).next().unwrap_or(TimeWindow { start, end: at.saturating_add(1) });
@@ -65,7 +80,7 @@ impl<T, F: Fn(T, T) -> T> LocalReduce<T, F> {
         }
     }
 
-    fn let_go_first(&mut self) {
+    fn emit_earliest(&mut self) {
         let first = self.held.iter().enumerate().min_by_key(|(_, held)| held.window);
         if let Some(place) = first.map(|(place, _)| place) {
             self.emit(place);
@@ -78,20 +93,14 @@ impl<T, F: Fn(T, T) -> T> LocalReduce<T, F> {
             self.output.collect_at(value, at);
         }
     }
-
-    /// Sends the records of all windows that the watermark has passed.
-    fn let_go(&mut self, watermark: i64) -> Result<()> {
-        self.output.label().enter();
-        while let Some(place) = self.held.iter().position(|held| held.window.max_timestamp() <= watermark) {
-            self.emit(place);
-        }
-        self.output.check()
-    }
 }
 
 impl<T, F: Fn(T, T) -> T> Receiver<T> for LocalReduce<T, F> {
     fn push(&mut self, chunk: &mut Chunk<T>) -> Result<()> {
         self.output.label().enter();
+        if self.add_all(chunk) {
+            return Ok(());
+        }
         for (value, at) in chunk.drain() {
             if at == NO_TIMESTAMP {
                 return Err(self.output.label().error(NO_TIMESTAMP_HINT));
@@ -109,7 +118,7 @@ impl<T, F: Fn(T, T) -> T> Control for LocalReduce<T, F> {
 
     fn watermark(&mut self, timestamp: i64) -> Result<()> {
         self.watermark = timestamp;
-        self.let_go(timestamp)
+        Ok(())
     }
 
     fn set_watermark(&mut self, watermark: i64) {
@@ -118,8 +127,11 @@ impl<T, F: Fn(T, T) -> T> Control for LocalReduce<T, F> {
 
     fn end_call(&mut self) {}
 
-    fn pre_barrier(&mut self) -> Result<()> {
-        self.let_go(i64::MAX)
+    fn emit_held(&mut self) -> Result<()> {
+        while !self.held.is_empty() {
+            self.emit(0);
+        }
+        self.output.check()
     }
 
     fn flush(&mut self) {}

@@ -13,6 +13,13 @@ pub(crate) struct KeptPane<C> {
     pub kept: Option<C>,
 }
 
+impl<C> KeptPane<C> {
+    #[inline(always)]
+    fn is_in(&self, window: TimeWindow) -> bool {
+        window.start <= self.start && self.start < window.end
+    }
+}
+
 /// The panes of a key, and the progress of its windows.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Panes<C> {
@@ -59,30 +66,43 @@ impl<C: Data> Panes<C> {
         self.earlier.first().or(self.last.as_ref())
     }
 
-    /// Returns the panes of a window. A key has few, unless watermarks lag far behind.
-    fn of_window(&self, window: TimeWindow) -> impl Iterator<Item = &KeptPane<C>> {
-        let panes = self.earlier.iter().chain(&self.last);
-        panes.filter(move |pane| window.start <= pane.start && pane.start < window.end)
+    /// Marks a window as fired and returns its pane, if that is the only pane and the window has not fired yet.
+    #[inline(always)]
+    pub fn fire_single(&mut self, window: TimeWindow) -> Option<&mut KeptPane<C>> {
+        let is_due = self.earlier.is_empty() && self.fired_end < window.end;
+        let pane = self.last.as_mut().filter(|pane| is_due && pane.is_in(window))?;
+        self.fired_end = window.end;
+        Some(pane)
     }
 
     /// Returns whether a window has records.
+    #[inline(always)]
     pub fn has(&self, window: TimeWindow) -> bool {
-        self.of_window(window).next().is_some()
+        self.last.as_ref().is_some_and(|pane| pane.is_in(window)) || self.earlier.iter().any(|pane| pane.is_in(window))
     }
 
     /// Returns the merged contents of a window.
+    #[inline(always)]
     pub fn merged(&self, window: TimeWindow, merge: impl Fn(C, C) -> C) -> Option<C> {
-        self.of_window(window).filter_map(|pane| pane.kept.clone()).reduce(merge)
+        let contents = |pane: &KeptPane<C>| if pane.is_in(window) { pane.kept.clone() } else { None };
+        let last = self.last.as_ref().and_then(contents);
+        if self.earlier.is_empty() { last } else { self.earlier.iter().filter_map(contents).chain(last).reduce(merge) }
     }
 
     /// Takes the merged contents of a window out of its panes, which are dropped next.
+    #[inline(always)]
     pub fn take(&mut self, window: TimeWindow, merge: impl Fn(C, C) -> C) -> Option<C> {
-        let panes = self.earlier.iter_mut().chain(&mut self.last);
-        let panes = panes.filter(|pane| window.start <= pane.start && pane.start < window.end);
-        panes.filter_map(|pane| pane.kept.take()).reduce(merge)
+        let contents = |pane: &mut KeptPane<C>| if pane.is_in(window) { pane.kept.take() } else { None };
+        let last = self.last.as_mut().and_then(contents);
+        if self.earlier.is_empty() {
+            last
+        } else {
+            self.earlier.iter_mut().filter_map(contents).chain(last).reduce(merge)
+        }
     }
 
     /// Drops the panes that begin before a time.
+    #[inline(always)]
     pub fn drop_before(&mut self, start: i64) {
         self.last.take_if(|last| last.start < start);
         if !self.earlier.is_empty() {

@@ -5,7 +5,7 @@
 //! key's future windows has a timer: its end sets the next one's. Timers stay in the guest until a flush. After a
 //! restore the watermark starts anew, and a record may come for a window that has already fired: the window then emits
 //! another result. Invariants: a key with panes has a timer for the next window to fire, or else for the next clean-up,
-//! here or in the host; timers held here belong to keys that the cache does not forget.
+//! here or in the host; the cache evicts no key with a timer here. A timer of a key without panes has no effect.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -24,7 +24,7 @@ use crate::operator::KeyedContext;
 use crate::runtime::assembly::Control;
 use crate::runtime::current::Label;
 use crate::runtime::input::BatchInput;
-use crate::state::ValueState;
+use crate::state::table::ValueTable;
 
 /// The windows of each key, in panes. `E` emits a window's result.
 pub(crate) struct PaneOperator<K, T, U, C: Contents<T>, E> {
@@ -33,7 +33,7 @@ pub(crate) struct PaneOperator<K, T, U, C: Contents<T>, E> {
     pub contents: C,
     pub emit: E,
     pub lateness: Lateness<T>,
-    pub panes: ValueState<Panes<C::Kept>>,
+    pub panes: Rc<RefCell<ValueTable<Panes<C::Kept>>>>,
     pub context: KeyedContext<K, U>,
     pub timers: HeldTimers,
     /// The pane of the last record.
@@ -69,7 +69,7 @@ where
         window.max_timestamp().saturating_add(self.lateness.allowed_ms)
     }
 
-    #[inline]
+    #[inline(always)]
     fn row(&mut self, at: i64, value: T, slot: u32) -> Result<()> {
         let watermark = self.lateness.watermark(self.context.watermark)?;
         if at < self.pane.start || at >= self.pane.end {
@@ -82,23 +82,23 @@ where
             return self.late(at, value, watermark);
         };
         let Pane { start, first_fires_at, .. } = self.pane;
-        let fires_once = self.fires_once();
-        let added = self.panes.modify(|panes| {
-            let panes = panes.get_or_insert_default();
-            if panes.fired_end.saturating_sub(1) > watermark && first_fires_at < panes.fired_end && !fires_once {
-                return Err((value, panes.fired_end));
-            }
-            let (kept, is_new) = panes.pane(start);
-            self.contents.add(kept, value);
-            Ok(is_new)
-        });
-        match added {
-            Err((value, fired_end)) => return self.add_again(at, value, slot, fired_end),
-            Ok(true) => self.set_timer(slot, start, last, watermark),
-            Ok(false) => {}
+        let mut table = self.panes.borrow_mut();
+        let panes = table.value_mut(slot).get_or_insert_default();
+        let fired_end = panes.fired_end;
+        if first_fires_at < fired_end && fired_end - 1 > watermark && !self.fires_once() {
+            drop(table);
+            return self.add_again(at, value, slot, fired_end);
+        }
+        let (kept, is_new) = panes.pane(start);
+        self.contents.add(kept, value);
+        drop(table);
+        if is_new && first_fires_at > watermark {
+            self.timers.set(first_fires_at, slot);
+        } else if is_new {
+            self.set_timer(slot, start, last, watermark);
         }
         let is_late = first_fires_at <= watermark && self.lateness.allowed_ms > 0;
-        if is_late { self.fire_late(start, watermark) } else { Ok(()) }
+        if is_late { self.fire_late(slot, start, watermark) } else { Ok(()) }
     }
 
     /// Returns whether a window has panes of its own, which are dropped when it fires.
@@ -107,6 +107,7 @@ where
     }
 
     /// Sets the timer of a new pane, for the first of its windows that has yet to fire, or else for its clean-up.
+    #[cold]
     fn set_timer(&mut self, slot: u32, start: i64, last: TimeWindow, watermark: i64) {
         let to_fire = self.grid.windows(start).take_while(|window| window.max_timestamp() > watermark).last();
         let at = to_fire.map_or_else(|| self.cleanup_time(&last), |window| window.max_timestamp());
@@ -123,19 +124,18 @@ where
         for window in gone {
             let mut alone = None;
             self.contents.add(&mut alone, value.clone());
-            self.hand_over(window, alone)?;
+            self.emit_result(slot, window, alone)?;
         }
         let Some(last) = kept.first().copied() else { return Ok(()) };
         let start = self.pane.start;
-        let is_new = self.panes.modify(|panes| {
-            let (kept, is_new) = panes.get_or_insert_default().pane(start);
-            self.contents.add(kept, value);
-            is_new
-        });
+        let mut table = self.panes.borrow_mut();
+        let (pane, is_new) = table.value_mut(slot).get_or_insert_default().pane(start);
+        self.contents.add(pane, value);
+        drop(table);
         if is_new {
             self.set_timer(slot, start, last, fired_end.saturating_sub(1));
         }
-        kept.into_iter().filter(|window| window.end <= fired_end).try_for_each(|window| self.emit_window(window))
+        kept.into_iter().filter(|window| window.end <= fired_end).try_for_each(|window| self.emit_window(slot, window))
     }
 
     /// Handles a record that has no window.
@@ -151,31 +151,33 @@ where
     }
 
     /// Fires the windows of a late record again that have fired and are still kept.
-    fn fire_late(&mut self, start: i64, watermark: i64) -> Result<()> {
+    #[cold]
+    fn fire_late(&mut self, slot: u32, start: i64, watermark: i64) -> Result<()> {
         // A key without panes has not recorded these ends, but needs them after a restore.
         let last_passed = self.grid.windows(start).find(|window| window.max_timestamp() <= watermark);
-        let seen = self.panes.with(|panes| panes.map(|panes| panes.fired_end));
+        let seen = self.panes.borrow().value(slot).as_ref().map(|panes| panes.fired_end);
         if let Some(passed) = last_passed.filter(|window| Some(window.end) > seen) {
-            self.panes.modify(|panes| panes.get_or_insert_default().fired_end = passed.end);
+            self.panes.borrow_mut().value_mut(slot).get_or_insert_default().fired_end = passed.end;
         }
         for window in self.grid.windows(start) {
             if window.max_timestamp() <= watermark && self.cleanup_time(&window) > watermark {
-                self.emit_window(window)?;
+                self.emit_window(slot, window)?;
             }
         }
         Ok(())
     }
 
     /// Emits the result of a window.
-    fn emit_window(&mut self, window: TimeWindow) -> Result<()> {
+    fn emit_window(&mut self, slot: u32, window: TimeWindow) -> Result<()> {
         let merge = |one, other| self.contents.merge(one, other);
-        let kept = self.panes.with(|panes| panes.and_then(|panes| panes.merged(window, merge)));
-        self.hand_over(window, kept)
+        let kept = self.panes.borrow().value(slot).as_ref().and_then(|panes| panes.merged(window, merge));
+        self.emit_result(slot, window, kept)
     }
 
-    fn hand_over(&mut self, window: TimeWindow, kept: Option<C::Kept>) -> Result<()> {
+    #[inline(always)]
+    fn emit_result(&mut self, slot: u32, window: TimeWindow, kept: Option<C::Kept>) -> Result<()> {
         let Some(kept) = kept else { return Ok(()) };
-        let (key, mut ctx) = split(&mut self.context, window.max_timestamp());
+        let (key, mut ctx) = split(&mut self.context, slot, window.max_timestamp());
         let key = key.ok_or_else(|| Error::msg("a window without a key"))?;
         (self.emit)(key, &window, kept, &mut ctx)
     }
@@ -190,52 +192,84 @@ where
     }
 
     /// Handles a timer of a key: fires the window that ends, drops expired panes, and sets the next timer.
+    #[inline(never)]
     fn on_timer(&mut self, tick: &Tick, slot: u32) -> Result<()> {
-        self.context.store.select_slot(slot);
-        if let Some(passed) = &self.lateness.passed {
-            passed.fired(tick.timestamp, self.context.watermark)?;
-        }
+        let mut table = self.panes.borrow_mut();
         // A timer may come twice, or for a key without panes.
-        if self.panes.with(|panes| panes.is_none()) {
+        if table.value(slot).is_none() {
             return Ok(());
         }
+        let value = table.value_mut(slot);
+        let Some(panes) = value else { return Ok(()) };
         let fires_once = self.fires_once();
-        let grid = self.grid;
-        let allowed_ms = self.lateness.allowed_ms;
         let merge = |one, other| self.contents.merge(one, other);
-        let timers = &mut self.timers;
-        let fired = self.panes.modify(|value| {
-            let panes = value.as_mut()?;
-            let ending = tick.ending.filter(|(window, _)| window.end > panes.fired_end || fires_once);
-            let kept = ending.and_then(|(window, _)| match fires_once {
-                true => panes.take(window, merge),
-                false => panes.merged(window, merge),
-            });
-            panes.drop_before(tick.kept_from);
-            if let Some((window, next)) = ending {
-                panes.fired_end = panes.fired_end.max(window.end);
-                if panes.has(next) {
-                    timers.set(next.max_timestamp(), slot);
-                }
-            }
-            if panes.first().is_none() {
-                *value = None;
-            } else if allowed_ms > 0 {
-                // The first pane is the first to expire, once all of its windows have fired.
-                let last = panes.first().and_then(|pane| grid.windows(pane.start).next());
-                if let Some(last) = last.filter(|last| last.max_timestamp() <= tick.timestamp) {
-                    timers.set(last.max_timestamp().saturating_add(allowed_ms), slot);
-                }
-            }
-            Some((ending?.0, kept))
+        let ending = tick.ending.as_ref().filter(|(window, _)| window.end > panes.fired_end || fires_once);
+        let kept = ending.and_then(|(window, _)| match fires_once {
+            true => panes.take(*window, merge),
+            false => panes.merged(*window, merge),
         });
-        fired.map_or(Ok(()), |(window, kept)| self.hand_over(window, kept))
+        panes.drop_before(tick.kept_from);
+        if let Some((window, next)) = ending {
+            panes.fired_end = panes.fired_end.max(window.end);
+            if panes.has(*next) {
+                self.timers.set(next.max_timestamp(), slot);
+            }
+        }
+        match panes.first() {
+            None => {
+                *value = None;
+                table.release(slot);
+            }
+            // The first pane is the first to expire, once all of its windows have fired.
+            Some(first) if self.lateness.allowed_ms > 0 => {
+                let last = self.grid.windows(first.start).next();
+                if let Some(last) = last.filter(|last| last.max_timestamp() <= tick.timestamp) {
+                    self.timers.set(self.cleanup_time(&last), slot);
+                }
+            }
+            Some(_) => {}
+        }
+        drop(table);
+        let Some((window, _)) = ending else { return Ok(()) };
+        self.emit_result(slot, *window, kept)
     }
 
-    fn fire(&mut self, tick: &Tick, slot: u32) -> Result<()> {
-        if let Err(error) = self.on_timer(tick, slot) {
-            self.context.output.check()?;
-            return Err(self.label.error(error));
+    /// Does the same for the most common key: it has one pane, which belongs to the window that ends, and no lateness is
+    /// allowed. Returns the contents of the window; `None` for any other key.
+    #[inline(always)]
+    fn advance_single_pane(&mut self, window: TimeWindow, next: TimeWindow, slot: u32) -> Option<C::Kept> {
+        let mut table = self.panes.borrow_mut();
+        let value = table.changed_value_mut(slot)?;
+        let pane = value.as_mut()?.fire_single(window)?;
+        if pane.start >= next.start {
+            self.timers.set(next.max_timestamp(), slot);
+            return pane.kept.clone();
+        }
+        let kept = pane.kept.take();
+        *value = None;
+        table.release(slot);
+        kept
+    }
+
+    /// Fires the timers that some keys have for one timestamp.
+    #[inline(never)]
+    fn fire(&mut self, tick: &Tick, slots: &[u32]) -> Result<()> {
+        if let Some(passed) = &self.lateness.passed {
+            passed.fired(tick.timestamp, self.context.watermark).map_err(|error| self.label.error(error))?;
+        }
+        let simple = tick.ending.filter(|(_, next)| self.lateness.allowed_ms == 0 && next.start == tick.kept_from);
+        for &slot in slots {
+            let fired = if let Some((window, next)) = simple
+                && let Some(kept) = self.advance_single_pane(window, next, slot)
+            {
+                self.emit_result(slot, window, Some(kept))
+            } else {
+                self.on_timer(tick, slot)
+            };
+            if let Err(error) = fired {
+                self.context.output.check()?;
+                return Err(self.label.error(error));
+            }
         }
         Ok(())
     }
@@ -243,16 +277,13 @@ where
     /// Fires the timers held here, up to a timestamp.
     fn fire_held(&mut self, up_to: i64) -> Result<()> {
         while let Some((timestamp, slots)) = self.timers.take_first(up_to) {
-            let tick = self.tick(timestamp);
-            for slot in slots {
-                self.fire(&tick, slot)?;
-            }
+            self.fire(&self.tick(timestamp), &slots)?;
         }
         Ok(())
     }
 
     fn send_timers(&mut self) {
-        self.timers.send(self.context.store.backing(), self.label.node);
+        self.timers.send(&self.context.store, self.label.node);
     }
 }
 
@@ -304,7 +335,7 @@ where
                 self.fire_held(row.timestamp.saturating_sub(1))?;
             }
             let slot = self.context.store.select(due, index).map_err(|error| self.label.error(error))?;
-            self.fire(&tick, slot)?;
+            self.fire(&tick, &[slot])?;
         }
         self.context.output.check()
     }

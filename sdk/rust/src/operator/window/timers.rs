@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::data::Data;
 use crate::host::Clock;
-use crate::state::backing::Backing;
+use crate::state::store::KeyedStore;
 
 /// Target size of a batch of timers, in bytes.
 const BATCH_BYTES: usize = 64 * 1024;
@@ -31,6 +32,7 @@ impl HeldTimers {
         self.count += 1;
     }
 
+    #[inline(never)]
     fn put_last_away(&mut self) {
         let (timestamp, slots) = &mut self.last;
         if !slots.is_empty() {
@@ -56,10 +58,12 @@ impl HeldTimers {
     }
 
     /// Sends all timers to the host and forgets them.
-    pub fn send(&mut self, backing: &Backing, node: u32) {
+    pub fn send<K: Data>(&mut self, store: &KeyedStore<K>, node: u32) {
+        let backing = store.backing();
         let mut batch = backing.batch(true);
         while let Some((timestamp, slots)) = self.take_first(i64::MAX) {
-            for slot in slots {
+            // A key may be gone already: the host had the same timer, and has delivered it.
+            for slot in slots.into_iter().filter(|slot| store.key_of(*slot).is_some()) {
                 backing.with_key(slot, |key| batch.row(timestamp, key, &[1]));
                 if batch.size_bytes() >= BATCH_BYTES {
                     backing.host.set_timers(node, Clock::EventTime, batch.finish());

@@ -1,0 +1,71 @@
+//! Sixteen bytes at once: a vector register in guests, and a plain number where tests run natively.
+
+#[cfg(target_feature = "simd128")]
+use std::arch::wasm32::{u8x16_bitmask, u8x16_eq, u8x16_splat, u8x16_swizzle, v128, v128_or};
+
+#[cfg(target_feature = "simd128")]
+#[derive(Clone, Copy)]
+#[repr(transparent)]
+pub(crate) struct Vector(v128);
+
+#[cfg(not(target_feature = "simd128"))]
+#[derive(Clone, Copy)]
+#[repr(transparent)]
+pub(crate) struct Vector(u128);
+
+impl Vector {
+    pub const BYTES: usize = 16;
+
+    #[inline(always)]
+    pub fn load(bytes: &[u8; Self::BYTES]) -> Self {
+        #[expect(unsafe_code, reason = "Wasm has no safe load of a vector")]
+        // SAFETY: the sizes are equal, and any bits are a vector.
+        unsafe {
+            bytes.as_ptr().cast::<Self>().read_unaligned()
+        }
+    }
+}
+
+#[cfg(target_feature = "simd128")]
+impl Vector {
+    #[inline(always)]
+    pub fn or(self, other: Self) -> Self {
+        Self(v128_or(self.0, other.0))
+    }
+
+    #[inline(always)]
+    pub fn is_ascii(self) -> bool {
+        u8x16_bitmask(self.0) == 0
+    }
+
+    /// Returns a bit for each byte that is ASCII white space. The lowest one is the first byte's.
+    #[inline(always)]
+    pub fn white_space(self) -> u16 {
+        // A byte below 16 selects its entry of the table, and any other a zero.
+        let table = std::array::from_fn(|byte| if (byte as u8).is_ascii_whitespace() { 0xff } else { 0 });
+        let controls = u8x16_swizzle(Self::load(&table).0, self.0);
+        u8x16_bitmask(v128_or(controls, u8x16_eq(self.0, u8x16_splat(b' '))))
+    }
+}
+
+#[cfg(not(target_feature = "simd128"))]
+impl Vector {
+    #[inline(always)]
+    pub fn or(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+
+    #[inline(always)]
+    pub fn is_ascii(self) -> bool {
+        self.0 & u128::from_ne_bytes([0x80; Self::BYTES]) == 0
+    }
+
+    /// Returns a bit for each byte that is ASCII white space. The lowest one is the first byte's.
+    #[inline(always)]
+    pub fn white_space(self) -> u16 {
+        let flags = u128::from_le_bytes(self.0.to_le_bytes().map(|byte| u8::from(byte.is_ascii_whitespace())));
+        // The product gathers the lowest bits of eight bytes in its highest byte.
+        let gather = |flags: u64| (flags.wrapping_mul(0x0102_0408_1020_4080) >> 56) as u8;
+        u16::from_le_bytes([gather(flags as u64), gather((flags >> 64) as u64)])
+    }
+}
