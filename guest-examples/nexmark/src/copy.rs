@@ -1,13 +1,13 @@
-//! A topic copied to another one through a function: what moving records costs.
+//! Copies a topic to another one through a function, which shows the cost of moving records.
 
 use millrace::prelude::*;
 
-/// Copies each line with its letters made large, up to the last one that there is when the job begins.
+/// Copies each line in upper case, up to the topic's end at the start of the job.
 pub fn copy(env: &Environment, from: &KafkaTopic, to: &KafkaTopic) {
     let lines = KafkaSource::lines(&from.brokers, [&from.topic]).option("stop", "latest");
-    let large = env.from_source(lines, "lines").map(|mut line: String| {
+    let upper = env.from_source(lines, "lines").map(|mut line: String| {
         line.make_ascii_uppercase();
         line
     });
-    large.name("large").sink_to(KafkaSink::lines(&to.brokers, &to.topic), "copies");
+    upper.name("upper case").sink_to(KafkaSink::lines(&to.brokers, &to.topic), "copies");
 }

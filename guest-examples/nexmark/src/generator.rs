@@ -16,9 +16,9 @@ const BEGAN_MS: u64 = 1_436_918_400_000;
 pub const EVENTS_PER_SECOND: u64 = 100_000;
 /// The least id of persons and auctions.
 const FIRST_ID: u64 = 1_000;
-/// Of so many events, one is a person and three are auctions.
+/// Of this many events, one is a person and three are auctions.
 const EPOCH_EVENTS: u64 = 50;
-/// One person and one auction in so many are popular.
+/// One person and one auction in this many are popular.
 const POPULAR_ONE_IN: u64 = 100;
 /// The persons who are active.
 const PERSONS_ACTIVE_MAX: u64 = 1_000;
@@ -126,7 +126,7 @@ fn popular(last: u64) -> u64 {
 
 /// Generates events.
 pub struct Generator {
-    /// Made where events are made, and not where the graph is built.
+    /// Created for the first event, so that building the graph does not pay for them.
     pools: OnceCell<Pools>,
     events_per_second: u64,
 }
@@ -138,7 +138,7 @@ impl Default for Generator {
 }
 
 impl Generator {
-    /// So many events in a second of event time; 0 counts as 1.
+    /// Returns a generator with this many events per second of event time; 0 counts as 1.
     pub fn with_density(events_per_second: u64) -> Self {
         Self { pools: OnceCell::new(), events_per_second: events_per_second.max(1) }
     }
@@ -154,7 +154,7 @@ impl Generator {
     }
 
     /// The event of an index.
-    #[inline]
+    #[inline(always)]
     pub fn event(&self, index: u64) -> Event {
         let pools = self.pools.get_or_init(Pools::new);
         let epoch = quotient::<EPOCH_EVENTS>(index);
@@ -203,7 +203,7 @@ fn auction(pools: &Pools, epoch: u64, place: u64, time: i64, [h1, h2, h3]: [u64;
     }
 }
 
-#[inline]
+#[inline(always)]
 fn bid(pools: &Pools, epoch: u64, place: u64, time: i64, [h1, h2, h3]: [u64; 3]) -> Bid {
     let last = last_auction(epoch, place);
     let auction = if h1 & 1 != 0 { popular(last) } else { next_auction(last, h2) };
@@ -222,14 +222,10 @@ fn bid(pools: &Pools, epoch: u64, place: u64, time: i64, [h1, h2, h3]: [u64; 3])
 impl Generate for Generator {
     type Record = Event;
 
-    #[inline]
+    #[inline(always)]
     fn record(&self, index: u64) -> (Event, usize) {
-        let event = self.event(index);
-        let bytes = match &event {
-            Event::Bid(bid) => bid.channel.len() + bid.url.len() + bid.extra.len(),
-            Event::Auction(_) | Event::Person(_) => 0,
-        };
-        (event, bytes)
+        // The texts belong to the pools, and few events are boxed.
+        (self.event(index), 0)
     }
 }
 

@@ -13,6 +13,8 @@ pub mod sentences;
 pub mod source;
 pub mod windows;
 
+use std::time::Duration;
+
 use millrace::ToFields;
 use millrace::prelude::*;
 
@@ -24,6 +26,11 @@ use source::{Generate, Generated};
 
 /// Valid values of `--query`.
 const QUERIES: &str = "q0, q0x, q1, q2, q5, q7, q8, wc, wc-twice, keys, chain, copy";
+
+/// Watermark alignment. At full speed a second covers a minute of event time, so a subtask that is a little faster than
+/// another one soon fills many open windows.
+const DRIFT_MAX: Duration = Duration::from_secs(5);
+const ALIGNMENT_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The run's arguments other than the query.
 struct Run {
@@ -38,6 +45,8 @@ struct Run {
     output: Option<String>,
     /// Write latencies instead of rows.
     latency: bool,
+    /// Whether subtasks of the generator wait for those that are behind in event time.
+    aligned: bool,
 }
 
 /// Runs the query that `--query` names. Rows go to `--output`; without it they are dropped.
@@ -52,6 +61,7 @@ pub fn build(env: &Environment, args: &Args) -> Result<()> {
         follow: args.has("follow")?,
         output: args.get("output")?,
         latency: args.has("latency")?,
+        aligned: args.has("aligned")?,
     };
     if run.events_per_second == 0 {
         return Err(Error::msg("argument --events-per-second is 0: give events in a second of event time"));
@@ -71,8 +81,11 @@ pub fn build(env: &Environment, args: &Args) -> Result<()> {
             let found = bids(env, &run).filter(queries::is_watched).name("watched");
             run.write(&found.map(|bid| (bid.auction, bid.price)).name("project"), |row| *row);
         }
-        "q5" => run.write(&windows::hot_auctions(&bids_in_time(env, &run)), |row| *row),
-        "q7" => run.write(&windows::highest_bids(&bids_in_time(env, &run)), |row| *row),
+        "q5" => run.write(&windows::hot_auctions(&bids_in_time(env, &run, |bid| (bid.auction, 1))), |row| *row),
+        "q7" => {
+            let bids = bids_in_time(env, &run, |bid| (bid.auction, bid.price, bid.bidder, bid.time));
+            run.write(&windows::highest_bids(&bids), |row| *row);
+        }
         "q8" => run.write(&windows::new_sellers(&events_in_time(env, &run)), Clone::clone),
         "wc" => {
             let words = source(env, &run, Sentences::default(), "sentences").flat_map(queries::split).name("split");
@@ -91,7 +104,8 @@ pub fn build(env: &Environment, args: &Args) -> Result<()> {
             again.sink_to(FileSink::csv(folder("again")), "again");
         }
         "keys" => {
-            let (all, again): (u64, u64) = (args.require("keys")?, args.require("again")?);
+            let all: u64 = args.require("keys")?;
+            let again: u64 = args.require("again")?;
             if again == 0 {
                 return Err(Error::msg("argument --again is 0: give the number of keys that come again"));
             }
@@ -124,33 +138,17 @@ fn events(env: &Environment, run: &Run) -> Stream<Event> {
 
 /// All events, with timestamps.
 fn events_in_time(env: &Environment, run: &Run) -> Stream<Event> {
-    events(env, run).assign_timestamps_and_watermarks(WatermarkStrategy::monotonous(Event::time))
+    let mut watermarks = WatermarkStrategy::monotonous(Event::time);
+    if run.aligned {
+        watermarks = watermarks.with_watermark_alignment("events", DRIFT_MAX, ALIGNMENT_INTERVAL);
+    }
+    events(env, run).assign_timestamps_and_watermarks(watermarks)
 }
 
 /// The bids, for queries without windows. The source stamps each record with its due time, from which latency is
 /// measured.
 fn bids(env: &Environment, run: &Run) -> Stream<Bid> {
-    only_bids(&match run.latency {
-        false => events_in_time(env, run),
-        true => events(env, run),
-    })
-}
-
-/// The bids, with timestamps.
-fn bids_in_time(env: &Environment, run: &Run) -> Stream<Bid> {
-    let Some(KafkaTopic { brokers, topic }) = &run.input else { return only_bids(&events_in_time(env, run)) };
-    let rows = KafkaSource::lines(brokers, [topic]).property("group.id", "nexmark");
-    let rows = if run.follow { rows } else { rows.option("stop", "latest") };
-    let bids = env.from_source(rows, "bids").try_map(|row| Bid::from_row(&row)).name("parse");
-    bids.assign_timestamps_and_watermarks(WatermarkStrategy::monotonous(|bid: &Bid| bid.time))
-}
-
-fn topic(argument: &str, value: &str) -> Result<KafkaTopic> {
-    let reason = || Error::msg(format_args!("argument --{argument} is '{value}': write kafka://HOST:PORT/TOPIC"));
-    KafkaTopic::parse(value).ok_or_else(reason)
-}
-
-fn only_bids(events: &Stream<Event>) -> Stream<Bid> {
+    let events = if run.latency { events(env, run) } else { events_in_time(env, run) };
     events
         .flat_map(|event, out: &mut Collector<Bid>| {
             if let Event::Bid(bid) = event {
@@ -158,6 +156,26 @@ fn only_bids(events: &Stream<Event>) -> Stream<Bid> {
             }
         })
         .name("bids")
+}
+
+/// The bids, with timestamps.
+/// `project` selects the fields that a query needs, so that the others are not moved.
+fn bids_in_time<T: Data>(env: &Environment, run: &Run, project: impl Fn(&Bid) -> T + 'static) -> Stream<T> {
+    let Some(KafkaTopic { brokers, topic }) = &run.input else {
+        let bid = move |event: &Event| if let Event::Bid(bid) = event { Some(project(bid)) } else { None };
+        return events_in_time(env, run).filter_map(bid).name("bids");
+    };
+    let rows = KafkaSource::lines(brokers, [topic]).property("group.id", "nexmark");
+    let rows = if run.follow { rows } else { rows.option("stop", "latest") };
+    let bids = env.from_source(rows, "bids").try_map(|row| Bid::from_row(&row)).name("parse");
+    bids.assign_timestamps_and_watermarks(WatermarkStrategy::monotonous(|bid: &Bid| bid.time))
+        .map(move |bid| project(&bid))
+        .name("project")
+}
+
+fn topic(argument: &str, value: &str) -> Result<KafkaTopic> {
+    let reason = || Error::msg(format_args!("argument --{argument} is '{value}': write kafka://HOST:PORT/TOPIC"));
+    KafkaTopic::parse(value).ok_or_else(reason)
 }
 
 impl Run {

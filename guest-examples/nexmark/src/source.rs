@@ -1,4 +1,4 @@
-//! A source of generated records: as many as can be taken, or so many a second.
+//! A source of generated records: as fast as the job takes them, or at a given rate.
 //!
 //! Invariant: at parallelism p subtask s generates the records s, s + p, s + 2p and so on, so event time advances in all
 //! subtasks together, and all of them generate the same records whatever p is.
@@ -7,25 +7,23 @@ use millrace::prelude::*;
 
 /// Makes records.
 pub trait Generate: 'static {
-    /// What it makes.
     type Record: Data;
 
-    /// The record of an index, and what it keeps on the heap, in bytes.
+    /// Returns the record of an index, and the size of its heap memory, in bytes.
     fn record(&self, index: u64) -> (Self::Record, usize);
 }
 
-/// A source of what `generate` makes.
+/// A source of the records of `generate`.
 pub struct Generated<G> {
-    /// Makes the records.
     pub generate: G,
-    /// How many there are; `None`: no end.
+    /// Number of records; `None`: no end.
     pub records: Option<u64>,
-    /// How many there are in a second, in all subtasks together; `None`: as many as can be taken. With a rate, a
+    /// Records per second, in all subtasks together; `None`: no limit. With a rate, a
     /// record's timestamp is the moment at which it was due.
     pub rate: Option<u64>,
 }
 
-/// Where a subtask is.
+/// The progress of a subtask.
 #[derive(Clone, Debug, PartialEq, Data)]
 pub struct Position {
     /// The next record.
