@@ -100,7 +100,7 @@ chaos *ARGS: guests
     cargo build --release --locked --package millrace-tests --bin millrace-chaos
     target/release/millrace-chaos {{ARGS}}
 
-# Run all benchmarks of throughput, latency and memory, or the named ones. `just bench flink` compares with Apache Flink, `just bench peers` with other engines.
+# Run all benchmarks of throughput, latency and memory, or the named ones. `just bench peers` compares with Apache Flink and other engines.
 bench *ARGS: guests
     cargo build --release --locked --package millrace-bench --bins
     target/release/millrace-bench {{ARGS}}

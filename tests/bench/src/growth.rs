@@ -1,5 +1,5 @@
-//! What comes of more work: more keys, more state than memory, longer records, more subtasks. Time and memory are to grow no
-//! faster than the work.
+//! The cost of more work: more keys, more state than memory, longer records, more subtasks. Time and memory should grow
+//! no faster than the work.
 
 use std::fmt;
 use std::path::Path;
@@ -11,16 +11,16 @@ use serde::Serialize;
 
 use crate::process::Standalone;
 
-/// The most subtasks of a vertex.
+/// Maximum number of subtasks of a vertex.
 const PARALLELISM_MAX: u32 = 64;
 
-/// What a task may take for its state: enough for half of the most keys.
+/// Memory for the state of a task: enough for half of the keys of the largest run.
 const STATE_MEMORY: &str = "state.backend.hashmap.memory-per-task=10 GiB";
 
 /// Records of each run with more subtasks.
 const EXCHANGED: u64 = 8_000_000;
 
-/// The records of each length together, in bytes.
+/// Total size of the records of each length, in bytes.
 const LONG_BYTES: u64 = 4_000_000_000;
 
 /// One run.
@@ -39,7 +39,7 @@ impl fmt::Display for Measured {
     }
 }
 
-/// What a run takes: a bundle, its arguments, and how many records come of these.
+/// A job to run, and the number of records that it processes.
 struct Work<'a> {
     name: String,
     bundle: &'a Path,
@@ -69,7 +69,7 @@ impl Work<'_> {
     }
 }
 
-/// Measures, and prints what comes out.
+/// Measures, and prints the results.
 pub async fn measure(folder: &Path) -> Result<Vec<Measured>> {
     let nexmark = repository::bundle("nexmark")?;
     let mut all = Vec::new();

@@ -20,10 +20,15 @@ use tokio::sync::Notify;
 
 use crate::flink::session::{self, Session};
 use crate::process::{Standalone, cpu_seconds_of};
+use crate::queries::median_by_ratio;
 
 const RECORDS: u64 = 4_000_000;
 
 const VALUE_BYTES: usize = 100;
+
+/// Number of times that the loop and Millrace run in turns. The round with the median ratio is reported: a single one
+/// takes about a second, and varies with the machine.
+const ROUNDS: usize = 5;
 
 /// The transactions of a writing job end with its checkpoints.
 const CHECKPOINTS: [(&str, &str); 1] = [("execution.checkpointing.interval", "1 s")];
@@ -82,15 +87,19 @@ pub async fn measure(folder: &Path) -> Result<Vec<Way>> {
         [("kafka → nothing", reading, &[][..], &[][..]), ("kafka → map → kafka", copying, &copy[..], &CHECKPOINTS[..])]
     {
         let writes = !arguments.is_empty();
-        let before = cpu_seconds_of(std::process::id())?;
-        native(&broker, writes.then_some("native-copies")).await?;
-        let native_s = cpu_seconds_of(std::process::id())? - before;
+        let mut rounds = Vec::new();
+        for _ in 0..ROUNDS {
+            let before = cpu_seconds_of(std::process::id())?;
+            native(&broker, writes.then_some("native-copies")).await?;
+            let native_s = cpu_seconds_of(std::process::id())? - before;
 
-        let before = cluster.cpu_seconds()?;
-        let arguments = arguments.iter().map(ToString::to_string).collect();
-        let job = cluster.run_with(&bundle, arguments, 1, options).await?;
-        cluster.wait_finished(&job).await?;
-        let millrace_s = cluster.cpu_seconds()? - before;
+            let before = cluster.cpu_seconds()?;
+            let arguments = arguments.iter().map(ToString::to_string).collect();
+            let job = cluster.run_with(&bundle, arguments, 1, options).await?;
+            cluster.wait_finished(&job).await?;
+            rounds.push((native_s, cluster.cpu_seconds()? - before));
+        }
+        let (native_s, millrace_s) = median_by_ratio(rounds)?;
 
         let flink_s = flink.cpu_seconds(&broker, writes.then_some("flinks-copies"), options).await?;
         let way = Way { name, native: rate(native_s), millrace: rate(millrace_s), flink: rate(flink_s) };

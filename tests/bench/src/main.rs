@@ -1,6 +1,6 @@
 //! Measures a standalone cluster: records per CPU-second of each query compared with a plain Rust loop that does the
 //! same work, with and without checkpoints; start, run, memory and latency; the time to recover from a dead
-//! TaskManager; and, on request, Apache Flink compared with Millrace. Prints a table and writes `target/bench.json`.
+//! TaskManager; and, on request, other engines compared with Millrace. Prints a table and writes `target/bench.json`.
 //!
 //! The results depend on the machine and its current load. Compare ratios within one run, not numbers of two runs: the
 //! loop runs right before the query that it is compared with.
@@ -35,7 +35,7 @@ fn main() -> Result<()> {
     let wanted: Vec<String> = std::env::args().skip(1).collect();
     let queries = QUERIES.iter().map(|query| query.name).chain(STATEFUL.iter().map(|query| query.name));
     let known: BTreeSet<&str> =
-        queries.chain([RECOVERY, CHECKPOINT, GROUP, TENANTS, NEIGHBOURS, CROWD, GROWTH, KAFKA, PEERS, FLINK]).collect();
+        queries.chain([RECOVERY, CHECKPOINT, GROUP, TENANTS, NEIGHBOURS, CROWD, GROWTH, KAFKA, PEERS]).collect();
     let usage = || format!("usage: millrace-bench [{}]...", Vec::from_iter(known.iter().copied()).join("|"));
     ensure!(wanted.iter().all(|name| known.contains(name.as_str())), usage());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -62,11 +62,8 @@ const GROWTH: &str = "growth";
 /// Measures reading and writing Kafka. Runs only if named, because the broker is a Java process.
 const KAFKA: &str = "kafka";
 
-/// Compares other engines with Millrace. Runs only if named, because it needs a JDK, Maven and some ten minutes.
+/// Compares other engines with Millrace. Runs only if named, because it needs a JDK, Maven and twenty minutes.
 const PEERS: &str = "peers";
-
-/// Compares Apache Flink with Millrace. Runs only if named, because it needs a JDK and some minutes.
-const FLINK: &str = "flink";
 
 /// The content of `target/bench.json`.
 #[derive(Default, Serialize)]
@@ -83,7 +80,6 @@ struct Report {
     growth: Vec<growth::Measured>,
     kafka: Vec<kafka::Way>,
     beside_peers: Vec<peers::Measured>,
-    beside_flink: Vec<flink::Measured>,
 }
 
 async fn measure(wanted: &[String]) -> Result<()> {
@@ -160,9 +156,6 @@ async fn measure(wanted: &[String]) -> Result<()> {
     }
     if wanted.iter().any(|name| name == PEERS) {
         report.beside_peers = peers::measure(folder.path()).await?;
-    }
-    if wanted.iter().any(|name| name == FLINK) {
-        report.beside_flink = flink::measure(folder.path()).await?;
     }
     let path = repository::root().join("target/bench.json");
     let json = serde_json::to_string_pretty(&report)?;

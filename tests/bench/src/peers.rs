@@ -1,5 +1,5 @@
 //! Word count and three queries of Nexmark on other engines and on Millrace, alternately in one run: timely dataflow, a
-//! library without a sandbox or checkpoints, and Hazelcast Jet, with and without snapshots.
+//! library without a sandbox or checkpoints; Hazelcast Jet, with and without snapshots; and Apache Flink.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,9 @@ use anyhow::{Context, Result, ensure};
 use millrace_tests::repository;
 use serde::Serialize;
 
+use crate::flink;
 use crate::process::Standalone;
+use crate::queries::{aligned_arguments, median_by_ratio};
 
 /// Checkpoint interval of Millrace; Hazelcast's program takes snapshots at the same interval.
 const CHECKPOINTS: [(&str, &str); 1] = [("execution.checkpointing.interval", "1 s")];
@@ -34,19 +36,11 @@ const JAVA: [&str; 12] = [
     "-cp",
 ];
 
-/// A query, and numbers of records that take some seconds.
-struct Query {
-    name: &'static str,
-    records: u64,
-    timely_records: u64,
-}
+/// The queries, with numbers of records that take some seconds.
+const QUERIES: [(&str, u64); 4] = [("wc", 5_000_000), ("q5", 40_000_000), ("q7", 50_000_000), ("q8", 50_000_000)];
 
-const QUERIES: [Query; 4] = [
-    Query { name: "wc", records: 10_000_000, timely_records: 12_000_000 },
-    Query { name: "q5", records: 24_000_000, timely_records: 60_000_000 },
-    Query { name: "q7", records: 80_000_000, timely_records: 150_000_000 },
-    Query { name: "q8", records: 60_000_000, timely_records: 150_000_000 },
-];
+/// Number of times that timely and Millrace run in turns. The round with the median ratio is reported.
+const ROUNDS: usize = 3;
 
 /// Throughput of each engine for a query, in million records per second of processor time.
 #[derive(Debug, Serialize)]
@@ -58,17 +52,17 @@ pub struct Measured {
     millrace_with_checkpoints: f64,
     hazelcast: f64,
     hazelcast_with_snapshots: f64,
+    flink_with_checkpoints: f64,
 }
 
-pub const HEADER: &str =
-    "query  p   timely  Millrace  with checkpoints  of timely   Hazelcast  with snapshots  Millrace ×";
+pub const HEADER: &str = "query  p   timely  Millrace  with checkpoints  of timely   Hazelcast  with snapshots  Millrace ×     Flink  Millrace ×";
 
 impl fmt::Display for Measured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let checkpointed = self.millrace_with_checkpoints;
         write!(
             f,
-            "{:<5} {:>2} {:>6.2} M {:>7.2} M {:>15.2} M {:>10.2} {:>9.2} M {:>13.2} M {:>11.1}",
+            "{:<5} {:>2} {:>6.2} M {:>7.2} M {:>15.2} M {:>10.2} {:>9.2} M {:>13.2} M {:>11.1} {:>7.2} M {:>11.1}",
             self.query,
             self.parallelism,
             self.timely,
@@ -77,7 +71,9 @@ impl fmt::Display for Measured {
             checkpointed / self.timely,
             self.hazelcast,
             self.hazelcast_with_snapshots,
-            checkpointed / self.hazelcast_with_snapshots
+            checkpointed / self.hazelcast_with_snapshots,
+            self.flink_with_checkpoints,
+            checkpointed / self.flink_with_checkpoints
         )
     }
 }
@@ -86,28 +82,35 @@ impl fmt::Display for Measured {
 pub async fn measure(folder: &Path) -> Result<Vec<Measured>> {
     let timely = build_timely()?;
     let hazelcast = Hazelcast::build(folder)?;
+    let flinks_jar = flink::session::program("Nexmark", folder, "")?;
     let cluster = Standalone::start(&folder.join("beside-peers"))?;
     let bundle = cluster.client.upload(&repository::bundle("nexmark")?).await?;
     println!("\n{HEADER}");
     let mut all = Vec::new();
-    for Query { name, records, timely_records } in &QUERIES {
+    for (name, records) in &QUERIES {
         for parallelism in [1, 2] {
             let millrace = async |options: &[(&str, &str)]| -> Result<f64> {
                 let before = cluster.cpu_seconds()?;
-                let arguments = ["--query", name, "--events", &records.to_string()].map(str::to_owned).to_vec();
+                let arguments = aligned_arguments(name, *records, parallelism);
                 let job = cluster.run_with(&bundle, arguments, parallelism, options).await?;
                 cluster.wait_finished(&job).await?;
                 Ok(*records as f64 / (cluster.cpu_seconds()? - before) / 1e6)
             };
             let [hazelcast, hazelcast_with_snapshots] = hazelcast.rates(name, parallelism)?;
+            let mut rounds = Vec::new();
+            for _ in 0..ROUNDS {
+                rounds.push((timely_rate(&timely, name, *records, parallelism)?, millrace(&CHECKPOINTS).await?));
+            }
+            let (timely, millrace_with_checkpoints) = median_by_ratio(rounds)?;
             let measured = Measured {
                 query: name,
                 parallelism,
-                timely: timely_rate(&timely, name, *timely_records, parallelism)?,
+                timely,
                 millrace: millrace(&[]).await?,
-                millrace_with_checkpoints: millrace(&CHECKPOINTS).await?,
+                millrace_with_checkpoints,
                 hazelcast,
                 hazelcast_with_snapshots,
+                flink_with_checkpoints: flink::rate(folder, &flinks_jar, name, parallelism).await?,
             };
             println!("{measured}");
             all.push(measured);
@@ -158,7 +161,8 @@ impl Hazelcast {
         }
         let classes = folder.join("hazelcast-classes");
         let libraries = format!("{}/*", libraries.display());
-        output_of(Command::new("javac").args(["-cp", &libraries, "-d"]).arg(&classes).arg(source.join("Peer.java")))?;
+        let sources = [source.join("Peer.java"), programs().join("Input.java")];
+        output_of(Command::new("javac").args(["-cp", &libraries, "-d"]).arg(&classes).args(sources))?;
         Ok(Self(format!("{libraries}:{}", classes.display())))
     }
 

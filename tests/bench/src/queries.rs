@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Instant;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 
@@ -68,6 +68,21 @@ impl fmt::Display for Measured {
 pub fn thread_seconds() -> f64 {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     time.tv_sec as f64 + time.tv_nsec as f64 * 1e-9
+}
+
+/// Returns the pair of measurements whose ratio is the median. A shared machine changes its speed within seconds, so
+/// only measurements that follow each other are compared.
+pub fn median_by_ratio(mut pairs: Vec<(f64, f64)>) -> Result<(f64, f64)> {
+    pairs.sort_by(|one, other| (one.0 / one.1).total_cmp(&(other.0 / other.1)));
+    pairs.get(pairs.len() / 2).copied().context("nothing was measured")
+}
+
+/// Returns the arguments of a query whose subtasks stay together in event time. Otherwise the size of its state would
+/// depend on which thread happens to be faster.
+pub fn aligned_arguments(query: &str, records: u64, parallelism: u32) -> Vec<String> {
+    let mut arguments = ["--query", query, "--events", &records.to_string()].map(str::to_owned).to_vec();
+    arguments.extend((parallelism > 1).then(|| "--aligned".to_owned()));
+    arguments
 }
 
 impl Query {

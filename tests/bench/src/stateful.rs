@@ -1,5 +1,5 @@
 //! Keyed state and windows with exactly-once checkpoints each second, compared with native loops that keep the same
-//! state without checkpoints, and with measurements of Apache Flink with checkpoints.
+//! state without checkpoints.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::native;
 use crate::process::Standalone;
-use crate::queries::{NATIVE_ONE_IN, thread_seconds};
+use crate::queries::{NATIVE_ONE_IN, aligned_arguments, thread_seconds};
 
 /// Checkpoint interval.
 const INTERVAL: (&str, &str) = ("execution.checkpointing.interval", "1 s");
@@ -19,19 +19,16 @@ pub struct Stateful {
     pub name: &'static str,
     backend: &'static str,
     records: u64,
-    /// Records per CPU-second of Flink 2.3 at p = 2 with a checkpoint each second, on its backend of the same kind,
-    /// measured on a machine like this one.
-    flink: u64,
 }
 
 /// The queries, in the order of the table.
 pub const STATEFUL: [Stateful; 6] = [
-    Stateful { name: "wc", backend: "hashmap", records: 12_000_000, flink: 206_000 },
-    Stateful { name: "wc", backend: "redb", records: 12_000_000, flink: 19_000 },
-    Stateful { name: "q5", backend: "hashmap", records: 48_000_000, flink: 276_000 },
-    Stateful { name: "q5", backend: "redb", records: 48_000_000, flink: 29_000 },
-    Stateful { name: "q7", backend: "hashmap", records: 160_000_000, flink: 904_000 },
-    Stateful { name: "q8", backend: "hashmap", records: 160_000_000, flink: 1_120_000 },
+    Stateful { name: "wc", backend: "hashmap", records: 12_000_000 },
+    Stateful { name: "wc", backend: "redb", records: 12_000_000 },
+    Stateful { name: "q5", backend: "hashmap", records: 48_000_000 },
+    Stateful { name: "q5", backend: "redb", records: 48_000_000 },
+    Stateful { name: "q7", backend: "hashmap", records: 160_000_000 },
+    Stateful { name: "q8", backend: "hashmap", records: 160_000_000 },
 ];
 
 /// One line of `target/bench.json`.
@@ -43,7 +40,6 @@ pub struct Measured {
     records: u64,
     records_per_cpu_s: u64,
     native_records_per_cpu_s: u64,
-    flink_records_per_cpu_s: u64,
     checkpoints: usize,
     checkpoint_ms_p50: u64,
     checkpoint_bytes: u64,
@@ -52,7 +48,7 @@ pub struct Measured {
     rss_mb: u64,
 }
 
-pub const HEADER: &str = "with checkpoints  p   records/CPU-s   native loop  ratio  Flink ×  checkpoints  \
+pub const HEADER: &str = "with checkpoints  p   records/CPU-s   native loop  ratio  checkpoints  \
                           ms p50      bytes  pause max  peak memory";
 
 impl fmt::Display for Measured {
@@ -61,14 +57,13 @@ impl fmt::Display for Measured {
         let native = self.native_records_per_cpu_s as f64;
         write!(
             f,
-            "{:<4}{:<12}{:>3} {:>13.2} M {:>11.2} M {:>6.2} {:>8.1} {:>12} {:>7} {:>10} {:>7} ms {:>9} MB",
+            "{:<4}{:<12}{:>3} {:>13.2} M {:>11.2} M {:>6.2} {:>12} {:>7} {:>10} {:>7} ms {:>9} MB",
             self.name,
             self.backend,
             self.parallelism,
             ours / 1e6,
             native / 1e6,
             ours / native,
-            ours / self.flink_records_per_cpu_s as f64,
             self.checkpoints,
             self.checkpoint_ms_p50,
             self.checkpoint_bytes,
@@ -94,7 +89,7 @@ impl Stateful {
 
         cluster.forget_peak()?;
         let cpu_before = cluster.cpu_seconds()?;
-        let arguments = ["--query", self.name, "--events", &self.records.to_string()].map(str::to_owned).to_vec();
+        let arguments = aligned_arguments(self.name, self.records, parallelism);
         let options = [INTERVAL, ("state.backend.type", self.backend)];
         let job = cluster.run_with(bundle, arguments, parallelism, &options).await?;
         cluster.wait_finished(&job).await?;
@@ -108,7 +103,6 @@ impl Stateful {
             records: self.records,
             records_per_cpu_s: (self.records as f64 / cpu_s) as u64,
             native_records_per_cpu_s: (native_records as f64 / native_s) as u64,
-            flink_records_per_cpu_s: self.flink,
             checkpoints: taken.len(),
             checkpoint_ms_p50: median(taken.iter().map(|taken| taken.duration_ms)),
             checkpoint_bytes: median(taken.iter().map(|taken| taken.bytes)),

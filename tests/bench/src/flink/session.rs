@@ -67,6 +67,7 @@ pub fn program(name: &str, folder: &Path, libraries: &str) -> Result<PathBuf> {
     let source = repository::root().join(format!("tests/bench/flink/{name}.java"));
     let mut compile = Command::new("javac");
     compile.args(["-cp", &class_path(libraries)?, "-d"]).arg(&classes).arg(source);
+    compile.arg("-sourcepath").arg(repository::root().join("tests/bench/peers"));
     succeed(&mut compile)?;
     let mut pack = Command::new("jar");
     pack.args(["--create", "--main-class", name, "--file"]).arg(&jar).arg("-C").arg(&classes).arg(".");
