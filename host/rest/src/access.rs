@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use aide::OperationOutput;
+use aide::axum::ApiRouter;
 use aide::generate::GenContext;
 use aide::openapi::{Operation, Response as Described};
 use axum::Json;
@@ -19,9 +20,28 @@ use millrace_types::{BrokerAddressError, GrantError, Grants, Quota, TenantId, To
 
 use crate::body::Body;
 use crate::error::RestError;
+use crate::openapi::{delete, get, patch, post, put};
 use crate::path::{Path, path_parameter};
 use crate::state::RestState;
-use crate::tenant::{COOKIE, COOKIE_AGE, Caller, Tenant, identify, unknown_token};
+use crate::tenant::{ADMIN, COOKIE, COOKIE_AGE, Caller, DEVELOPER, PUBLIC, Tenant, VIEWER, identify, unknown_token};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/session", get(VIEWER, session, "Get the tenant and role of the caller"))
+        .api_route("/session", post(PUBLIC, sign_in, "Sign a browser in"))
+        .api_route("/session", delete(PUBLIC, sign_out, "Sign a browser out"))
+        .api_route("/tokens", get(DEVELOPER, tokens, "List the tokens of the tenant"))
+        .api_route("/tokens", post(DEVELOPER, create_token, "Create a token"))
+        .api_route("/tokens/{tokenid}", delete(DEVELOPER, revoke_token, "Revoke a token"))
+        .api_route("/tenants", get(ADMIN, tenants, "List the tenants and their quotas"))
+        .api_route("/tenants", post(ADMIN, add_tenant, "Add a tenant"))
+        .api_route(
+            "/tenants/{tenant}",
+            delete(ADMIN, remove_tenant, "Remove a tenant without bundles and running jobs"),
+        )
+        .api_route("/tenants/{tenant}/grants", put(ADMIN, set_grants, "Set what a tenant's code may reach"))
+        .api_route("/tenants/{tenant}/quotas", patch(ADMIN, set_quotas, "Change the quotas of a tenant"))
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -31,7 +51,7 @@ fn session_info(state: &RestState, principal: Principal) -> SessionInfo {
 }
 
 /// `GET /session`.
-pub(crate) async fn session(State(state): State<RestState>, Caller(principal): Caller) -> Json<SessionInfo> {
+async fn session(State(state): State<RestState>, Caller(principal): Caller) -> Json<SessionInfo> {
     Json(session_info(&state, principal))
 }
 
@@ -66,7 +86,7 @@ fn cookie(state: &RestState, headers: &HeaderMap, token: &str, seconds: u64) -> 
 }
 
 /// `POST /session`: signs a browser in.
-pub(crate) async fn sign_in(
+async fn sign_in(
     State(state): State<RestState>,
     headers: HeaderMap,
     Body(stated): Body<SignIn>,
@@ -81,10 +101,7 @@ pub(crate) async fn sign_in(
 }
 
 /// `DELETE /session`: signs a browser out. Its token stays valid.
-pub(crate) async fn sign_out(
-    State(state): State<RestState>,
-    headers: HeaderMap,
-) -> Result<WithCookie<Empty>, RestError> {
+async fn sign_out(State(state): State<RestState>, headers: HeaderMap) -> Result<WithCookie<Empty>, RestError> {
     Ok(WithCookie(cookie(&state, &headers, "", 0)?, Empty {}))
 }
 
@@ -100,13 +117,13 @@ fn token_info(id: TokenId, record: &TokenRecord) -> TokenInfo {
 }
 
 /// `GET /tokens`.
-pub(crate) async fn tokens(Tenant(tenant): Tenant) -> Json<TokenList> {
+async fn tokens(Tenant(tenant): Tenant) -> Json<TokenList> {
     let tokens = tenant.tokens();
     Json(TokenList { tokens: tokens.iter().map(|(id, record)| token_info(*id, record)).collect() })
 }
 
 /// `POST /tokens`.
-pub(crate) async fn create_token(
+async fn create_token(
     State(state): State<RestState>,
     Caller(principal): Caller,
     Body(stated): Body<NewToken>,
@@ -118,7 +135,7 @@ pub(crate) async fn create_token(
 }
 
 /// `DELETE /tokens/:id`.
-pub(crate) async fn revoke_token(
+async fn revoke_token(
     State(state): State<RestState>,
     Caller(principal): Caller,
     Path(id): Path<String>,
@@ -128,7 +145,7 @@ pub(crate) async fn revoke_token(
 }
 
 /// `GET /tenants`.
-pub(crate) async fn tenants(State(state): State<RestState>) -> Json<TenantList> {
+async fn tenants(State(state): State<RestState>) -> Json<TenantList> {
     let info = |(id, record): (TenantId, std::sync::Arc<millrace_metadata_core::TenantRecord>)| {
         let name = id.to_string();
         let tenant = state.dispatcher.as_tenant(id);
@@ -147,7 +164,7 @@ fn shown(tenant: &TenantDispatcher) -> TenantGrants {
 }
 
 /// `PUT /tenants/:tenant/grants`.
-pub(crate) async fn set_grants(
+async fn set_grants(
     State(state): State<RestState>,
     Path(name): Path<String>,
     Body(stated): Body<TenantGrants>,
@@ -166,19 +183,19 @@ fn tenant_of(name: &str) -> Result<TenantId, RestError> {
 }
 
 /// `POST /tenants`.
-pub(crate) async fn add_tenant(State(state): State<RestState>, Body(stated): Body<NewTenant>) -> Answer<Empty> {
+async fn add_tenant(State(state): State<RestState>, Body(stated): Body<NewTenant>) -> Answer<Empty> {
     state.dispatcher.add_tenant(tenant_of(&stated.name)?).await?;
     Ok(Json(Empty {}))
 }
 
 /// `DELETE /tenants/:tenant`.
-pub(crate) async fn remove_tenant(State(state): State<RestState>, Path(name): Path<String>) -> Answer<Empty> {
+async fn remove_tenant(State(state): State<RestState>, Path(name): Path<String>) -> Answer<Empty> {
     state.dispatcher.remove_tenant(tenant_of(&name)?).await?;
     Ok(Json(Empty {}))
 }
 
 /// `PATCH /tenants/:tenant/quotas`: changes the quotas that are named; `null` removes a limit.
-pub(crate) async fn set_quotas(
+async fn set_quotas(
     State(state): State<RestState>,
     Path(name): Path<String>,
     Body(quotas): Body<BTreeMap<Quota, Option<u64>>>,

@@ -7,6 +7,7 @@ mod java;
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_jobmanager::{ClusterFigures, JobInfo, TenantDispatcher};
@@ -23,9 +24,27 @@ use crate::figures::endpoint;
 use crate::jobs::job_of;
 use crate::metrics::task::Subject;
 use crate::metrics::{Tasks, vertex_index};
+use crate::openapi::get;
 use crate::path::{Path, Query, path_parameter};
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{Tenant, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/jobs/{jobid}/accumulators", get(VIEWER, job, "Get the accumulators of a job"))
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/accumulators",
+            get(VIEWER, vertex, "Get the accumulators of a vertex"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/subtasks/accumulators",
+            get(VIEWER, subtasks, "Get the accumulators of each subtask"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/subtasks/{subtaskindex}/attempts/{attempt}/accumulators",
+            get(VIEWER, attempt, "Get the accumulators of an attempt of a subtask"),
+        )
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -99,7 +118,7 @@ pub(crate) struct JobQuery {
 }
 
 /// `GET /jobs/:id/accumulators`.
-pub(crate) async fn job(
+async fn job(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
@@ -119,7 +138,7 @@ pub(crate) async fn job(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/accumulators`.
-pub(crate) async fn vertex(
+async fn vertex(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
@@ -134,7 +153,7 @@ pub(crate) async fn vertex(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/subtasks/accumulators`.
-pub(crate) async fn subtasks(
+async fn subtasks(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
@@ -159,7 +178,7 @@ pub(crate) async fn subtasks(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/subtasks/:index/attempts/:attempt/accumulators`.
-pub(crate) async fn attempt(
+async fn attempt(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, vertex, subtask, attempt)): Path<(String, String, String, String)>,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_jobmanager::JobInfo;
@@ -16,11 +17,28 @@ use crate::answer::Accepted;
 use crate::error::RestError;
 use crate::figures::{duration, millis, time_or_minus_one};
 use crate::jobs::{cancel_by_get, job_of, summary};
+use crate::openapi::{get, post};
 use crate::path::Path;
 use crate::processes::job_config;
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{ADMIN, OPERATOR, Tenant, VIEWER};
 use millrace_jobmanager::now;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/applications/overview", get(VIEWER, overview, "List the applications, each with one job"))
+        .api_route("/applications/{applicationid}", get(VIEWER, details, "Get an application"))
+        .api_route(
+            "/applications/{applicationid}/exceptions",
+            get(VIEWER, exceptions, "Get the failure that ended an application"),
+        )
+        .api_route(
+            "/applications/{applicationid}/jobmanager/config",
+            get(ADMIN, config, "List the options of an application and its cluster"),
+        )
+        .api_route("/applications/{applicationid}/cancel", post(OPERATOR, cancel, "Cancel an application"))
+        .api_route("/jobs/{jobid}/execution-result", get(VIEWER, execution_result, "Get the result of a job"))
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -40,7 +58,7 @@ fn status_of(job: JobStatus) -> &'static str {
 }
 
 /// `GET /applications/overview`.
-pub(crate) async fn overview(Tenant(tenant): Tenant) -> Json<ApplicationsOverview> {
+async fn overview(Tenant(tenant): Tenant) -> Json<ApplicationsOverview> {
     let now = now();
     let application = |job: &JobInfo| {
         let job = summary(job, now);
@@ -58,7 +76,7 @@ pub(crate) async fn overview(Tenant(tenant): Tenant) -> Json<ApplicationsOvervie
 }
 
 /// `GET /applications/:id`.
-pub(crate) async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<ApplicationDetails> {
+async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<ApplicationDetails> {
     let job = job_of(&tenant, &id)?;
     let of_job = summary(&job, now());
     let status = status_of(job.view.status);
@@ -88,7 +106,7 @@ fn fatal(job: &JobInfo) -> Option<(FailureCause, Timestamp)> {
 }
 
 /// `GET /applications/:id/exceptions`.
-pub(crate) async fn exceptions(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<ApplicationExceptions> {
+async fn exceptions(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<ApplicationExceptions> {
     let job = job_of(&tenant, &id)?;
     let entry = |(cause, at): (FailureCause, Timestamp)| ApplicationException {
         exception_name: cause.class,
@@ -101,17 +119,17 @@ pub(crate) async fn exceptions(Tenant(tenant): Tenant, Path(id): Path<String>) -
 }
 
 /// `GET /applications/:id/jobmanager/config`.
-pub(crate) async fn config(state: State<RestState>, tenant: Tenant, id: Path<String>) -> Answer<Vec<ConfigEntry>> {
+async fn config(state: State<RestState>, tenant: Tenant, id: Path<String>) -> Answer<Vec<ConfigEntry>> {
     job_config(state, tenant, id).await
 }
 
 /// `POST /applications/:id/cancel`.
-pub(crate) async fn cancel(tenant: Tenant, id: Path<String>) -> Result<Accepted<Empty>, RestError> {
+async fn cancel(tenant: Tenant, id: Path<String>) -> Result<Accepted<Empty>, RestError> {
     cancel_by_get(tenant, id).await
 }
 
 /// `GET /jobs/:id/execution-result`.
-pub(crate) async fn execution_result(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<ExecutionResult> {
+async fn execution_result(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<ExecutionResult> {
     let job = job_of(&tenant, &id)?;
     let status = match job.view.status {
         JobStatus::Finished => "SUCCEEDED",

@@ -1,5 +1,6 @@
 //! `/jobs/:id/vertices/:vertex/backpressure`, by Flink's rules.
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_jobmanager::time_share;
@@ -10,13 +11,21 @@ use crate::error::RestError;
 use crate::figures::millis;
 use crate::jobs::job_of;
 use crate::metrics::{Tasks, vertex_index};
+use crate::openapi::get;
 use crate::path::Path;
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{Tenant, VIEWER};
 
 /// Maximum backpressured share of time for the level `ok`. The next constant is the maximum for `low`.
 const OK_MAX: f64 = 0.1;
 const LOW_MAX: f64 = 0.5;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new().api_route(
+        "/jobs/{jobid}/vertices/{vertexid}/backpressure",
+        get(VIEWER, backpressure, "Get the backpressure of a vertex"),
+    )
+}
 
 fn level(ratio: f64) -> &'static str {
     match ratio {
@@ -61,7 +70,7 @@ fn of_vertex(subtasks: Vec<SubtaskBackpressure>, end_timestamp: i64) -> VertexBa
 }
 
 /// `GET /jobs/:id/vertices/:vertex/backpressure`.
-pub(crate) async fn backpressure(
+async fn backpressure(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,

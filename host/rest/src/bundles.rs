@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{DefaultBodyLimit, State};
 use axum::http::HeaderMap;
 use millrace_jobmanager::{AskedCapability, RECOVERY_PATH, RunRequest as Run, recovery_options};
 use millrace_metadata_core::BundleRecord;
@@ -20,19 +21,34 @@ use crate::arguments;
 use crate::body::Body;
 use crate::error::RestError;
 use crate::form::Form;
+use crate::openapi::{delete, get, post};
 use crate::path::{Path, Query, path_parameter, query_parameter};
 use crate::plan::plan_of;
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{DEVELOPER, Tenant, VIEWER};
+
+pub(crate) fn routes(upload_bytes_max: usize) -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/jars", get(VIEWER, list, "List the uploaded bundles"))
+        .api_route("/jars/{jarid}", delete(DEVELOPER, remove, "Delete a bundle"))
+        .api_route("/jars/{jarid}/plan", get(VIEWER, plan_get, "Get the plan of a run"))
+        .api_route("/jars/{jarid}/plan", post(VIEWER, plan_post, "Get the plan of a run that the body describes"))
+        .api_route("/jars/{jarid}/manifest", get(VIEWER, manifest, "Get a bundle's manifest"))
+        .api_route("/jars/{jarid}/run", post(DEVELOPER, run, "Run a bundle"))
+        .api_route(
+            "/jars/{jarid}/run-application",
+            post(DEVELOPER, run_application, "Run a bundle and return its application"),
+        )
+        .api_route(
+            "/jars/upload",
+            post(DEVELOPER, upload, "Upload a bundle").layer(DefaultBodyLimit::max(upload_bytes_max)),
+        )
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
 /// `GET /jars`.
-pub(crate) async fn list(
-    State(state): State<RestState>,
-    Tenant(tenant): Tenant,
-    headers: HeaderMap,
-) -> Json<BundleList> {
+async fn list(State(state): State<RestState>, Tenant(tenant): Tenant, headers: HeaderMap) -> Json<BundleList> {
     let host = headers.get("host").and_then(|host| host.to_str().ok()).map(str::to_owned);
     let address = format!("{}://{}", state.options.tls.scheme(), host.unwrap_or_else(|| state.address.to_string()));
     let files = tenant.bundles().iter().map(|bundle| file_of(bundle)).collect();
@@ -51,11 +67,7 @@ fn file_of(bundle: &BundleRecord) -> BundleFile {
 }
 
 /// `POST /jars/upload`: a multipart form with one file; the field may have any name.
-pub(crate) async fn upload(
-    State(state): State<RestState>,
-    Tenant(tenant): Tenant,
-    form: Form,
-) -> Answer<BundleUploaded> {
+async fn upload(State(state): State<RestState>, Tenant(tenant): Tenant, form: Form) -> Answer<BundleUploaded> {
     let quota = tenant.quota(Quota::Uploads);
     let upload = state.uploads.receive(tenant.tenant(), quota, form).await?;
     let bundle = tenant.upload_bundle(&upload.name, upload.bytes).await?;
@@ -66,7 +78,7 @@ pub(crate) async fn upload(
 }
 
 /// `DELETE /jars/:id`.
-pub(crate) async fn remove(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Empty> {
+async fn remove(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Empty> {
     // Flink answers 400 if there is no such file.
     let missing = || RestError::bad_request(format!("File {id} does not exist: GET /jars lists those that do"));
     let bundle: BundleId = id.parse().map_err(|_| missing())?;
@@ -76,7 +88,7 @@ pub(crate) async fn remove(Tenant(tenant): Tenant, Path(id): Path<String>) -> An
 }
 
 /// `GET /jars/:id/manifest`.
-pub(crate) async fn manifest(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<BundleManifest> {
+async fn manifest(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<BundleManifest> {
     let id = bundle_id(&id)?;
     let record = tenant.bundle(&id)?;
     let manifest = tenant.manifest(&id).await?;
@@ -134,12 +146,12 @@ pub(crate) struct RunQuery {
 }
 
 /// `GET /jars/:id/plan`.
-pub(crate) async fn plan_get(tenant: Tenant, id: Path<String>, query: Query<RunQuery>) -> Answer<PlanResponse> {
+async fn plan_get(tenant: Tenant, id: Path<String>, query: Query<RunQuery>) -> Answer<PlanResponse> {
     plan_post(tenant, id, query, Body(PlanRequest::default())).await
 }
 
 /// `POST /jars/:id/plan`.
-pub(crate) async fn plan_post(
+async fn plan_post(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Query(query): Query<RunQuery>,
@@ -162,7 +174,7 @@ pub(crate) async fn plan_post(
 }
 
 /// `POST /jars/:id/run`.
-pub(crate) async fn run(
+async fn run(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Query(query): Query<RunQuery>,
@@ -177,7 +189,7 @@ pub(crate) async fn run(
 
 /// `POST /jars/:id/run-application`: the same as `run`. In Flink it runs the application's code in the cluster, which
 /// Millrace always does.
-pub(crate) async fn run_application(
+async fn run_application(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Query(query): Query<RunQuery>,

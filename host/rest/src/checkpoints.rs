@@ -1,5 +1,6 @@
 //! `/jobs/:id/checkpoints`: statistics, settings, single checkpoints and the parts of vertices.
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_job_core::{CheckpointMode, CheckpointView, Figures, Retention, VertexFigures};
 use millrace_rest_api::{
@@ -12,9 +13,22 @@ use crate::checkpoint_figures::{entry, part_of, subtask_of, subtasks_summary, ze
 use crate::error::RestError;
 use crate::figures::millis;
 use crate::jobs::job_of;
+use crate::openapi::get;
 use crate::path::{Path, path_parameter};
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{Tenant, VIEWER};
 use millrace_jobmanager::now;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/jobs/{jobid}/checkpoints", get(VIEWER, statistics, "Get statistics of a job's checkpoints"))
+        .api_route("/jobs/{jobid}/checkpoints/config", get(VIEWER, config, "Get the checkpoint settings of a job"))
+        .api_route("/jobs/{jobid}/checkpoints/details/{checkpointid}", get(VIEWER, details, "Get a checkpoint"))
+        .api_route(
+            "/jobs/{jobid}/checkpoints/details/{checkpointid}/subtasks/{vertexid}",
+            get(VIEWER, subtasks, "Get a vertex's part in a checkpoint"),
+        )
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -61,7 +75,7 @@ pub(crate) async fn statistics(Tenant(tenant): Tenant, Path(id): Path<String>) -
 }
 
 /// `GET /jobs/:id/checkpoints/config`.
-pub(crate) async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<CheckpointConfig> {
+async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<CheckpointConfig> {
     let job = job_of(&tenant, &id)?;
     let options = &job.view.checkpoints.options;
     let mode = match options.mode {
@@ -95,16 +109,13 @@ pub(crate) async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> An
 }
 
 /// `GET /jobs/:id/checkpoints/details/:checkpoint`.
-pub(crate) async fn details(
-    Tenant(tenant): Tenant,
-    Path((id, checkpoint)): Path<(String, String)>,
-) -> Answer<CheckpointEntry> {
+async fn details(Tenant(tenant): Tenant, Path((id, checkpoint)): Path<(String, String)>) -> Answer<CheckpointEntry> {
     let job = job_of(&tenant, &id)?;
     Ok(Json(entry(found(&job, &checkpoint)?, now(), true)))
 }
 
 /// `GET /jobs/:id/checkpoints/details/:checkpoint/subtasks/:vertex`.
-pub(crate) async fn subtasks(
+async fn subtasks(
     Tenant(tenant): Tenant,
     Path((id, checkpoint, vertex)): Path<(String, String, String)>,
 ) -> Answer<VertexCheckpointDetails> {

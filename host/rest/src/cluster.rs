@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_connectors::ConnectorDescription;
@@ -13,9 +14,10 @@ use millrace_rest_api::{
 use millrace_types::{JobId, TaskManagerId};
 
 use crate::error::RestError;
+use crate::openapi::get;
 use crate::path::Path;
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{PUBLIC, Tenant, VIEWER};
 
 /// The Flink version whose API this is.
 const FLINK_VERSION: &str = "2.3.0";
@@ -25,8 +27,17 @@ const REFRESH_INTERVAL_MS: u64 = 3_000;
 
 const MIB: u64 = 1024 * 1024;
 
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/config", get(PUBLIC, config, "Get the settings of the dashboard"))
+        .api_route("/connectors", get(VIEWER, connectors, "List the connectors and their options"))
+        .api_route("/overview", get(VIEWER, overview, "Get the number of jobs, slots and TaskManagers"))
+        .api_route("/taskmanagers", get(VIEWER, task_managers, "List the TaskManagers"))
+        .api_route("/taskmanagers/{taskmanagerid}", get(VIEWER, task_manager, "Get a TaskManager"))
+}
+
 /// `GET /config`.
-pub(crate) async fn config(State(state): State<RestState>) -> Json<ClusterConfig> {
+async fn config(State(state): State<RestState>) -> Json<ClusterConfig> {
     Json(ClusterConfig {
         refresh_interval: REFRESH_INTERVAL_MS,
         timezone_name: "Coordinated Universal Time".to_owned(),
@@ -43,7 +54,7 @@ pub(crate) async fn config(State(state): State<RestState>) -> Json<ClusterConfig
 }
 
 /// `GET /connectors`.
-pub(crate) async fn connectors() -> Json<Vec<ConnectorDescription>> {
+async fn connectors() -> Json<Vec<ConnectorDescription>> {
     Json(millrace_connectors::connectors())
 }
 
@@ -70,7 +81,7 @@ pub(crate) async fn task_managers(State(state): State<RestState>, Tenant(_): Ten
 }
 
 /// `GET /taskmanagers/:id`.
-pub(crate) async fn task_manager(
+async fn task_manager(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path(id): Path<String>,

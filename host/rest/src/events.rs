@@ -11,23 +11,31 @@ pub(crate) mod hub;
 mod picture;
 mod topic;
 
+use aide::axum::ApiRouter;
 use axum::extract::State;
 
 use crate::answer::EventStream;
 use crate::error::RestError;
 use crate::jobs::job_of;
+use crate::openapi::get;
 use crate::path::Path;
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{Tenant, VIEWER};
 use hub::Topic;
 
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/events", get(VIEWER, cluster, "Stream changes of the cluster"))
+        .api_route("/jobs/{jobid}/events", get(VIEWER, job, "Stream changes of a job"))
+}
+
 /// `GET /events`.
-pub(crate) async fn cluster(State(state): State<RestState>, Tenant(tenant): Tenant) -> Result<EventStream, RestError> {
+async fn cluster(State(state): State<RestState>, Tenant(tenant): Tenant) -> Result<EventStream, RestError> {
     listen(&state, Topic::Cluster(tenant.tenant().clone()))
 }
 
 /// `GET /jobs/:id/events`.
-pub(crate) async fn job(
+async fn job(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path(id): Path<String>,

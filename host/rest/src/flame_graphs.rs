@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_graph::JobVertex;
 use millrace_jobmanager::{FlameGraph as Found, FlameSample};
@@ -15,13 +16,22 @@ use crate::error::RestError;
 use crate::figures::millis;
 use crate::jobs::job_of;
 use crate::metrics::vertex_index;
+use crate::openapi::get;
 use crate::path::{Path, Query, cannot_resolve, path_parameter};
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{Tenant, VIEWER};
 
 /// Flink's codes in place of a time.
 const TERMINATED: i64 = -1;
 const DISABLED: i64 = -2;
 const WAITING: i64 = -3;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new().api_route(
+        "/jobs/{jobid}/vertices/{vertexid}/flamegraph",
+        get(VIEWER, flame_graph, "Get a flame graph of a vertex"),
+    )
+}
 
 /// Query parameters for a flame graph.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -110,7 +120,7 @@ fn tree<'a>(samples: impl Iterator<Item = &'a FlameSample>, which: Which, vertex
 }
 
 /// `GET /jobs/:id/vertices/:vertex/flamegraph`.
-pub(crate) async fn flame_graph(
+async fn flame_graph(
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
     Query(query): Query<FlameQuery>,

@@ -1,6 +1,7 @@
 //! Flink's endpoints that have no function in Millrace. The answers let Flink's clients continue, or say what to do
 //! instead.
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -15,15 +16,63 @@ use crate::answer::Accepted;
 use crate::body::Body;
 use crate::error::RestError;
 use crate::jobs::job_of;
+use crate::openapi::{delete, get, patch, post};
 use crate::path::{Path, Query, path_parameter};
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{ADMIN, OPERATOR, Tenant, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/cluster", delete(ADMIN, shut_down, "Shut the cluster down, which is refused"))
+        .api_route("/datasets/{datasetid}", delete(OPERATOR, delete_data_set, "Delete a cached result (never found)"))
+        .api_route(
+            "/datasets/delete/{triggerid}",
+            get(VIEWER, data_set_deletion, "Get the status of the deletion of a cached result"),
+        )
+        .api_route(
+            "/jobs/{jobid}/clientHeartbeat",
+            patch(VIEWER, client_heartbeat, "Report that a job's client is alive, which has no effect"),
+        )
+        .api_route(
+            "/jobs/{jobid}/rescaling",
+            patch(
+                OPERATOR,
+                rescale,
+                "Rescale a job by a savepoint, which is refused: change its requested parallelism instead",
+            ),
+        )
+        .api_route(
+            "/jobs/{jobid}/rescaling/{triggerid}",
+            get(VIEWER, rescaling_outcome, "Get the status of a rescale by a savepoint, which is refused"),
+        )
+        .api_route(
+            "/jobs/{jobid}/jobmanager/log-url",
+            get(VIEWER, job_manager_log_url, "Get the URL of the log of a job's JobManager"),
+        )
+        .api_route(
+            "/jobs/{jobid}/taskmanagers/{taskmanagerid}/log-url",
+            get(VIEWER, task_manager_log_url, "Get the URL of the log of a TaskManager"),
+        )
+        .api_route(
+            "/jobmanager/profiler",
+            get(ADMIN, job_manager_profiles, "List profiles of the JobManager (always empty, as there is no JVM)"),
+        )
+        .api_route("/jobmanager/profiler", post(ADMIN, profile_job_manager, "Profile the JobManager, which is refused"))
+        .api_route(
+            "/taskmanagers/{taskmanagerid}/profiler",
+            get(ADMIN, task_manager_profiles, "List profiles of a TaskManager (always empty, as there is no JVM)"),
+        )
+        .api_route(
+            "/taskmanagers/{taskmanagerid}/profiler",
+            post(ADMIN, profile_task_manager, "Profile a TaskManager, which is refused"),
+        )
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
 /// `DELETE /cluster`: refused. Every client of the API could end the jobs of all tenants with it, and a process
 /// supervisor would restart the processes.
-pub(crate) async fn shut_down(Tenant(_): Tenant) -> RestError {
+async fn shut_down(Tenant(_): Tenant) -> RestError {
     RestError::new(
         StatusCode::FORBIDDEN,
         "A cluster is not shut down by its REST API: stop its processes where they were started (SIGTERM, systemctl, \
@@ -38,25 +87,19 @@ fn hex_id(name: &str, text: &str) -> Result<String, RestError> {
 }
 
 /// `DELETE /datasets/:id`: always succeeds, since there are no data sets. The operation has the id of the data set.
-pub(crate) async fn delete_data_set(
-    Tenant(_): Tenant,
-    Path(id): Path<String>,
-) -> Result<Accepted<TriggerResponse>, RestError> {
+async fn delete_data_set(Tenant(_): Tenant, Path(id): Path<String>) -> Result<Accepted<TriggerResponse>, RestError> {
     let request_id = hex_id("datasetid", &id)?;
     Ok(Accepted(TriggerResponse { request_id }))
 }
 
 /// `GET /datasets/delete/:trigger`.
-pub(crate) async fn data_set_deletion(
-    Tenant(_): Tenant,
-    Path(trigger): Path<String>,
-) -> Answer<OperationStatus<DisposalOutcome>> {
+async fn data_set_deletion(Tenant(_): Tenant, Path(trigger): Path<String>) -> Answer<OperationStatus<DisposalOutcome>> {
     hex_id("triggerid", &trigger)?;
     Ok(Json(OperationStatus::of(Some(DisposalOutcome::default()))))
 }
 
 /// `PATCH /jobs/:id/clientHeartbeat`: a job does not end with its client.
-pub(crate) async fn client_heartbeat(
+async fn client_heartbeat(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Body(_): Body<ClientHeartbeat>,
@@ -76,7 +119,7 @@ pub(crate) struct RescaleQuery {
 }
 
 /// `PATCH /jobs/:id/rescaling`, which Flink has disabled since 1.9.
-pub(crate) async fn rescale(Tenant(tenant): Tenant, Path(id): Path<String>, _: Query<RescaleQuery>) -> RestError {
+async fn rescale(Tenant(tenant): Tenant, Path(id): Path<String>, _: Query<RescaleQuery>) -> RestError {
     match job_of(&tenant, &id) {
         Ok(_) => rescaling_disabled(),
         Err(unknown) => unknown,
@@ -84,7 +127,7 @@ pub(crate) async fn rescale(Tenant(tenant): Tenant, Path(id): Path<String>, _: Q
 }
 
 /// `GET /jobs/:id/rescaling/:trigger`.
-pub(crate) async fn rescaling_outcome(tenant: Tenant, Path((id, _)): Path<(String, String)>) -> RestError {
+async fn rescaling_outcome(tenant: Tenant, Path((id, _)): Path<(String, String)>) -> RestError {
     rescale(tenant, Path(id), Query::default()).await
 }
 
@@ -97,12 +140,12 @@ fn rescaling_disabled() -> RestError {
 }
 
 /// `GET /jobmanager/profiler`.
-pub(crate) async fn job_manager_profiles(Tenant(_): Tenant) -> Json<ProfileList> {
+async fn job_manager_profiles(Tenant(_): Tenant) -> Json<ProfileList> {
     Json(ProfileList::default())
 }
 
 /// `GET /taskmanagers/:id/profiler`.
-pub(crate) async fn task_manager_profiles(
+async fn task_manager_profiles(
     State(state): State<RestState>,
     Tenant(_): Tenant,
     Path(id): Path<String>,
@@ -112,12 +155,12 @@ pub(crate) async fn task_manager_profiles(
 }
 
 /// `POST /jobmanager/profiler`: answers like a Flink cluster whose profiler is disabled.
-pub(crate) async fn profile_job_manager(Tenant(_): Tenant) -> RestError {
+async fn profile_job_manager(Tenant(_): Tenant) -> RestError {
     no_profiler()
 }
 
 /// `POST /taskmanagers/:id/profiler`: answers in the same way.
-pub(crate) async fn profile_task_manager(Tenant(_): Tenant) -> RestError {
+async fn profile_task_manager(Tenant(_): Tenant) -> RestError {
     no_profiler()
 }
 
@@ -128,13 +171,13 @@ fn no_profiler() -> RestError {
 }
 
 /// `GET /jobs/:id/jobmanager/log-url`.
-pub(crate) async fn job_manager_log_url(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<LogUrl> {
+async fn job_manager_log_url(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<LogUrl> {
     job_of(&tenant, &id)?;
     Ok(Json(LogUrl { url: "/v1/jobmanager/log".to_owned() }))
 }
 
 /// `GET /jobs/:id/taskmanagers/:taskmanager/log-url`.
-pub(crate) async fn task_manager_log_url(
+async fn task_manager_log_url(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, task_manager)): Path<(String, String)>,

@@ -1,5 +1,6 @@
 //! `/cluster/members`: the group of JobManagers, a Millrace extension.
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_jobmanager::{Group, MemberAddresses, MemberRole};
@@ -7,9 +8,19 @@ use millrace_rest_api::{Empty, GroupInfo, MemberInfo, NewAddresses, NewMember};
 
 use crate::body::Body;
 use crate::error::RestError;
+use crate::openapi::{delete, get, post, put};
 use crate::path::{Path, path_parameter};
 use crate::savepoints::Answer;
 use crate::state::RestState;
+use crate::tenant::{ADMIN, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/cluster/members", get(VIEWER, status, "Get the status of the group of JobManagers"))
+        .api_route("/cluster/members", post(ADMIN, add, "Add a JobManager to the group"))
+        .api_route("/cluster/members/{memberid}", put(ADMIN, readdress, "Change the address of a JobManager"))
+        .api_route("/cluster/members/{memberid}", delete(ADMIN, remove, "Remove a JobManager from the group"))
+}
 
 /// `GET /cluster/members`.
 pub(crate) async fn status(State(state): State<RestState>) -> Json<GroupInfo> {
@@ -44,7 +55,7 @@ pub(crate) fn group_info(group: &Group) -> GroupInfo {
 }
 
 /// `POST /cluster/members`.
-pub(crate) async fn add(State(state): State<RestState>, Body(member): Body<NewMember>) -> Answer<Empty> {
+async fn add(State(state): State<RestState>, Body(member): Body<NewMember>) -> Answer<Empty> {
     if member.id == 0 {
         return Err(RestError::bad_request("member ids start at 1"));
     }
@@ -53,7 +64,7 @@ pub(crate) async fn add(State(state): State<RestState>, Body(member): Body<NewMe
 }
 
 /// `PUT /cluster/members/:id`.
-pub(crate) async fn readdress(
+async fn readdress(
     State(state): State<RestState>,
     Path(id): Path<String>,
     Body(stated): Body<NewAddresses>,
@@ -64,7 +75,7 @@ pub(crate) async fn readdress(
 }
 
 /// `DELETE /cluster/members/:id`.
-pub(crate) async fn remove(State(state): State<RestState>, Path(id): Path<String>) -> Answer<Empty> {
+async fn remove(State(state): State<RestState>, Path(id): Path<String>) -> Answer<Empty> {
     state.dispatcher.group().remove(path_parameter("id", &id)?).await?;
     Ok(Json(Empty {}))
 }

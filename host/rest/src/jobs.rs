@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_graph::slot_sharing_group_id;
 use millrace_job_core::{ExceptionEntry as Exception, JobView};
@@ -18,10 +19,25 @@ use crate::answer::Accepted;
 use crate::bundles::capability_names;
 use crate::error::RestError;
 use crate::figures::{duration, io_figures, is_complete, millis, time_or_minus_one};
+use crate::openapi::{get, patch};
 use crate::path::{Path, Query, cannot_resolve, path_parameter, query_parameter};
 use crate::plan::plan_of;
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{OPERATOR, Tenant, VIEWER};
 use millrace_jobmanager::now;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/jobs", get(VIEWER, list, "List the jobs and their statuses"))
+        .api_route("/jobs/overview", get(VIEWER, overview, "List the jobs with a summary of each"))
+        .api_route("/jobs/{jobid}", get(VIEWER, details, "Get a job"))
+        .api_route("/jobs/{jobid}", patch(OPERATOR, cancel, "Cancel a job"))
+        .api_route("/jobs/{jobid}/status", get(VIEWER, status, "Get the status of a job"))
+        .api_route("/jobs/{jobid}/plan", get(VIEWER, plan, "Get the plan of a job"))
+        .api_route("/jobs/{jobid}/config", get(VIEWER, config, "Get the configuration of a job"))
+        .api_route("/jobs/{jobid}/yarn-cancel", get(OPERATOR, cancel_by_get, "Cancel a job by a GET request"))
+        .api_route("/jobs/{jobid}/exceptions", get(VIEWER, exceptions, "List the failures of a job"))
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -32,14 +48,14 @@ pub(crate) fn job_of(tenant: &TenantDispatcher, id: &str) -> Result<JobInfo, Res
 }
 
 /// `GET /jobs`.
-pub(crate) async fn list(Tenant(tenant): Tenant) -> Json<JobList> {
+async fn list(Tenant(tenant): Tenant) -> Json<JobList> {
     let jobs = tenant.jobs();
     let jobs = jobs.iter().map(|job| JobIdWithStatus { id: job.view.job.to_string(), status: job.view.status });
     Json(JobList { jobs: jobs.collect() })
 }
 
 /// `GET /jobs/overview`.
-pub(crate) async fn overview(Tenant(tenant): Tenant) -> Json<JobsOverview> {
+async fn overview(Tenant(tenant): Tenant) -> Json<JobsOverview> {
     let now = now();
     Json(JobsOverview { jobs: tenant.jobs().iter().map(|job| summary(job, now)).collect() })
 }
@@ -87,7 +103,7 @@ fn task_counts(counts: &BTreeMap<ExecutionState, u32>) -> TaskCounts {
 }
 
 /// `GET /jobs/:id/status`.
-pub(crate) async fn status(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<JobStatusInfo> {
+async fn status(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<JobStatusInfo> {
     Ok(Json(JobStatusInfo { status: job_of(&tenant, &id)?.view.status }))
 }
 
@@ -150,13 +166,13 @@ fn vertex_summary(job: &JobInfo, index: usize, now: Timestamp) -> Option<VertexS
 }
 
 /// `GET /jobs/:id/plan`.
-pub(crate) async fn plan(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<PlanResponse> {
+async fn plan(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<PlanResponse> {
     let job = job_of(&tenant, &id)?;
     Ok(Json(PlanResponse { plan: plan_of(&job.view.graph, job.view.job, &job.view.name) }))
 }
 
 /// `GET /jobs/:id/config`.
-pub(crate) async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<JobConfig> {
+async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<JobConfig> {
     let job = job_of(&tenant, &id)?;
     let submission = &job.record.submission;
     let mut user_config = submission.settings.clone();
@@ -232,7 +248,7 @@ pub(crate) struct CancelQuery {
 }
 
 /// `PATCH /jobs/:id?mode=cancel`.
-pub(crate) async fn cancel(
+async fn cancel(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Query(query): Query<CancelQuery>,

@@ -11,6 +11,7 @@ pub(crate) mod value;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_job_core::VertexView;
@@ -22,14 +23,44 @@ use serde::Deserialize;
 
 use crate::error::RestError;
 use crate::jobs::job_of;
+use crate::openapi::get;
 use crate::path::{Path, Query, cannot_resolve, path_parameter, query_parameter};
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{Tenant, VIEWER};
 use aggregate::{Aggregated, aggregated, statistics};
 use job::job_metrics;
 use millrace_jobmanager::now;
 use task::Subject;
 use value::{Metrics, Value, of_process, scope_name, select};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/taskmanagers/{taskmanagerid}/metrics", get(VIEWER, task_manager, "Get metrics of a TaskManager"))
+        .api_route("/jobmanager/metrics", get(VIEWER, job_manager, "Get metrics of the JobManager"))
+        .api_route("/taskmanagers/metrics", get(VIEWER, task_managers, "Get metrics aggregated over TaskManagers"))
+        .api_route("/jobs/metrics", get(VIEWER, jobs, "Get metrics aggregated over jobs"))
+        .api_route("/jobs/{jobid}/metrics", get(VIEWER, job, "Get metrics of a job"))
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/metrics",
+            get(VIEWER, vertex, "Get metrics of a vertex's subtasks"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/subtasks/metrics",
+            get(VIEWER, subtasks, "Get metrics aggregated over subtasks"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/subtasks/{subtaskindex}/metrics",
+            get(VIEWER, subtask, "Get metrics of a subtask"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/jm-operator-metrics",
+            get(VIEWER, coordinators, "Get metrics of a vertex's sources"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/watermarks",
+            get(VIEWER, watermarks, "Get the watermarks of subtasks"),
+        )
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -81,12 +112,12 @@ fn range(text: &str) -> Result<RangeInclusive<u32>, RestError> {
 }
 
 /// `GET /jobmanager/metrics`.
-pub(crate) async fn job_manager(Tenant(tenant): Tenant, Query(query): Query<MetricsQuery>) -> Json<Vec<Metric>> {
+async fn job_manager(Tenant(tenant): Tenant, Query(query): Query<MetricsQuery>) -> Json<Vec<Metric>> {
     Json(select(&of_process(&tenant.metrics()), query.get.as_deref()))
 }
 
 /// `GET /taskmanagers/:id/metrics`.
-pub(crate) async fn task_manager(
+async fn task_manager(
     State(state): State<RestState>,
     Tenant(_): Tenant,
     Path(id): Path<String>,
@@ -97,7 +128,7 @@ pub(crate) async fn task_manager(
 }
 
 /// `GET /taskmanagers/metrics`.
-pub(crate) async fn task_managers(
+async fn task_managers(
     State(state): State<RestState>,
     Tenant(_): Tenant,
     Query(query): Query<AggregatedQuery>,
@@ -113,7 +144,7 @@ pub(crate) async fn task_managers(
 }
 
 /// `GET /jobs/metrics`.
-pub(crate) async fn jobs(
+async fn jobs(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Query(query): Query<AggregatedQuery>,
@@ -129,7 +160,7 @@ pub(crate) async fn jobs(
 }
 
 /// `GET /jobs/:id/metrics`.
-pub(crate) async fn job(
+async fn job(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
@@ -198,7 +229,7 @@ pub(crate) fn vertex_index(job: &JobInfo, id: &str) -> Result<usize, RestError> 
 }
 
 /// `GET /jobs/:id/vertices/:vertex/metrics`: each name is prefixed with the subtask's number.
-pub(crate) async fn vertex(
+async fn vertex(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
@@ -216,7 +247,7 @@ pub(crate) async fn vertex(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/subtasks/metrics`.
-pub(crate) async fn subtasks(
+async fn subtasks(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
@@ -232,7 +263,7 @@ pub(crate) async fn subtasks(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/subtasks/:index/metrics`.
-pub(crate) async fn subtask(
+async fn subtask(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, vertex, index)): Path<(String, String, String)>,
@@ -248,7 +279,7 @@ pub(crate) async fn subtask(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/watermarks`: the input watermark of each subtask. Sources have none.
-pub(crate) async fn watermarks(
+async fn watermarks(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
@@ -266,7 +297,7 @@ pub(crate) async fn watermarks(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/jm-operator-metrics`: the JobManager's metrics of a vertex's sources.
-pub(crate) async fn coordinators(
+async fn coordinators(
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
     Query(query): Query<MetricsQuery>,

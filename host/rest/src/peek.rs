@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_graph::Format;
 use millrace_protocol::PeekedRecord as Found;
@@ -12,11 +13,20 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::error::RestError;
+use crate::openapi::get;
 use crate::path::{Path, Query, path_parameter, query_parameter};
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{Tenant, VIEWER};
 
 /// Default number of records.
 const RECORDS_DEFAULT: u32 = 20;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new().api_route(
+        "/jobs/{jobid}/vertices/{vertexid}/peek",
+        get(VIEWER, peek, "Sample the records that a vertex sends"),
+    )
+}
 
 /// Query parameters that select records.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -31,7 +41,7 @@ pub(crate) struct PeekQuery {
 }
 
 /// `GET /jobs/:id/vertices/:vertex/peek?output=VERTEX&limit=N`.
-pub(crate) async fn peek(
+async fn peek(
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
     Query(query): Query<PeekQuery>,

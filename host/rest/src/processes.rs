@@ -4,6 +4,7 @@
 //! A log consists of the newest lines that a process holds in memory. The process writes the whole log to standard
 //! error.
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_rest_api::{ConfigEntry, DataSets, EnvironmentInfo, JvmInfo, LogInfo, LogList, ThreadDump};
@@ -13,9 +14,53 @@ use crate::answer::Text;
 use crate::error::RestError;
 use crate::figures::millis;
 use crate::jobs::job_of;
+use crate::openapi::get;
 use crate::path::Path;
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{ADMIN, Tenant, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/datasets", get(VIEWER, data_sets, "List cached results (always empty)"))
+        .api_route(
+            "/taskmanagers/{taskmanagerid}/logs",
+            get(ADMIN, task_manager_logs, "List the log files of a TaskManager"),
+        )
+        .api_route(
+            "/taskmanagers/{taskmanagerid}/logs/{filename}",
+            get(ADMIN, task_manager_log_file, "Get a log file of a TaskManager"),
+        )
+        .api_route("/taskmanagers/{taskmanagerid}/log", get(ADMIN, task_manager_log, "Get the log of a TaskManager"))
+        .api_route(
+            "/taskmanagers/{taskmanagerid}/stdout",
+            get(ADMIN, task_manager_stdout, "Get the standard output of a TaskManager, which is empty"),
+        )
+        .api_route(
+            "/taskmanagers/{taskmanagerid}/thread-dump",
+            get(ADMIN, task_manager_thread_dump, "Get a thread dump of a TaskManager, which is empty without a JVM"),
+        )
+        .api_route("/jobmanager/config", get(ADMIN, config, "List the cluster's options"))
+        .api_route("/jobmanager/environment", get(ADMIN, environment, "Get the environment of the JobManager"))
+        .api_route("/jobmanager/logs", get(ADMIN, logs, "List the log files of the JobManager"))
+        .api_route("/jobmanager/logs/{filename}", get(ADMIN, log_file, "Get a log file of the JobManager"))
+        .api_route("/jobmanager/log", get(ADMIN, log, "Get the log of the JobManager"))
+        .api_route(
+            "/jobmanager/stdout",
+            get(ADMIN, stdout, "Get the standard output of the JobManager, which is empty"),
+        )
+        .api_route(
+            "/jobmanager/thread-dump",
+            get(ADMIN, thread_dump, "Get a thread dump of the JobManager, which is empty without a JVM"),
+        )
+        .api_route(
+            "/jobs/{jobid}/jobmanager/config",
+            get(ADMIN, job_config, "List the options of a job and its cluster"),
+        )
+        .api_route(
+            "/jobs/{jobid}/jobmanager/environment",
+            get(ADMIN, job_environment, "Get the environment of a job's JobManager"),
+        )
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -24,7 +69,7 @@ const JOB_MANAGER_LOG: &str = "jobmanager.log";
 const TASK_MANAGER_LOG: &str = "taskmanager.log";
 
 /// `GET /jobmanager/config`.
-pub(crate) async fn config(State(state): State<RestState>, Tenant(_): Tenant) -> Json<Vec<ConfigEntry>> {
+async fn config(State(state): State<RestState>, Tenant(_): Tenant) -> Json<Vec<ConfigEntry>> {
     Json(options(&state).collect())
 }
 
@@ -46,7 +91,7 @@ pub(crate) async fn job_config(
 }
 
 /// `GET /jobmanager/environment`.
-pub(crate) async fn environment(State(state): State<RestState>, Tenant(_): Tenant) -> Json<EnvironmentInfo> {
+async fn environment(State(state): State<RestState>, Tenant(_): Tenant) -> Json<EnvironmentInfo> {
     Json(environment_of(&state))
 }
 
@@ -62,7 +107,7 @@ fn environment_of(state: &RestState) -> EnvironmentInfo {
 }
 
 /// `GET /jobs/:id/jobmanager/environment`.
-pub(crate) async fn job_environment(
+async fn job_environment(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
@@ -72,18 +117,18 @@ pub(crate) async fn job_environment(
 }
 
 /// `GET /jobmanager/logs`.
-pub(crate) async fn logs(State(state): State<RestState>, Tenant(_): Tenant) -> Json<LogList> {
+async fn logs(State(state): State<RestState>, Tenant(_): Tenant) -> Json<LogList> {
     let (size, at) = state.options.process_log.size();
     Json(LogList { logs: vec![LogInfo { name: JOB_MANAGER_LOG.to_owned(), size: size as u64, mtime: millis(at) }] })
 }
 
 /// `GET /jobmanager/log`.
-pub(crate) async fn log(State(state): State<RestState>, Tenant(_): Tenant) -> Text {
+async fn log(State(state): State<RestState>, Tenant(_): Tenant) -> Text {
     Text::plain(state.options.process_log.newest(LOG_TAIL_BYTES_MAX))
 }
 
 /// `GET /jobmanager/logs/:name`.
-pub(crate) async fn log_file(
+async fn log_file(
     State(state): State<RestState>,
     Tenant(_): Tenant,
     Path(name): Path<String>,
@@ -101,17 +146,17 @@ fn check_log(name: &str, known: &str) -> Result<(), RestError> {
 }
 
 /// `GET /jobmanager/stdout`: empty, since a JobManager prints little more than its addresses.
-pub(crate) async fn stdout(Tenant(_): Tenant) -> Text {
+async fn stdout(Tenant(_): Tenant) -> Text {
     Text::plain(String::new())
 }
 
 /// `GET /jobmanager/thread-dump`.
-pub(crate) async fn thread_dump(Tenant(_): Tenant) -> Json<ThreadDump> {
+async fn thread_dump(Tenant(_): Tenant) -> Json<ThreadDump> {
     Json(ThreadDump { thread_infos: Vec::new() })
 }
 
 /// `GET /taskmanagers/:id/logs`.
-pub(crate) async fn task_manager_logs(
+async fn task_manager_logs(
     State(state): State<RestState>,
     Tenant(_): Tenant,
     Path(id): Path<String>,
@@ -125,7 +170,7 @@ pub(crate) async fn task_manager_logs(
 }
 
 /// `GET /taskmanagers/:id/log`.
-pub(crate) async fn task_manager_log(
+async fn task_manager_log(
     State(state): State<RestState>,
     Tenant(_): Tenant,
     Path(id): Path<String>,
@@ -134,7 +179,7 @@ pub(crate) async fn task_manager_log(
 }
 
 /// `GET /taskmanagers/:id/logs/:name`.
-pub(crate) async fn task_manager_log_file(
+async fn task_manager_log_file(
     state: State<RestState>,
     tenant: Tenant,
     Path((id, name)): Path<(String, String)>,
@@ -144,7 +189,7 @@ pub(crate) async fn task_manager_log_file(
 }
 
 /// `GET /taskmanagers/:id/stdout`: empty, since the output of `print` sinks is in the logs of their tasks.
-pub(crate) async fn task_manager_stdout(
+async fn task_manager_stdout(
     State(state): State<RestState>,
     Tenant(_): Tenant,
     Path(id): Path<String>,
@@ -154,7 +199,7 @@ pub(crate) async fn task_manager_stdout(
 }
 
 /// `GET /taskmanagers/:id/thread-dump`.
-pub(crate) async fn task_manager_thread_dump(
+async fn task_manager_thread_dump(
     State(state): State<RestState>,
     Tenant(_): Tenant,
     Path(id): Path<String>,
@@ -164,6 +209,6 @@ pub(crate) async fn task_manager_thread_dump(
 }
 
 /// `GET /datasets`.
-pub(crate) async fn data_sets(Tenant(_): Tenant) -> Json<DataSets> {
+async fn data_sets(Tenant(_): Tenant) -> Json<DataSets> {
     Json(DataSets { data_sets: Vec::new() })
 }

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use aide::axum::ApiRouter;
 use axum::extract::State;
 use millrace_jobmanager::JobInfo;
 use millrace_types::TaskManagerId;
@@ -18,8 +19,9 @@ use crate::answer::Text;
 use crate::metrics::task::meaning;
 use crate::metrics::value::{Metrics, of_process};
 use crate::metrics::{Tasks, metrics_of_job};
+use crate::openapi::get;
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{Tenant, VIEWER};
 use crate::usage;
 use millrace_jobmanager::now;
 
@@ -28,6 +30,10 @@ const SERIES_MAX: usize = 200_000;
 
 /// The version of the text format.
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new().api_route("/metrics", get(VIEWER, exposition, "Get all metrics in Prometheus format"))
+}
 
 /// Replaces characters that are invalid in names and label values by `_`.
 fn filtered(text: &str) -> String {
@@ -122,7 +128,7 @@ fn host_of(address: &str) -> &str {
 }
 
 /// `GET /metrics`.
-pub(crate) async fn exposition(State(state): State<RestState>, Tenant(tenant): Tenant) -> Text {
+async fn exposition(State(state): State<RestState>, Tenant(tenant): Tenant) -> Text {
     let figures = state.dispatcher.cluster_figures().await;
     let now = now();
     let mut exposition = Exposition::new(SERIES_MAX);

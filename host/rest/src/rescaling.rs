@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_job_core::{Figures, RESCALES_MAX, Rescale, RescaleEnd, RescaleHistory};
 use millrace_jobmanager::{JobInfo, TenantDispatcher};
@@ -18,9 +19,31 @@ use crate::body::Body;
 use crate::checkpoints::spread;
 use crate::error::RestError;
 use crate::jobs::job_of;
+use crate::openapi::{get, put};
 use crate::path::{Path, path_parameter};
 use crate::rescale_figures::{details, number_of, terminal_state};
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{OPERATOR, Tenant, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route(
+            "/jobs/{jobid}/resource-requirements",
+            get(VIEWER, requirements, "Get the requested parallelism of a job"),
+        )
+        .api_route(
+            "/jobs/{jobid}/resource-requirements",
+            put(OPERATOR, require, "Change the requested parallelism of a job"),
+        )
+        .api_route("/jobs/{jobid}/rescales/config", get(VIEWER, config, "Get the settings for rescaling a job"))
+        .api_route(
+            "/jobs/{jobid}/rescales/overview",
+            get(VIEWER, overview, "Get the number of rescales of a job, and the latest ones"),
+        )
+        .api_route("/jobs/{jobid}/rescales/history", get(VIEWER, history, "List the rescales of a job"))
+        .api_route("/jobs/{jobid}/rescales/summary", get(VIEWER, summary, "Get a summary of a job's rescales"))
+        .api_route("/jobs/{jobid}/rescales/details/{rescaleuuid}", get(VIEWER, one, "Get a rescale"))
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -28,7 +51,7 @@ type Answer<T> = Result<Json<T>, RestError>;
 const CHECKPOINTS_AWAITED: u64 = 3;
 
 /// `GET /jobs/:id/resource-requirements`.
-pub(crate) async fn requirements(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<ResourceRequirements> {
+async fn requirements(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<ResourceRequirements> {
     let job = job_of(&tenant, &id)?;
     tenant.adaptive_options(&job)?;
     let view = &job.view;
@@ -46,7 +69,7 @@ pub(crate) async fn requirements(Tenant(tenant): Tenant, Path(id): Path<String>)
 }
 
 /// `PUT /jobs/:id/resource-requirements`.
-pub(crate) async fn require(
+async fn require(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Body(stated): Body<ResourceRequirements>,
@@ -73,7 +96,7 @@ fn adaptive_job(tenant: &TenantDispatcher, id: &str) -> Result<JobInfo, RestErro
 }
 
 /// `GET /jobs/:id/rescales/config`.
-pub(crate) async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<RescaleConfig> {
+async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<RescaleConfig> {
     let job = adaptive_job(&tenant, &id)?;
     let options = tenant.adaptive_options(&job)?;
     let interval_ms = job.view.checkpoints.options.interval_ms.unwrap_or(0);
@@ -103,7 +126,7 @@ fn counts(history: &RescaleHistory) -> RescaleCounts {
 }
 
 /// `GET /jobs/:id/rescales/overview`.
-pub(crate) async fn overview(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<RescalesOverview> {
+async fn overview(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<RescalesOverview> {
     let job = adaptive_job(&tenant, &id)?;
     let history = &job.view.rescales;
     let latest = |wanted: &str| {
@@ -116,13 +139,13 @@ pub(crate) async fn overview(Tenant(tenant): Tenant, Path(id): Path<String>) -> 
 }
 
 /// `GET /jobs/:id/rescales/history`.
-pub(crate) async fn history(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Vec<RescaleDetails>> {
+async fn history(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Vec<RescaleDetails>> {
     let job = adaptive_job(&tenant, &id)?;
     Ok(Json(job.view.rescales.entries.iter().map(|rescale| details(&job, rescale, false)).collect()))
 }
 
 /// `GET /jobs/:id/rescales/details/:rescale`.
-pub(crate) async fn one(Tenant(tenant): Tenant, Path((id, rescale)): Path<(String, String)>) -> Answer<RescaleDetails> {
+async fn one(Tenant(tenant): Tenant, Path((id, rescale)): Path<(String, String)>) -> Answer<RescaleDetails> {
     let job = adaptive_job(&tenant, &id)?;
     let number = number_of(&job, &rescale)?;
     let found = number.and_then(|number| job.view.rescales.rescale(number));
@@ -132,7 +155,7 @@ pub(crate) async fn one(Tenant(tenant): Tenant, Path((id, rescale)): Path<(Strin
 }
 
 /// `GET /jobs/:id/rescales/summary`.
-pub(crate) async fn summary(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<RescalesSummary> {
+async fn summary(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<RescalesSummary> {
     let job = adaptive_job(&tenant, &id)?;
     let history = &job.view.rescales;
     let durations = |wanted: fn(RescaleEnd) -> bool| -> Spread {

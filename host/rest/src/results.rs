@@ -1,5 +1,6 @@
 //! `/jobs/:id/results` and `/jobs/:id/log`: Millrace extensions.
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_rest_api::{CollectedResults, JobLog};
 use millrace_types::{JobId, VertexId};
@@ -7,8 +8,16 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::error::RestError;
+use crate::openapi::get;
 use crate::path::{Path, Query, path_parameter, query_parameter};
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{Tenant, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/jobs/{jobid}/results", get(VIEWER, results, "Get the rows of a job's `collect` sink"))
+        .api_route("/jobs/{jobid}/log", get(VIEWER, log, "Get the log of a job's tasks"))
+}
 
 /// Query parameters for results.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -23,7 +32,7 @@ pub(crate) struct ResultsQuery {
 }
 
 /// `GET /jobs/:id/results?from=N&wait-ms=M`.
-pub(crate) async fn results(
+async fn results(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Query(query): Query<ResultsQuery>,
@@ -50,7 +59,7 @@ pub(crate) struct LogQuery {
 }
 
 /// `GET /jobs/:id/log?vertex=V&subtask=N`.
-pub(crate) async fn log(
+async fn log(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Query(query): Query<LogQuery>,

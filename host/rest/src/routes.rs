@@ -1,6 +1,7 @@
 //! All paths, with and without the version prefix.
-
-mod table;
+//!
+//! Each module of handlers lists its own routes: the path, the role that it requires, and a short summary. The types of
+//! a handler describe its input and output.
 
 use aide::axum::ApiRouter;
 use axum::Router;
@@ -15,6 +16,10 @@ use crate::error::RestError;
 use crate::options::RestOptions;
 use crate::state::RestState;
 use crate::tenant::authenticate;
+use crate::{
+    access, accumulators, applications, backpressure, bundles, checkpoints, cluster, events, flame_graphs, formalities,
+    group, jobs, metrics, peek, processes, prometheus, rescaling, results, savepoints, upgrades, usage, vertices,
+};
 
 /// How many times the maximum size of an upload is read before the connection is closed.
 const UPLOAD_DRAINED_FACTOR: usize = 8;
@@ -39,9 +44,28 @@ pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
     // Far above the maximum size of uploads: the handler itself refuses uploads that are too large, and stores nothing
     // of them.
     let upload_bytes_max = usize::try_from(options.upload_bytes_max).unwrap_or(usize::MAX);
-    let code = table::code(upload_bytes_max.saturating_mul(UPLOAD_DRAINED_FACTOR));
+    let code = bundles::routes(upload_bytes_max.saturating_mul(UPLOAD_DRAINED_FACTOR)).merge(upgrades::routes());
     let code = if options.submissions { code } else { code.layer(from_fn(no_submissions)) };
-    code.merge(table::others())
+    code.merge(cluster::routes())
+        .merge(events::routes())
+        .merge(group::routes())
+        .merge(processes::routes())
+        .merge(prometheus::routes())
+        .merge(access::routes())
+        .merge(usage::routes())
+        .merge(metrics::routes())
+        .merge(jobs::routes())
+        .merge(results::routes())
+        .merge(accumulators::routes())
+        .merge(rescaling::routes())
+        .merge(savepoints::routes())
+        .merge(checkpoints::routes())
+        .merge(vertices::routes())
+        .merge(peek::routes())
+        .merge(backpressure::routes())
+        .merge(flame_graphs::routes())
+        .merge(applications::routes())
+        .merge(formalities::routes())
 }
 
 /// Refuses changes of code: a process that runs a single application accepts no other one, and no new code for it.

@@ -1,6 +1,7 @@
 //! `/jobs/:id/savepoints`, `/jobs/:id/stop`, requested checkpoints and `/savepoint-disposal`: each starts an operation
 //! and returns an id to query its result with.
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_job_core::StopMode;
 use millrace_jobmanager::{Outcome, SavepointRequest};
@@ -13,14 +14,33 @@ use millrace_types::{Failure, JobId, TriggerId};
 use crate::answer::Accepted;
 use crate::body::Body;
 use crate::error::RestError;
+use crate::openapi::{get, post};
 use crate::path::{Path, path_parameter};
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{OPERATOR, Tenant, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/jobs/{jobid}/savepoints", post(OPERATOR, trigger, "Start a savepoint"))
+        .api_route("/jobs/{jobid}/savepoints/{triggerid}", get(VIEWER, outcome, "Get the status of a savepoint"))
+        .api_route("/jobs/{jobid}/stop", post(OPERATOR, stop, "Stop a job with a savepoint"))
+        .api_route("/jobs/{jobid}/checkpoints", post(OPERATOR, trigger_checkpoint, "Start a checkpoint"))
+        .api_route(
+            "/jobs/{jobid}/checkpoints/{triggerid}",
+            get(VIEWER, checkpoint_outcome, "Get the status of a requested checkpoint"),
+        )
+        .api_route("/savepoint-disposal", post(OPERATOR, dispose, "Start to delete a savepoint"))
+        .api_route(
+            "/savepoint-disposal/{triggerid}",
+            get(VIEWER, disposal_outcome, "Get the status of the deletion of a savepoint"),
+        )
+}
 
 pub(crate) type Answer<T> = Result<Json<T>, RestError>;
 pub(crate) type Triggered = Result<Accepted<TriggerResponse>, RestError>;
 
 /// `POST /jobs/:id/savepoints`.
-pub(crate) async fn trigger(
+async fn trigger(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Body(request): Body<SavepointTriggerRequest>,
@@ -36,11 +56,7 @@ pub(crate) async fn trigger(
 }
 
 /// `POST /jobs/:id/stop`.
-pub(crate) async fn stop(
-    Tenant(tenant): Tenant,
-    Path(id): Path<String>,
-    Body(request): Body<StopRequest>,
-) -> Triggered {
+async fn stop(Tenant(tenant): Tenant, Path(id): Path<String>, Body(request): Body<StopRequest>) -> Triggered {
     let job: JobId = path_parameter("jobid", &id)?;
     check_format(request.format_type.as_deref())?;
     let stop = Some(StopMode { drain: request.drain.unwrap_or(false) });
@@ -50,7 +66,7 @@ pub(crate) async fn stop(
 }
 
 /// `GET /jobs/:id/savepoints/:trigger`.
-pub(crate) async fn outcome(
+async fn outcome(
     Tenant(tenant): Tenant,
     Path((id, trigger)): Path<(String, String)>,
 ) -> Answer<OperationStatus<SavepointOutcome>> {
@@ -64,7 +80,7 @@ pub(crate) async fn outcome(
 }
 
 /// `POST /jobs/:id/checkpoints`.
-pub(crate) async fn trigger_checkpoint(
+async fn trigger_checkpoint(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
     Body(request): Body<CheckpointTriggerRequest>,
@@ -76,7 +92,7 @@ pub(crate) async fn trigger_checkpoint(
 }
 
 /// `GET /jobs/:id/checkpoints/:trigger`.
-pub(crate) async fn checkpoint_outcome(
+async fn checkpoint_outcome(
     Tenant(tenant): Tenant,
     Path((id, trigger)): Path<(String, String)>,
 ) -> Answer<OperationStatus<CheckpointOutcome>> {
@@ -90,13 +106,13 @@ pub(crate) async fn checkpoint_outcome(
 }
 
 /// `POST /savepoint-disposal`. Flink answers with 200 here, unlike for the other operations.
-pub(crate) async fn dispose(Tenant(tenant): Tenant, Body(request): Body<DisposalRequest>) -> Answer<TriggerResponse> {
+async fn dispose(Tenant(tenant): Tenant, Body(request): Body<DisposalRequest>) -> Answer<TriggerResponse> {
     let trigger = tenant.dispose(request.savepoint_path)?;
     Ok(Json(TriggerResponse { request_id: trigger.to_string() }))
 }
 
 /// `GET /savepoint-disposal/:trigger`.
-pub(crate) async fn disposal_outcome(
+async fn disposal_outcome(
     Tenant(tenant): Tenant,
     Path(trigger): Path<String>,
 ) -> Answer<OperationStatus<DisposalOutcome>> {

@@ -1,5 +1,6 @@
 //! `/jobs/:id/upgrade`: new code for a running job. A Millrace extension, with operations like those of savepoints.
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_jobmanager::{Outcome, UpgradeRequest as Request};
 use millrace_rest_api::{OperationStatus, UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
@@ -7,16 +8,20 @@ use millrace_types::{JobId, TriggerId};
 
 use crate::body::Body;
 use crate::bundles::bundle_id;
+use crate::openapi::{get, post};
 use crate::path::{Path, path_parameter};
 use crate::savepoints::{Answer, Triggered, accepted, cause_of, trigger_of};
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{DEVELOPER, Tenant, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/jobs/{jobid}/upgrade", post(DEVELOPER, trigger, "Start to replace the code of a running job"))
+        .api_route("/jobs/{jobid}/upgrade/{triggerid}", get(VIEWER, outcome, "Get the status of an upgrade"))
+}
 
 /// `POST /jobs/:id/upgrade`.
-pub(crate) async fn trigger(
-    Tenant(tenant): Tenant,
-    Path(id): Path<String>,
-    Body(request): Body<UpgradeRequest>,
-) -> Triggered {
+async fn trigger(Tenant(tenant): Tenant, Path(id): Path<String>, Body(request): Body<UpgradeRequest>) -> Triggered {
     let job: JobId = path_parameter("jobid", &id)?;
     let request = Request {
         bundle: bundle_id(&request.jar_id)?,
@@ -32,7 +37,7 @@ pub(crate) async fn trigger(
 }
 
 /// `GET /jobs/:id/upgrade/:trigger`.
-pub(crate) async fn outcome(
+async fn outcome(
     Tenant(tenant): Tenant,
     Path((id, trigger)): Path<(String, String)>,
 ) -> Answer<OperationStatus<UpgradeOutcome>> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_rest_api::{JobUsage, MonthUsage, TenantUsage, UsedAmounts};
@@ -9,12 +10,18 @@ use millrace_types::{Role, TenantId, Usage};
 
 use crate::error::RestError;
 use crate::metrics::value::{Metrics, Value};
+use crate::openapi::get;
 use crate::path::Path;
 use crate::state::RestState;
-use crate::tenant::Caller;
+use crate::tenant::{Caller, VIEWER};
 
 /// KiB-milliseconds in a GiB-hour.
 const KIB_MS_PER_GIB_HOUR: f64 = 1_048_576.0 * 3_600_000.0;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/tenants/{tenant}/usage", get(VIEWER, usage, "Get a tenant's usage by month and by job"))
+}
 
 /// Converts usage for display. The precision of `f64` is sufficient for invoices.
 fn amounts(used: Usage) -> UsedAmounts {
@@ -44,7 +51,7 @@ pub(crate) fn metrics(usage: &millrace_metadata_core::TenantUsage) -> Metrics {
 }
 
 /// `GET /tenants/:tenant/usage`. Callers can see the usage of their own tenant, and admins that of every tenant.
-pub(crate) async fn usage(
+async fn usage(
     State(state): State<RestState>,
     Caller(principal): Caller,
     Path(name): Path<String>,

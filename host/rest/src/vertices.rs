@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_graph::JobVertex;
 use millrace_job_core::{SubtaskView, VertexView};
@@ -15,9 +16,36 @@ use millrace_types::{ExecutionState, TaskManagerId, Timestamp, VertexId};
 use crate::error::RestError;
 use crate::figures::{aggregated, duration, endpoint, io_figures, is_complete, millis, time_or_minus_one};
 use crate::jobs::job_of;
+use crate::openapi::get;
 use crate::path::{Path, path_parameter};
-use crate::tenant::Tenant;
+use crate::state::RestState;
+use crate::tenant::{Tenant, VIEWER};
 use millrace_jobmanager::now;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/jobs/{jobid}/vertices/{vertexid}", get(VIEWER, details, "Get a vertex and its subtasks"))
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/subtasktimes",
+            get(VIEWER, subtask_times, "Get the times at which subtasks changed their states"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/taskmanagers",
+            get(VIEWER, task_managers, "List the subtasks of a vertex by TaskManager"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/subtasks/{subtaskindex}",
+            get(VIEWER, subtask, "Get the current attempt of a subtask"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/subtasks/{subtaskindex}/attempts",
+            get(VIEWER, attempts, "List the recorded attempts of a subtask"),
+        )
+        .api_route(
+            "/jobs/{jobid}/vertices/{vertexid}/subtasks/{subtaskindex}/attempts/{attempt}",
+            get(VIEWER, attempt, "Get an attempt of a subtask"),
+        )
+}
 
 type Answer<T> = Result<Json<T>, RestError>;
 
@@ -30,10 +58,7 @@ fn vertex_of<'a>(job: &'a JobInfo, id: &str) -> Result<(&'a JobVertex, &'a Verte
 }
 
 /// `GET /jobs/:id/vertices/:vertex`.
-pub(crate) async fn details(
-    Tenant(tenant): Tenant,
-    Path((id, vertex)): Path<(String, String)>,
-) -> Answer<VertexDetails> {
+async fn details(Tenant(tenant): Tenant, Path((id, vertex)): Path<(String, String)>) -> Answer<VertexDetails> {
     let job = job_of(&tenant, &id)?;
     let (vertex, tasks) = vertex_of(&job, &vertex)?;
     let now = now();
@@ -71,7 +96,7 @@ fn subtask_details(subtask: &SubtaskView, index: u32, now: Timestamp) -> Subtask
 }
 
 /// `GET /jobs/:id/vertices/:vertex/subtasks/:index`.
-pub(crate) async fn subtask(
+async fn subtask(
     Tenant(tenant): Tenant,
     Path((id, vertex, index)): Path<(String, String, String)>,
 ) -> Answer<SubtaskDetails> {
@@ -89,7 +114,7 @@ fn subtask_of<'a>(tasks: &'a VertexView, index: &str) -> Result<(u32, &'a Subtas
 }
 
 /// `GET /jobs/:id/vertices/:vertex/subtasks/:index/attempts/:attempt`.
-pub(crate) async fn attempt(
+async fn attempt(
     Tenant(tenant): Tenant,
     Path((id, vertex, index, attempt)): Path<(String, String, String, String)>,
 ) -> Answer<SubtaskDetails> {
@@ -107,7 +132,7 @@ pub(crate) async fn attempt(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/subtasks/:index/attempts`.
-pub(crate) async fn attempts(
+async fn attempts(
     Tenant(tenant): Tenant,
     Path((id, vertex, index)): Path<(String, String, String)>,
 ) -> Answer<SubtaskAttempts> {
@@ -120,7 +145,7 @@ pub(crate) async fn attempts(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/subtasktimes`.
-pub(crate) async fn subtask_times(
+async fn subtask_times(
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
 ) -> Answer<VertexSubtaskTimes> {
@@ -142,7 +167,7 @@ pub(crate) async fn subtask_times(
 }
 
 /// `GET /jobs/:id/vertices/:vertex/taskmanagers`.
-pub(crate) async fn task_managers(
+async fn task_managers(
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
 ) -> Answer<VertexTaskManagers> {
