@@ -9,7 +9,9 @@ use millrace_protocol::CheckpointSettings;
 use millrace_resource_core::ResourceOptions;
 use millrace_storage::{BundleLimits, S3Roots, StorageAccess, StorageLocation};
 use millrace_tls::PeerTls;
-use millrace_types::{AUTO_WATERMARK_INTERVAL_MS, BUFFER_TIMEOUT_MS, CrashPoints, SandboxLimits, StateBackendKind};
+use millrace_types::{
+    AUTO_WATERMARK_INTERVAL_MS, BUFFER_TIMEOUT_MS, CrashPoints, SandboxLimits, Setter, Setting, StateBackendKind,
+};
 
 use crate::admin_token::AdminToken;
 use crate::monitoring::flame_graphs::FlameOptions;
@@ -80,6 +82,126 @@ pub struct JobManagerOptions {
     pub results_bytes_max: usize,
     /// Where the process has to die, for tests of recovery.
     pub crash_points: CrashPoints,
+}
+
+impl JobManagerOptions {
+    /// The options of a process that set one field each.
+    pub const SETTINGS: &[Setting<Self>] = &[
+        Setting {
+            key: "rest.flamegraph.enabled",
+            default: "true",
+            description: "enables flame graphs, which are sampled on request",
+            setter: Setter::Flag(|options, flag| options.flame_graphs.enabled = flag.unwrap_or_default()),
+        },
+        Setting {
+            key: "rest.flamegraph.num-samples",
+            default: "100",
+            description: "samples of each task in a flame graph, at most 1000",
+            setter: Setter::Count(|options, count| options.flame_graphs.samples = count),
+        },
+        Setting {
+            key: "rest.flamegraph.delay-between-samples",
+            default: "50 ms",
+            description: "time between two samples, at most 1 s",
+            setter: Setter::Duration(|options, ms| options.flame_graphs.delay_ms = ms),
+        },
+        Setting {
+            key: "rest.flamegraph.refresh-interval",
+            default: "1 min",
+            description: "age at which a flame graph is sampled again",
+            setter: Setter::Duration(|options, ms| options.flame_graphs.refresh_ms = ms),
+        },
+        Setting {
+            key: "rest.flamegraph.cleanup-interval",
+            default: "10 min",
+            description: "how long an unused flame graph is kept",
+            setter: Setter::Duration(|options, ms| options.flame_graphs.cleanup_ms = ms),
+        },
+        Setting {
+            key: "rest.flamegraph.stack-depth",
+            default: "100",
+            description: "maximum depth of a stack, counted from its innermost function, at most 128",
+            setter: Setter::Count(|options, count| options.flame_graphs.depth_max = count),
+        },
+        Setting {
+            key: "traces.reporter.otel.exporter.endpoint",
+            default: "",
+            description: "collector for traces of jobs, by OTLP over HTTP: http://HOST:4318; no traces unless set",
+            setter: Setter::Url(|options, url| options.traces.endpoint = url),
+        },
+        Setting {
+            key: "traces.reporter.otel.exporter.timeout",
+            default: "10 s",
+            description: "time limit for a request to the collector of traces",
+            setter: Setter::Duration(|options, ms| options.traces.timeout_ms = ms),
+        },
+        Setting {
+            key: "traces.reporter.otel.service.name",
+            default: "millrace",
+            description: "service name in traces",
+            setter: Setter::Text(|options, text| options.traces.service_name = text),
+        },
+        Setting {
+            key: "jobstore.max-capacity",
+            default: "1000",
+            description: "maximum number of ended jobs kept for each tenant",
+            setter: Setter::Count(|options, count| options.retention.capacity_per_tenant = count),
+        },
+        Setting {
+            key: "jobstore.expiration-time",
+            default: "1 h",
+            description: "how long ended jobs are kept; a bare number is seconds",
+            setter: Setter::Seconds(|options, ms| options.retention.expiration_ms = ms),
+        },
+        Setting {
+            key: "execution.buffer-timeout.interval",
+            default: "5 ms",
+            description: "how long a partly filled batch waits for more rows",
+            setter: Setter::Duration(|options, ms| options.buffer_timeout_ms = ms),
+        },
+        Setting {
+            key: "pipeline.auto-watermark-interval",
+            default: "200 ms",
+            description: "interval of time-dependent watermarks; 0: none",
+            setter: Setter::Duration(|options, ms| options.auto_watermark_interval_ms = ms),
+        },
+        Setting {
+            key: "execution.state-recovery.from-local",
+            default: "false",
+            description: "whether restarted tasks restore their state from copies on the same machine",
+            setter: Setter::Flag(|options, flag| options.from_local = flag.unwrap_or_default()),
+        },
+        Setting {
+            key: "execution.checkpointing.local-backup.enabled",
+            default: "",
+            description: "whether these copies are written; as execution.state-recovery.from-local unless set",
+            setter: Setter::Flag(|options, flag| options.local_backup = flag),
+        },
+        Setting {
+            key: "taskmanager.sandbox.memory",
+            default: "256 mb",
+            description: "linear memory of one instance, unless its manifest states less",
+            setter: Setter::Memory(|options, bytes| options.sandbox_limits.memory_bytes_max = bytes),
+        },
+        Setting {
+            key: "taskmanager.sandbox.call-deadline",
+            default: "10 s",
+            description: "time limit for one call into a guest",
+            setter: Setter::Duration(|options, ms| options.sandbox_limits.call_deadline_ms = ms),
+        },
+        Setting {
+            key: "taskmanager.sandbox.output-per-call",
+            default: "256 mb",
+            description: "maximum output of one call into a guest",
+            setter: Setter::Memory(|options, bytes| options.sandbox_limits.output_bytes_per_call_max = bytes),
+        },
+        Setting {
+            key: "taskmanager.sandbox.log-lines-per-second",
+            default: "1000",
+            description: "log lines per second and instance; more are dropped and counted",
+            setter: Setter::Count(|options, count| options.sandbox_limits.log_lines_per_second_max = count),
+        },
+    ];
 }
 
 impl Default for JobManagerOptions {

@@ -15,13 +15,13 @@ mod tls;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use millrace_jobmanager::{
     CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions, SCHEDULER_OPTIONS, SchedulerOptions,
     WorkerOptions, inline_bytes, state_backend,
 };
 use millrace_storage::parse_toml;
-use millrace_types::{parse_bytes, parse_duration_ms, parse_seconds_ms, suggestion};
+use millrace_types::{Setter, Setting, parse_bytes, parse_duration_ms, parse_seconds_ms, suggestion};
 
 pub(crate) use lists::{origins, parse_definitions, split_roots};
 pub(crate) use native::{DRIVER, PROCESS_DIR, PROCESS_DRIVER, PROCESS_ENDS, REPLACES};
@@ -123,6 +123,30 @@ impl Configuration {
     /// Returns an option that is an amount of memory, in bytes.
     pub(crate) fn bytes(&self, key: &'static str) -> Result<u64> {
         parse_bytes(self.text(key)).with_context(|| key.to_owned())
+    }
+
+    /// Returns an option that is a URL, if it is set.
+    pub(crate) fn url(&self, key: &'static str) -> Result<Option<String>> {
+        let url = Some(self.text(key)).filter(|text| !text.is_empty());
+        let is_valid = url.is_none_or(|url| url.starts_with("http://") || url.starts_with("https://"));
+        ensure!(is_valid, "{key} has to begin with http:// or https://");
+        Ok(url.map(str::to_owned))
+    }
+
+    /// Stores the values of these options, or their defaults.
+    pub(crate) fn apply<T>(&self, settings: &[Setting<T>], options: &mut T) -> Result<()> {
+        for Setting { key, setter, .. } in settings {
+            match setter {
+                Setter::Flag(set) => set(options, self.flag(key)?),
+                Setter::Count(set) => set(options, self.count(key)?),
+                Setter::Memory(set) => set(options, self.bytes(key)?),
+                Setter::Duration(set) => set(options, self.duration_ms(key)?),
+                Setter::Seconds(set) => set(options, self.seconds_ms(key)?),
+                Setter::Text(set) => set(options, self.text(key).to_owned()),
+                Setter::Url(set) => set(options, self.url(key)?),
+            }
+        }
+        Ok(())
     }
 
     /// Returns the options of the restart strategies, after checking that they are consistent.

@@ -9,7 +9,9 @@ use millrace_state::StateLimits;
 use millrace_storage::{LocalCopies, StorageAccess};
 use millrace_task_core::TimerLimits;
 use millrace_tls::PeerTls;
-use millrace_types::{CrashPoints, LogTail, TaskManagerId};
+use millrace_types::{
+    CrashPoints, LogTail, STATE_DISK_OPTION, STATE_HEAP_OPTION, Setter, Setting, TIMERS_OPTION, TaskManagerId,
+};
 
 /// The options of a TaskManager.
 #[derive(Debug, Clone)]
@@ -51,6 +53,34 @@ pub struct TaskManagerOptions {
 }
 
 impl TaskManagerOptions {
+    /// The options of a process that set one field each.
+    pub const SETTINGS: &[Setting<Self>] = &[
+        Setting {
+            key: STATE_HEAP_OPTION,
+            default: "2 gb",
+            description: "memory for a task's state with hashmap; with redb for its state without keys",
+            setter: Setter::Memory(|options, bytes| options.state_heap_bytes_max = bytes),
+        },
+        Setting {
+            key: "state.backend.redb.memory-per-task",
+            default: "64 mb",
+            description: "memory for a task's keyed state with redb",
+            setter: Setter::Memory(|options, bytes| options.state_memory_bytes = bytes),
+        },
+        Setting {
+            key: STATE_DISK_OPTION,
+            default: "256 gb",
+            description: "maximum size of a task's keyed state on disk",
+            setter: Setter::Memory(|options, bytes| options.state_disk_bytes_max = bytes),
+        },
+        Setting {
+            key: TIMERS_OPTION,
+            default: "1 gb",
+            description: "memory for a task's timers, which both backends keep in memory",
+            setter: Setter::Memory(|options, bytes| options.timer_bytes_max = bytes),
+        },
+    ];
+
     /// Returns the default options: one thread per core, and no access to folders or origins for native connectors.
     pub fn new(id: TaskManagerId, slots: u32, data_dir: PathBuf) -> Self {
         Self {

@@ -19,6 +19,7 @@ mod key_head;
 mod limits;
 mod log_tail;
 mod quantity;
+mod setting;
 mod status;
 mod suggestion;
 mod takeover;
@@ -50,6 +51,7 @@ pub use limits::{
 };
 pub use log_tail::{LOG_TAIL_BYTES_MAX, LogTail};
 pub use quantity::{QuantityError, format_bytes, parse_bytes, parse_duration_ms, parse_seconds_ms};
+pub use setting::{Setter, Setting};
 pub use status::{ExecutionState, JobStatus};
 pub use suggestion::suggestion;
 pub use takeover::{TAKEOVERS_MAX, Takeover};

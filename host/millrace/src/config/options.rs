@@ -1,9 +1,12 @@
 //! All options: their names, the kind of their values, and their defaults.
+//!
+//! An option that only sets a field of a JobManager or TaskManager is declared beside that field, as a [`Setting`].
 
 use std::sync::LazyLock;
 
-use millrace_jobmanager::{CHECKPOINT_OPTIONS, NamedOption, RESTART_OPTIONS, SCHEDULER_OPTIONS};
-use millrace_types::{STATE_DISK_OPTION, STATE_HEAP_OPTION, TIMERS_OPTION};
+use millrace_jobmanager::{CHECKPOINT_OPTIONS, JobManagerOptions, NamedOption, RESTART_OPTIONS, SCHEDULER_OPTIONS};
+use millrace_taskmanager::TaskManagerOptions;
+use millrace_types::{Setter, Setting};
 
 use super::{native, sandbox, security, tls};
 
@@ -73,12 +76,8 @@ pub(crate) const SKIPPED_ENTRIES: &str = millrace_metadata::SKIPPED_ENTRIES_OPTI
 pub(crate) const HA_STORAGE_DIR: &str = "high-availability.storageDir";
 pub(crate) const SLOTS: &str = "taskmanager.numberOfTaskSlots";
 pub(crate) const PARALLELISM: &str = "parallelism.default";
-pub(crate) const BUFFER_TIMEOUT: &str = "execution.buffer-timeout.interval";
-pub(crate) const WATERMARK_INTERVAL: &str = "pipeline.auto-watermark-interval";
 pub(crate) const HEARTBEAT_INTERVAL: &str = "heartbeat.interval";
 pub(crate) const HEARTBEAT_TIMEOUT: &str = "heartbeat.timeout";
-pub(crate) const JOBSTORE_CAPACITY: &str = "jobstore.max-capacity";
-pub(crate) const JOBSTORE_EXPIRATION: &str = "jobstore.expiration-time";
 pub(crate) const NETWORK_MEMORY: &str = "taskmanager.memory.network.max";
 pub(crate) const DATA_DIR: &str = "data.dir";
 pub(crate) const FILE_ROOTS: &str = "file.roots";
@@ -87,19 +86,6 @@ pub(crate) const KAFKA_BROKERS: &str = "kafka.allowed-brokers";
 pub(crate) const SECRETS_DIR: &str = "secrets.dir";
 pub(crate) const REST_ORIGINS: &str = "rest.allowed-origins";
 pub(crate) const BUNDLE_MAX: &str = "rest.upload.size-max";
-pub(crate) const FLAME_ENABLED: &str = "rest.flamegraph.enabled";
-pub(crate) const FLAME_SAMPLES: &str = "rest.flamegraph.num-samples";
-pub(crate) const FLAME_DELAY: &str = "rest.flamegraph.delay-between-samples";
-pub(crate) const FLAME_REFRESH: &str = "rest.flamegraph.refresh-interval";
-pub(crate) const FLAME_CLEANUP: &str = "rest.flamegraph.cleanup-interval";
-pub(crate) const FLAME_DEPTH: &str = "rest.flamegraph.stack-depth";
-pub(crate) const TRACES_ENDPOINT: &str = "traces.reporter.otel.exporter.endpoint";
-pub(crate) const TRACES_TIMEOUT: &str = "traces.reporter.otel.exporter.timeout";
-pub(crate) const TRACES_SERVICE: &str = "traces.reporter.otel.service.name";
-pub(crate) const SANDBOX_MEMORY: &str = "taskmanager.sandbox.memory";
-pub(crate) const SANDBOX_DEADLINE: &str = "taskmanager.sandbox.call-deadline";
-pub(crate) const SANDBOX_OUTPUT: &str = "taskmanager.sandbox.output-per-call";
-pub(crate) const SANDBOX_LOG_RATE: &str = "taskmanager.sandbox.log-lines-per-second";
 
 pub(crate) const CHECKPOINT_DIR: &str = "execution.checkpointing.dir";
 pub(crate) const SAVEPOINT_DIR: &str = "execution.checkpointing.savepoint-dir";
@@ -111,13 +97,10 @@ pub(crate) const S3_SECRET_KEY: &str = "s3.secret-key";
 pub(crate) const S3_PATH_STYLE: &str = "s3.path.style.access";
 pub(crate) const S3_RETRY_TIMEOUT: &str = "s3.retry-timeout";
 pub(crate) const STATE_BACKEND: &str = "state.backend.type";
-pub(crate) const LOCAL_BACKUP: &str = "execution.checkpointing.local-backup.enabled";
 pub(crate) const LOCAL_DIRS: &str = "execution.checkpointing.local-backup.dirs";
 pub(crate) const LOCAL_MAX: &str = "execution.checkpointing.local-backup.size-max";
-pub(crate) const FROM_LOCAL: &str = "execution.state-recovery.from-local";
-pub(crate) const STATE_MEMORY: &str = "state.backend.redb.memory-per-task";
 
-const REST_OPTIONS: [OptionSpec; 3] = [
+const REST_OPTIONS: &[OptionSpec] = &[
     option(REST_ADDRESS, Kind::Text, "127.0.0.1", "address of the REST API"),
     option(REST_PORT, Kind::Count, "8081", "port of the REST API; 0 selects a free one"),
     option(
@@ -128,27 +111,8 @@ const REST_OPTIONS: [OptionSpec; 3] = [
     ),
 ];
 
-const PROCESS_OPTIONS: [OptionSpec; 28] = [
+const PROCESS_OPTIONS: &[OptionSpec] = &[
     option(BUNDLE_MAX, Kind::Memory, "128 mb", "maximum size of an uploaded bundle"),
-    option(FLAME_ENABLED, Kind::Flag, "true", "enables flame graphs, which are sampled on request"),
-    option(FLAME_SAMPLES, Kind::Count, "100", "samples of each task in a flame graph, at most 1000"),
-    option(FLAME_DELAY, Kind::Duration, "50 ms", "time between two samples, at most 1 s"),
-    option(FLAME_REFRESH, Kind::Duration, "1 min", "age at which a flame graph is sampled again"),
-    option(FLAME_CLEANUP, Kind::Duration, "10 min", "how long an unused flame graph is kept"),
-    option(
-        FLAME_DEPTH,
-        Kind::Count,
-        "100",
-        "maximum depth of a stack, counted from its innermost function, at most 128",
-    ),
-    option(
-        TRACES_ENDPOINT,
-        Kind::Text,
-        "",
-        "collector for traces of jobs, by OTLP over HTTP: http://HOST:4318; no traces unless set",
-    ),
-    option(TRACES_TIMEOUT, Kind::Duration, "10 s", "time limit for a request to the collector of traces"),
-    option(TRACES_SERVICE, Kind::Text, "millrace", "service name in traces"),
     option(DATA_DIR, Kind::Text, "millrace-data", "folder for bundles, jobs and logs"),
     option(
         FILE_ROOTS,
@@ -189,11 +153,9 @@ const PROCESS_OPTIONS: [OptionSpec; 28] = [
     option(ADOPTION_TIMEOUT, Kind::Duration, "3 s", "how long a new leader waits for running tasks to report"),
 ];
 
-const TASK_OPTIONS: [OptionSpec; 13] = [
+const TASK_OPTIONS: &[OptionSpec] = &[
     option(SLOTS, Kind::Count, "0", "slots of a TaskManager; 0: one for each processor core"),
     option(PARALLELISM, Kind::Count, "1", "parallelism of operators and runs that state none"),
-    option(BUFFER_TIMEOUT, Kind::Duration, "5 ms", "how long a partly filled batch waits for more rows"),
-    option(WATERMARK_INTERVAL, Kind::Duration, "200 ms", "interval of time-dependent watermarks; 0: none"),
     option(NETWORK_MEMORY, Kind::Memory, "64 mb", "memory for batches between tasks, per TaskManager"),
     option(HEARTBEAT_INTERVAL, Kind::Duration, "500 ms", "interval of a TaskManager's heartbeats"),
     option(
@@ -202,15 +164,9 @@ const TASK_OPTIONS: [OptionSpec; 13] = [
         "3 s",
         "time without heartbeats after which a TaskManager counts as lost",
     ),
-    option(JOBSTORE_CAPACITY, Kind::Count, "1000", "maximum number of ended jobs kept for each tenant"),
-    option(JOBSTORE_EXPIRATION, Kind::Seconds, "1 h", "how long ended jobs are kept; a bare number is seconds"),
-    option(SANDBOX_MEMORY, Kind::Memory, "256 mb", "linear memory of one instance, unless its manifest states less"),
-    option(SANDBOX_DEADLINE, Kind::Duration, "10 s", "time limit for one call into a guest"),
-    option(SANDBOX_OUTPUT, Kind::Memory, "256 mb", "maximum output of one call into a guest"),
-    option(SANDBOX_LOG_RATE, Kind::Count, "1000", "log lines per second and instance; more are dropped and counted"),
 ];
 
-const STATE_OPTIONS: [OptionSpec; 19] = [
+const STATE_OPTIONS: &[OptionSpec] = &[
     option(
         CHECKPOINT_DIR,
         Kind::Text,
@@ -244,18 +200,6 @@ const STATE_OPTIONS: [OptionSpec; 19] = [
     option(S3_RETRY_TIMEOUT, Kind::Duration, "60 s", "how long a request is retried while S3 is unavailable"),
     option(INLINE_MAX, Kind::Inline, "20 kb", "state up to this size is stored in the checkpoint's metadata file"),
     option(
-        FROM_LOCAL,
-        Kind::Flag,
-        "false",
-        "whether restarted tasks restore their state from copies on the same machine",
-    ),
-    option(
-        LOCAL_BACKUP,
-        Kind::Flag,
-        "",
-        "whether these copies are written; as execution.state-recovery.from-local unless set",
-    ),
-    option(
         LOCAL_DIRS,
         Kind::Text,
         "",
@@ -263,19 +207,22 @@ const STATE_OPTIONS: [OptionSpec; 19] = [
     ),
     option(LOCAL_MAX, Kind::Memory, "10 gb", "maximum size of these copies for each TaskManager"),
     option(STATE_BACKEND, Kind::Backend, "hashmap", "backend of keyed state: hashmap (memory) or redb (disk)"),
-    option(
-        STATE_HEAP_OPTION,
-        Kind::Memory,
-        "2 gb",
-        "memory for a task's state with hashmap; with redb for its state without keys",
-    ),
-    option(STATE_MEMORY, Kind::Memory, "64 mb", "memory for a task's keyed state with redb"),
-    option(STATE_DISK_OPTION, Kind::Memory, "256 gb", "maximum size of a task's keyed state on disk"),
-    option(TIMERS_OPTION, Kind::Memory, "1 gb", "memory for a task's timers, which both backends keep in memory"),
 ];
 
 fn listed(kind: Kind, options: &[NamedOption]) -> Vec<OptionSpec> {
     options.iter().map(|&NamedOption { key, default, description }| option(key, kind, default, description)).collect()
+}
+
+fn declared<T>(settings: &[Setting<T>]) -> Vec<OptionSpec> {
+    let kind = |setter: &Setter<T>| match setter {
+        Setter::Flag(_) => Kind::Flag,
+        Setter::Count(_) => Kind::Count,
+        Setter::Memory(_) => Kind::Memory,
+        Setter::Duration(_) => Kind::Duration,
+        Setter::Seconds(_) => Kind::Seconds,
+        Setter::Text(_) | Setter::Url(_) => Kind::Text,
+    };
+    settings.iter().map(|one| option(one.key, kind(&one.setter), one.default, one.description)).collect()
 }
 
 /// All options, in the order in which they are printed.
@@ -287,11 +234,13 @@ pub(crate) static OPTIONS: LazyLock<Vec<OptionSpec>> = LazyLock::new(|| {
         PROCESS_OPTIONS.to_vec(),
         native::OPTIONS.to_vec(),
         TASK_OPTIONS.to_vec(),
+        declared(JobManagerOptions::SETTINGS),
         sandbox::OPTIONS.to_vec(),
         listed(Kind::Restart, &RESTART_OPTIONS),
         listed(Kind::Scheduler, &SCHEDULER_OPTIONS),
         listed(Kind::Checkpoints, &CHECKPOINT_OPTIONS),
         STATE_OPTIONS.to_vec(),
+        declared(TaskManagerOptions::SETTINGS),
     ]
     .concat()
 });

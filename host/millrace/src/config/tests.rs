@@ -1,5 +1,7 @@
 //! Tests of the configuration.
 #![allow(clippy::unwrap_used, reason = "tests")]
+use millrace_jobmanager::JobManagerOptions;
+
 use super::*;
 
 #[test]
@@ -51,6 +53,22 @@ fn every_option_of_checkpoints_is_listed_and_read() {
     assert_eq!(load(&["execution.checkpointing.interval=2 s"]).unwrap().interval_ms, Some(2_000));
     assert!(load(&["execution.checkpointing.interval=soon"]).is_err());
     assert!(load(&["state.backend.type=tape"]).is_err());
+}
+
+#[test]
+fn declared_options_reach_their_fields_in_their_units() {
+    let load = |define: &str| {
+        let mut options = JobManagerOptions::default();
+        Configuration::load(None, &[define.to_owned()])?.apply(JobManagerOptions::SETTINGS, &mut options)?;
+        anyhow::Ok(options)
+    };
+    let retention = load("jobstore.expiration-time=7").unwrap().retention;
+    assert_eq!((retention.expiration_ms, retention.capacity_per_tenant), (7_000, 1_000));
+    assert_eq!(load("execution.buffer-timeout.interval=7").unwrap().buffer_timeout_ms, 7);
+    assert_eq!(load("taskmanager.sandbox.memory=2 kb").unwrap().sandbox_limits.memory_bytes_max, 2048);
+    assert!(!load("rest.flamegraph.enabled=false").unwrap().flame_graphs.enabled);
+    let error = load("traces.reporter.otel.exporter.endpoint=collector:4318").unwrap_err().to_string();
+    assert_eq!(error, "traces.reporter.otel.exporter.endpoint has to begin with http:// or https://");
 }
 
 #[test]

@@ -5,17 +5,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
 use millrace_connectors::{FileRoots, HttpOrigins, KafkaBrokers, Reach, Secrets};
-use millrace_jobmanager::{FlameOptions, JobManagerOptions, TraceOptions, inline_bytes, state_backend};
-use millrace_metadata_core::JobRetention;
+use millrace_jobmanager::{JobManagerOptions, inline_bytes, state_backend};
 use millrace_rest::{AuditLog, RestOptions};
 use millrace_sandbox::Sandbox;
 use millrace_storage::{
     BlobStore, BundleLimits, LocalCopies, S3Options, S3Roots, StorageAccess, StorageLocation, digest_of,
 };
 use millrace_taskmanager::TaskManagerOptions;
-use millrace_types::{
-    CrashAt, CrashPoint, CrashPoints, STATE_DISK_OPTION, STATE_HEAP_OPTION, SandboxLimits, TIMERS_OPTION, TaskManagerId,
-};
+use millrace_types::{CrashAt, CrashPoint, CrashPoints, TaskManagerId};
 
 use crate::cli::ReachArgs;
 use crate::config::{self, Configuration};
@@ -129,7 +126,7 @@ fn location(configuration: &Configuration, key: &'static str) -> Result<Option<S
 pub(crate) fn storage(configuration: &Configuration, scratch: PathBuf) -> Result<StorageAccess> {
     let stated = |key| Some(configuration.text(key).to_owned()).filter(|text| !text.is_empty());
     let s3 = S3Options {
-        endpoint: stated(config::S3_ENDPOINT),
+        endpoint: configuration.url(config::S3_ENDPOINT)?,
         region: stated(config::S3_REGION),
         access_key: stated(config::S3_ACCESS_KEY),
         secret_key: stated(config::S3_SECRET_KEY),
@@ -138,9 +135,6 @@ pub(crate) fn storage(configuration: &Configuration, scratch: PathBuf) -> Result
     };
     if s3.access_key.is_some() != s3.secret_key.is_some() {
         bail!("{} and {} are set together or not at all", config::S3_ACCESS_KEY, config::S3_SECRET_KEY);
-    }
-    if s3.endpoint.as_ref().is_some_and(|text| !text.starts_with("http://") && !text.starts_with("https://")) {
-        bail!("{} has to begin with http:// or https://", config::S3_ENDPOINT);
     }
     Ok(StorageAccess::new(s3, scratch))
 }
@@ -173,28 +167,6 @@ fn s3_roots(configuration: &Configuration, roots: &FileRoots) -> Result<S3Roots>
     Ok(if roots.is_unrestricted() { S3Roots::Unrestricted } else { S3Roots::Only(named?) })
 }
 
-/// Returns the options of flame graphs.
-fn flame_graphs(configuration: &Configuration) -> Result<FlameOptions> {
-    Ok(FlameOptions {
-        enabled: configuration.flag(config::FLAME_ENABLED)?.unwrap_or_default(),
-        samples: configuration.count(config::FLAME_SAMPLES)?,
-        delay_ms: configuration.duration_ms(config::FLAME_DELAY)?,
-        refresh_ms: configuration.duration_ms(config::FLAME_REFRESH)?,
-        cleanup_ms: configuration.duration_ms(config::FLAME_CLEANUP)?,
-        depth_max: configuration.count(config::FLAME_DEPTH)?,
-    })
-}
-
-/// Returns the options for exporting traces.
-fn traces(configuration: &Configuration) -> Result<TraceOptions> {
-    let endpoint = Some(configuration.text(config::TRACES_ENDPOINT).to_owned()).filter(|text| !text.is_empty());
-    if endpoint.as_ref().is_some_and(|text| !text.starts_with("http://") && !text.starts_with("https://")) {
-        bail!("{} has to begin with http:// or https://", config::TRACES_ENDPOINT);
-    }
-    let timeout_ms = configuration.duration_ms(config::TRACES_TIMEOUT)?;
-    Ok(TraceOptions { endpoint, timeout_ms, service_name: configuration.text(config::TRACES_SERVICE).to_owned() })
-}
-
 /// Returns the options of a JobManager whose data is below `data_dir`.
 pub(crate) fn job_manager_options(
     configuration: &Configuration,
@@ -207,8 +179,6 @@ pub(crate) fn job_manager_options(
         admin_token: configuration.admin_token()?,
         tls: configuration.peer_tls()?,
         default_parallelism: configuration.count(config::PARALLELISM)?,
-        buffer_timeout_ms: configuration.duration_ms(config::BUFFER_TIMEOUT)?,
-        auto_watermark_interval_ms: configuration.duration_ms(config::WATERMARK_INTERVAL)?,
         restart: configuration.restart()?,
         scheduler: configuration.scheduler()?,
         checkpoints: configuration.checkpoints()?,
@@ -220,29 +190,15 @@ pub(crate) fn job_manager_options(
         savepoint_dir: location(configuration, config::SAVEPOINT_DIR)?,
         inline_bytes_max: inline_bytes(configuration.text(config::INLINE_MAX)).map_err(Error::msg)?,
         state_backend: state_backend(configuration.text(config::STATE_BACKEND)).map_err(Error::msg)?,
-        local_backup: configuration.flag(config::LOCAL_BACKUP)?,
-        flame_graphs: flame_graphs(configuration)?,
-        traces: traces(configuration)?,
-        from_local: configuration.flag(config::FROM_LOCAL)?.unwrap_or_default(),
         s3_roots: s3_roots(configuration, &reach.files)?,
         reach,
         bundle_limits: BundleLimits {
             bundle_bytes_max: configuration.bytes(config::BUNDLE_MAX)?,
             ..BundleLimits::default()
         },
-        sandbox_limits: SandboxLimits {
-            memory_bytes_max: configuration.bytes(config::SANDBOX_MEMORY)?,
-            call_deadline_ms: configuration.duration_ms(config::SANDBOX_DEADLINE)?,
-            output_bytes_per_call_max: configuration.bytes(config::SANDBOX_OUTPUT)?,
-            log_lines_per_second_max: configuration.count(config::SANDBOX_LOG_RATE)?,
-            ..SandboxLimits::default()
-        },
-        retention: JobRetention {
-            capacity_per_tenant: configuration.count(config::JOBSTORE_CAPACITY)?,
-            expiration_ms: configuration.seconds_ms(config::JOBSTORE_EXPIRATION)?,
-        },
         ..JobManagerOptions::default()
     };
+    configuration.apply(JobManagerOptions::SETTINGS, &mut options)?;
     options.resources.heartbeat_timeout_ms = configuration.duration_ms(config::HEARTBEAT_TIMEOUT)?;
     options.resources.workers = native::worker_options(configuration)?;
     Ok(options)
@@ -284,6 +240,7 @@ pub(crate) fn task_manager_options(
     let local_state = local_copies(configuration, &data_dir)?;
     let storage = storage(configuration, data_dir.clone())?;
     let mut options = TaskManagerOptions::new(id, slots, data_dir);
+    configuration.apply(TaskManagerOptions::SETTINGS, &mut options)?;
     options.local_state = Some(local_state);
     options.process_log = PROCESS_LOG.clone();
     options.storage = storage;
@@ -293,9 +250,5 @@ pub(crate) fn task_manager_options(
     options.buffer_bytes =
         u32::try_from(buffers).with_context(|| format!("{} is too large", config::NETWORK_MEMORY))?;
     options.heartbeat_interval = heartbeat_interval(configuration)?;
-    options.state_heap_bytes_max = configuration.bytes(STATE_HEAP_OPTION)?;
-    options.timer_bytes_max = configuration.bytes(TIMERS_OPTION)?;
-    options.state_memory_bytes = configuration.bytes(config::STATE_MEMORY)?;
-    options.state_disk_bytes_max = configuration.bytes(STATE_DISK_OPTION)?;
     Ok(options)
 }
