@@ -44,7 +44,7 @@ fn class_of(layout: Layout) -> Option<usize> {
 
 impl GuestAllocator {
     /// Allocates memory for a class, returns one of its blocks, and lists the others.
-    /// Layouts without a class come here too, so that the rest of an allocation is small enough to be inlined.
+    /// Layouts without a class come here too, so that the usual allocation stays a few instructions.
     #[cold]
     #[inline(never)]
     unsafe fn refill(&self, layout: Layout) -> *mut u8 {
