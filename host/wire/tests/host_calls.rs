@@ -143,7 +143,7 @@ fn errors_name_call_row_and_payload() {
         ]
     );
     let refused = read_timer_changes(&batch).err().unwrap();
-    assert_eq!(refused.to_string(), "the batch is KEYED, and set-timers takes one that is TIMESTAMPED and KEYED");
+    assert_eq!(refused.to_string(), "the batch is KEYED, but set-timers takes one that is TIMESTAMPED and KEYED");
     assert!(matches!(refused, BatchError::Flags { .. }));
 }
 

@@ -52,7 +52,7 @@ fn a_record_is_read_as_another_library_has_written_it() {
     let written = bytes(WRITTEN);
     assert_eq!(read(&schema, &written).unwrap(), expected);
     assert_eq!(read(&schema, &written[..written.len() - 1]).unwrap_err(), "it ends too early");
-    assert_eq!(read(&schema, &[&written[..], b"x"].concat()).unwrap_err(), "1 trailing bytes");
+    assert_eq!(read(&schema, &[&written[..], b"x"].concat()).unwrap_err(), "it has 1 trailing bytes");
 }
 
 #[test]

@@ -85,7 +85,7 @@ fn a_missing_or_changed_entry_is_named() {
     }));
     let MetadataError::UnreadableEntries { entries, .. } = &error else { panic!("{error}") };
     assert_eq!(entries.iter().map(|(index, _)| *index).collect::<Vec<_>>(), [7, 9]);
-    assert!(error.to_string().contains("=7,9,"), "{error}");
+    assert!(error.to_string().contains("=7,9 "), "{error}");
 }
 
 #[test]

@@ -295,7 +295,7 @@ fn an_entry_that_cannot_be_read_costs_itself_and_what_rests_on_it() {
         unknown
     });
     let error = open(&options).unwrap_err();
-    let remedy = format!("{SKIPPED_ENTRIES_OPTION}=7,");
+    let remedy = format!("{SKIPPED_ENTRIES_OPTION}=7 ");
     assert!(matches!(error, MetadataError::UnreadableEntries { .. }), "{error}");
     assert!(error.to_string().contains("log entry 7, ") && error.to_string().contains(&remedy), "{error}");
 
