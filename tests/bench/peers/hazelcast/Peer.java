@@ -174,7 +174,7 @@ public final class Peer {
                         .setLocalParallelism(p), p);
             }
             case "q5" -> write(events(pipeline, p, end)
-                    .map(event -> event instanceof Input.Bid bid ? (Long) bid.auction : null).setLocalParallelism(p)
+                    .map(event -> event instanceof Input.Bid bid ? (Long) bid.auction() : null).setLocalParallelism(p)
                     .window(sliding(10_000, 2_000)).groupingKey(auction -> auction).aggregate(counting()).setLocalParallelism(p)
                     .window(tumbling(2_000)).aggregate(maxBy(ComparatorEx.comparingLong(KeyedWindowResult<Long, Long>::result)))
                     .setLocalParallelism(p), p);
@@ -184,9 +184,9 @@ public final class Peer {
             case "q8" -> {
                 StreamStage<Object> events = events(pipeline, p, end);
                 StreamStage<Named> persons = events
-                        .map(event -> event instanceof Input.Person it ? new Named(it.id, it.name) : null).setLocalParallelism(p);
+                        .map(event -> event instanceof Input.Person it ? new Named(it.id(), it.name()) : null).setLocalParallelism(p);
                 StreamStage<Offered> auctions = events
-                        .map(event -> event instanceof Input.Auction it ? new Offered(it.seller, it.reserve) : null).setLocalParallelism(p);
+                        .map(event -> event instanceof Input.Auction it ? new Offered(it.seller(), it.reserve()) : null).setLocalParallelism(p);
                 write(persons.groupingKey(Named::id).window(tumbling(10_000))
                         .aggregate2(toList(), auctions.groupingKey(Offered::seller), toList()).setLocalParallelism(p)
                         .flatMap(row -> {
