@@ -172,7 +172,7 @@ pub enum Input {
         /// Bounds of each vertex, in the order of the graph, as returned by [`crate::check_requirements`].
         bounds: Vec<ParallelismBounds>,
     },
-    /// A task's answer to [`TaskOrder::PrepareUpgrade`].
+    /// A task's answer to [`millrace_protocol::UpgradeOrder::Prepare`].
     UpgradeAnswered(UpgradeAnswer),
     /// The result of [`Command::StoreCheckpoint`].
     CheckpointStored {

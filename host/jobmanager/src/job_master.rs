@@ -26,7 +26,7 @@ use crate::records::Records;
 use crate::services::Services;
 use crate::shell::{self, Driven};
 pub(crate) use checkpoints::delete_all;
-use inbox::{Described, MasterInbox, MasterInput, UpgradeOrder};
+use inbox::{Described, MasterInbox, MasterInput, PendingUpgrade};
 
 /// A command of a JobMaster.
 pub(crate) enum MasterCommand {
@@ -117,7 +117,7 @@ struct JobMaster {
     /// Checkpoints whose descriptions are durable and whose pointers are not yet.
     described: BTreeMap<CheckpointId, Described>,
     /// Upgrades without an outcome yet: the core handles one at a time.
-    upgrades: BTreeMap<RequestId, UpgradeOrder>,
+    upgrades: BTreeMap<RequestId, PendingUpgrade>,
     inbox: MasterInbox,
     /// Whether all TaskManagers have been asked to compile the components of the running job.
     warmed: bool,

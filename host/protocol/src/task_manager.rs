@@ -6,7 +6,7 @@ use millrace_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{SplitId, TaskDeployment, TaskUpgrade, UpgradeId, WatermarkLimit};
+use crate::{SplitId, TaskDeployment, UpgradeOrder, WatermarkLimit};
 
 /// Asks a TaskManager, on behalf of the ResourceManager, to offer a slot to a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,8 +138,6 @@ pub enum TaskOrder {
         /// Highest id that an earlier leader may have given to a checkpoint.
         over: CheckpointId,
     },
-    /// Prepares the task to run other code. The answer is [`crate::ToJobManager::UpgradeAnswered`].
-    PrepareUpgrade(Box<TaskUpgrade>),
-    /// Discards prepared code, which will not be run.
-    ForgetUpgrade(UpgradeId),
+    /// Prepares or abandons an upgrade of the task's code.
+    Upgrade(UpgradeOrder),
 }

@@ -16,6 +16,15 @@ use crate::ComponentRef;
 #[serde(transparent)]
 pub struct UpgradeId(pub u64);
 
+/// An order about an upgrade. A later one replaces an earlier one that the task has not executed yet.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UpgradeOrder {
+    /// Prepares the task to run new code. The task answers with [`crate::ToJobManager::UpgradeAnswered`].
+    Prepare(Box<TaskUpgrade>),
+    /// Discards the prepared code.
+    Forget(UpgradeId),
+}
+
 /// A state that an operator's new code uses, as its `open` returned it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateDeclaration {

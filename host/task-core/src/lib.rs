@@ -26,7 +26,7 @@ mod valve;
 pub use aligner::{AlignerCommand, BarrierAligner, CHECKPOINTS_TRACKED_MAX};
 pub use error::{ProgressError, TimerError};
 pub use gates::{GatedBody, Gates, Signal};
-pub use orders::{ORDERED_CHECKPOINTS_MAX, Orders, UpgradeOrder};
+pub use orders::{ORDERED_CHECKPOINTS_MAX, Orders};
 pub use progress::{ChainProgress, Command, Input};
 pub use protocol::{Alignment, SourceBody, TaskBody, TaskProtocol};
 pub use splits::{SplitProgress, SplitWatermarks};

@@ -4,21 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_protocol::{TaskOrder, TaskUpgrade, UpgradeId};
+use millrace_protocol::{TaskOrder, UpgradeOrder};
 use millrace_types::{Barrier, CheckpointId, EventTime, NodeId};
 
 /// Maximum number of pending triggers, and of aborts. Beyond it the oldest are forgotten: a JobMaster has fewer
 /// checkpoints in progress, and aborts one that is not acknowledged.
 pub const ORDERED_CHECKPOINTS_MAX: usize = 64;
-
-/// An order about an upgrade.
-#[derive(Debug)]
-pub enum UpgradeOrder {
-    /// Prepare to run this code.
-    Prepare(Box<TaskUpgrade>),
-    /// Discard the preparations.
-    Forget(UpgradeId),
-}
 
 /// All orders since they were last taken.
 #[derive(Debug, Default)]
@@ -51,8 +42,7 @@ impl Orders {
             }
             TaskOrder::DrainSource => self.drain = true,
             TaskOrder::LimitWatermark(limit) => drop(self.limits.insert(limit.node, limit.watermark_max)),
-            TaskOrder::PrepareUpgrade(upgrade) => self.upgrade = Some(UpgradeOrder::Prepare(upgrade)),
-            TaskOrder::ForgetUpgrade(upgrade) => self.upgrade = Some(UpgradeOrder::Forget(upgrade)),
+            TaskOrder::Upgrade(order) => self.upgrade = Some(order),
         }
         self.bound();
     }

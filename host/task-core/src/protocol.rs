@@ -10,9 +10,10 @@
 
 use std::sync::Arc;
 
+use millrace_protocol::UpgradeOrder;
 use millrace_types::{Barrier, CheckpointId, SnapshotKind};
 
-use crate::orders::{Orders, UpgradeOrder};
+use crate::orders::Orders;
 
 /// How the barriers of a snapshot were aligned.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use millrace_graph::{NativeConnector, NodeKind};
 use millrace_protocol::{
     PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, SplitAssignment, SplitRequest, TaskDeployment,
-    TaskManagerRegistration, TaskOrder, TaskPresence, TaskReport, ToJobManager, ToTaskManager, split_digest,
+    TaskManagerRegistration, TaskOrder, TaskPresence, TaskReport, ToJobManager, ToTaskManager, UpgradeOrder,
+    split_digest,
 };
 use millrace_types::{AllocationId, AttemptId, CheckpointId, ExecutionState, JobId, SlotId};
 
@@ -83,7 +84,7 @@ impl PresenceTracker {
                 }
             }
             // From now on only the task knows which code it runs.
-            ToTaskManager::Order { attempt, order: TaskOrder::PrepareUpgrade(_), .. } => {
+            ToTaskManager::Order { attempt, order: TaskOrder::Upgrade(UpgradeOrder::Prepare(_)), .. } => {
                 if let Some(task) = self.tasks.get_mut(attempt) {
                     task.code_in_doubt = true;
                 }

@@ -13,7 +13,7 @@ mod uploads;
 
 use millrace_protocol::{
     Rerouting, SplitAssignment, StateBlob, StateSegment, TaskDeployment, TaskFigures, TaskOrder, TaskReport,
-    TaskRestore, ToJobManager,
+    TaskRestore, ToJobManager, UpgradeOrder,
 };
 use millrace_task_core::{Orders, TaskProtocol};
 use millrace_types::{
@@ -153,7 +153,7 @@ impl Task {
 
     pub(crate) fn order(&mut self, order: TaskOrder) {
         self.drained |= self.source.is_some() && matches!(order, TaskOrder::DrainSource);
-        self.received_other_code |= matches!(order, TaskOrder::PrepareUpgrade(_));
+        self.received_other_code |= matches!(order, TaskOrder::Upgrade(UpgradeOrder::Prepare(_)));
         self.orders.put(order);
     }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_protocol::{
-    TaskDeployment, TaskManagerHeartbeat, TaskManagerRegistration, TaskOrder, ToJobManager, ToTaskManager,
+    TaskDeployment, TaskManagerHeartbeat, TaskManagerRegistration, TaskOrder, ToJobManager, ToTaskManager, UpgradeOrder,
 };
 use millrace_types::{AttemptId, ExecutionState, Failure, FailureKind, LeaderEpoch, TaskManagerId, Timestamp};
 
@@ -129,7 +129,7 @@ impl TaskManager {
     fn order(&mut self, attempt: AttemptId, order: TaskOrder) {
         if let Some(ended) = self.ended.get_mut(&attempt) {
             ended.drained |= matches!(order, TaskOrder::DrainSource);
-            ended.received_other_code |= matches!(order, TaskOrder::PrepareUpgrade(_));
+            ended.received_other_code |= matches!(order, TaskOrder::Upgrade(UpgradeOrder::Prepare(_)));
         }
         if let Some(task) = self.tasks.get_mut(&attempt) {
             task.order(order);

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use millrace_graph::JobGraph;
-use millrace_protocol::{DeclaredStates, TaskCode, TaskOrder, TaskUpgrade, UpgradeAnswer, UpgradeId};
+use millrace_protocol::{DeclaredStates, TaskCode, TaskOrder, TaskUpgrade, UpgradeAnswer, UpgradeId, UpgradeOrder};
 use millrace_types::{CheckpointId, ExecutionState, Failure, FailureKind, SnapshotKind, Timestamp};
 
 use super::coordinator::Coordinator;
@@ -78,7 +78,7 @@ impl Coordinator {
         let awaited: BTreeSet<Task> = job.unfinished_tasks().into_iter().collect();
         for task in &awaited {
             let upgrade = task_upgrade(job, *task, id, &states, code.as_deref());
-            job.order(*task, TaskOrder::PrepareUpgrade(Box::new(upgrade)), out);
+            job.order(*task, TaskOrder::Upgrade(UpgradeOrder::Prepare(Box::new(upgrade))), out);
         }
         let deadline = job.now.plus_ms(job.spec.checkpoints.timeout_ms);
         let stage = UpgradeStage::Asking { awaited, deadline };
@@ -244,7 +244,7 @@ impl Coordinator {
         let Some(Upgrade { request, id, .. }) = self.upgrade.take() else { return };
         for task in job.unfinished_tasks() {
             if job.subtask(task).state == ExecutionState::Running {
-                job.order(task, TaskOrder::ForgetUpgrade(id), out);
+                job.order(task, TaskOrder::Upgrade(UpgradeOrder::Forget(id)), out);
             }
         }
         out.push(Command::UpgradeEnded { request, result: Err(failure) });

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use millrace_graph::JobGraph;
 use millrace_job_core::{Command, DropReason, EnumerationId, Input, JobCore, JobSpec, RestartStrategy, WriteId};
-use millrace_protocol::{TaskFigures, TaskOrder, TaskReport};
+use millrace_protocol::{TaskFigures, TaskOrder, TaskReport, UpgradeOrder};
 use millrace_types::{
     AllocationId, AttemptId, ExecutionState, Failure, FailureKind, JobStatus, NodeId, SlotId, TaskManagerId, Timestamp,
 };
@@ -188,8 +188,8 @@ pub fn kinds(commands: &[Command]) -> Vec<&'static str> {
                 TaskOrder::DrainSource => "drain",
                 TaskOrder::LimitWatermark(_) => "limit",
                 TaskOrder::Adopt { .. } => "adopt",
-                TaskOrder::PrepareUpgrade(_) => "prepare",
-                TaskOrder::ForgetUpgrade(_) => "forget",
+                TaskOrder::Upgrade(UpgradeOrder::Prepare(_)) => "prepare",
+                TaskOrder::Upgrade(UpgradeOrder::Forget(_)) => "forget",
             },
             Command::StoreCheckpoint { .. } => "store",
             Command::PersistCheckpoint { .. } => "pointer",

@@ -7,6 +7,7 @@ use millrace_graph::{JobGraph, NodeKind};
 use millrace_job_core::{Command, DropReason, Input, JobCode, RequestId, RestartStrategy, StopMode, UpgradeEnd};
 use millrace_protocol::{
     CheckpointDecline, ComponentRef, StateDeclaration, SubtaskSnapshot, TaskOrder, UpgradeAnswer, UpgradeId,
+    UpgradeOrder,
 };
 use millrace_types::{
     Alignment, AttemptId, CheckpointId, Digest, ExecutionState, FailureKind, JobStatus, SandboxLimits, SnapshotKind,
@@ -126,7 +127,9 @@ fn code_is_replaced_after_a_checkpoint_and_written_with_its_pointer() {
     harness.complete(FIRST, &["old"]);
     let commands = ask(&mut harness, REQUEST, new_graph(), true);
     assert_eq!(kinds(&commands), ["prepare"; 4]);
-    let Command::Order { order: TaskOrder::PrepareUpgrade(upgrade), .. } = &commands[2] else { panic!() };
+    let Command::Order { order: TaskOrder::Upgrade(UpgradeOrder::Prepare(upgrade)), .. } = &commands[2] else {
+        panic!()
+    };
     let asked = upgrade.code.as_ref().unwrap();
     assert_eq!((asked.graph_digest, asked.vertex.id), (NEW, harness.attempt(1, 0).vertex));
     assert_eq!(asked.components.keys().collect::<Vec<_>>(), ["other"]);
@@ -302,7 +305,7 @@ fn a_graph_of_another_shape_is_refused_and_one_that_is_only_asked_about_changes_
     assert!(
         commands
             .iter()
-            .all(|command| matches!(command, Command::Order { order: TaskOrder::PrepareUpgrade(upgrade), .. } if upgrade.code.is_none()))
+            .all(|command| matches!(command, Command::Order { order: TaskOrder::Upgrade(UpgradeOrder::Prepare(upgrade)), .. } if upgrade.code.is_none()))
     );
     let commands = all_ready(&mut harness);
     assert_eq!((answer(&commands), kinds(&commands)), (Ok(UpgradeEnd::Fits), vec!["upgraded"]));

@@ -19,7 +19,7 @@ use crate::dispatcher::savepoints::SavepointRequest;
 use crate::error::DispatcherError;
 use crate::job::operations::{Kind, OperationKey, Outcome};
 use crate::job::run_settings::begin_with;
-use crate::job_master::inbox::UpgradeOrder;
+use crate::job_master::inbox::PendingUpgrade;
 
 /// Maximum number of submissions of the new job while the cluster cannot accept it, and the pause between them.
 const SUBMISSIONS_MAX: u32 = 10;
@@ -42,7 +42,7 @@ impl TenantDispatcher {
         &self,
         job: JobId,
         trigger: Option<TriggerId>,
-        order: UpgradeOrder,
+        order: PendingUpgrade,
         replacement: Replacement,
     ) -> Result<TriggerId, DispatcherError> {
         let trigger = trigger.unwrap_or_else(|| TriggerId::from_bytes(rand::random()));
@@ -58,7 +58,7 @@ impl TenantDispatcher {
         Ok(trigger)
     }
 
-    async fn replaced(&self, job: JobId, order: UpgradeOrder, replacement: Replacement) -> Result<Outcome, Failure> {
+    async fn replaced(&self, job: JobId, order: PendingUpgrade, replacement: Replacement) -> Result<Outcome, Failure> {
         let Replacement { bundle, run, target, allow_non_restored_state } = replacement;
         // A checkpoint shows which state the new graph leaves out; the job may not have one yet.
         let taken = self.checkpoint(job, None).await.map_err(failure_of)?;

@@ -18,7 +18,7 @@ use crate::dispatcher::trial;
 use crate::error::DispatcherError;
 use crate::job::operations::{Kind, Outcome};
 use crate::job::run_settings::{RunSettings, with_overrides};
-use crate::job_master::inbox::UpgradeOrder;
+use crate::job_master::inbox::PendingUpgrade;
 use crate::planning::instance_quotas::InstanceQuotas;
 use crate::planning::planner::Plan;
 
@@ -81,7 +81,7 @@ impl TenantDispatcher {
         record: &JobRecord,
         bundle: &BundleId,
         run: &RunRequest,
-    ) -> Result<UpgradeOrder, DispatcherError> {
+    ) -> Result<PendingUpgrade, DispatcherError> {
         let settings = RunSettings::parse(&run.options)?;
         let (plan, parallelism) = self.planned(bundle, run, &settings).await?;
         let states =
@@ -109,7 +109,7 @@ impl TenantDispatcher {
             default_parallelism: parallelism,
             states,
         };
-        Ok(UpgradeOrder { recorded, code: Box::new(code), restart_because })
+        Ok(PendingUpgrade { recorded, code: Box::new(code), restart_because })
     }
 
     /// Returns the outcome of an upgrade; `None` while it is under way.

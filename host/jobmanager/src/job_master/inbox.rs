@@ -25,7 +25,7 @@ pub(crate) enum MasterInput {
     /// The user requests new code for the job.
     Upgrade {
         request: RequestId,
-        order: Box<UpgradeOrder>,
+        order: Box<PendingUpgrade>,
         /// The request for the core.
         input: Box<Input>,
     },
@@ -42,7 +42,7 @@ pub(crate) struct Described {
 
 /// The new code of an upgrade.
 #[derive(Debug, Clone)]
-pub(crate) struct UpgradeOrder {
+pub(crate) struct PendingUpgrade {
     /// The code in the form that the metadata log records.
     pub(crate) recorded: RecordedCode,
     /// The code in the form that the core deploys.
@@ -51,7 +51,7 @@ pub(crate) struct UpgradeOrder {
     pub(crate) restart_because: Option<String>,
 }
 
-impl UpgradeOrder {
+impl PendingUpgrade {
     /// Returns the request to the job: to run the code from a barrier on, or if that needs a restart, only to check
     /// that its state fits.
     pub(crate) fn asked(self, allow_non_restored_state: bool) -> impl FnOnce(RequestId) -> MasterInput {

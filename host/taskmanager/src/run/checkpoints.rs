@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_protocol::{CheckpointDecline, ReaderSnapshot, SnapshotFigures, ToJobManager};
-use millrace_task_core::{Orders, TaskBody, TaskProtocol, UpgradeOrder};
+use millrace_protocol::{CheckpointDecline, ReaderSnapshot, SnapshotFigures, ToJobManager, UpgradeOrder};
+use millrace_task_core::{Orders, TaskBody, TaskProtocol};
 use millrace_types::{Alignment, Barrier, CheckpointId, CrashPoints, Failure, FailureKind, SnapshotKind};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use millrace_connectors::{Arrived, SplitOrder};
 use millrace_graph::{NodeKind, StreamNode};
-use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager};
-use millrace_task_core::{self as task_core, Input, SourceBody, TaskBody, UpgradeOrder};
+use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
+use millrace_task_core::{self as task_core, Input, SourceBody, TaskBody};
 use millrace_types::{Barrier, CheckpointId, EventTime, Failure, FailureKind, NodeId};
 use tokio::sync::mpsc;
 use tokio::time::Instant;

@@ -9,9 +9,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_protocol::{DeclaredStates, TaskCode, TaskUpgrade, ToJobManager, UpgradeAnswer, UpgradeId};
+use millrace_protocol::{DeclaredStates, TaskCode, TaskUpgrade, ToJobManager, UpgradeAnswer, UpgradeId, UpgradeOrder};
 use millrace_sandbox::CompiledComponent;
-use millrace_task_core::UpgradeOrder;
 use millrace_types::{Failure, FailureKind, TenantId};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;

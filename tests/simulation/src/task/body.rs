@@ -4,8 +4,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use millrace_protocol::{ToJobManager, UpgradeAnswer};
-use millrace_task_core::{Alignment, TaskBody, UpgradeOrder};
+use millrace_protocol::{ToJobManager, UpgradeAnswer, UpgradeOrder};
+use millrace_task_core::{Alignment, TaskBody};
 use millrace_types::{AttemptId, Barrier, CheckpointId};
 
 use super::chain::Chain;

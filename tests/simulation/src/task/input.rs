@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use millrace_protocol::{ChannelId, CheckpointDecline, Rerouting, TaskDeployment, ToJobManager};
-use millrace_task_core::{Alignment, GatedBody, Gates, Input, Orders, Signal, TaskBody, TaskProtocol, UpgradeOrder};
+use millrace_protocol::{ChannelId, CheckpointDecline, Rerouting, TaskDeployment, ToJobManager, UpgradeOrder};
+use millrace_task_core::{Alignment, GatedBody, Gates, Input, Orders, Signal, TaskBody, TaskProtocol};
 use millrace_types::{Barrier, CheckpointId, Failure, FailureKind, NodeId};
 
 use super::body::{Operators, at_once};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager};
-use millrace_task_core::{Alignment, Input, Orders, SourceBody, TaskBody, TaskProtocol, UpgradeOrder};
+use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
+use millrace_task_core::{Alignment, Input, Orders, SourceBody, TaskBody, TaskProtocol};
 use millrace_types::{AttemptId, Barrier, CheckpointId, Failure, FailureKind, NodeId};
 
 use super::body::{Operators, at_once};
