@@ -109,7 +109,7 @@ impl Decoder {
 
     /// Returns the number of the value's schema if [`fetch`](Self::fetch) has to get it first.
     #[inline]
-    pub fn lacks(&self, value: &[u8]) -> Option<u32> {
+    pub fn missing_schema(&self, value: &[u8]) -> Option<u32> {
         if !self.format.has_schemas() {
             return None;
         }
@@ -216,10 +216,13 @@ mod tests {
     fn values_name_their_schemas() {
         let mut avro = decoder(ValueFormat::AvroConfluent);
         let value = [0, 0, 0, 1, 2, 6];
-        assert_eq!((avro.lacks(&value), avro.lacks(b"{}"), avro.lacks(b"{\"a\":1}")), (Some(258), None, None));
+        assert_eq!(
+            (avro.missing_schema(&value), avro.missing_schema(b"{}"), avro.missing_schema(b"{\"a\":1}")),
+            (Some(258), None, None)
+        );
         assert!(avro.decode(b"{}").unwrap_err().contains("a schema id"));
         avro.schemas.insert(258, Schema::parse(&Language::Avro, [("", "int")]));
-        assert_eq!((avro.lacks(&value), avro.decode(&value).unwrap()), (None, &b"3"[..]));
+        assert_eq!((avro.missing_schema(&value), avro.decode(&value).unwrap()), (None, &b"3"[..]));
         avro.schemas.insert(258, Err("it is gone".to_owned()));
         assert_eq!(avro.decode(&value).unwrap_err(), "it is gone");
     }

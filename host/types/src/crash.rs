@@ -30,7 +30,7 @@ pub enum CrashPoint {
     /// Its pointer is durable, and no task was notified yet.
     Pointed,
     /// One task was notified that a checkpoint is complete, and the others were not yet.
-    Told,
+    Notified,
 }
 
 impl CrashPoint {
@@ -39,7 +39,7 @@ impl CrashPoint {
         [Self::Prepared, Self::Acknowledged, Self::Completed, Self::Renamed, Self::Committed];
 
     /// The points that a JobManager passes.
-    pub const OF_JOB_MANAGERS: [Self; 3] = [Self::Described, Self::Pointed, Self::Told];
+    pub const OF_JOB_MANAGERS: [Self; 3] = [Self::Described, Self::Pointed, Self::Notified];
 
     fn name(self) -> &'static str {
         match self {
@@ -50,7 +50,7 @@ impl CrashPoint {
             Self::Committed => "committed",
             Self::Described => "described",
             Self::Pointed => "pointed",
-            Self::Told => "told",
+            Self::Notified => "told",
         }
     }
 }

@@ -83,7 +83,7 @@ fn nothing(call: &'static str, expected: &'static str, row: usize, rest: &[u8]) 
     if rest.is_empty() {
         return Ok(());
     }
-    Err(BatchError::Payload { call, row, expected, found: format!("has {} bytes too many", rest.len()) })
+    Err(BatchError::Payload { call, row, expected, found: format!("has {} unexpected bytes at the end", rest.len()) })
 }
 
 #[inline]

@@ -137,7 +137,7 @@ fn errors_name_call_row_and_payload() {
     assert_eq!(
         errors,
         [
-            format!("row 1: {takes}, and the payload has 2 bytes too many"),
+            format!("row 1: {takes}, and the payload has 2 unexpected bytes at the end"),
             format!("row 2: {takes}, and the payload begins with 4"),
             format!("row 3: {takes}, and the payload is empty"),
         ]

@@ -117,7 +117,7 @@ impl JobMaster {
             let message = ToTaskManager::Order { epoch: services.records.epoch, attempt, order };
             let _ = services.gateways.send(&task_manager, message).await;
             let crash_points = &services.options.crash_points;
-            if is_completed && crash_points.is_due(CrashPoint::Told) {
+            if is_completed && crash_points.is_due(CrashPoint::Notified) {
                 tokio::time::sleep(CrashPoints::LINGER).await;
                 crash_points.die();
             }

@@ -51,7 +51,7 @@ pub(super) fn decode_head(bytes: &[u8]) -> Result<(Head, &[u8]), String> {
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     match postcard::take_from_bytes(bytes) {
         Ok((message, [])) => Ok(message),
-        Ok((_, rest)) => Err(format!("a message has {} bytes too many", rest.len())),
+        Ok((_, rest)) => Err(format!("a message has {} unexpected bytes at the end", rest.len())),
         Err(cause) => Err(format!("a message cannot be read: {cause}")),
     }
 }

@@ -67,7 +67,7 @@ impl<D: DeserializeOwned> Decoder for PostcardDecoder<D> {
 pub(crate) fn decode<D: DeserializeOwned>(bytes: &[u8]) -> Result<D, String> {
     match postcard::take_from_bytes::<D>(bytes) {
         Ok((message, [])) => Ok(message),
-        Ok((_, rest)) => Err(format!("a message has {} bytes too many", rest.len())),
+        Ok((_, rest)) => Err(format!("a message has {} unexpected bytes at the end", rest.len())),
         Err(error) => Err(format!("a message cannot be decoded: {error}")),
     }
 }

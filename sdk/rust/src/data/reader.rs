@@ -44,7 +44,7 @@ impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Truncated { needed, left } => write!(f, "the bytes end early: {needed} needed, {left} left"),
-            Self::Trailing { bytes } => write!(f, "{bytes} bytes too many"),
+            Self::Trailing { bytes } => write!(f, "{bytes} unexpected bytes at the end"),
             Self::BadLength => f.write_str("a length is not a minimal LEB128 number"),
             Self::BadUtf8 => f.write_str("a string is not UTF-8"),
             Self::BadValue { type_name, value } => write!(f, "{value} is not a valid {type_name}"),

@@ -221,7 +221,7 @@ where
                 let pane = Pane::NONE;
                 let emit = move |key: &K, window: &TimeWindow, kept, ctx: &mut WindowContext<'_, U>| {
                     let window = W::Window::of_time(*window);
-                    emit(key, &window.ok_or_else(|| Error::msg("panes of windows that are no time"))?, kept, ctx)
+                    emit(key, &window.ok_or_else(|| Error::msg("only time windows can have panes"))?, kept, ctx)
                 };
                 let operator = PaneOperator { label, grid, contents, emit, lateness, panes, context, timers, pane };
                 let operator = Rc::new(RefCell::new(operator));

@@ -193,7 +193,7 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
                 let (panes, context) = assembly.keyed::<K, U, _>(|states| states.value_table(CONTENTS))?;
                 let emit = move |key: &K, window: &TimeWindow, kept, ctx: &mut WindowContext<'_, U>| {
                     let window = A::Window::of_time(*window);
-                    emit(key, &window.ok_or_else(|| Error::msg("panes of windows that are no time"))?, kept, ctx)
+                    emit(key, &window.ok_or_else(|| Error::msg("only time windows can have panes"))?, kept, ctx)
                 };
                 let operator = Rc::new(RefCell::new(PaneOperator {
                     label: assembly.label(),

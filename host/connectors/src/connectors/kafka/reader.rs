@@ -171,7 +171,7 @@ impl KafkaReader {
                     return failed.is_none();
                 }
                 let Some(value) = record.value else { return true };
-                let decoded = if decoder.lacks(value).is_none() { decoder.decode(value).ok() } else { None };
+                let decoded = if decoder.missing_schema(value).is_none() { decoder.decode(value).ok() } else { None };
                 if let Some(decoded) = decoded {
                     out.push(Some(record.timestamp), None, decoded);
                 } else {
@@ -201,7 +201,7 @@ impl KafkaReader {
         let Some(record) = records.next_record()? else { return Ok(()) };
         let Some(value) = record.value else { return Ok(()) };
         let Some(Connected { decoder, .. }) = &mut self.connected else { return Ok(()) };
-        if let Some(id) = decoder.lacks(value) {
+        if let Some(id) = decoder.missing_schema(value) {
             decoder.fetch(id).await?;
         }
         match decoder.decode(value) {
