@@ -131,6 +131,11 @@ impl Driven for JobMaster {
     fn step(&mut self, now: Timestamp, input: MasterInput, out: &mut Vec<MasterCommand>) {
         match input {
             MasterInput::Core(input) => self.step_core(now, input, out),
+            MasterInput::Awaited(input, done) => {
+                self.step_core(now, input, out);
+                // The client may have disconnected.
+                let _ = done.send(());
+            }
             MasterInput::Described(described) => {
                 let input = self.described(described);
                 self.step_core(now, input, out);

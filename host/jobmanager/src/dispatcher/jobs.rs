@@ -187,8 +187,8 @@ impl TenantDispatcher {
         JobInfo { record: record.clone(), view }
     }
 
-    /// Cancels a job. The request is durable when this returns; the job's status shows when its tasks have stopped.
-    /// Does nothing if the job has ended.
+    /// Cancels a job. When this returns, the request is durable and the job is CANCELLING or about to end. Does nothing
+    /// if the job has ended.
     pub async fn cancel(&self, job: JobId) -> Result<(), DispatcherError> {
         let info = self.job(job)?;
         if info.record.status.is_terminal() {
@@ -207,7 +207,7 @@ impl TenantDispatcher {
             return if ended { Ok(()) } else { Err(error.into()) };
         }
         if let Some(master) = self.services.registry.master(job) {
-            master.send(Input::CancelRequested).await;
+            master.apply(Input::CancelRequested).await;
         }
         Ok(())
     }

@@ -31,7 +31,7 @@ impl TenantDispatcher {
         self.services.records.write(command).await?;
         let gone = || DispatcherError::Conflict(format!("job {job} has ended"));
         let master = self.services.registry.master(job).ok_or_else(gone)?;
-        if master.send(Input::RequirementsChanged { bounds }).await { Ok(()) } else { Err(gone()) }
+        if master.apply(Input::RequirementsChanged { bounds }).await { Ok(()) } else { Err(gone()) }
     }
 
     /// Returns the adaptive scheduler's options for a job.

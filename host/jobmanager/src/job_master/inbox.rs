@@ -4,7 +4,7 @@ use millrace_job_core::{Input, JobCode, RequestId};
 use millrace_metadata_core::JobCode as RecordedCode;
 use millrace_protocol::CollectedRows;
 use millrace_types::{CheckpointId, JobId, SnapshotKind, Timestamp};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::checkpoints::checkpoint_files::Written;
 
@@ -16,6 +16,8 @@ const INBOX_MAX: usize = 1_024;
 pub(crate) enum MasterInput {
     /// An input for the core.
     Core(Input),
+    /// An input for the core. The sender waits until the job's view shows its effect.
+    Awaited(Input, oneshot::Sender<()>),
     /// Rows of a `collect` sink.
     Collected(CollectedRows),
     /// A client has fetched rows, so sinks may continue.
@@ -81,6 +83,13 @@ impl MasterInbox {
     /// its end are dropped.
     pub(crate) async fn send(&self, input: Input) -> bool {
         self.deliver(MasterInput::Core(input)).await
+    }
+
+    /// Sends a client's request, and waits until the job's view shows its effect, so that the client's next read sees
+    /// the change. Returns false if the JobMaster ended first.
+    pub(crate) async fn apply(&self, input: Input) -> bool {
+        let (done, applied) = oneshot::channel();
+        self.deliver(MasterInput::Awaited(input, done)).await && applied.await.is_ok()
     }
 
     /// Delivers any input, like [`Self::send`].
