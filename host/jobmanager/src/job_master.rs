@@ -1,32 +1,35 @@
 //! The JobMaster: the shell around one job's core.
 
-mod checkpoints;
+pub(crate) mod checkpoints;
+pub(crate) mod deployer;
 pub(crate) mod inbox;
-mod splits;
+pub(crate) mod launcher;
+pub(crate) mod splits;
 mod upgrades;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use millrace_job_core::{Command, Input, JobCore, JobSpec, JobView, RequestId, WriteId};
 use millrace_metadata_core::Command as MetadataCommand;
 use millrace_protocol::ToTaskManager;
 use millrace_resource_core::Input as ResourceInput;
-use millrace_types::{AllocationId, CheckpointId, Failure, FailureKind, JobStatus, SlotId, Timestamp};
+use millrace_types::{CheckpointId, JobStatus, Timestamp};
 use tokio::sync::watch;
 
 use crate::clock;
 use crate::job::archive;
-use crate::job::registry::JobEntry;
+use crate::job::operations::Operations;
 use crate::job::results::{Acknowledgement, Results};
-use crate::job::views::{live_tasks, root_failure, task_manager_of};
+use crate::job::views::{root_failure, task_manager_of};
 use crate::records::Records;
-use crate::services::Services;
-use crate::shell::{self, Driven};
-pub(crate) use checkpoints::delete_all;
+use crate::resources::warming::Warming;
+use crate::shell::Driven;
+use checkpoints::CheckpointStore;
+use deployer::{Deployer, Sending};
 use inbox::{Described, MasterInbox, MasterInput, PendingUpgrade};
+use splits::SplitLister;
 
 /// A command of a JobMaster.
 pub(crate) enum MasterCommand {
@@ -34,82 +37,13 @@ pub(crate) enum MasterCommand {
     Acknowledge(Acknowledgement),
 }
 
-/// Starts a JobMaster and its supervisor, and registers the job.
-pub(crate) fn spawn(services: &Arc<Services>, spec: JobSpec) {
-    let job = spec.job;
-    let (master, mut inputs) = MasterInbox::new(job);
-    let core = JobCore::new(spec.clone(), clock::now());
-    let (view_sender, view) = watch::channel(core.view().clone());
-    let results = Results::new(services.options.results_bytes_max);
-    let entry = JobEntry { tenant: spec.tenant.clone(), master: master.clone(), view, results: results.clone() };
-    let seen = entry.view.clone();
-    if !services.registry.insert_new(job, entry) {
-        // Two requests started the same job at once: the JobMaster of the other one runs it.
-        return;
-    }
-    services.monitoring.traces.watch(seen);
-    splits::ask_again(&spec, &master);
-    let mut job_master = JobMaster {
-        services: services.clone(),
-        spec: Arc::new(spec),
-        core,
-        view: view_sender,
-        results,
-        described: BTreeMap::new(),
-        upgrades: BTreeMap::new(),
-        inbox: master,
-        warmed: false,
-        done: false,
-    };
-    let services = services.clone();
-    tokio::spawn(async move {
-        let spec = job_master.spec.clone();
-        let running = tokio::spawn(async move {
-            job_master.inbox.send(Input::Start).await;
-            shell::run(&mut job_master, &mut inputs).await;
-        });
-        let ended = running.await;
-        // The JobMaster may have left late inputs unhandled, such as reports of further tasks that survived a leader.
-        services.resources.send(ResourceInput::JobGone { job: spec.job }).await;
-        if let Err(fault) = ended
-            && fault.is_panic()
-        {
-            fail_job(&services, &spec, &fault.to_string()).await;
-        }
-        services.operations.job_ended(spec.job);
-        services.warming.job_ended(spec.job);
-        services.registry.ended(spec.job);
-    });
-}
-
-/// Fails the job of a JobMaster that panicked, and stops its tasks. Other jobs are not affected.
-async fn fail_job(services: &Arc<Services>, spec: &JobSpec, fault: &str) {
-    tracing::error!(job = %spec.job, %fault, "a JobMaster failed");
-    if let Some(entry) = services.registry.get(spec.job) {
-        entry.results.end();
-        let view = entry.view.borrow().clone();
-        for (attempt, task_manager) in live_tasks(&view) {
-            let message = ToTaskManager::Cancel { epoch: services.records.epoch, attempt };
-            // An unreachable TaskManager has lost the task anyway.
-            let _ = services.gateways.send(&task_manager, message).await;
-        }
-    }
-    let failure = Failure::new(FailureKind::Internal, format!("the job's JobMaster failed: {fault}"))
-        .with_remedy("run the job again; the process's log has the details of this fault of Millrace");
-    let command = MetadataCommand::SetJobStatus {
-        tenant: spec.tenant.clone(),
-        job: spec.job,
-        status: JobStatus::Failed,
-        at: clock::now(),
-        failure: Some(failure),
-    };
-    if let Err(error) = services.records.write(command).await {
-        tracing::error!(job = %spec.job, %error, "the failed job's end could not be written");
-    }
-}
-
 struct JobMaster {
-    services: Arc<Services>,
+    deployer: Deployer,
+    checkpoints: CheckpointStore,
+    splits: Arc<SplitLister>,
+    records: Records,
+    operations: Operations,
+    warming: Warming,
     spec: Arc<JobSpec>,
     core: JobCore,
     view: watch::Sender<JobView>,
@@ -162,23 +96,14 @@ impl Driven for JobMaster {
         MasterInput::Core(Input::DeadlineReached)
     }
 
-    fn execute(&mut self, command: MasterCommand) -> Option<BoxFuture<'static, Option<MasterInput>>> {
+    fn execute(&mut self, command: MasterCommand) -> Option<Sending> {
         match command {
             MasterCommand::Core(command) => self.execute_core(command),
-            MasterCommand::Acknowledge(ack) => {
-                let services = self.services.clone();
-                let task_manager = task_manager_of(self.core.view(), ack.attempt)?;
-                Some(Box::pin(async move {
-                    let message = ToTaskManager::CollectAcknowledged {
-                        epoch: services.records.epoch,
-                        attempt: ack.attempt,
-                        node: ack.node,
-                        received: ack.received,
-                    };
-                    // A sink on a lost TaskManager needs no acknowledgement.
-                    let _ = services.gateways.send(&task_manager, message).await;
-                    None
-                }))
+            MasterCommand::Acknowledge(Acknowledgement { attempt, node, received }) => {
+                let task_manager = task_manager_of(self.core.view(), attempt)?;
+                let epoch = self.records.epoch;
+                let message = ToTaskManager::CollectAcknowledged { epoch, attempt, node, received };
+                Some(self.deployer.send(task_manager, message))
             }
         }
     }
@@ -196,85 +121,74 @@ impl JobMaster {
         self.note_attempts();
         if !self.warmed && self.core.view().status == JobStatus::Running {
             self.warmed = true;
-            self.services.warming.job_runs(&self.spec);
+            self.warming.job_runs(&self.spec);
         }
         self.view.send_replace(self.core.view().clone());
     }
 
-    fn execute_core(&mut self, command: Command) -> Option<BoxFuture<'static, Option<MasterInput>>> {
-        let services = self.services.clone();
+    fn execute_core(&mut self, command: Command) -> Option<Sending> {
+        let deployer = &self.deployer;
         let job = self.spec.job;
         let tenant = self.spec.tenant.clone();
-        let epoch = services.records.epoch;
         match command {
             // These take long, and no later command depends on them: they run beside the outbox.
             Command::EnumerateSplits { node, parallelism, enumeration, seen } => {
                 let spec = self.spec.clone();
+                let splits = self.splits.clone();
                 self.beside(async move {
-                    let result =
-                        splits::list(&services.bundles, &services.options.reach, &spec, node, parallelism, seen).await;
+                    let result = splits.list(&spec, node, parallelism, seen).await;
                     Input::SplitsEnumerated { node, enumeration, result }
                 });
                 None
             }
             Command::PersistAttempts { write, attempts } => {
-                self.beside(persist_attempts(services.records.clone(), self.spec.clone(), write, attempts));
+                self.beside(persist_attempts(self.records.clone(), self.spec.clone(), write, attempts));
                 None
             }
             Command::RecordTakeover { takeover } => {
                 tracing::info!(%job, adopted = takeover.adopted, reason = %takeover.reason, "the job was taken over");
+                let records = self.records.clone();
                 tokio::spawn(async move {
                     let command = MetadataCommand::RecordTakeover { tenant, job, takeover };
-                    if let Err(error) = services.records.write(command).await {
+                    if let Err(error) = records.write(command).await {
                         tracing::warn!(%job, %error, "the job's takeover could not be recorded");
                     }
                 });
                 None
             }
-            Command::Order { task_manager, attempt, order } => Some(self.order(task_manager, attempt, order)),
+            Command::Order { task_manager, attempt, order } => Some(deployer.order(task_manager, attempt, order)),
             Command::PersistStatus { write, status, view } => {
-                self.beside(persist(services.records.clone(), self.spec.clone(), write, status, view));
+                self.beside(persist(self.records.clone(), self.spec.clone(), write, status, view));
                 None
             }
             Command::RequestSlots { count } => {
                 let partly = self.spec.options.adaptive.is_some();
-                Some(Box::pin(async move {
-                    services.resources.send(ResourceInput::SlotsRequested { job, tenant, count, partly }).await;
-                    None
-                }))
+                Some(deployer.send_to_resources(ResourceInput::SlotsRequested { job, tenant, count, partly }))
             }
-            Command::AcceptSlot { slot, allocation } => Some(Box::pin(async move {
-                services.resources.send(ResourceInput::SlotAccepted { job, slot, allocation }).await;
-                None
-            })),
-            // The ResourceManager tells the TaskManagers, repeatedly until the slots are free.
-            Command::RejectSlot { slot, allocation } => self.release(vec![(slot, allocation)]),
-            Command::ReleaseSlots { slots } => self.release(slots),
-            Command::Deploy { task_manager, mut task } => Some(Box::pin(async move {
-                let attempt = task.attempt;
-                services.resources.fill_addresses(&mut task);
-                let sent = services.gateways.send(&task_manager, ToTaskManager::Deploy { epoch, task }).await;
-                sent.err().map(|error| {
-                    let failure = Failure::new(FailureKind::TaskManagerLost, error.to_string());
-                    MasterInput::Core(Input::DeployFailed { attempt, failure })
-                })
-            })),
-            Command::CancelTask { task_manager, attempt } => Some(Box::pin(async move {
-                let _ = services.gateways.send(&task_manager, ToTaskManager::Cancel { epoch, attempt }).await;
-                None
-            })),
-            Command::AssignSplits { task_manager, assignment } => Some(Box::pin(async move {
-                let message = ToTaskManager::AssignSplits { epoch, assignment };
-                let _ = services.gateways.send(&task_manager, message).await;
-                None
-            })),
+            Command::AcceptSlot { slot, allocation } => {
+                Some(deployer.send_to_resources(ResourceInput::SlotAccepted { job, slot, allocation }))
+            }
+            // The ResourceManager repeats the release to the TaskManagers until the slots are free.
+            Command::RejectSlot { slot, allocation } => {
+                Some(deployer.send_to_resources(ResourceInput::SlotsReleased { slots: vec![(slot, allocation)] }))
+            }
+            Command::ReleaseSlots { slots } => Some(deployer.send_to_resources(ResourceInput::SlotsReleased { slots })),
+            Command::Deploy { task_manager, task } => Some(deployer.deploy(task_manager, task)),
+            Command::CancelTask { task_manager, attempt } => Some(deployer.cancel(task_manager, attempt)),
+            Command::AssignSplits { task_manager, assignment } => {
+                let epoch = self.records.epoch;
+                Some(deployer.send(task_manager, ToTaskManager::AssignSplits { epoch, assignment }))
+            }
             Command::JobEnded { status } => {
                 tracing::info!(%job, %status, "the job has ended");
                 self.results.end();
                 self.done = true;
                 None
             }
-            other => self.execute_checkpoint(other),
+            other => {
+                self.execute_checkpoint(other);
+                None
+            }
         }
     }
 
@@ -292,14 +206,6 @@ impl JobMaster {
                 }
             }
         }
-    }
-
-    fn release(&self, slots: Vec<(SlotId, AllocationId)>) -> Option<BoxFuture<'static, Option<MasterInput>>> {
-        let resources = self.services.resources.clone();
-        Some(Box::pin(async move {
-            resources.send(ResourceInput::SlotsReleased { slots }).await;
-            None
-        }))
     }
 
     /// Runs IO beside the outbox, and sends its outcome to the inbox.

@@ -1,4 +1,4 @@
-//! The parts of a leading JobManager. The Dispatcher has all of them; each part receives only those that it uses.
+//! The parts of a leading JobManager that the Dispatcher needs to answer clients. No other part holds this collection.
 
 use std::sync::Arc;
 
@@ -9,18 +9,17 @@ use crate::checkpoints::users::FolderUsers;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
+use crate::job_master::launcher::Launcher;
 use crate::leadership::control_server::ControlServerSlot;
 use crate::monitoring::figures::FigureStore;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::metering::Meters;
-use crate::monitoring::traces::Traces;
 use crate::options::JobManagerOptions;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Planner;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
-use crate::resources::warming::Warming;
 
 /// The parts of a leading JobManager. All of them run on the runtime of its tenure.
 pub(crate) struct Services {
@@ -35,17 +34,16 @@ pub(crate) struct Services {
     /// The unfinished jobs that have no JobMaster yet.
     pub(crate) unready: UnreadyJobs,
     pub(crate) operations: Operations,
-    pub(crate) warming: Warming,
+    pub(crate) launcher: Arc<Launcher>,
     pub(crate) monitoring: Monitoring,
     /// Tasks that are spawned here end with the tenure.
     pub(crate) runtime: Handle,
 }
 
-/// The sources of metrics, flame graphs, traces and usage.
+/// The sources of metrics, flame graphs and usage.
 pub(crate) struct Monitoring {
     pub(crate) figures: FigureStore,
     pub(crate) flame_graphs: FlameGraphs,
-    pub(crate) traces: Traces,
     pub(crate) meters: Meters,
     pub(crate) load: ProcessLoad,
     pub(crate) control_server: ControlServerSlot,

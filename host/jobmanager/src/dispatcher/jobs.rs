@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use crate::checkpoints::shared_folder;
 use crate::checkpoints::start;
+use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::warnings;
 use crate::error::DispatcherError;
@@ -23,7 +24,6 @@ use crate::job::results::{ResultRows, ResultsError};
 use crate::job::run_settings::{RunSettings, option_bytes_max};
 use crate::job::views::{note_earlier, view_of_record};
 use crate::job_master::inbox::MasterInput;
-use crate::{clock, job_master};
 
 /// Maximum number of arguments of a run, and of their bytes in total.
 const ARGS_MAX: usize = 1_000;
@@ -125,7 +125,7 @@ impl TenantDispatcher {
         let components = plan.components;
         let inputs = JobInputs { graph, components, folder, start_from, restored: Vec::new(), lost: None };
         let spec = job_spec(&services.options, &services.records, (&self.tenant, record), inputs)?;
-        job_master::spawn(services, spec);
+        services.launcher.launch(spec);
         tracing::info!(tenant = %self.tenant, %job, "a job was submitted");
         Ok(job)
     }

@@ -6,34 +6,38 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use millrace_job_core::{Command, CompletedCheckpoint, Input, JobSpec, RequestId, SnapshotLocation, WriteId};
 use millrace_metadata_core::{CheckpointPointer, Command as MetadataCommand, JobCode as RecordedCode};
-use millrace_protocol::{TaskOrder, ToTaskManager};
 use millrace_storage::{StorageAccess, StorageLocation};
-use millrace_types::{
-    AttemptId, CheckpointId, CrashPoint, CrashPoints, Failure, FailureKind, JobId, TaskManagerId, TenantId, TriggerId,
-};
+use millrace_types::{CheckpointId, CrashPoint, CrashPoints, Failure, FailureKind, JobId, TenantId, TriggerId};
 
 use super::JobMaster;
 use super::inbox::{Described, MasterInput};
 use crate::checkpoints::checkpoint_files::{self, Description, Written};
+use crate::checkpoints::users::FolderUsers;
 use crate::job::operations::{Kind, OperationKey, Outcome};
+use crate::options::JobManagerOptions;
 use crate::records::Records;
-use crate::services::Services;
 
 /// Maximum number of descriptions that wait for their pointer: as many as checkpoints can be under way, savepoints
 /// included.
 const DESCRIBED_MAX: usize = 64;
 
+/// Access to the files of checkpoints.
+#[derive(Clone)]
+pub(crate) struct CheckpointStore {
+    pub(crate) options: Arc<JobManagerOptions>,
+    pub(crate) folders: FolderUsers,
+}
+
 impl JobMaster {
-    pub(super) fn execute_checkpoint(&mut self, command: Command) -> Option<BoxFuture<'static, Option<MasterInput>>> {
-        let services = self.services.clone();
+    pub(super) fn execute_checkpoint(&mut self, command: Command) {
+        let store = self.checkpoints.clone();
+        let records = self.records.clone();
         let spec = self.spec.clone();
         match command {
             Command::StoreCheckpoint { checkpoint } => {
                 self.store(checkpoint);
-                None
             }
             Command::PersistCheckpoint { write, checkpoint, location, retained, upgrade } => {
                 // Not removed: if the outcome is unknown, the same pointer may be written again.
@@ -42,99 +46,57 @@ impl JobMaster {
                     let order = self.upgrades.get(&request);
                     order.map(|order| order.recorded.clone()).ok_or_else(|| not_recorded(request))
                 });
-                let crash_points = services.options.crash_points.clone();
-                self.beside(persist(
-                    services.records.clone(),
-                    crash_points,
-                    spec,
-                    write,
-                    described,
-                    location,
-                    retained,
-                    code,
-                ));
-                None
+                let crash_points = store.options.crash_points.clone();
+                self.beside(persist(records, crash_points, spec, write, described, location, retained, code));
             }
             Command::ReadPointer { checkpoint } => {
-                self.beside(read_pointer(services.records.clone(), spec, checkpoint));
-                None
+                self.beside(read_pointer(records, spec, checkpoint));
             }
             Command::ReserveCheckpointIds { write, upto } => {
-                self.beside(reserve(services.records.clone(), spec, write, upto));
-                None
+                self.beside(reserve(records, spec, write, upto));
             }
             Command::ListFiles => {
                 let inbox = self.inbox.clone();
                 tokio::spawn(async move {
-                    match list_files(&services.options.storage, &services.records, &spec).await {
+                    match list_files(&store.options.storage, &records, &spec).await {
                         Ok(files) => drop(inbox.send(Input::FilesListed { files }).await),
                         Err(failure) => tracing::warn!(
                             job = %spec.job, %failure, "cleanup of orphaned files is postponed to the next restart"
                         ),
                     }
                 });
-                None
             }
             Command::DeleteFiles { paths } => {
-                tokio::spawn(
-                    async move { log(spec.job, delete_files(&services.options.storage, &spec, &paths).await) },
-                );
-                None
+                tokio::spawn(async move { log(spec.job, delete_files(&store.options.storage, &spec, &paths).await) });
             }
             Command::DeleteCheckpoint { checkpoint, location } => {
-                tokio::spawn(async move { log(spec.job, delete(&services, &spec, checkpoint, &location).await) });
-                None
+                tokio::spawn(async move { log(spec.job, delete(&store, &spec, checkpoint, &location).await) });
             }
             Command::DeleteAllCheckpoints => {
-                tokio::spawn(async move { delete_own(&services.options.storage, &services.records, &spec).await });
-                None
+                tokio::spawn(async move { delete_own(&store.options.storage, &records, &spec).await });
             }
             Command::SavepointEnded { request, result } => {
                 self.answer(request, result);
-                None
             }
             Command::UpgradeEnded { request, result } => {
                 self.upgrade_ended(request, result);
-                None
             }
             other => {
                 debug_assert!(false, "{other:?} has nothing to do with checkpoints");
-                None
             }
         }
     }
 
-    /// Sends an order to a task. Ignores failures: a lost task needs no orders.
-    pub(super) fn order(
-        &self,
-        task_manager: TaskManagerId,
-        attempt: AttemptId,
-        order: TaskOrder,
-    ) -> BoxFuture<'static, Option<MasterInput>> {
-        let services = self.services.clone();
-        let is_completed = matches!(order, TaskOrder::CheckpointCompleted(_));
-        Box::pin(async move {
-            let message = ToTaskManager::Order { epoch: services.records.epoch, attempt, order };
-            let _ = services.gateways.send(&task_manager, message).await;
-            let crash_points = &services.options.crash_points;
-            if is_completed && crash_points.is_due(CrashPoint::Notified) {
-                tokio::time::sleep(CrashPoints::LINGER).await;
-                crash_points.die();
-            }
-            None
-        })
-    }
-
     /// Writes a description beside the outbox.
     fn store(&self, checkpoint: Arc<CompletedCheckpoint>) {
-        let services = self.services.clone();
+        let store = self.checkpoints.clone();
         let spec = self.spec.clone();
         let inbox = self.inbox.clone();
         tokio::spawn(async move {
             let CompletedCheckpoint { id, kind, completed_at, .. } = *checkpoint;
             let description =
                 Description { tenant: spec.tenant.clone(), job: spec.job, checkpoint: (*checkpoint).clone() };
-            let outcome = match write(&services.options.storage, &spec, &description).await {
+            let outcome = match write(&store.options.storage, &spec, &description).await {
                 Ok(written) => MasterInput::Described(Described { id, kind, completed_at, written }),
                 Err(failure) => {
                     tracing::warn!(job = %spec.job, checkpoint = %id, %failure, "cannot write checkpoint metadata");
@@ -165,7 +127,7 @@ impl JobMaster {
             job: Some(self.spec.job),
             trigger: TriggerId::from_bytes(request.0.to_be_bytes()),
         };
-        self.services.operations.end(&key, |kind| match (result, kind) {
+        self.operations.end(&key, |kind| match (result, kind) {
             (Ok(done), Kind::Checkpoint) => Outcome::Checkpoint { id: done.checkpoint.0 },
             (Ok(done), _) => Outcome::Savepoint { location: done.location.into() },
             (Err(failure), _) => Outcome::Failed(Box::new(failure)),
@@ -288,14 +250,19 @@ async fn reserve(records: Records, spec: Arc<JobSpec>, write: WriteId, upto: u64
 
 /// Deletes the files that only this checkpoint uses. The one that the job claimed at its start is another job's: its
 /// shared files are deleted too.
-async fn delete(services: &Services, spec: &JobSpec, checkpoint: CheckpointId, location: &str) -> Result<(), Failure> {
-    let storage = &services.options.storage;
+async fn delete(
+    store: &CheckpointStore,
+    spec: &JobSpec,
+    checkpoint: CheckpointId,
+    location: &str,
+) -> Result<(), Failure> {
+    let storage = &store.options.storage;
     let folder = checkpoint_files::parse(location)?;
     let start = spec.start_from.as_ref().map(|start| &start.from);
     match start.filter(|from| from.checkpoint.id == checkpoint && *location == *from.location) {
         Some(from) => {
             // Another job may have been submitted with it since this one was.
-            let unused = services.folders.hold_unused(&spec.tenant, &folder, Some(spec.job)).await;
+            let unused = store.folders.hold_unused(&spec.tenant, &folder, Some(spec.job)).await;
             // In that case the claimed checkpoint is left to the other job.
             let _held = unused.map_err(|error| Failure::new(FailureKind::Checkpoint, error.to_string()))?;
             checkpoint_files::delete_foreign(storage, &folder, &from.checkpoint).await

@@ -15,7 +15,7 @@ use crate::planning::bundle_store::BundleStore;
 const DISCOVERY_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// Notifies a JobMaster whenever it should ask a growing source for new splits, until the job ends.
-pub(super) fn ask_again(spec: &JobSpec, inbox: &MasterInbox) {
+pub(super) fn schedule_discovery(spec: &JobSpec, inbox: &MasterInbox) {
     for (_, node, source) in spec.graph.sources() {
         let NodeKind::NativeSource(connector) = &source.kind else { continue };
         // A source with invalid options fails when its splits are listed.
@@ -34,36 +34,44 @@ pub(super) fn ask_again(spec: &JobSpec, inbox: &MasterInbox) {
     }
 }
 
-/// Returns the splits of a source, or those that are new since the listing that returned `seen`.
-pub(super) async fn list(
-    bundles: &BundleStore,
-    reach: &Reach,
-    spec: &JobSpec,
-    node: NodeId,
-    parallelism: u32,
-    seen: Option<Bytes>,
-) -> Result<SplitListing, Failure> {
-    let found = spec.graph.sources().find(|(_, id, _)| *id == node).map(|(_, _, node)| (&node.name, &node.kind));
-    match found {
-        Some((name, NodeKind::NativeSource(connector))) => {
-            let reach = reach.of_tenant(&spec.tenant, &spec.settings.granted);
-            let reach = reach.map_err(|error| Failure::from(error).in_operator(name))?;
-            let listed = match millrace_connectors::source(connector) {
-                Ok(source) => source.splits(seen.as_deref(), parallelism, &reach).await,
-                Err(error) => Err(error),
-            };
-            if let (Err(error), Some(_)) = (&listed, &seen) {
-                tracing::warn!(job = %spec.job, source = %name, %error, "input discovery failed; retrying");
+/// Asks native connectors and guests for the splits of their sources.
+pub(crate) struct SplitLister {
+    pub(crate) bundles: BundleStore,
+    pub(crate) reach: Reach,
+}
+
+impl SplitLister {
+    /// Returns the splits of a source, or those that are new since the listing that returned `seen`.
+    pub(super) async fn list(
+        &self,
+        spec: &JobSpec,
+        node: NodeId,
+        parallelism: u32,
+        seen: Option<Bytes>,
+    ) -> Result<SplitListing, Failure> {
+        let found = spec.graph.sources().find(|(_, id, _)| *id == node).map(|(_, _, node)| (&node.name, &node.kind));
+        match found {
+            Some((name, NodeKind::NativeSource(connector))) => {
+                let reach = self.reach.of_tenant(&spec.tenant, &spec.settings.granted);
+                let reach = reach.map_err(|error| Failure::from(error).in_operator(name))?;
+                let listed = match millrace_connectors::source(connector) {
+                    Ok(source) => source.splits(seen.as_deref(), parallelism, &reach).await,
+                    Err(error) => Err(error),
+                };
+                if let (Err(error), Some(_)) = (&listed, &seen) {
+                    tracing::warn!(job = %spec.job, source = %name, %error, "input discovery failed; retrying");
+                }
+                let Listing { splits, seen } = listed.map_err(|error| Failure::from(error).in_operator(name))?;
+                Ok(SplitListing { splits, seen: seen.map(Bytes::from) })
             }
-            let Listing { splits, seen } = listed.map_err(|error| Failure::from(error).in_operator(name))?;
-            Ok(SplitListing { splits, seen: seen.map(Bytes::from) })
+            Some((name, NodeKind::Source(code))) => {
+                let run = (spec.args.as_slice(), spec.default_parallelism);
+                let listed =
+                    self.bundles.guest_splits(&spec.tenant, &spec.components, run, (node, code), parallelism).await;
+                listed.map(SplitListing::from).map_err(|error| error.in_operator(name))
+            }
+            _ => Err(internal(format!("node {node} of job {} is not a source", spec.job))),
         }
-        Some((name, NodeKind::Source(code))) => {
-            let run = (spec.args.as_slice(), spec.default_parallelism);
-            let listed = bundles.guest_splits(&spec.tenant, &spec.components, run, (node, code), parallelism).await;
-            listed.map(SplitListing::from).map_err(|error| error.in_operator(name))
-        }
-        _ => Err(internal(format!("node {node} of job {} is not a source", spec.job))),
     }
 }
 

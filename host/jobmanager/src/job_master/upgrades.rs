@@ -19,7 +19,7 @@ impl JobMaster {
                 let old = (*self.spec).clone();
                 self.spec = Arc::new(JobSpec { graph, components, graph_digest, args, default_parallelism, ..old });
                 // Spare TaskManagers have compiled only the old code.
-                self.services.warming.job_runs(&self.spec);
+                self.warming.job_runs(&self.spec);
                 Outcome::Upgraded { checkpoint: checkpoint.0 }
             }
             Ok(UpgradeEnd::Fits) => Outcome::RestartNeeded { reason: order.restart_because.unwrap_or_default() },
@@ -30,6 +30,6 @@ impl JobMaster {
         };
         let trigger = TriggerId::from_bytes(request.0.to_be_bytes());
         let key = OperationKey { tenant: self.spec.tenant.clone(), job: Some(self.spec.job), trigger };
-        self.services.operations.end(&key, |_| outcome);
+        self.operations.end(&key, |_| outcome);
     }
 }

@@ -26,8 +26,12 @@ use crate::error::DispatcherError;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
+use crate::job_master::checkpoints::CheckpointStore;
+use crate::job_master::deployer::Deployer;
+use crate::job_master::launcher::Launcher;
+use crate::job_master::splits::SplitLister;
 use crate::leadership::lead::{Lead, Member};
-use crate::leadership::recovery;
+use crate::leadership::recovery::{self, Resumer};
 use crate::monitoring::figures::FigureStore;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::metering::Meters;
@@ -180,31 +184,53 @@ async fn services(
     let monitoring = Monitoring {
         figures: FigureStore::new(gateways.clone()),
         flame_graphs: FlameGraphs::default(),
-        traces: Traces::start(&options.traces),
         meters: meters.clone(),
         load: ProcessLoad::default(),
         control_server: control_server.clone(),
     };
-    let services = Arc::new(Services {
+    let bundles = BundleStore::new(records.clone(), blobs.clone(), sandbox.clone(), options.bundle_limits.clone());
+    let planner = Planner::new(sandbox.clone(), options.sandbox_limits.clone(), options.reach.clone());
+    let folders = FolderUsers::new(options.clone(), records.clone());
+    let operations = Operations::default();
+    let unready = UnreadyJobs::default();
+    let crash_points = options.crash_points.clone();
+    let launcher = Arc::new(Launcher {
+        deployer: Deployer { epoch, gateways: gateways.clone(), resources: resources.clone(), crash_points },
+        checkpoints: CheckpointStore { options: options.clone(), folders: folders.clone() },
+        splits: Arc::new(SplitLister { bundles: bundles.clone(), reach: options.reach.clone() }),
+        records: records.clone(),
+        operations: operations.clone(),
+        warming,
+        registry: registry.clone(),
+        traces: Traces::start(&options.traces),
+        results_bytes_max: options.results_bytes_max,
+    });
+    let resumer = Resumer {
         options: options.clone(),
-        bundles: BundleStore::new(records.clone(), blobs.clone(), sandbox.clone(), options.bundle_limits.clone()),
-        planner: Planner::new(sandbox.clone(), options.sandbox_limits.clone(), options.reach.clone()),
-        folders: FolderUsers::new(options.clone(), records.clone()),
+        records: records.clone(),
+        bundles: bundles.clone(),
+        planner: planner.clone(),
+        launcher: launcher.clone(),
+    };
+    resources.set_slot_quotas(&records.state()).await;
+    recovery::resume_jobs(resumer, unready.clone()).await;
+    tokio::spawn(meters.run());
+    recovery::clean_up(options.clone(), records.clone(), bundles.clone());
+    Ok(Arc::new(Services {
+        options: options.clone(),
         records,
+        bundles,
+        planner,
+        folders,
         gateways,
         resources,
         registry,
-        unready: UnreadyJobs::default(),
-        operations: Operations::default(),
-        warming,
+        unready,
+        operations,
+        launcher,
         monitoring,
         runtime,
-    });
-    services.resources.set_slot_quotas(&services.records.state()).await;
-    recovery::resume_jobs(&services).await;
-    tokio::spawn(meters.run());
-    recovery::clean_up(&services);
-    Ok(services)
+    }))
 }
 
 /// Publishes who leads now, ends this process's tenure if there is one, and refuses its TaskManagers, so that they look

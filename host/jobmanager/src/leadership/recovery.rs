@@ -16,8 +16,12 @@ use tokio::time::Instant;
 
 use crate::checkpoints::start;
 use crate::job::run_settings::RunSettings;
-use crate::job_master;
-use crate::services::Services;
+use crate::job::unready_jobs::UnreadyJobs;
+use crate::job_master::checkpoints::delete_all;
+use crate::options::JobManagerOptions;
+use crate::planning::bundle_store::BundleStore;
+use crate::records::Records;
+pub(crate) use resuming::Resumer;
 use resuming::{KnownComponents, RESUMED_AT_ONCE, resume};
 use unready::UnreadyJob;
 
@@ -26,12 +30,11 @@ use unready::UnreadyJob;
 const READY_WITHIN: Duration = Duration::from_secs(15);
 
 /// Deletes what an earlier leader left behind. Runs in the background, since it takes long if storage does not answer.
-pub(crate) fn clean_up(services: &Arc<Services>) {
-    let services = services.clone();
+pub(crate) fn clean_up(options: Arc<JobManagerOptions>, records: Records, bundles: BundleStore) {
     tokio::spawn(async move {
-        services.records.delete_condemned().await;
-        delete_leftovers(&services).await;
-        match services.bundles.remove_unfinished().await {
+        records.delete_condemned().await;
+        delete_leftovers(&options, &records).await;
+        match bundles.remove_unfinished().await {
             Ok(0) => {}
             Ok(files) => tracing::info!(files, "removed blobs whose writers had been killed"),
             Err(error) => tracing::warn!(%error, "could not scan for incomplete blobs"),
@@ -41,22 +44,20 @@ pub(crate) fn clean_up(services: &Arc<Services>) {
 
 /// Deletes the checkpoints of finished and cancelled jobs that retain none. Keeps those of failed jobs, also if a crash
 /// came between the job's end and their deletion: they may be all that is left of its state.
-async fn delete_leftovers(services: &Services) {
-    let state = services.records.state();
+async fn delete_leftovers(options: &JobManagerOptions, records: &Records) {
+    let state = records.state();
     for tenant in state.tenants() {
         for record in state.jobs(tenant).filter(|record| !record.checkpoints.is_empty()) {
             let Ok(settings) = RunSettings::parse(&record.submission.settings) else { continue };
-            let retention = settings.checkpoint_options(&services.options).map(|options| options.retention);
+            let retention = settings.checkpoint_options(options).map(|options| options.retention);
             let keeps = match record.status {
                 JobStatus::Finished => false,
                 JobStatus::Canceled => retention.is_ok_and(|retention| retention == Retention::RetainOnCancellation),
                 _ => true,
             };
             let job = record.submission.id;
-            if let (false, Ok(folder)) =
-                (keeps, start::checkpoint_folder(&services.options, &settings, (tenant, job)).await)
-            {
-                job_master::delete_all(&services.options.storage, &services.records, (tenant, job), &folder).await;
+            if let (false, Ok(folder)) = (keeps, start::checkpoint_folder(options, &settings, (tenant, job)).await) {
+                delete_all(&options.storage, records, (tenant, job), &folder).await;
             }
         }
     }
@@ -67,18 +68,18 @@ async fn delete_leftovers(services: &Services) {
 /// When this returns, all of them have their JobMasters, except those whose storage does not answer: messages about a
 /// job without a JobMaster are treated as those of stray tasks. Clients wait for this, so many jobs are resumed at
 /// once.
-pub(crate) async fn resume_jobs(services: &Arc<Services>) {
-    let state = services.records.state();
+pub(crate) async fn resume_jobs(resumer: Resumer, list: UnreadyJobs) {
+    let state = resumer.records.state();
     let known = Arc::new(KnownComponents::default());
     let deadline = Instant::now() + READY_WITHIN;
     let jobs = state.unfinished_jobs().map(|(tenant, record)| {
-        let services = services.clone();
+        let resumer = &resumer;
         let known = known.clone();
         let tenant = tenant.clone();
         let record = record.clone();
         async move {
             let job = record.submission.id;
-            let resumed = tokio::time::timeout_at(deadline, resume(&services, &known, &tenant, &record)).await;
+            let resumed = tokio::time::timeout_at(deadline, resume(resumer, &known, &tenant, &record)).await;
             let late = || {
                 let message = format!("what it needs could not be read within {} s", READY_WITHIN.as_secs());
                 Failure::new(FailureKind::Storage, message)
@@ -89,5 +90,5 @@ pub(crate) async fn resume_jobs(services: &Arc<Services>) {
     });
     let unready = futures::stream::iter(jobs.collect::<Vec<_>>()).buffer_unordered(RESUMED_AT_ONCE);
     let unready: Vec<_> = unready.filter_map(std::future::ready).collect().await;
-    unready::resume_later(services, unready);
+    unready::resume_later(resumer, list, unready);
 }

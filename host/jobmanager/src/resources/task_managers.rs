@@ -11,10 +11,14 @@ use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{Digest, Failure, LeaderEpoch, TaskManagerId, TenantId};
 use tokio::sync::watch;
 
+use crate::job::registry::JobRegistry;
 use crate::leadership::lead::Lead;
-use crate::resources::gateway::{GatewayError, TaskManagerGateway};
+use crate::monitoring::metering::Meters;
+use crate::planning::bundle_store::BundleStore;
+use crate::records::Records;
+use crate::resources::gateway::{GatewayError, Gateways, TaskManagerGateway};
+use crate::resources::resource_manager::ResourceManager;
 use crate::resources::router;
-use crate::services::Services;
 
 /// Accepts TaskManagers of other processes for the leader in this one.
 pub(crate) struct ControlEndpoint(pub(crate) watch::Receiver<Lead>);
@@ -22,7 +26,17 @@ pub(crate) struct ControlEndpoint(pub(crate) watch::Receiver<Lead>);
 impl ControlHandler for ControlEndpoint {
     fn leader(&self) -> Result<Arc<dyn LeaderHandler>, Option<String>> {
         match &*self.0.borrow() {
-            Lead::Here(dispatcher) => Ok(Arc::new(Handler(dispatcher.services.clone()))),
+            Lead::Here(dispatcher) => {
+                let services = &dispatcher.services;
+                Ok(Arc::new(Handler {
+                    records: services.records.clone(),
+                    gateways: services.gateways.clone(),
+                    bundles: services.bundles.clone(),
+                    resources: services.resources.clone(),
+                    registry: services.registry.clone(),
+                    meters: services.monitoring.meters.clone(),
+                }))
+            }
             Lead::Elsewhere { addresses, .. } => Err(Some(addresses.rpc.clone()).filter(|rpc| !rpc.is_empty())),
             Lead::Nowhere => Err(None),
         }
@@ -30,22 +44,29 @@ impl ControlHandler for ControlEndpoint {
 }
 
 /// The leader's side of a session.
-struct Handler(Arc<Services>);
+struct Handler {
+    records: Records,
+    gateways: Gateways,
+    bundles: BundleStore,
+    resources: ResourceManager,
+    registry: JobRegistry,
+    meters: Meters,
+}
 
 #[async_trait]
 impl LeaderHandler for Handler {
     fn epoch(&self) -> LeaderEpoch {
-        self.0.records.epoch
+        self.records.epoch
     }
 
     fn job_managers(&self) -> Vec<String> {
-        let members = self.0.records.metadata().status().members.into_iter().map(|member| member.addresses.rpc);
+        let members = self.records.metadata().status().members.into_iter().map(|member| member.addresses.rpc);
         members.filter(|rpc| !rpc.is_empty()).collect()
     }
 
     fn connected(&self, id: &TaskManagerId, link: TaskManagerLink) -> Result<(), String> {
         let gateway = Arc::new(RemoteGateway { id: id.clone(), link });
-        if self.0.gateways.insert_new(id.clone(), gateway) {
+        if self.gateways.insert_new(id.clone(), gateway) {
             tracing::info!(task_manager = %id, "a TaskManager has connected");
             Ok(())
         } else {
@@ -54,18 +75,18 @@ impl LeaderHandler for Handler {
     }
 
     async fn received(&self, _id: &TaskManagerId, message: ToJobManager) {
-        router::route(message, &self.0.resources, &self.0.registry, &self.0.monitoring.meters).await;
+        router::route(message, &self.resources, &self.registry, &self.meters).await;
     }
 
     async fn disconnected(&self, id: &TaskManagerId, reason: &str) {
         tracing::warn!(task_manager = %id, reason, "a TaskManager's connection has ended");
-        self.0.gateways.remove(id);
+        self.gateways.remove(id);
         let lost = ResourceInput::TaskManagerLost { task_manager: id.clone(), reason: reason.to_owned() };
-        self.0.resources.send(lost).await;
+        self.resources.send(lost).await;
     }
 
     async fn component(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure> {
-        self.0.bundles.component(tenant, *digest).await
+        self.bundles.component(tenant, *digest).await
     }
 }
 

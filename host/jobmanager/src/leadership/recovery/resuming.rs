@@ -13,12 +13,16 @@ use millrace_types::{Digest, Failure, FailureKind, JobStatus, TenantId};
 use tokio::sync::OnceCell;
 
 use crate::checkpoints::start;
+use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::job_spec::{JobInputs, job_spec};
 use crate::job::run_settings::RunSettings;
+use crate::job_master::launcher::Launcher;
+use crate::options::JobManagerOptions;
+use crate::planning::bundle_store::BundleStore;
 use crate::planning::instance_quotas::InstanceQuotas;
-use crate::services::Services;
-use crate::{clock, job_master};
+use crate::planning::planner::Planner;
+use crate::records::Records;
 
 /// Number of jobs that are resumed concurrently.
 pub(super) const RESUMED_AT_ONCE: usize = 32;
@@ -26,29 +30,38 @@ pub(super) const RESUMED_AT_ONCE: usize = 32;
 /// How long to wait before a failed write of a job's end is repeated.
 const WRITE_RETRY_DELAY: Duration = Duration::from_millis(200);
 
+/// The handles that turn a job's record into a running job.
+pub(crate) struct Resumer {
+    pub(crate) options: Arc<JobManagerOptions>,
+    pub(crate) records: Records,
+    pub(crate) bundles: BundleStore,
+    pub(crate) planner: Planner,
+    pub(crate) launcher: Arc<Launcher>,
+}
+
 /// A bundle's components, by name.
 type Components = BTreeMap<String, ComponentRef>;
 
 /// The result of reading a bundle once: all jobs that need it wait for the first read.
-type Look = Arc<OnceCell<Result<Components, Failure>>>;
+type BundleRead = Arc<OnceCell<Result<Components, Failure>>>;
 
 /// The components of the bundles that were read: many jobs may run the same one.
 #[derive(Default)]
-pub(super) struct KnownComponents(Mutex<BTreeMap<(TenantId, Digest), Look>>);
+pub(super) struct KnownComponents(Mutex<BTreeMap<(TenantId, Digest), BundleRead>>);
 
 impl KnownComponents {
-    async fn of(&self, services: &Services, tenant: &TenantId, record: &JobRecord) -> Result<Components, Failure> {
+    async fn of(&self, resumer: &Resumer, tenant: &TenantId, record: &JobRecord) -> Result<Components, Failure> {
         let bundle = record.submission.bundle.digest();
         let cell = {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             known.entry((tenant.clone(), bundle)).or_default().clone()
         };
-        let looked_at = cell.get_or_init(|| async {
-            let manifest = services.bundles.manifest(tenant, bundle).await?;
-            let quotas = InstanceQuotas::of(&services.records.state(), tenant);
-            Ok(services.planner.component_refs(&manifest, &record.components, &quotas))
+        let read = cell.get_or_init(|| async {
+            let manifest = resumer.bundles.manifest(tenant, bundle).await?;
+            let quotas = InstanceQuotas::of(&resumer.records.state(), tenant);
+            Ok(resumer.planner.component_refs(&manifest, &record.components, &quotas))
         });
-        looked_at.await.clone()
+        read.await.clone()
     }
 }
 
@@ -57,38 +70,38 @@ impl KnownComponents {
 /// # Errors
 /// If neither is possible for now.
 pub(super) async fn resume(
-    services: &Arc<Services>,
+    resumer: &Resumer,
     known: &KnownComponents,
     tenant: &TenantId,
     record: &JobRecord,
 ) -> Result<(), Failure> {
     let job = record.submission.id;
     if record.status == JobStatus::Cancelling {
-        end(services, tenant, record, JobStatus::Canceled, None).await;
+        end(&resumer.records, tenant, record, JobStatus::Canceled, None).await;
         return Ok(());
     }
-    match spec_of(services, known, tenant, record).await {
+    match spec_of(resumer, known, tenant, record).await {
         Ok(spec) => {
             tracing::info!(%job, name = %spec.name, "an unfinished job runs again");
-            job_master::spawn(services, spec);
+            resumer.launcher.launch(spec);
         }
-        Err(failure) if may_pass(&failure) => return Err(failure),
+        Err(failure) if is_temporary(&failure) => return Err(failure),
         Err(failure) => {
             tracing::error!(%job, %failure, "an unfinished job cannot run again");
-            end(services, tenant, record, JobStatus::Failed, Some(failure)).await;
+            end(&resumer.records, tenant, record, JobStatus::Failed, Some(failure)).await;
         }
     }
     Ok(())
 }
 
 /// Returns whether a failure may be temporary. Missing or damaged data has other kinds.
-fn may_pass(failure: &Failure) -> bool {
+fn is_temporary(failure: &Failure) -> bool {
     matches!(failure.kind, FailureKind::Storage | FailureKind::Checkpoint)
 }
 
 /// Writes the end of a job that has no JobMaster to do it.
 pub(super) async fn end(
-    services: &Services,
+    records: &Records,
     tenant: &TenantId,
     record: &JobRecord,
     status: JobStatus,
@@ -97,7 +110,7 @@ pub(super) async fn end(
     let job = record.submission.id;
     let command = Command::SetJobStatus { tenant: tenant.clone(), job, status, at: clock::now(), failure };
     // The loop ends with the tenure if the group does not recover.
-    while let Err(error) = services.records.write(command.clone()).await {
+    while let Err(error) = records.write(command.clone()).await {
         tracing::error!(%job, %error, "the end of a job could not be written");
         if matches!(error, MetadataError::Rejected(_)) {
             return;
@@ -108,12 +121,12 @@ pub(super) async fn end(
 
 /// Builds the specification for a JobMaster from the job's record.
 async fn spec_of(
-    services: &Services,
+    resumer: &Resumer,
     known: &KnownComponents,
     tenant: &TenantId,
     record: &JobRecord,
 ) -> Result<JobSpec, Failure> {
-    let options = &services.options;
+    let options = &resumer.options;
     let submission = &record.submission;
     let graph: JobGraph = postcard::from_bytes(&submission.job_graph).map_err(|error| {
         Failure::new(FailureKind::Internal, format!("the stored graph cannot be read: {error}"))
@@ -140,7 +153,7 @@ async fn spec_of(
         }
         Ok(start_from) => start_from,
     };
-    let components = known.of(services, tenant, record).await?;
+    let components = known.of(resumer, tenant, record).await?;
     let inputs = JobInputs { graph, components, folder, start_from, restored, lost };
-    job_spec(options, &services.records, (tenant, record), inputs).map_err(unusable)
+    job_spec(options, &resumer.records, (tenant, record), inputs).map_err(unusable)
 }

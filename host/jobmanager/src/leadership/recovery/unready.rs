@@ -6,16 +6,15 @@
 //! - It can be cancelled meanwhile.
 //! - It leaves the list only when its JobMaster is in the registry or its end is written.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
 use millrace_job_core::Input;
 use millrace_types::{Failure, JobId, JobStatus, TenantId};
 
-use super::resuming::{KnownComponents, RESUMED_AT_ONCE, end, resume};
+use super::resuming::{KnownComponents, RESUMED_AT_ONCE, Resumer, end, resume};
+use crate::job::unready_jobs::UnreadyJobs;
 use crate::records::Records;
-use crate::services::Services;
 
 /// The first and the longest pause between attempts to resume all of them. The pause doubles each time.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -30,17 +29,17 @@ pub(super) struct UnreadyJob {
 }
 
 /// Keeps trying to resume these jobs in the background.
-pub(super) fn resume_later(services: &Arc<Services>, jobs: Vec<UnreadyJob>) {
+pub(super) fn resume_later(resumer: Resumer, list: UnreadyJobs, jobs: Vec<UnreadyJob>) {
     if jobs.is_empty() {
         return;
     }
     for UnreadyJob { job, because, .. } in &jobs {
-        services.unready.insert(*job, because.clone());
+        list.insert(*job, because.clone());
     }
-    tokio::spawn(retry_until_ready(services.clone(), jobs));
+    tokio::spawn(retry_until_ready(resumer, list, jobs));
 }
 
-async fn retry_until_ready(services: Arc<Services>, mut jobs: Vec<UnreadyJob>) {
+async fn retry_until_ready(resumer: Resumer, list: UnreadyJobs, mut jobs: Vec<UnreadyJob>) {
     let mut pause = PAUSE_MIN;
     while let Some(UnreadyJob { job, because, .. }) = jobs.first() {
         let jobs_waiting = jobs.len();
@@ -51,12 +50,12 @@ async fn retry_until_ready(services: Arc<Services>, mut jobs: Vec<UnreadyJob>) {
         );
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
-            () = one_is_cancelled(&services.records, &jobs) => {}
+            () = one_is_cancelled(&resumer.records, &jobs) => {}
         }
         pause = (pause * 2).min(PAUSE_MAX);
         // A new cache, so that bundles that could not be read are read again.
         let known = KnownComponents::default();
-        let attempts = jobs.iter().map(|unready| attempt(&services, &known, unready));
+        let attempts = jobs.iter().map(|unready| attempt(&resumer, &list, &known, unready));
         let failed = futures::stream::iter(attempts.collect::<Vec<_>>()).buffer_unordered(RESUMED_AT_ONCE);
         let still_unready: Vec<_> = failed.filter_map(std::future::ready).collect().await;
         jobs = still_unready;
@@ -64,29 +63,34 @@ async fn retry_until_ready(services: Arc<Services>, mut jobs: Vec<UnreadyJob>) {
 }
 
 /// Tries to resume a job once more; returns it if that fails.
-async fn attempt(services: &Arc<Services>, known: &KnownComponents, unready: &UnreadyJob) -> Option<UnreadyJob> {
+async fn attempt(
+    resumer: &Resumer,
+    list: &UnreadyJobs,
+    known: &KnownComponents,
+    unready: &UnreadyJob,
+) -> Option<UnreadyJob> {
     let UnreadyJob { tenant, job, .. } = unready;
-    let record = services.records.state().job(tenant, *job).cloned();
+    let record = resumer.records.state().job(tenant, *job).cloned();
     if let Some(record) = record {
         let resumed = tokio::select! {
-            resumed = resume(services, known, tenant, &record) => resumed,
-            () = one_is_cancelled(&services.records, std::slice::from_ref(unready)) => {
-                end(services, tenant, &record, JobStatus::Canceled, None).await;
+            resumed = resume(resumer, known, tenant, &record) => resumed,
+            () = one_is_cancelled(&resumer.records, std::slice::from_ref(unready)) => {
+                end(&resumer.records, tenant, &record, JobStatus::Canceled, None).await;
                 Ok(())
             }
         };
         if let Err(because) = resumed {
-            services.unready.insert(*job, because.clone());
+            list.insert(*job, because.clone());
             return Some(UnreadyJob { because, ..unready.clone() });
         }
     }
     // The job may have been cancelled before its JobMaster existed to receive the request.
-    if is_cancelled(&services.records, unready)
-        && let Some(master) = services.registry.master(*job)
+    if is_cancelled(&resumer.records, unready)
+        && let Some(master) = resumer.launcher.registry.master(*job)
     {
         master.send(Input::CancelRequested).await;
     }
-    services.unready.remove(*job);
+    list.remove(*job);
     None
 }
 

@@ -1,0 +1,117 @@
+//! Starts JobMasters, and cleans up after they end or panic.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use millrace_job_core::{Input, JobCore, JobSpec};
+use millrace_metadata_core::Command as MetadataCommand;
+use millrace_resource_core::Input as ResourceInput;
+use millrace_types::{Failure, FailureKind, JobStatus};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use super::JobMaster;
+use super::checkpoints::CheckpointStore;
+use super::deployer::Deployer;
+use super::inbox::MasterInbox;
+use super::splits::{self, SplitLister};
+use crate::job::operations::Operations;
+use crate::job::registry::{JobEntry, JobRegistry};
+use crate::job::results::Results;
+use crate::job::views::live_tasks;
+use crate::monitoring::traces::Traces;
+use crate::records::Records;
+use crate::resources::warming::Warming;
+use crate::{clock, shell};
+
+/// Holds the handles that a new JobMaster gets, so that the callers who start jobs need none of them.
+pub(crate) struct Launcher {
+    pub(crate) deployer: Deployer,
+    pub(crate) checkpoints: CheckpointStore,
+    pub(crate) splits: Arc<SplitLister>,
+    pub(crate) records: Records,
+    pub(crate) operations: Operations,
+    pub(crate) warming: Warming,
+    pub(crate) registry: JobRegistry,
+    pub(crate) traces: Traces,
+    pub(crate) results_bytes_max: usize,
+}
+
+impl Launcher {
+    /// Registers a job and starts its JobMaster.
+    pub(crate) fn launch(self: &Arc<Self>, spec: JobSpec) {
+        let (inbox, mut inputs) = MasterInbox::new(spec.job);
+        let core = JobCore::new(spec.clone(), clock::now());
+        let (view_sender, view) = watch::channel(core.view().clone());
+        let results = Results::new(self.results_bytes_max);
+        let tenant = spec.tenant.clone();
+        let entry = JobEntry { tenant, master: inbox.clone(), view: view.clone(), results: results.clone() };
+        if !self.registry.insert_new(spec.job, entry) {
+            // Two requests submitted the same job at once, and the other request has started it.
+            return;
+        }
+        self.traces.watch(view);
+        splits::schedule_discovery(&spec, &inbox);
+        let spec = Arc::new(spec);
+        let mut job_master = JobMaster {
+            deployer: self.deployer.clone(),
+            checkpoints: self.checkpoints.clone(),
+            splits: self.splits.clone(),
+            records: self.records.clone(),
+            operations: self.operations.clone(),
+            warming: self.warming.clone(),
+            spec: spec.clone(),
+            core,
+            view: view_sender,
+            results,
+            described: BTreeMap::new(),
+            upgrades: BTreeMap::new(),
+            inbox,
+            warmed: false,
+            done: false,
+        };
+        let running = tokio::spawn(async move {
+            job_master.inbox.send(Input::Start).await;
+            shell::run(&mut job_master, &mut inputs).await;
+        });
+        tokio::spawn(self.clone().supervise(spec, running));
+    }
+
+    async fn supervise(self: Arc<Self>, spec: Arc<JobSpec>, running: JoinHandle<()>) {
+        let ended = running.await;
+        // The JobMaster may have left late inputs unhandled, such as reports of further tasks that survived a leader.
+        self.deployer.send_to_resources(ResourceInput::JobGone { job: spec.job }).await;
+        if let Err(fault) = ended
+            && fault.is_panic()
+        {
+            self.fail_job(&spec, &fault.to_string()).await;
+        }
+        self.operations.job_ended(spec.job);
+        self.warming.job_ended(spec.job);
+        self.registry.ended(spec.job);
+    }
+
+    /// Fails the job of a JobMaster that panicked, and stops its tasks. Other jobs are not affected.
+    async fn fail_job(&self, spec: &JobSpec, fault: &str) {
+        tracing::error!(job = %spec.job, %fault, "a JobMaster failed");
+        if let Some(entry) = self.registry.get(spec.job) {
+            entry.results.end();
+            let view = entry.view.borrow().clone();
+            for (attempt, task_manager) in live_tasks(&view) {
+                self.deployer.cancel(task_manager, attempt).await;
+            }
+        }
+        let failure = Failure::new(FailureKind::Internal, format!("the job's JobMaster failed: {fault}"))
+            .with_remedy("run the job again; this is a bug in Millrace, and the JobManager's log has the details");
+        let command = MetadataCommand::SetJobStatus {
+            tenant: spec.tenant.clone(),
+            job: spec.job,
+            status: JobStatus::Failed,
+            at: clock::now(),
+            failure: Some(failure),
+        };
+        if let Err(error) = self.records.write(command).await {
+            tracing::error!(job = %spec.job, %error, "the job's failure could not be recorded");
+        }
+    }
+}
