@@ -104,7 +104,7 @@ pub struct SandboxOptions {
     pub instances_max: u32,
     /// Number of guests that run concurrently if several tenants compete.
     pub processors: usize,
-    /// Time after which a running call yields to others.
+    /// Time after which a running call yields to others, if guests compete for processors.
     pub slice: Duration,
     /// Total time that a call may be blocked in WASI functions: operators should not sleep, but some languages'
     /// runtimes poll.
