@@ -138,21 +138,19 @@ impl TimerService {
     /// Returns all timers that are set, by operator, for a snapshot that does not build on an earlier one. Forgets the
     /// changes so far.
     pub fn take_all(&mut self) -> BTreeMap<NodeId, Vec<TimerUpdate>> {
-        self.updates(|queue, out| {
+        self.updates(|queue| {
             queue.forget_changes();
-            out.extend(queue.timers().map(|timer| TimerUpdate { timer, set: true }));
+            queue.timers().map(|timer| TimerUpdate { timer, set: true }).collect()
         })
     }
 
-    fn updates(
-        &mut self,
-        mut take: impl FnMut(&mut Queue, &mut Vec<TimerUpdate>),
-    ) -> BTreeMap<NodeId, Vec<TimerUpdate>> {
-        let mut updates = BTreeMap::new();
+    fn updates(&mut self, mut take: impl FnMut(&mut Queue) -> Vec<TimerUpdate>) -> BTreeMap<NodeId, Vec<TimerUpdate>> {
+        let mut updates = BTreeMap::<_, Vec<_>>::new();
         for ((node, _), queue) in &mut self.queues {
-            take(queue, updates.entry(*node).or_default());
+            let mut taken = take(queue);
+            updates.entry(*node).and_modify(|earlier| earlier.append(&mut taken)).or_insert(taken);
         }
-        updates.retain(|_, updates: &mut Vec<TimerUpdate>| !updates.is_empty());
+        updates.retain(|_, updates| !updates.is_empty());
         updates
     }
 

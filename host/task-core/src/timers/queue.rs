@@ -1,21 +1,24 @@
 //! The timers of one operator and clock.
 //!
-//! Windows set thousands of timers for few timestamps. Timers are therefore looked up by hash, and those of one
-//! timestamp are sorted only when they fire.
+//! Windows set thousands of timers for few timestamps. Each timer is stored once, in a slot, and all other collections
+//! hold slot numbers. The hash index is therefore small enough for the processor's cache, and only setting and removing
+//! a timer use it. The timers of a timestamp are sorted when the first of them fires.
 //!
 //! Invariants:
-//! - The table determines which timers are set. A [`Moment`] has all set timers of its timestamp, and may have others
-//!   that no longer are.
-//! - `changes` has every timer that the table marks as changed since changes were last taken.
+//! - The index holds exactly the slots that have a timer.
+//! - A slot is either free or in one [`Bucket`]. Deleting a timer empties its slot, which stays in the bucket.
+//! - `added` lists exactly the slots that are marked `is_listed`, among them all slots with a new timer.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher;
 
-use hashbrown::HashMap;
-use hashbrown::hash_map::EntryRef;
+use hashbrown::hash_table::Entry;
+use hashbrown::{DefaultHashBuilder, HashTable};
 use millrace_types::{EventTime, Timer, TimerClock, TimerUpdate, key_head};
 
-/// Number of stale entries that are tolerated before a cleanup.
-const STALE_MAX: usize = 4096;
+/// Number of unused slots that never causes a compaction.
+const UNUSED_MAX: usize = 4096;
 
 /// Approximate size of a timer's entries in the queue besides its key and namespace, in bytes.
 const ENTRY_BYTES: usize = 80;
@@ -25,85 +28,96 @@ pub(super) fn cost(timer: &Timer) -> u64 {
     (timer.byte_len() + ENTRY_BYTES) as u64
 }
 
-/// State of a timer since changes were last taken.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Mark {
-    /// It is set, and was set then.
-    Known,
-    /// It was set since then.
-    New,
-    /// It was set then, and no longer is.
-    Gone,
-}
-
-/// The timers of one timestamp.
 #[derive(Debug, Default)]
-struct Moment {
-    /// Unsorted, until the first of them fires.
-    timers: Vec<Timer>,
-    /// In reverse order, once the first of them has fired.
-    order: Option<Vec<Timer>>,
-    /// Timers that were set after that.
-    late: BTreeSet<Timer>,
+struct Slot {
+    timer: Option<Timer>,
+    hash: u32,
+    /// Whether the timer was set since changes were last taken.
+    is_new: bool,
+    is_listed: bool,
 }
 
-impl Moment {
-    fn push(&mut self, timer: Timer) {
-        match self.order {
-            None => self.timers.push(timer),
-            Some(_) => drop(self.late.insert(timer)),
+impl Slot {
+    fn holds(&self, written: &[u8]) -> bool {
+        self.timer.as_ref().map(Borrow::<[u8]>::borrow) == Some(written)
+    }
+}
+
+/// Widens a slot's hash for the index, which uses the lowest and the highest bits.
+fn index_hash(hash: u32) -> u64 {
+    u64::from(hash) << u32::BITS | u64::from(hash)
+}
+
+/// The slots of the timers with one timestamp.
+#[derive(Debug, Default)]
+struct Bucket {
+    numbers: Vec<u32>,
+    /// Whether `numbers` is sorted, with the first timer at the end.
+    is_sorted: bool,
+    /// Timers that were set after the sort.
+    late: BTreeSet<(Timer, u32)>,
+}
+
+impl Bucket {
+    fn push(&mut self, number: u32, timer: &Timer) {
+        if self.is_sorted {
+            self.late.insert((timer.clone(), number));
+        } else {
+            self.numbers.push(number);
         }
     }
 
-    /// Removes and returns the first timer.
-    fn pop(&mut self) -> Option<Timer> {
-        let timers = &mut self.timers;
-        let order = self.order.get_or_insert_with(|| in_reverse(&std::mem::take(timers)));
-        match (order.last(), self.late.first()) {
-            (Some(next), Some(late)) if late < next => self.late.pop_first(),
-            (None, _) => self.late.pop_first(),
-            (Some(_), _) => order.pop(),
+    /// Removes and returns the slot of the first timer, or an empty slot.
+    fn pop_first(&mut self, slots: &[Slot]) -> Option<u32> {
+        if !std::mem::replace(&mut self.is_sorted, true) && self.numbers.len() > 1 {
+            sort_in_reverse(&mut self.numbers, slots);
+        }
+        match (self.numbers.last(), self.late.first()) {
+            (Some(next), Some((late, _))) if Some(late) < slots[*next as usize].timer.as_ref() => self.pop_late(),
+            _ => self.pop_any(),
         }
     }
 
-    /// Returns any of the timers.
-    fn any(&self) -> Option<&Timer> {
-        let ordered = self.order.as_ref().and_then(|order| order.last());
-        self.timers.last().or(ordered).or(self.late.first())
+    fn any(&self) -> Option<u32> {
+        self.numbers.last().or(self.late.first().map(|(_, number)| number)).copied()
     }
 
-    /// Removes the timer that [`Self::any`] returns.
-    fn drop_any(&mut self) {
-        let dropped = self.timers.pop().or_else(|| self.order.as_mut().and_then(Vec::pop));
-        dropped.or_else(|| self.late.pop_first());
+    /// Removes the slot that [`Self::any`] returns.
+    fn pop_any(&mut self) -> Option<u32> {
+        self.numbers.pop().or_else(|| self.pop_late())
+    }
+
+    fn pop_late(&mut self) -> Option<u32> {
+        self.late.pop_first().map(|(_, number)| number)
     }
 }
 
-/// Sorts timers of one timestamp in reverse order.
-fn in_reverse(timers: &[Timer]) -> Vec<Timer> {
-    // Plain numbers sort fastest: the first bytes of the key, then the position.
-    let place = |(at, timer): (u32, &Timer)| key_head(timer.key()) >> u32::BITS << u32::BITS | u128::from(at);
-    let mut places: Vec<u128> = (0..).zip(timers).map(place).collect();
-    places.sort_unstable();
-    let timer = |place: &u128| &timers[*place as u32 as usize];
-    for similar in places.chunk_by_mut(|one, other| (one ^ other) >> u32::BITS == 0) {
-        similar.sort_unstable_by_key(timer);
+/// Sorts the slots of one timestamp by their timers, in reverse order.
+fn sort_in_reverse(numbers: &mut Vec<u32>, slots: &[Slot]) {
+    // Plain integers sort fastest: the first bytes of the key, then the slot's number.
+    let timer = |number: u32| slots[number as usize].timer.as_ref();
+    let head = |number: u32| timer(number).map_or(0, |timer| key_head(timer.key()) >> u32::BITS);
+    let mut words: Vec<u128> = numbers.drain(..).map(|number| head(number) << u32::BITS | u128::from(number)).collect();
+    words.sort_unstable();
+    for similar in words.chunk_by_mut(|one, other| (one ^ other) >> u32::BITS == 0) {
+        similar.sort_unstable_by_key(|word| timer(*word as u32));
     }
-    places.iter().rev().map(timer).cloned().collect()
+    numbers.extend(words.iter().rev().map(|word| *word as u32));
 }
 
-/// The timers of one operator and clock.
 #[derive(Debug)]
 pub(super) struct Queue {
     clock: TimerClock,
-    table: HashMap<Timer, Mark>,
-    moments: BTreeMap<EventTime, Moment>,
-    /// Upper bound on the number of timers in moments that are no longer set.
-    stale: usize,
-    changes: Vec<Timer>,
-    /// Number of timers that are set.
-    len: usize,
-    /// Reusable buffer for the key of a lookup.
+    slots: Vec<Slot>,
+    free: Vec<u32>,
+    index: HashTable<u32>,
+    hasher: DefaultHashBuilder,
+    buckets: BTreeMap<EventTime, Bucket>,
+    /// Slots that received a timer since changes were last taken.
+    added: Vec<u32>,
+    /// Removals of the timers that were set when changes were last taken.
+    removed: Vec<TimerUpdate>,
+    /// The bytes of the timer that is being looked up.
     wanted: Vec<u8>,
 }
 
@@ -111,67 +125,62 @@ impl Queue {
     pub(super) fn new(clock: TimerClock) -> Self {
         Self {
             clock,
-            table: HashMap::new(),
-            moments: BTreeMap::new(),
-            stale: 0,
-            changes: Vec::new(),
-            len: 0,
+            slots: Vec::new(),
+            free: Vec::new(),
+            index: HashTable::new(),
+            hasher: DefaultHashBuilder::default(),
+            buckets: BTreeMap::new(),
+            added: Vec::new(),
+            removed: Vec::new(),
             wanted: Vec::new(),
         }
     }
 
     pub(super) fn len(&self) -> usize {
-        self.len
+        self.index.len()
     }
 
-    /// Sets a timer and returns its size; `None` if it is already set. It is tracked as a change if `is_change`.
-    pub(super) fn set(&mut self, timestamp: EventTime, key: &[u8], namespace: &[u8], is_change: bool) -> Option<u64> {
+    /// Prepares the lookup of a timer, and returns its hash.
+    fn want(&mut self, timestamp: EventTime, key: &[u8], namespace: &[u8]) -> u32 {
         Timer::write(self.clock, timestamp, key, namespace, &mut self.wanted);
-        let timer = match self.table.entry_ref(self.wanted.as_slice()) {
-            EntryRef::Occupied(mut entry) if *entry.get() == Mark::Gone => {
-                // Deleted and set again: unchanged.
-                entry.insert(Mark::Known);
-                entry.key().clone()
-            }
-            EntryRef::Occupied(_) => return None,
-            EntryRef::Vacant(entry) => {
-                let timer = Timer::from_written(&self.wanted);
-                entry.insert_with_key(timer.clone(), if is_change { Mark::New } else { Mark::Known });
-                if is_change {
-                    self.note(timer.clone());
-                }
-                timer
-            }
-        };
-        self.len += 1;
-        let cost = cost(&timer);
-        self.moments.entry(timestamp).or_default().push(timer);
-        Some(cost)
+        self.hasher.hash_one(&self.wanted) as u32
     }
 
-    fn note(&mut self, timer: Timer) {
-        self.changes.push(timer);
-        if self.changes.len() > 2 * self.table.len() + STALE_MAX {
-            // Most of these timers were set and have fired in the meantime.
-            let table = &self.table;
-            self.changes.retain(|timer| table.get(timer).is_some_and(|mark| *mark != Mark::Known));
-            self.changes.sort_unstable();
-            self.changes.dedup();
+    /// Sets a timer and returns its size; `None` if it is already set. It is tracked as a change if `is_new`.
+    pub(super) fn set(&mut self, timestamp: EventTime, key: &[u8], namespace: &[u8], is_new: bool) -> Option<u64> {
+        let hash = self.want(timestamp, key, namespace);
+        let Self { slots, wanted, .. } = self;
+        let is_wanted = |number: &u32| slots[*number as usize].holds(wanted);
+        let rehash = |number: &u32| index_hash(slots[*number as usize].hash);
+        let Entry::Vacant(entry) = self.index.entry(index_hash(hash), is_wanted, rehash) else { return None };
+        let number = self.free.pop().unwrap_or_else(|| {
+            slots.push(Slot::default());
+            // The limit on the size of timers keeps their number far below 2^32.
+            slots.len() as u32 - 1
+        });
+        entry.insert(number);
+        let slot = &mut slots[number as usize];
+        slot.hash = hash;
+        slot.is_new = is_new;
+        if is_new && !std::mem::replace(&mut slot.is_listed, true) {
+            self.added.push(number);
         }
+        let timer = slot.timer.insert(Timer::from_written(wanted));
+        self.buckets.entry(timestamp).or_default().push(number, timer);
+        Some(cost(timer))
     }
 
-    /// Marks a timer as not set. Returns false if it was not set.
-    fn unset(&mut self, timer: &Timer, tracked: bool) -> bool {
-        match self.table.get_mut(timer) {
-            None | Some(Mark::Gone) => return false,
-            Some(mark @ Mark::Known) if tracked => {
-                *mark = Mark::Gone;
-                self.note(timer.clone());
-            }
-            Some(_) => drop(self.table.remove(timer)),
+    /// Empties a slot, and returns its timer if it had one.
+    fn take(&mut self, number: u32, tracked: bool) -> Option<Timer> {
+        let slot = &mut self.slots[number as usize];
+        let timer = slot.timer.take()?;
+        if let Ok(entry) = self.index.find_entry(index_hash(slot.hash), |other| *other == number) {
+            entry.remove();
         }
-        self.len -= 1;
-        true
+        if tracked && !slot.is_new {
+            self.removed.push(TimerUpdate { timer: timer.clone(), set: false });
+        }
+        Some(timer)
     }
 
     /// Deletes and returns a timer; `None` if it is not set.
@@ -182,25 +191,24 @@ impl Queue {
         namespace: &[u8],
         tracked: bool,
     ) -> Option<Timer> {
-        Timer::write(self.clock, timestamp, key, namespace, &mut self.wanted);
-        let timer = self.table.get_key_value(self.wanted.as_slice())?.0.clone();
-        if !self.unset(&timer, tracked) {
-            return None;
+        let hash = self.want(timestamp, key, namespace);
+        let number = *self.index.find(index_hash(hash), |number| self.slots[*number as usize].holds(&self.wanted))?;
+        let timer = self.take(number, tracked);
+        let deleted = self.slots.len() - self.free.len() - self.len();
+        if deleted > self.len() + UNUSED_MAX {
+            self.compact();
         }
-        self.stale += 1;
-        if self.stale > self.len + STALE_MAX {
-            self.tidy();
-        }
-        Some(timer)
+        timer
     }
 
-    /// Removes timers from the moments that are no longer set.
-    fn tidy(&mut self) {
-        self.stale = 0;
-        self.moments.clear();
-        for (timer, mark) in &self.table {
-            if *mark != Mark::Gone {
-                self.moments.entry(timer.timestamp()).or_default().timers.push(timer.clone());
+    /// Rebuilds the queue without its empty slots.
+    fn compact(&mut self) {
+        let old = std::mem::replace(self, Self::new(self.clock));
+        self.removed = old.removed;
+        self.index = HashTable::with_capacity(old.index.len());
+        for slot in old.slots {
+            if let Some(timer) = slot.timer {
+                self.set(timer.timestamp(), timer.key(), timer.namespace(), slot.is_new);
             }
         }
     }
@@ -208,25 +216,35 @@ impl Queue {
     /// Removes and returns the first due timer.
     pub(super) fn pop(&mut self, upto: EventTime, tracked: bool) -> Option<Timer> {
         loop {
-            let mut first = self.moments.first_entry().filter(|moment| *moment.key() <= upto)?;
-            let Some(timer) = first.get_mut().pop() else {
+            let mut first = self.buckets.first_entry().filter(|bucket| *bucket.key() <= upto)?;
+            let Some(number) = first.get_mut().pop_first(&self.slots) else {
                 first.remove();
+                self.reset_if_empty();
                 continue;
             };
-            if self.unset(&timer, tracked) {
+            self.free.push(number);
+            if let Some(timer) = self.take(number, tracked) {
                 return Some(timer);
             }
-            self.stale = self.stale.saturating_sub(1);
+        }
+    }
+
+    /// Lets the next timers fill the slots from the front, which is faster than the order in which they became free.
+    fn reset_if_empty(&mut self) {
+        if self.buckets.is_empty() {
+            self.slots.clear();
+            self.free.clear();
+            self.added.clear();
         }
     }
 
     /// Returns the earliest timestamp of a timer that is set.
     pub(super) fn first(&mut self) -> Option<EventTime> {
         loop {
-            let mut first = self.moments.first_entry()?;
-            match first.get().any().map(|timer| self.table.get(timer)) {
-                Some(Some(Mark::Known | Mark::New)) => return Some(*first.key()),
-                Some(_) => first.get_mut().drop_any(),
+            let mut first = self.buckets.first_entry()?;
+            match first.get().any() {
+                Some(number) if self.slots[number as usize].timer.is_some() => return Some(*first.key()),
+                Some(_) => self.free.extend(first.get_mut().pop_any()),
                 None => drop(first.remove()),
             }
         }
@@ -234,54 +252,36 @@ impl Queue {
 
     /// Deletes all timers. Returns their size.
     pub(super) fn close(&mut self, tracked: bool) -> u64 {
-        self.moments.clear();
-        self.len = 0;
-        let changes = &mut self.changes;
-        let mut freed = 0;
-        self.table.retain(|timer, mark| {
-            freed += if *mark == Mark::Gone { 0 } else { cost(timer) };
-            if tracked && *mark == Mark::Known {
-                *mark = Mark::Gone;
-                changes.push(timer.clone());
-            }
-            *mark == Mark::Gone
-        });
-        // The table's order differs between runs.
-        changes.sort_unstable();
+        let numbers = 0..self.slots.len() as u32;
+        let freed = numbers.filter_map(|number| self.take(number, tracked)).map(|timer| cost(&timer)).sum();
+        self.compact();
         freed
     }
 
-    /// Forgets all changes.
     pub(super) fn forget_changes(&mut self) {
-        self.changes = Vec::new();
-        self.table.retain(|_, mark| *mark != Mark::Gone);
-        self.table.values_mut().for_each(|mark| *mark = Mark::Known);
+        self.take_changes();
     }
 
-    /// Adds the changes since they were last taken.
-    pub(super) fn take_changes(&mut self, out: &mut Vec<TimerUpdate>) {
-        out.reserve(self.changes.len());
-        for timer in std::mem::take(&mut self.changes) {
-            // A timer may have been set and deleted again, or be listed twice.
-            let EntryRef::Occupied(mut entry) = self.table.entry_ref(&timer) else { continue };
-            match entry.insert(Mark::Known) {
-                Mark::New => out.push(TimerUpdate { timer, set: true }),
-                Mark::Gone => {
-                    entry.remove();
-                    out.push(TimerUpdate { timer, set: false });
-                }
-                Mark::Known => {}
+    /// Returns the changes since they were last taken. Removals come first, since a timer may have been set again.
+    pub(super) fn take_changes(&mut self) -> Vec<TimerUpdate> {
+        let mut changes = std::mem::take(&mut self.removed);
+        changes.reserve_exact(self.added.len());
+        for number in self.added.drain(..) {
+            let slot = &mut self.slots[number as usize];
+            slot.is_listed = false;
+            if std::mem::take(&mut slot.is_new) {
+                changes.extend(slot.timer.clone().map(|timer| TimerUpdate { timer, set: true }));
             }
         }
-        // Releases the memory that the largest number of timers needed.
-        if self.table.capacity() > 4 * self.table.len() + STALE_MAX {
-            self.table.shrink_to(2 * self.table.len());
+        // Releases the memory that an earlier peak needed.
+        if self.slots.capacity() > 8 * self.len() + UNUSED_MAX {
+            self.compact();
         }
+        changes
     }
 
     /// Returns the timers that are set, in no particular order.
     pub(super) fn timers(&self) -> impl Iterator<Item = Timer> {
-        let set = self.table.iter().filter(|(_, mark)| **mark != Mark::Gone);
-        set.map(|(timer, _)| timer.clone())
+        self.slots.iter().filter_map(|slot| slot.timer.clone())
     }
 }

@@ -158,6 +158,28 @@ fn changes_between_chunks_count_for_the_next_chunk() {
 }
 
 #[test]
+fn many_deletes_keep_the_other_timers_and_their_changes() {
+    let mut service = TimerService::new(TimerLimits::default());
+    let node = NodeId(0);
+    let clock = TimerClock::EventTime;
+    service.set_tracking(true);
+    service.set(node, clock, 1, b"stays", b"").unwrap();
+    service.set(node, clock, 2, b"goes", b"").unwrap();
+    service.take_changes();
+    service.delete(node, clock, 2, b"goes", b"");
+    service.set(node, clock, 3, b"comes", b"").unwrap();
+    // A session moves its timer with each record, often enough for several compactions.
+    for timestamp in 0..20_000 {
+        service.set(node, clock, timestamp, b"session", b"").unwrap();
+        service.delete(node, clock, timestamp, b"session", b"");
+    }
+    let changes = flatten(service.take_changes()).map(|(_, update)| (update.timer.timestamp(), update.set));
+    assert_eq!(changes.collect::<Vec<_>>(), [(2, false), (3, true)]);
+    let due = service.due(node, clock, EventTime::MAX, 10);
+    assert_eq!(due.iter().map(Timer::key).collect::<Vec<_>>(), [b"stays", b"comes"]);
+}
+
+#[test]
 fn chunks_of_long_keys_are_short() {
     let mut service = TimerService::new(TimerLimits::default());
     let key = vec![0; TIMER_CHUNK_BYTES_MAX / 2];
