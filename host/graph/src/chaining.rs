@@ -1,8 +1,8 @@
-//! Flink's chaining rules (`StreamingJobGraphGenerator.isChainable`) and the chains that they give.
+//! Flink's chaining rules (`StreamingJobGraphGenerator.isChainable`) and the resulting chains.
 //!
 //! Invariants:
 //! - Every node belongs to exactly one chain; a chain is a tree, since only a node with one input is chained.
-//! - A stream between two chains ends at the head of one, so the chains form no cycle if the nodes form none.
+//! - A stream between two chains ends at the head of a chain, so the chains are acyclic if the nodes are.
 
 use crate::resolve::Resolved;
 use crate::stream_graph::{Chaining, NodeKind, Partitioning, StreamEdge, StreamGraph};
@@ -52,8 +52,8 @@ pub(crate) fn chains(graph: &StreamGraph, resolved: &[Resolved], order: &[usize]
     let mut chain_of = vec![0usize; graph.nodes.len()];
     let chain_in_front = |edge: usize, chain_of: &[usize]| chain_of[graph.edges[edge].source.0 as usize];
     for &node in order {
-        // The split of a record is unknown after an asynchronous operator, but a task with a source generates
-        // watermarks per split: the generator starts a new chain.
+        // A source task generates watermarks per split, but a record's split is unknown after an asynchronous operator.
+        // A watermark generator after such an operator therefore starts a new chain.
         let answered = |chain: &Chain| chain.nodes.iter().any(|earlier| is_asynchronous(&graph.nodes[*earlier].kind));
         let separate = |edge: &usize| {
             graph.nodes[node].generates_watermarks && answered(&chains[chain_in_front(*edge, &chain_of)])

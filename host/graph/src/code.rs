@@ -1,4 +1,4 @@
-//! Replaces the code of a graph and keeps its shape: what an upgrade of a running job may change.
+//! Replaces the code of a graph and keeps its shape, for the upgrade of a running job.
 //!
 //! Invariant: everything that the host has set up for a task (channels, partitioners, native connectors, watermarks,
 //! key groups) stays the same.
@@ -7,12 +7,13 @@ use crate::job_graph::{JobEdge, JobGraph, JobVertex, Segment};
 use crate::stream_graph::{NodeKind, StreamNode};
 
 impl JobGraph {
-    /// Returns this graph with the code and the names of another one.
+    /// Returns this graph with the code and the names of `other`.
+    ///
+    /// In `lenient` mode, the parallelism and derived key groups of vertices may differ, since the job may not run at
+    /// the requested parallelism. The result keeps the values of this graph.
     ///
     /// # Errors
-    /// The first other difference between the two, as text for users. In `lenient` mode the vertices' parallelism and
-    /// derived key groups may differ, and this graph's are kept: the job may run with another number of subtasks than
-    /// was asked for.
+    /// The graphs differ in more than code and names. The error describes the first difference for users.
     pub fn with_code_of(&self, other: &Self, lenient: bool) -> Result<Self, String> {
         if self.vertices.len() != other.vertices.len() {
             let before = self.vertices.len();

@@ -1,4 +1,4 @@
-//! What a StreamGraph is checked against: limits, the bundle's components and the run's defaults.
+//! The context for validating a StreamGraph: limits, the bundle's components and the run's defaults.
 
 use std::collections::BTreeSet;
 
@@ -42,8 +42,8 @@ pub struct GraphContext<'a> {
     /// The names of the components in the bundle's manifest.
     pub components: &'a BTreeSet<String>,
     /// The component whose builder returned the graph; nodes that name no component run in it. `None`: the manifest
-    /// states the graph, and every guest node has to name its component.
+    /// declares the graph, and every guest node has to name its component.
     pub entry_component: Option<&'a str>,
-    /// Parallelism of nodes that state none.
+    /// Parallelism of nodes that do not set their own.
     pub default_parallelism: u32,
 }

@@ -1,6 +1,6 @@
 //! Texts that show a vertex to users: Flink's name of a chain and its description in plans.
 //!
-//! Invariant: a text ends near [`VERTEX_TEXT_BYTES_MAX`], however long the chain is: it is part of every deployment.
+//! Invariant: each text is truncated near [`VERTEX_TEXT_BYTES_MAX`], because it is part of every deployment.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ impl<'a> Writer<'a> {
         false
     }
 
-    /// Writes `a -> b -> c`, or `a -> (b, c -> d)` where several operators read one.
+    /// Writes `a -> b -> c`, or `a -> (b, c -> d)` where the chain branches.
     fn write_name(&mut self, node: NodeId) {
         if !self.has_room() {
             return;

@@ -19,13 +19,13 @@ pub(crate) fn quoted(text: &str) -> String {
     quoted
 }
 
-/// An operator as messages name it.
+/// Identifies an operator in error messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeRef {
     pub node: NodeId,
-    /// Its uid, shortened.
+    /// Shortened for display.
     pub uid: String,
-    /// Its name, shortened.
+    /// Shortened for display.
     pub name: String,
 }
 
@@ -41,7 +41,7 @@ impl fmt::Display for NodeRef {
     }
 }
 
-/// A side of an operator.
+/// The input or output side of an operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
     Input,
@@ -127,10 +127,10 @@ pub enum GraphError {
     #[error("{node} is a source and cannot read the output of {from}: remove the stream or make it an operator")]
     SourceWithInput {
         node: NodeRef,
-        /// The operator that feeds it.
+        /// The operator that feeds the source.
         from: NodeRef,
     },
-    /// An operator without an input that is not a source.
+    /// An operator has no input and is not a source.
     #[error("{node} has no input: connect a stream to it, remove it, or make it a source")]
     NoInput {
         /// The operator.
@@ -140,7 +140,7 @@ pub enum GraphError {
     #[error("{node} is a sink and has no output for {to} to read: connect {to} to the operator before the sink")]
     SinkWithOutput {
         node: NodeRef,
-        /// The operator that reads it.
+        /// The operator that reads from the sink.
         to: NodeRef,
     },
     #[error("the graph has a cycle: {path}; streams must lead from sources to sinks, so remove one of these")]
@@ -179,7 +179,7 @@ pub enum GraphError {
         parallelism: u32,
         max_parallelism: u32,
     },
-    /// A forward stream between different parallelisms.
+    /// A forward stream connects operators that differ in parallelism.
     #[error(
         "a forward stream leads from {from} with parallelism {from_parallelism} to {to} with parallelism \
          {to_parallelism}: make them equal, or use rebalance or rescale"
@@ -192,7 +192,7 @@ pub enum GraphError {
         to: NodeRef,
         to_parallelism: u32,
     },
-    /// The SDK's own format between operators that do not share an SDK.
+    /// A stream uses the SDK's internal format, but its ends are not in the same component.
     #[error(
         "the stream from {from} to {to} has the format \"internal\", which only operators of one component share: use \
          raw, json, msgpack or fields"
@@ -236,7 +236,7 @@ pub enum GraphError {
         /// The components that the bundle has.
         known: String,
     },
-    /// A node of a manifest's graph without a component.
+    /// The manifest declares the graph, and a node does not name its component.
     #[error("{node} names no component, and a graph defined in the manifest has no default: specify the component")]
     NoComponent {
         /// The operator.

@@ -4,7 +4,7 @@
 //! - The channels of a subtask connect it to a contiguous range of subtasks: nothing has to be stored per channel.
 //! - [`JobGraph::targets_of`] and [`JobGraph::sources_of`] describe the same channels from both ends.
 //!
-//! A vertex, an edge or a subtask that the graph does not have is a bug of the caller and panics.
+//! The methods panic if the graph has no such vertex, edge or subtask.
 
 use std::ops::Range;
 

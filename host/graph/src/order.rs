@@ -1,11 +1,11 @@
-//! The topological order of a StreamGraph's nodes, or the cycle that prevents one.
+//! Sorts the nodes of a StreamGraph topologically, and finds cycles.
 
 use std::collections::BTreeSet;
 
 use crate::stream_graph::StreamGraph;
 
-/// Returns the positions of all nodes in topological order. Of the nodes that could come next, the one with the lowest
-/// id does, so the order is the same everywhere. Edges must be in range.
+/// Returns the positions of all nodes in topological order. The lowest id breaks ties, so the order is deterministic.
+/// Edges must be in range.
 ///
 /// # Errors
 /// The nodes of one cycle, in the direction of its streams.

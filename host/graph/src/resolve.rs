@@ -5,7 +5,7 @@ use millrace_types::default_max_parallelism;
 use crate::context::GraphContext;
 use crate::stream_graph::{StreamGraph, StreamNode};
 
-/// Flink's name of the group of operators that name none.
+/// Flink's name of the default slot sharing group.
 pub(crate) const DEFAULT_SLOT_SHARING_GROUP: &str = "default";
 
 /// A node's settings with all defaults applied.
@@ -23,8 +23,8 @@ pub(crate) fn parallelism(node: &StreamNode, context: &GraphContext<'_>) -> u32 
     node.parallelism.unwrap_or(context.default_parallelism)
 }
 
-/// Returns the name in the manifest of the component that a node runs in. `None` for native connectors, and for guest
-/// nodes that neither name one nor have a default.
+/// Returns the manifest name of the component that runs a node. Returns `None` for a native connector, and for a guest
+/// node that names no component if there is no default.
 pub(crate) fn component<'a>(node: &'a StreamNode, context: &GraphContext<'a>) -> Option<&'a str> {
     node.kind.guest_code().and_then(|code| code.component.as_deref().or(context.entry_component))
 }
@@ -52,7 +52,7 @@ pub(crate) fn resolve(graph: &StreamGraph, context: &GraphContext<'_>, order: &[
     resolved
 }
 
-/// Returns the group of the inputs if they agree, else the default one: Flink's rule.
+/// Returns the slot sharing group of the inputs if they agree, otherwise the default group, as in Flink.
 fn inherited_group(graph: &StreamGraph, resolved: &[Resolved], position: usize) -> String {
     let inputs = graph.edges.iter().filter(|edge| edge.target.0 as usize == position);
     let mut groups = inputs.map(|edge| resolved[edge.source.0 as usize].slot_sharing_group.as_str());

@@ -1,9 +1,8 @@
-//! Changes the numbers of subtasks of a graph: to those that the user requests while the job runs, or to those that fit
-//! into the available slots.
+//! Changes the parallelism of a graph, at the user's request or to fit the available slots.
 //!
 //! Invariants:
 //! - Vertices, exchanges, segments and numbers of key groups stay, and no vertex gets more subtasks than key groups.
-//!   Only [`JobGraph::resized`] adds subtasks, except where another graph decides the number of a vertex.
+//!   Only [`JobGraph::resized`] adds subtasks, except where another graph supplies a vertex's parallelism.
 //! - The ends of a forward exchange have the same number of subtasks.
 //! - More slots never give a vertex fewer subtasks.
 
@@ -13,8 +12,8 @@ use crate::job_graph::JobGraph;
 use crate::stream_graph::Partitioning;
 
 impl JobGraph {
-    /// Returns this graph with these numbers of subtasks, each capped at the number here. A forward exchange uses the
-    /// smaller number of its ends, and no number is less than 1.
+    /// Returns this graph scaled down to the given parallelism per vertex. The result is between 1 and the vertex's
+    /// current parallelism. Both ends of a forward exchange get the lower of their two values.
     #[must_use]
     pub fn at_parallelism(&self, parallelism: impl Fn(usize) -> u32) -> Self {
         self.resized(|position| {
@@ -23,15 +22,15 @@ impl JobGraph {
         })
     }
 
-    /// Returns this graph with these numbers of subtasks. A forward exchange uses the smaller number of its ends, and
-    /// no number is less than 1 or more than the vertex's key groups.
+    /// Returns this graph with the given parallelism per vertex, clamped between 1 and the vertex's max parallelism.
+    /// Both ends of a forward exchange get the lower of their two values.
     #[must_use]
     pub fn resized(&self, parallelism: impl Fn(usize) -> u32) -> Self {
         let mut graph = self.clone();
         for (position, vertex) in graph.vertices.iter_mut().enumerate() {
             vertex.parallelism = parallelism(position).clamp(1, vertex.max_parallelism.max(1));
         }
-        // Each round passes the smallest number on over one more exchange of a chain of forward exchanges.
+        // Propagates the lowest parallelism along forward exchanges until nothing changes.
         let forward = |edge: &&crate::JobEdge| edge.partitioning == Partitioning::Forward;
         let ends: Vec<_> =
             self.edges.iter().filter(forward).map(|edge| (edge.source_vertex, edge.target_vertex)).collect();
@@ -49,13 +48,14 @@ impl JobGraph {
         graph
     }
 
-    /// Returns how many slots the vertices in `counts` need: per slot sharing group, the highest parallelism.
+    /// Returns how many slots the vertices selected by `counts` need. Each slot sharing group needs as many as its
+    /// highest parallelism.
     pub fn slots_of(&self, counts: impl Fn(usize) -> bool) -> u32 {
         self.group_widths(counts).values().sum()
     }
 
-    /// Returns this graph scaled down to `slots` slots. Vertices outside of `counts` use none of them, and get their
-    /// numbers of subtasks from `others`. `None`: some slot sharing group would have no slot.
+    /// Returns this graph scaled down to `slots` slots. Vertices that `counts` does not select use no slot, and take
+    /// their parallelism from `others`. `None`: some slot sharing group would have no slot.
     pub fn within_slots(&self, slots: u32, counts: impl Fn(usize) -> bool, others: &Self) -> Option<Self> {
         let widths = self.group_widths(&counts);
         if (widths.len() as u64) > u64::from(slots) {
@@ -71,7 +71,7 @@ impl JobGraph {
             left -= part;
             share.insert(*group, part);
         }
-        // `others` may have more subtasks than this graph: the user may now want fewer of a vertex that has ended.
+        // `others` may have more subtasks than this graph, if the user lowered the parallelism of an ended vertex.
         Some(self.resized(|position| {
             let vertex = &self.vertices[position];
             match share.get(vertex.slot_sharing_group.as_str()) {

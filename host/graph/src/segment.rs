@@ -1,7 +1,7 @@
 //! Cuts a chain into segments: operators that run in one instance of a component, or a single native connector.
 //!
-//! Invariant: streams of the chain connect the operators of a segment. Since a chain is a tree, so are its segments,
-//! and the order in which they start is topological.
+//! Invariant: streams of the chain connect the operators of a segment. A chain is a tree, so each segment is a tree
+//! too. Segments are ordered topologically by their first operators.
 
 use std::collections::BTreeMap;
 

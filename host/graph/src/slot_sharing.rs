@@ -1,5 +1,5 @@
-//! Slot sharing: subtasks with the same number, of different vertices of one group, run in one slot. So a group needs
-//! as many slots as its highest parallelism.
+//! Slot sharing: within a group, subtask i of every vertex runs in the same slot. A group therefore needs as many slots
+//! as its highest parallelism.
 
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ impl SlotSharing {
         self.members.len() as u32
     }
 
-    /// Returns the slot of a subtask. A vertex that the graph does not have is a bug of the caller and panics.
+    /// Returns the slot of a subtask. Panics if the graph has no such vertex.
     pub fn slot_of(&self, vertex: usize, subtask: u32) -> u32 {
         self.first_slots[vertex] + subtask
     }

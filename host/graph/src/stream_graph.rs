@@ -1,4 +1,4 @@
-//! The StreamGraph: operators and streams as the application's builder, or its manifest, states them.
+//! The StreamGraph: operators and streams as the application's builder, or its manifest, declares them.
 //!
 //! The types mirror the `graph` interface of the guest contract.
 
@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 pub enum Partitioning {
     /// Subtask i to subtask i.
     Forward,
-    /// To all targets in turn, a batch at a time.
+    /// Round-robin over all targets, one batch at a time.
     Rebalance,
-    /// In turn within the group of targets that belongs to the producer.
+    /// Round-robin over the producer's subset of the targets.
     Rescale,
     /// By the key group of the record's key.
     Hash,
@@ -89,7 +89,7 @@ pub struct GuestCode {
     /// The component's name in the manifest; `None`: the entry component.
     #[serde(default)]
     pub component: Option<String>,
-    /// Name of the code to run, where the component finds its code by name; else empty.
+    /// Name of the code to run. Empty unless the component looks up its code by name.
     #[serde(default)]
     pub function: String,
     /// Passed to the operator unchanged.
@@ -173,10 +173,10 @@ pub struct StreamNode {
     /// Whether the generated watermarks also depend on the time.
     #[serde(default)]
     pub periodic_watermarks: bool,
-    /// Time without a watermark after which a node that generates them is idle, in milliseconds; `None`: never.
+    /// For a watermark generator: the time without a watermark until it counts as idle, in milliseconds; `None`: never.
     #[serde(default)]
     pub idle_timeout_ms: Option<u64>,
-    /// How the source of a node that generates watermarks waits for other sources; `None`: it does not wait.
+    /// For a watermark generator: how its source is aligned with other sources; `None`: no alignment.
     #[serde(default)]
     pub alignment: Option<WatermarkAlignment>,
 }

@@ -1,5 +1,5 @@
-//! Checks a StreamGraph before anything else uses it: sizes, texts, parallelism, shape. `validate_edges` checks the
-//! single streams.
+//! Checks a StreamGraph before anything else uses it: sizes, texts, parallelism, shape. `validate_edges` checks
+//! individual streams.
 //!
 //! Invariant: the checks have a fixed order and stop at the first fault, so a graph always gives the same message.
 

@@ -1,4 +1,4 @@
-//! Builds graphs for tests with little text.
+//! Shorthand for building test graphs.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Other code in a graph of the same shape.
+//! Replacing the code of a graph while its shape stays the same.
 
 use millrace_graph::{JobGraph, NodeKind, Partitioning, StreamNode};
 
@@ -20,7 +20,7 @@ fn code_and_names_may_be_others_and_nothing_else() {
     if let NodeKind::Operator(code) = &mut other[1].kind {
         (code.component, code.config) = (Some("other".to_owned()), "new".to_owned());
     }
-    // Another component cuts the chain of source and operator: what ran in one instance would run in two.
+    // A different component splits the segment: source and operator would run in two instances instead of one.
     assert!(old.with_code_of(&built(other.clone()), false).is_err_and(|why| why.contains("components")));
     if let NodeKind::Operator(code) = &mut other[1].kind {
         code.component = None;

@@ -1,4 +1,4 @@
-//! The digest of a StreamGraph: pinned, and different for every difference.
+//! The digest of a StreamGraph is stable, and changes with every change of the graph.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ fn base() -> StreamGraph {
 
 #[test]
 fn the_encoding_is_pinned() {
-    // A changed digest makes the graphs of running jobs unknown to their own builders: never change it by accident.
+    // If this digest changes, the builders of running jobs no longer match their graphs. Never change it by accident.
     assert_eq!(base().digest().to_string(), "9449129a497885821d424a6c10f5e74c5df8b145ee906df608f863aec26275d8");
 }
 

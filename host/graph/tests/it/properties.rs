@@ -61,14 +61,14 @@ fn check(stream: &StreamGraph, job: &JobGraph) -> Result<(), TestCaseError> {
     let chained: usize = job.vertices.iter().map(|vertex| vertex.chained_edges.len()).sum();
     prop_assert_eq!(chained + job.edges.len(), stream.edges.len());
     for vertex in &job.vertices {
-        // A chain is connected, and its nodes are in topological order: each but the head is read from an earlier one.
+        // A chain is connected and in topological order: every node except the head reads from an earlier node.
         let ids = ids(vertex);
         for (position, id) in ids.iter().enumerate().skip(1) {
             let inputs: Vec<_> = vertex.chained_edges.iter().filter(|edge| edge.target == *id).collect();
             prop_assert_eq!(inputs.len(), 1);
             prop_assert!(ids[..position].contains(&inputs[0].source));
         }
-        // Segments cut the chain; each is connected and of one component.
+        // The segments partition the chain. Each segment is connected and belongs to one component.
         let cut: Vec<NodeId> = vertex.segments.iter().flat_map(|segment| segment.nodes.clone()).collect();
         prop_assert_eq!(cut.iter().collect::<BTreeSet<_>>(), ids.iter().collect::<BTreeSet<_>>());
         prop_assert_eq!(cut.len(), ids.len());
@@ -80,7 +80,7 @@ fn check(stream: &StreamGraph, job: &JobGraph) -> Result<(), TestCaseError> {
         }
     }
     for edge in &job.edges {
-        // Forward in the order of the vertices means no cycle.
+        // Every edge points to a later vertex, so there is no cycle.
         prop_assert!(edge.source_vertex < edge.target_vertex);
         prop_assert!(ids(&job.vertices[edge.source_vertex]).contains(&edge.source));
         prop_assert_eq!(ids(&job.vertices[edge.target_vertex])[0], edge.target, "an exchange ends at a head");

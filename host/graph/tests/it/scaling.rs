@@ -8,7 +8,7 @@ fn parallelisms(graph: &JobGraph) -> Vec<u32> {
     graph.vertices.iter().map(|vertex| vertex.parallelism).collect()
 }
 
-/// a (4) and b (2) in the default group, c (4) in one of its own; records go by key.
+/// Vertices a (4 subtasks) and b (2) are in the default group, c (4) in its own. Records are partitioned by key.
 fn two_groups() -> JobGraph {
     let mut a = source("a");
     let mut b = operator("b");

@@ -1,4 +1,4 @@
-//! Every fault of a graph, with the message that its author reads.
+//! Every validation error of a graph, with its message.
 
 use millrace_graph::{Format, GraphContext, GraphError, NodeKind, Partitioning, StreamGraph};
 use millrace_types::NodeId;
