@@ -52,7 +52,7 @@ impl JobCore {
         }
     }
 
-    /// Handles an input while tasks are being taken over. Returns the input if it is handled as at any other time.
+    /// Handles an input during adoption. Returns the input if the caller should handle it as usual.
     pub(crate) fn step_adoption(&mut self, input: Input, out: &mut Vec<Command>) -> Option<Input> {
         let Phase::Adopting(adoption) = &mut self.job.phase else { return Some(input) };
         let outcome = match input {
@@ -243,7 +243,7 @@ impl JobCore {
         out.push(Command::RecordTakeover { takeover });
     }
 
-    /// Releases slots that a TaskManager reports when nothing is being taken over, unless the job holds them.
+    /// Releases slots that a TaskManager reports outside of an adoption, unless the job holds them.
     pub(crate) fn present_too_late(&mut self, presence: Presence, out: &mut Vec<Command>) {
         let strays = presence.slots.into_iter().filter(|(_, allocation)| !self.slots.holds(*allocation));
         let slots: Vec<_> = strays.collect();

@@ -2,9 +2,8 @@
 //! attempts can always be recognized.
 //!
 //! Invariants:
-//! - The attempt number of each vertex's tasks is recorded before a task is deployed under it; the first numbers of a
-//!   new job are recorded with the job itself. A later leader therefore knows the current attempts and adopts no
-//!   others.
+//! - An attempt number is recorded before any task is deployed with it. The first numbers of a new job are recorded
+//!   with the job itself. A later leader therefore knows the current attempts and adopts no others.
 //! - Each number is used with only one parallelism of its vertex.
 
 use millrace_types::{ExecutionState, Timestamp};
@@ -73,7 +72,7 @@ impl AttemptRecord {
         }
     }
 
-    /// Retries a failed write once it is time, if its numbers are still needed.
+    /// Retries a failed write when the retry is due, if the numbers are still needed.
     pub fn deadline(&mut self, job: &mut Job, out: &mut Vec<Command>) {
         if self.retry_at().is_some_and(|retry_at| retry_at <= job.now) {
             self.write = None;
@@ -90,7 +89,7 @@ fn wanted(job: &Job) -> Vec<u32> {
             let subtask = job.subtask(Task { vertex, subtask });
             match subtask.state {
                 ExecutionState::Created | ExecutionState::Scheduled => subtask.attempt,
-                // It will run again.
+                // The subtask will run again.
                 _ if pending => subtask.attempt.saturating_add(1),
                 _ => subtask.attempt,
             }

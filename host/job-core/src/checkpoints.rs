@@ -9,24 +9,25 @@
 //! 2. **Align** (`task-core`, `aligner.rs`). A task that has received the barrier from one channel blocks that channel
 //!    until the barrier has arrived from all others. With `unaligned.enabled`, a barrier that waits too long overtakes
 //!    the records in front of it, which become part of the checkpoint.
-//! 3. **Snapshot** (`taskmanager`, `run/snapshot.rs`). Between two calls, guests emit records that should not wait and
-//!    hand over their changed state, sinks prepare their transactions, and the barrier follows everything that was
-//!    emitted. The changes are sealed, and the task continues.
+//! 3. **Snapshot** (`taskmanager`, `run/snapshot.rs`). The snapshot happens between two calls. Guests emit records that
+//!    should not wait, and hand over their changed state. Sinks prepare their transactions. The barrier follows
+//!    everything that was emitted. The changes are sealed, and the task continues.
 //! 4. **Upload** (`taskmanager`, `run/uploads.rs`). The sealed changes are written to files while the task runs. When
 //!    all files are durable, the task acknowledges with all segments that make up each operator's state, including
 //!    files of earlier checkpoints.
 //! 5. **Description, then pointer** (`acknowledging.rs`, `completing.rs`). After the last acknowledgement, the
 //!    JobMaster writes `chk-ID/_metadata`, and then a pointer to it into the metadata log. If it is unknown whether
-//!    that write took effect, the core has the pointer read back.
-//! 6. **Commit.** All tasks are notified, and sinks commit what they had prepared. Then files are deleted that no
-//!    retained checkpoint and no running task may refer to again (`garbage.rs`, and `orphans.rs` after a restart).
+//!    that write took effect, the core asks the shell to read the pointer back.
+//! 6. **Commit.** All tasks are notified, and sinks commit their prepared transactions. The JobMaster then deletes the
+//!    files that neither a retained checkpoint nor a running task can refer to again (`garbage.rs`, and `orphans.rs`
+//!    after a restart).
 //!
 //! A checkpoint that takes too long, or that a task declines, is aborted, and all tasks are notified.
 //!
 //! **Bounded jobs.** A task whose sinks use two-phase commit stays RUNNING after its input has ended. It takes part in
 //! one more checkpoint, and commits when that is complete.
 //!
-//! **Savepoints** are complete in a folder of their own, so that they can be moved. A plain savepoint commits nothing.
+//! **Savepoints** are self-contained in their own folder, so that they can be moved. A plain savepoint commits nothing.
 //! *Stop with savepoint*: after the barrier a task processes nothing; it commits and finishes when the savepoint is
 //! complete, and continues if it is aborted. *Drain* first ends the sources as if they had been read to the end, so
 //! that windows fire.
@@ -34,12 +35,12 @@
 //! # Invariants
 //!
 //! The property tests check them from outside:
-//! - A checkpoint is complete only if every subtask that had not finished before has acknowledged it, and only once its
-//!   pointer is in the metadata store: bytes first, pointer second. No sink commits before that.
+//! - A checkpoint is complete only after every unfinished subtask has acknowledged it and its pointer is in the
+//!   metadata store: bytes first, pointer second. No sink commits before that.
 //! - Ids only grow, and no id is used before its block is recorded.
 //! - While the outcome of a pointer's write is unknown, its checkpoint is neither aborted nor complete, no region
 //!   restarts and the job does not end.
-//! - No file is deleted that a retained checkpoint refers to, or that a running task may still refer to.
+//! - A file is kept while a retained checkpoint refers to it, or a running task may still refer to it.
 
 mod acknowledging;
 mod completed;

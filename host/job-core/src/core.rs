@@ -202,7 +202,7 @@ impl JobCore {
         of_phase.into_iter().chain(others).chain(self.scaling_deadline()).min()
     }
 
-    /// Returns the job as others may see it.
+    /// Returns the public view of the job.
     pub fn view(&self) -> &JobView {
         &self.job.view
     }
@@ -221,7 +221,7 @@ impl JobCore {
         }
     }
 
-    /// Applies the consequences that the end of a checkpoint or an upgrade has for the job.
+    /// Updates the job after a checkpoint or an upgrade has ended.
     fn follow_checkpoints(&mut self, out: &mut Vec<Command>) {
         if let (Some(desired), Some(scaling)) = (self.coordinator.upgraded_to.take(), &mut self.scaling) {
             scaling.set_desired(desired);
@@ -235,8 +235,8 @@ impl JobCore {
         self.tasks_ended(out);
     }
 
-    /// Sends the whole job back to its last checkpoint after the failure of a savepoint for which its sources were told
-    /// to end: otherwise the job would finish with only part of its input.
+    /// Restarts the whole job from its last checkpoint if a savepoint failed after the sources were drained. Otherwise
+    /// the job would finish with only part of its input.
     fn undrain(&mut self, out: &mut Vec<Command>) {
         if let Some(failure) = self.coordinator.undrain.take().filter(|_| self.job.is_running()) {
             let failure = failure.with_remedy("remove the cause, and drain the job again: it keeps running until then");
@@ -245,12 +245,11 @@ impl JobCore {
         }
     }
 
-    /// Restarts all tasks if some may run code that did not become the job's.
+    /// Restarts all tasks if some may be running the code of a failed upgrade.
     fn undo_upgrade(&mut self, out: &mut Vec<Command>) {
         let Some(failure) = self.coordinator.undo.clone() else { return };
         let active: Vec<usize> = (0..self.job.regions.count()).filter(|region| self.job.is_active(*region)).collect();
-        // If a restart or the end of the job came first, it already includes all regions. Once they are deployed again,
-        // nothing is left to undo.
+        // If the job is already restarting or ending, all regions stop anyway. Nothing is left to undo after that.
         if let (Phase::Running, Some(first)) = (&self.job.phase, active.first()) {
             if active.iter().any(|region| self.coordinator.is_lost(*region)) {
                 self.fail_permanently(failure, out);

@@ -1,4 +1,4 @@
-//! Builds what a TaskManager needs to run one subtask.
+//! Builds the deployment descriptor of a subtask.
 //!
 //! Invariant: both ends of an exchange are deployed with the same channels.
 
@@ -10,7 +10,7 @@ use millrace_types::{AllocationId, AttemptId, ExecutionState, NodeId, SlotId, Ta
 
 use crate::spec::JobSpec;
 
-/// Slots assigned to the shared slots, by the number of the shared slot.
+/// The physical slot of each shared slot, by the shared slot's index.
 pub(crate) type Places = BTreeMap<u32, (SlotId, AllocationId)>;
 
 /// Slots and attempts of a job's tasks.

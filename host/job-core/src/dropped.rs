@@ -1,5 +1,5 @@
-//! Reasons for dropping messages. Each has a name and is counted, since dropped messages are normal in small numbers
-//! and a symptom in large ones.
+//! Reasons for dropping messages. Each reason is counted: a few dropped messages are normal, but many indicate a
+//! problem.
 
 use std::collections::BTreeMap;
 
@@ -9,27 +9,27 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DropReason {
-    /// It names a task that the job does not have.
+    /// The message names a task that the job does not have.
     UnknownTask,
-    /// It is from another attempt than the current one.
+    /// The message is not from the current attempt.
     StaleAttempt,
-    /// Its task was never deployed.
+    /// The task was never deployed.
     NotDeployed,
-    /// Its task has ended.
+    /// The task has ended.
     TaskEnded,
-    /// It reports a state that the task has already left.
+    /// The message reports a state that the task has already left.
     OutOfOrder,
-    /// It names a source that its task does not run, or splits that its reader does not have.
+    /// The message names a source that its task does not run, or splits that its reader does not have.
     UnknownSplits,
-    /// It names a grant that the job does not hold.
+    /// The message names an allocation that the job does not hold.
     UnknownAllocation,
-    /// It offers a slot that the job does not need.
+    /// The message offers a slot that the job does not need.
     SurplusSlot,
-    /// It answers a question that is already settled.
+    /// The message answers a question that is already settled.
     AlreadyAnswered,
-    /// It concerns a checkpoint that has ended, or that its task has already acknowledged.
+    /// The message concerns a checkpoint that has ended, or that its task has already acknowledged.
     UnknownCheckpoint,
-    /// It asks for something that the job's state no longer allows.
+    /// The message asks for something that the job's state no longer allows.
     TooLate,
 }
 

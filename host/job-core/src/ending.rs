@@ -1,5 +1,5 @@
-//! End of a job: its slots are released, then its end is written, then reported. The terminal status is shown only once
-//! its write is durable.
+//! Ends a job: releases its slots, persists the terminal status, then reports it. The status becomes visible only after
+//! the write is durable.
 
 use millrace_types::JobStatus;
 
@@ -68,7 +68,7 @@ impl JobCore {
             return self.job.drop_message(DropReason::AlreadyAnswered);
         }
         let status = view.status;
-        // The view was written earlier: the messages dropped since then are added.
+        // Keep the current counts of dropped messages: the persisted view has older ones.
         let dropped = std::mem::take(&mut self.job.view.dropped);
         self.job.view = JobView { dropped, ..(**view).clone() };
         self.change_phase(Phase::Ended);

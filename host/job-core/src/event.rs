@@ -18,7 +18,7 @@ use crate::requirements::ParallelismBounds;
 use crate::split_assigner::{EnumerationId, SplitListing};
 use crate::view::JobView;
 
-/// Id of a write to the metadata store, which its completion names.
+/// Matches a write to the metadata store with its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WriteId(pub u64);
 
@@ -42,7 +42,7 @@ pub struct SnapshotLocation {
     pub location: Box<str>,
 }
 
-/// Other code for a job, as planned.
+/// The new code of an upgrade, with its planned graph.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JobCode {
     /// The graph, as in [`crate::JobSpec::graph`].
@@ -53,7 +53,7 @@ pub struct JobCode {
     pub graph_digest: Digest,
     /// Arguments of the builder.
     pub args: Vec<String>,
-    /// Parallelism of operators that state none.
+    /// Parallelism of operators that do not set their own.
     pub default_parallelism: u32,
     /// States that the operators use.
     pub states: DeclaredStates,
@@ -64,7 +64,7 @@ pub struct JobCode {
 pub enum UpgradeEnd {
     /// The job runs the new code, after this checkpoint.
     Upgraded { checkpoint: CheckpointId },
-    /// The job's state fits the new code. Nothing has changed, since only this was asked.
+    /// The job's state is compatible with the new code. The request was only a check, so nothing has changed.
     Fits,
 }
 
@@ -121,11 +121,11 @@ pub enum Input {
     },
     /// A write is durable.
     MetadataWritten {
-        /// Id that the command named.
+        /// The id from the write's command.
         write: WriteId,
     },
     MetadataWriteFailed {
-        /// Id that the command named.
+        /// The id from the write's command.
         write: WriteId,
         reason: String,
     },
@@ -157,14 +157,14 @@ pub enum Input {
     },
     /// The user requests a checkpoint now; the answer is [`Command::SavepointEnded`].
     CheckpointRequested { request: RequestId },
-    /// The user requests that the job run other code; the answer is [`Command::UpgradeEnded`].
+    /// The user requests that the job run new code; the answer is [`Command::UpgradeEnded`].
     UpgradeRequested {
         request: RequestId,
         code: Box<JobCode>,
-        /// Whether to run the code, whose graph must have the same shape; otherwise only checks whether the state fits
-        /// it.
+        /// Whether to run the new code, whose graph must have the same shape. If false, only state compatibility is
+        /// checked.
         in_place: bool,
-        /// Whether such a check allows state of operators that the code does not have.
+        /// Whether the compatibility check allows state of operators that the new code lacks.
         allow_non_restored_state: bool,
     },
     /// The user has changed the parallelism of a job of the adaptive scheduler, and the change is recorded.
@@ -206,7 +206,7 @@ pub enum Command {
         node: NodeId,
         /// Number of readers.
         parallelism: u32,
-        /// Id that the answer names.
+        /// The answer repeats this id.
         enumeration: EnumerationId,
         /// [`SplitListing::seen`] of the last answer, to request only new splits; `None`: all splits are requested.
         seen: Option<Bytes>,
@@ -223,18 +223,18 @@ pub enum Command {
         /// Grant that the slot was offered under.
         allocation: AllocationId,
     },
-    /// Tell the ResourceManager that an offered slot is not needed, so that it has the TaskManager free it.
+    /// Tell the ResourceManager that an offered slot is not needed. It then asks the TaskManager to free the slot.
     RejectSlot {
         slot: SlotId,
         /// Grant that the slot was offered under.
         allocation: AllocationId,
     },
-    /// Tell the ResourceManager that the job no longer needs some slots, so that it has their TaskManagers free them.
+    /// Tell the ResourceManager that the job no longer needs these slots. It then asks their TaskManagers to free them.
     ReleaseSlots {
         /// Slots with their grants.
         slots: Vec<(SlotId, AllocationId)>,
     },
-    /// Run a task. If it cannot be delivered, [`Input::DeployFailed`] follows.
+    /// Run a task. If the deployment cannot be delivered, [`Input::DeployFailed`] follows.
     Deploy {
         /// TaskManager that has the task's slot.
         task_manager: TaskManagerId,
@@ -267,7 +267,7 @@ pub enum Command {
         /// Final view of the job, to be stored.
         view: Box<JobView>,
     },
-    /// Give a task an order besides its regular work.
+    /// Send a control message to a running task.
     Order {
         /// TaskManager that runs the task.
         task_manager: TaskManagerId,
@@ -284,9 +284,9 @@ pub enum Command {
         write: WriteId,
         checkpoint: CheckpointId,
         location: Box<str>,
-        /// Checkpoints that the job has from then on, ending with this one. The store forgets all others.
+        /// All retained checkpoints, ending with this one. The store forgets all others.
         retained: Vec<CheckpointId>,
-        /// Upgrade whose code becomes the job's with this checkpoint, by the same atomic write.
+        /// The upgrade to commit atomically with this checkpoint.
         upgrade: Option<RequestId>,
     },
     /// Find out whether the metadata store has a checkpoint's pointer; the answer is [`Input::PointerRead`].
@@ -307,8 +307,7 @@ pub enum Command {
         /// Paths within the folder.
         paths: Vec<Box<str>>,
     },
-    /// Delete the folder that a checkpoint has for itself, with its `_metadata`. The metadata store no longer refers to
-    /// it.
+    /// Delete a checkpoint's own folder, including `_metadata`. The metadata store no longer refers to the checkpoint.
     DeleteCheckpoint {
         checkpoint: CheckpointId,
         /// Folder to delete, as [`Input::CheckpointStored`] named it.
@@ -317,7 +316,7 @@ pub enum Command {
     /// Delete the job's checkpoint folder with everything in it, and the pointers to it: the job has ended and needs
     /// none of it.
     DeleteAllCheckpoints,
-    /// Answer a request for a checkpoint or savepoint. One that stops the job is answered when the job has finished.
+    /// Answer a request for a checkpoint or savepoint. A stop request is answered when the job has finished.
     SavepointEnded {
         request: RequestId,
         /// Location of the snapshot, or why the request failed.
@@ -329,7 +328,7 @@ pub enum Command {
         /// Result. The text of a failure says whether the job continues unchanged or goes back to a checkpoint.
         result: Result<UpgradeEnd, Failure>,
     },
-    /// Store how the job was taken over. This is only for people: nothing waits for it.
+    /// Record how the job was taken over. The record is informational, and nothing waits for the write.
     RecordTakeover {
         /// Epoch, time and outcome of the takeover.
         takeover: Takeover,

@@ -63,7 +63,7 @@ pub struct ExceptionHistory {
 }
 
 impl ExceptionHistory {
-    /// Creates a history that starts with a failure from before the job started, if there was one.
+    /// Creates a history. Its first entry is `failure`, if something failed before the job started.
     pub(crate) fn beginning(failure: Option<Failure>, at: Timestamp) -> Self {
         let entries = failure.into_iter().map(|failure| ExceptionEntry::of_job(failure, at));
         Self { entries: entries.collect(), truncated: false }

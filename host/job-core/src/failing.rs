@@ -1,5 +1,5 @@
-//! Failures of tasks, deployments, slots and whole TaskManagers. The restart strategy decides about the first failure;
-//! those that follow until the job has restarted or ended are recorded with it.
+//! Failures of tasks, deployments, slots and whole TaskManagers. The restart strategy handles the first failure. Until
+//! the job has restarted or ended, further failures are recorded as concurrent exceptions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::task::Task;
 const ABORT_REASON: &str = "tasks have failed";
 
 impl JobCore {
-    /// Fails a region, because of one of its tasks or as a whole. Callers react to the ended tasks afterwards.
+    /// Fails a region; `task` is the task that caused the failure, if any. The caller then handles the ended tasks.
     pub(crate) fn fail(&mut self, failure: &Failure, region: usize, task: Option<Task>, out: &mut Vec<Command>) {
         let under_way = self.restart_under_way().filter(|_| !self.is_new_failure(region));
         let permanent = failure.kind.is_permanent() && !self.coordinator.undoes_upgrade();
@@ -81,8 +81,7 @@ impl JobCore {
         self.tasks_ended(out);
     }
 
-    /// Returns whether a region's failure is not part of the restart in progress: the region has stopped and waits to
-    /// be deployed again.
+    /// Returns whether a region's failure counts as new: the region has already stopped and waits to be deployed again.
     fn is_new_failure(&self, region: usize) -> bool {
         matches!(self.job.phase, Phase::Waiting) && self.job.pending.contains(&region)
     }
@@ -92,7 +91,7 @@ impl JobCore {
         let annotated = self.coordinator.note_unreadable(&self.job, task, failure);
         let failure = annotated.as_ref().unwrap_or(failure);
         self.job.enter_failed(task, failure);
-        // A failure of a task that the user's cancellation is stopping is no failure of the job.
+        // A task failure does not fail a job that the user is cancelling.
         if self.job.view.status != JobStatus::Cancelling {
             self.fail(failure, self.job.region_of(task), Some(task), out);
         }
@@ -139,7 +138,7 @@ impl JobCore {
         self.slots.lose(lost);
         let mut regions = BTreeSet::new();
         tasks.iter().for_each(|task| self.job.enter_failed(*task, failure));
-        // All tasks have ended before the job reacts, so that none of them is told to stop.
+        // Mark all lost tasks as ended first, so that the job does not try to cancel them.
         for task in tasks {
             let region = self.job.region_of(*task);
             if self.job.view.status != JobStatus::Cancelling && regions.insert(region) {
@@ -152,7 +151,7 @@ impl JobCore {
         self.tasks_ended(out);
     }
 
-    /// Records a failure of the job as a whole that the restart strategy does not decide about.
+    /// Records a global failure without consulting the restart strategy.
     pub(crate) fn note_exception(&mut self, failure: Failure) {
         let entry = self.exception(failure, None);
         let max = self.job.spec.options.exceptions_max;

@@ -1,4 +1,4 @@
-//! The job as all parts of its core see it: its specification, its tasks, and the view that others have of it.
+//! The state that all parts of the core share: the job's specification, tasks and public view.
 //!
 //! Invariant: a task's state changes only in [`Job::enter`] and [`Job::renew`], so that the number of unfinished tasks
 //! is right.
@@ -84,7 +84,7 @@ impl Job {
         }
     }
 
-    /// Ends a task that did not end by itself: as canceled if it was told to stop, otherwise as failed.
+    /// Records a task's failure. The task ends as canceled if it was being cancelled, otherwise as failed.
     pub(crate) fn enter_failed(&mut self, task: Task, failure: &Failure) {
         let canceling = self.subtask(task).state == ExecutionState::Canceling;
         self.subtask_mut(task).fail(failure);
@@ -115,8 +115,7 @@ impl Job {
         format!("{} ({}/{})", vertex.name, task.subtask + 1, vertex.parallelism)
     }
 
-    /// Returns the deployed task that a message is about, if the message names its current attempt and the task has not
-    /// ended.
+    /// Returns the task of an attempt, if the attempt is current, was deployed and has not ended.
     pub(crate) fn live_task(&self, attempt: &AttemptId) -> Result<Task, DropReason> {
         if attempt.job != self.spec.job {
             return Err(DropReason::UnknownTask);
@@ -178,7 +177,7 @@ impl Job {
         }
     }
 
-    /// Returns the view that others have of the checkpoints.
+    /// Returns the public view of the checkpoints.
     pub(crate) fn checkpoints_view(&mut self) -> &mut CheckpointsView {
         Arc::make_mut(&mut self.view.checkpoints)
     }
@@ -204,7 +203,6 @@ impl Job {
         }
     }
 
-    /// Counts a dropped message.
     pub(crate) fn drop_message(&mut self, reason: DropReason) {
         self.view.dropped.count(reason);
     }

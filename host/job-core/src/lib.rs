@@ -2,18 +2,17 @@
 //!
 //! Invariants:
 //! - No IO, no clock, no random numbers: the same inputs give the same commands.
-//! - A message of another attempt than the current one, or one that comes too late, is dropped for a named, counted
-//!   reason ([`DropReason`]) and changes nothing else.
+//! - Late messages and messages of stale attempts are dropped and counted by [`DropReason`]. They change nothing else.
 //! - The job's end is written before it is reported ([`Command::PersistStatus`], then [`Command::JobEnded`]), and so is
 //!   the end of a checkpoint ([`Command::StoreCheckpoint`], [`Command::PersistCheckpoint`],
 //!   [`millrace_protocol::TaskOrder::CheckpointCompleted`]).
 //! - A failure costs one restart, however many tasks it affects, and waiting for slots costs none.
 //!
 //! A job is `INITIALIZING` until it is started, `CREATED` while it waits for slots and splits, and `RUNNING` while its
-//! tasks run. It ends as `FINISHED`, or through `FAILING` as `FAILED`, or through `CANCELLING` as `CANCELED`. After a
-//! failure that its restart strategy answers, it is `RESTARTING` until its tasks are deployed again. Restarted tasks
-//! start from the newest checkpoint that they can read; without any, at the beginning of their input. With the adaptive
-//! scheduler, the job runs at the parallelism that its slots allow.
+//! tasks run. It ends as `FINISHED`, or through `FAILING` as `FAILED`, or through `CANCELLING` as `CANCELED`. If the
+//! restart strategy allows a restart after a failure, the job is `RESTARTING` until its tasks are deployed again.
+//! Restarted tasks start from the newest checkpoint that they can read, or from the beginning of their input if the job
+//! has no checkpoint. With the adaptive scheduler, the job runs at the parallelism that its slots allow.
 
 mod adopting;
 mod alignment;

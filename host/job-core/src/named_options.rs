@@ -24,7 +24,7 @@ pub enum OptionError {
     #[error("\"{key}\" is not an option of {of}")]
     Unknown {
         key: String,
-        /// Subject of the options.
+        /// The feature that the options configure.
         of: &'static str,
     },
     /// A value is invalid.
@@ -49,7 +49,7 @@ pub(crate) struct Setting<'a> {
 }
 
 impl<'a> Setting<'a> {
-    /// Finds the option of this name. `of` is the subject of the options, for the error message.
+    /// Finds the option of this name. `of` names the feature that the options configure, for the error message.
     pub fn find(options: &[NamedOption], of: &'static str, key: &str, value: &'a str) -> Result<Self, OptionError> {
         let known = options.iter().find(|option| option.key == key);
         let known = known.ok_or_else(|| OptionError::Unknown { key: key.to_owned(), of })?;

@@ -14,7 +14,7 @@ pub(crate) enum Phase {
     Initializing,
     /// The job takes over tasks that an earlier leader deployed.
     Adopting(Adoption),
-    /// Pending regions wait for slots, splits and the record of their attempt numbers; the others run.
+    /// Pending regions wait for slots and splits, and until their attempt numbers are recorded. Other regions run.
     Waiting,
     /// All tasks are deployed.
     Running,
@@ -42,9 +42,9 @@ pub(crate) enum Phase {
 /// Time limits for stopping tasks.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct StopDeadlines {
-    /// Time at which tasks that have not stopped are told again.
+    /// Time at which the cancellation is resent to tasks that have not stopped.
     pub retry_at: Timestamp,
-    /// Time at which their slots are taken away.
+    /// Time at which tasks that have not stopped lose their slots.
     pub give_up_at: Timestamp,
 }
 

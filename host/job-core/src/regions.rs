@@ -1,8 +1,8 @@
 //! Pipelined regions: groups of vertices that have to restart together.
 //!
-//! All exchanges are pipelined, so a lost task takes along everything that exchanges records with it, directly or
-//! indirectly: the connected component of its vertex in the JobGraph. Invariant: every vertex is in one region, and no
-//! edge leaves a region.
+//! All exchanges are pipelined, so a lost task forces a restart of every task that exchanges records with it, directly
+//! or indirectly. These tasks form the connected component of its vertex in the JobGraph. Invariant: every vertex is in
+//! one region, and no edge leaves a region.
 
 use millrace_graph::JobGraph;
 
@@ -39,7 +39,6 @@ impl Regions {
         Self { of_vertices, vertices }
     }
 
-    /// Returns the number of regions.
     pub fn count(&self) -> usize {
         self.vertices.len()
     }

@@ -1,5 +1,5 @@
 //! History of a job's rescales, as the REST API shows it under `/jobs/:id/rescales`. Each rescale deploys the tasks at
-//! a parallelism that was not known before, and records its cause and result.
+//! a newly decided parallelism, and records its cause and result.
 //!
 //! Invariants: bounded to [`RESCALES_MAX`] entries, the newest first; only the newest one may be in progress.
 
@@ -55,7 +55,7 @@ pub enum SchedulerState {
     Executing,
     /// The tasks are being stopped.
     Restarting,
-    /// The job waits for slots, splits and the record of its attempt numbers.
+    /// The job waits for slots and splits, and until its attempt numbers are recorded.
     WaitingForResources,
 }
 
@@ -64,7 +64,7 @@ pub enum SchedulerState {
 pub struct RescaledVertex {
     /// Requested number of subtasks.
     pub desired: u32,
-    /// Sufficient number of subtasks.
+    /// Minimum number of subtasks.
     pub sufficient: u32,
     /// Number of subtasks before; `None`: the vertex did not run.
     pub before: Option<u32>,
@@ -76,13 +76,13 @@ pub struct RescaledVertex {
 pub struct Rescale {
     /// Number among all rescales of the job, from 1.
     pub number: u64,
-    /// Number of the requirements that it serves, from 0.
+    /// Version of the resource requirements that this rescale serves, from 0.
     pub requirements: u64,
     /// Number among the rescales for these requirements, from 1.
     pub attempt: u64,
     pub cause: RescaleCause,
     pub started_at: Timestamp,
-    /// Time and result of its end; `None`: it is in progress.
+    /// End time and result; `None` while the rescale is in progress.
     pub ended: Option<(Timestamp, RescaleEnd)>,
     /// Vertices, in the order of the graph.
     pub vertices: Vec<RescaledVertex>,
@@ -94,13 +94,11 @@ pub struct Rescale {
 pub struct RescaleHistory {
     /// Newest rescales, newest first.
     pub entries: VecDeque<Rescale>,
-    /// Number of all rescales.
     pub total: u64,
     /// Number of successful rescales.
     pub completed: u64,
     /// Successful rescales of a running job: requested by the user, or caused by new slots.
     pub changed: u64,
-    /// Number of failed rescales.
     pub failed: u64,
     /// Number of rescales that ended without effect.
     pub ignored: u64,

@@ -18,22 +18,23 @@ impl JobCore {
     /// Returns the delay before the job restarts after a failure, in milliseconds; `None`: it does not restart.
     pub(crate) fn restart_delay(&mut self, failure: &Failure, region: usize) -> Option<u64> {
         let undone = matches!(self.job.phase, Phase::Running) && self.coordinator.undoes_upgrade();
-        // No attempt number would be left for the next attempt.
+        // The attempt number must not overflow.
         let exhausted = self.job.all_tasks().iter().any(|task| self.job.subtask(*task).attempt == u32::MAX);
         let permanent = failure.kind.is_permanent() && !undone;
         let unrecoverable = permanent || exhausted || self.coordinator.is_lost(region);
         match (unrecoverable, undone) {
             (true, _) => None,
-            // The code that failed is removed with the upgrade.
+            // The restart rolls back the upgrade, which removes the failing code.
             (false, true) => Some(0),
             (false, false) => self.restarts.failed(self.job.now),
         }
     }
 
-    /// Stops a region in order to run it again, at `restart_at` or later. All active regions join it if the job uses
-    /// the adaptive scheduler, or if some tasks may run code that is not the job's. If the job is stopping with a
-    /// savepoint, all regions join it, even those that have ended: they resume from that savepoint, or from the
-    /// checkpoint before it if their sources were told to end for it.
+    /// Stops a region, to restart it at `restart_at` or later.
+    ///
+    /// All active regions restart too if the job uses the adaptive scheduler, or if tasks may be running the code of an
+    /// uncommitted upgrade. If the job is stopping with a savepoint, even ended regions restart. They resume from that
+    /// savepoint, or from the previous checkpoint if their sources were drained.
     pub(crate) fn restart_region(&mut self, region: usize, restart_at: Timestamp, why: &str, out: &mut Vec<Command>) {
         let stopping = self.coordinator.stop.as_ref().is_some_and(|stop| stop.drained || stop.taken.is_some());
         let together = self.scaling.is_some() || self.coordinator.runs_other_code();
@@ -65,8 +66,8 @@ impl JobCore {
         }
     }
 
-    /// Returns whether no task of a region runs or waits to run, except tasks that are being cancelled. A region that
-    /// was prepared before another one joined the restart is waiting: if it fails then, it has to be prepared again.
+    /// Returns whether every task of a region has ended or is being cancelled. This is false for a region that was
+    /// already prepared when another region joined the restart. If such a region fails, it must be prepared again.
     pub(crate) fn has_stopped(&self, region: usize) -> bool {
         let stopped = |state: ExecutionState| state.is_terminal() || state == ExecutionState::Canceling;
         self.job.tasks_of(region).into_iter().all(|task| stopped(self.job.subtask(task).state))
@@ -110,7 +111,7 @@ impl JobCore {
         tasks.iter().for_each(|task| self.send_cancel(*task, out));
     }
 
-    /// Takes away the slots of tasks that did not stop, which ends them and everything else in these slots.
+    /// Revokes the slots of tasks that did not stop. This ends all tasks in those slots.
     fn revoke_slots(&mut self, stuck: &[Task], out: &mut Vec<Command>) {
         let failure = self.did_not_stop();
         let mut slots = BTreeMap::new();
@@ -144,7 +145,7 @@ impl JobCore {
         self.coordinator.unlisted = true;
         let mut renewed = self.job.pending.clone();
         renewed.retain(|region| {
-            // A region that was already waiting when another one joined is ready.
+            // Skip regions that were already prepared when another region joined the restart.
             let ended = |task: &Task| self.job.subtask(*task).state.is_terminal();
             let tasks: Vec<Task> = self.job.tasks_of(*region).into_iter().filter(ended).collect();
             tasks.iter().for_each(|task| self.job.renew(*task));
@@ -154,7 +155,7 @@ impl JobCore {
             scaling.waits(self.job.now);
         }
         self.job.note_scheduler(SchedulerState::WaitingForResources);
-        // Splits are distributed among the future number of readers, if that is known.
+        // Distribute the splits for the new parallelism, if it is already decided.
         if let Some(graph) = self.decided_graph() {
             self.set_graph(graph);
         }

@@ -1,4 +1,4 @@
-//! RUNNING, and what tasks report in any status: their states and counters.
+//! The RUNNING status, and the handling of task reports (states and counters) in any status.
 
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ impl JobCore {
         }
     }
 
-    /// Advances a task's state. A report that a later one has overtaken changes nothing.
+    /// Advances a task's state. Ignores reports that arrive out of order.
     fn task_advanced(&mut self, task: Task, state: ExecutionState) {
         let present = self.job.subtask(task).state;
         let forwards = match state {

@@ -1,12 +1,12 @@
 //! The adaptive scheduler: a job runs at the parallelism that its slots allow, and scales up when more slots come.
 //!
-//! The job always requests the slots for its desired parallelism. While it waits, it makes do with fewer after a time.
-//! While it runs, additional slots lead to a restart from the newest checkpoint, which the restart strategy does not
-//! count. All regions that have not ended restart together, since their parallelism may change.
+//! The job always requests the slots for its desired parallelism. A waiting job starts with fewer slots after the
+//! stabilization timeout. A running job that gets more slots restarts from the newest checkpoint. The restart strategy
+//! does not count this restart. All regions that have not ended restart together, since their parallelism may change.
 //!
 //! Invariants:
-//! - The graph changes only while nothing runs: in [`Phase::Waiting`], when everything that has not ended waits to be
-//!   deployed, under attempt numbers that were never deployed.
+//! - The graph changes only while nothing runs, in [`Phase::Waiting`]. All unfinished tasks then wait to be deployed
+//!   with unused attempt numbers.
 //! - A region that has ended keeps its subtasks.
 //! - The parallelism never falls below the previous one unless slots are missing or the user requests it.
 
@@ -46,7 +46,7 @@ impl JobCore {
         let held = self.slots.held();
         let Some(scaling) = &mut self.scaling else { return self.slots.is_complete() };
         let suffices = scaling.fitting(&self.job, held).is_some();
-        // Time since which the job could run.
+        // Track since when the job has had enough slots to run.
         scaling.sufficient_since = suffices.then(|| scaling.sufficient_since.unwrap_or(self.job.now));
         let Some(graph) = scaling.decided_graph(&self.job, held) else { return false };
         if self.set_graph(graph) {
@@ -54,7 +54,7 @@ impl JobCore {
                 self.list_splits(region, out);
             }
         }
-        // Slots that a region no longer uses because it has ended serve the others.
+        // Make the slots of ended regions available to the other regions.
         let sharing = &self.job.sharing;
         let pending = &self.job.pending;
         let regions = &self.job.regions;
@@ -63,8 +63,7 @@ impl JobCore {
         true
     }
 
-    /// Takes over a graph with another parallelism of vertices that wait to be deployed. Returns whether the graph
-    /// differs.
+    /// Switches to a graph that may change the parallelism of waiting vertices. Returns whether the graph changed.
     pub(crate) fn set_graph(&mut self, graph: JobGraph) -> bool {
         debug_assert!(matches!(self.job.phase, Phase::Waiting) && self.coordinator.pending.is_empty());
         if graph == *self.job.spec.graph {
@@ -96,7 +95,7 @@ impl JobCore {
         true
     }
 
-    /// Reviews the slots after a step: makes do with fewer, gives up waiting, or scales up.
+    /// Checks the slots after a step. The job may start with fewer slots, time out, or scale up.
     pub(crate) fn review_slots(&mut self, out: &mut Vec<Command>) {
         if self.scaling.is_none() {
             return;
@@ -129,7 +128,8 @@ impl JobCore {
         Failure::new(FailureKind::NoResources, message).with_remedy(remedy)
     }
 
-    /// Restarts the running job with more slots once these have proved stable, after a checkpoint or after a time.
+    /// Restarts the running job with more slots. Waits until the slots are stable, and then for a checkpoint or a
+    /// timeout.
     fn scale_up(&mut self, out: &mut Vec<Command>) {
         let now = self.job.now;
         let Some(scaling) = &self.scaling else { return };
@@ -187,7 +187,7 @@ impl JobCore {
         (0..self.job.regions.count()).find(|region| self.job.is_active(*region)).unwrap_or(0)
     }
 
-    /// Returns when the job scales up, unless it has to wait for its tasks or for a request of the user.
+    /// Returns when the job scales up; `None` also while its tasks or a user request prevent a restart.
     fn more_due(&self) -> Option<Timestamp> {
         let scaling = self.scaling.as_ref()?;
         let more = scaling.more?;
@@ -199,8 +199,7 @@ impl JobCore {
         Some(due).filter(|_| self.can_restart_automatically())
     }
 
-    /// Returns whether a restart would disturb nothing that ends soon: starting or ending tasks, or requests of the
-    /// user.
+    /// Returns whether the job may restart now: no task is starting or ending, and no user request is in progress.
     fn can_restart_automatically(&self) -> bool {
         let coordinator = &self.coordinator;
         let asked = !coordinator.requests.is_empty() || coordinator.pending.values().any(|one| one.request.is_some());
@@ -209,7 +208,7 @@ impl JobCore {
         let runs = |task: &Task| {
             let subtask = self.job.subtask(*task);
             let settled = matches!(subtask.state, ExecutionState::Running | ExecutionState::Finished);
-            // An attempt number is left for the next attempt.
+            // The attempt number must not overflow.
             settled && subtask.attempt < u32::MAX
         };
         !asked && !ends && coordinator.upgrade.is_none() && self.job.all_tasks().iter().all(runs)
@@ -221,7 +220,7 @@ impl JobCore {
         match self.job.phase {
             Phase::Waiting => {
                 let due = scaling.sufficient_since.map_or_else(|| scaling.waits_until(), |_| scaling.settles_at());
-                // After that time the job waits for something else.
+                // If this deadline has passed, the job is waiting for something other than slots.
                 due.filter(|due| *due > self.job.now)
             }
             Phase::Running => self.more_due(),

@@ -27,9 +27,9 @@ pub(crate) enum Offer {
 pub(crate) struct SlotPool {
     needed: u32,
     held: BTreeMap<AllocationId, SlotId>,
-    /// Slot of each shared slot, from its first deployment until it is lost.
+    /// Physical slot of each shared slot, from the first deployment until the physical slot is lost.
     places: Places,
-    /// Slot of each shared slot at its last deployment or adoption: copies of its tasks' state may be there.
+    /// Physical slot of each shared slot at the last deployment or adoption. Local copies of state may be there.
     former: BTreeMap<u32, SlotId>,
 }
 
@@ -73,7 +73,7 @@ impl SlotPool {
         self.held.contains_key(&allocation)
     }
 
-    /// Takes over the slots that the job had under an earlier leader, and what runs in them.
+    /// Takes over the job's slots and their assignment from an earlier leader.
     pub fn adopt(&mut self, places: Places) {
         self.held.extend(places.values().map(|(slot, allocation)| (*allocation, slot.clone())));
         self.places = places;
@@ -109,17 +109,17 @@ impl SlotPool {
         slots
     }
 
-    /// Returns the slots of the shared slots.
+    /// Returns the physical slot of each shared slot.
     pub fn places(&self) -> &Places {
         &self.places
     }
 
-    /// Forgets the slots of all shared slots except those that will still be used.
+    /// Unassigns the shared slots for which `is_used` is false.
     pub fn keep_places(&mut self, is_used: impl Fn(u32) -> bool) {
         self.places.retain(|slot, _| is_used(*slot));
     }
 
-    /// Forgets the shared slots that were in these lost grants.
+    /// Unassigns the shared slots whose allocations were lost.
     pub fn lose(&mut self, lost: &BTreeSet<AllocationId>) {
         self.places.retain(|_, (_, allocation)| !lost.contains(allocation));
     }
@@ -131,7 +131,7 @@ impl SlotPool {
         (0..job.sharing.required_slots()).filter(needed).count() as u32
     }
 
-    /// Returns whether a shared slot has tasks to run but no slot.
+    /// Returns whether a shared slot has tasks to run but no physical slot.
     fn is_vacant(&self, job: &Job, slot: u32) -> bool {
         let runs = |(vertex, subtask): &(usize, u32)| {
             let task = Task { vertex: *vertex, subtask: *subtask };
@@ -147,8 +147,7 @@ impl SlotPool {
         free
     }
 
-    /// Assigns free slots to the shared slots that have none: preferably of the TaskManager that they were on,
-    /// otherwise in order.
+    /// Assigns free slots to vacant shared slots. Prefers the previous TaskManager, otherwise takes slots in order.
     pub fn fill_vacant(&mut self, job: &Job) {
         let vacant: Vec<u32> = (0..job.sharing.required_slots()).filter(|slot| self.is_vacant(job, *slot)).collect();
         self.places.extend(reassign(&self.former, &vacant, self.free()));

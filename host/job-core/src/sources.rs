@@ -17,7 +17,7 @@ use crate::split_assigner::{EnumerationId, SplitAssigner, SplitListing};
 /// The splits of one source.
 #[derive(Debug)]
 enum Splits {
-    /// Request for the splits; `None`: they have not been requested.
+    /// The splits are not known yet. Holds the id of the request, if one was sent.
     Listing(Option<EnumerationId>),
     /// The splits are known and can be assigned.
     Listed(SplitAssigner),
@@ -32,7 +32,7 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Starts with unknown splits of all sources.
+    /// Creates the sources of a graph, with no splits listed yet.
     pub fn of(graph: &JobGraph) -> Self {
         let splits = graph.sources().map(|(_, node, _)| (node, Splits::Listing(None))).collect();
         Self { splits, enumerations: 0 }
@@ -68,7 +68,7 @@ impl Sources {
         self.splits.insert(node, Splits::Listed(assigner));
     }
 
-    /// Restores the splits of a region's sources from a checkpoint, as far as it has them.
+    /// Restores the splits of a region's sources from a checkpoint, for the sources that it contains.
     pub fn restore(&mut self, job: &mut Job, region: usize, checkpoint: &CompletedCheckpoint) {
         let graph = std::sync::Arc::clone(&job.spec.graph);
         for (vertex, node, source) in graph.sources() {
@@ -83,8 +83,8 @@ impl Sources {
         }
     }
 
-    /// Requests the splits of a region's sources, except those that its checkpoint has. They are requested anew at each
-    /// restart, since they may have changed and are all read from the beginning.
+    /// Requests the splits of a region's sources, except for sources that the checkpoint contains. Each restart repeats
+    /// the request: the splits may have changed, and are all read from the beginning.
     pub fn list_region(
         &mut self,
         job: &mut Job,

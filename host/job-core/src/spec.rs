@@ -18,7 +18,7 @@ pub struct JobOptions {
     /// Maximum number of entries in the exception history, and of concurrent exceptions per entry: Flink's
     /// `web.exception-history-size`.
     pub exceptions_max: usize,
-    /// Time that a TaskManager has to confirm a cancellation before it is told again, in milliseconds.
+    /// Time until an unconfirmed cancellation is resent, in milliseconds.
     pub cancel_retry_ms: u64,
     /// Time that a task may take to stop before its slot is taken away, in milliseconds: Flink's
     /// `task.cancellation.timeout`.
@@ -76,7 +76,7 @@ pub struct JobSpec {
     pub graph_digest: Digest,
     /// Arguments of the run.
     pub args: Vec<String>,
-    /// Parallelism of operators that state none.
+    /// Parallelism of operators that do not set their own.
     pub default_parallelism: u32,
     /// Number of the tasks' first attempts: higher than all numbers used before the JobManager restarted, so that older
     /// messages are stale.
@@ -97,7 +97,7 @@ pub struct JobSpec {
     pub restored: Vec<StoredCheckpoint>,
     /// Checkpoint that the job starts from if it has none of its own.
     pub start_from: Option<StartFrom>,
-    /// Failure to read some of its checkpoints: the first entry of its exception history.
+    /// Set if some of the job's checkpoints were unreadable. Becomes the first entry of the exception history.
     pub lost: Option<Failure>,
     /// Highest reserved checkpoint id in the metadata store.
     pub recorded_checkpoint: u64,

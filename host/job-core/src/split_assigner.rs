@@ -1,8 +1,9 @@
 //! Assigns the splits of a source to its readers, in order, as they request them.
 //!
 //! Sources do not say whether they ever end. A reader that has finished all its splits gets the next one, so that fast
-//! readers take more. A reader that requests splits while it still has some has found that these do not end soon, or at
-//! all: it gets as many again, up to its even share. All splits of an endless source are therefore read at once.
+//! readers take more. If a reader asks for more while it still holds splits, those splits are long or unbounded. The
+//! assigner then doubles the reader's splits, up to an even share. All splits of an endless source are therefore read
+//! concurrently.
 //!
 //! A source may grow. Readers then continue to send requests after they were told that there are no more splits: such a
 //! request waits until some are found ([`SplitAssigner::extend`]).
@@ -10,7 +11,7 @@
 //! A restart of the region creates a new assigner, from a checkpoint if there is one. Invariants:
 //! - Each split is assigned once. The assigner knows to which attempt, in which order, and whether it was read to the
 //!   end.
-//! - As long as splits wait, there is a reader that will send a request and get one.
+//! - While splits are unassigned, some reader will still request and get a split.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -42,8 +43,8 @@ const SPLITS_PER_HANDOUT_MAX: usize = 256;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SplitListing {
     pub splits: Vec<Vec<u8>>,
-    /// State that tells the source which splits it has already listed, when it is asked for new ones; `None`: the
-    /// source is listed only once.
+    /// Records which splits the source has listed. The source gets it back with each request for new splits. `None`:
+    /// the source is listed only once.
     pub seen: Option<Bytes>,
 }
 
@@ -93,11 +94,12 @@ struct Split {
 struct Reader {
     /// Splits assigned to the reader, in order.
     given: Vec<SplitId>,
-    /// Number of these that it has read to the end.
+    /// Number of splits in `given` that the reader has finished.
     finished: usize,
     /// Number of earlier splits of the reader that were forgotten.
     forgotten: usize,
-    /// Whether it was told that no more splits will come. It then sends no more requests, unless the source grows.
+    /// Whether the reader was told that no more splits will come. It then sends no more requests, unless the source
+    /// grows.
     no_more: bool,
     /// Whether its request waits until new splits are found.
     waits: bool,
@@ -114,15 +116,15 @@ impl Reader {
 pub struct SplitAssigner {
     splits: BTreeMap<SplitId, Split>,
     waiting: VecDeque<SplitId>,
-    /// Splits that earlier readers held, by the subtask that gets them with its first request.
+    /// Restored splits that earlier readers held, by new subtask. A subtask gets them with its first request.
     dealt: BTreeMap<u32, Vec<SplitId>>,
     readers: BTreeMap<AttemptId, Reader>,
     /// Whether one split is reserved for each reader, so that the others can be told early that no more will come.
     reserves: bool,
     assigned: u32,
     finished: u32,
-    /// Number of finished splits that are forgotten, including all from before the checkpoint that this assigner was
-    /// restored from.
+    /// Number of finished splits that are no longer tracked, including all that finished before the restored
+    /// checkpoint.
     finished_before: u32,
     /// Same as [`SplitListing::seen`].
     seen: Option<Bytes>,
@@ -180,7 +182,7 @@ impl SplitAssigner {
         self.seen.is_some()
     }
 
-    /// Starts a request for new splits, unless one is in progress. Returns the state to show the source.
+    /// Starts a request for new splits, unless one is in progress. Returns the state to pass to the source.
     ///
     /// # Errors
     /// The checkpoint that the job resumes from does not say what the source had listed.
@@ -255,9 +257,8 @@ impl SplitAssigner {
         assigner
     }
 
-    /// Takes over the splits as the readers of an earlier leader have them. With `restored`, the assigner has the
-    /// splits of the newest checkpoint, which lacks those that were finished before; otherwise it has all splits, in
-    /// order.
+    /// Rebuilds the assignment from the reports of adopted readers. If `restored` is set, the assigner comes from the
+    /// newest checkpoint and lacks the splits that finished before it. Otherwise the assigner has all splits, in order.
     ///
     /// # Errors
     /// The readers' reports contradict these splits, or splits are left that no reader would request.
@@ -302,8 +303,8 @@ impl SplitAssigner {
         Ok(self)
     }
 
-    /// Records the splits that a reader has finished, and assigns it new ones: its part of the splits that earlier
-    /// readers held, or else the next ones. `reading` lists the subtasks that have not ended.
+    /// Records the splits that a reader has finished, and assigns it new splits. The reader gets its share of the
+    /// restored splits, or else the next unassigned ones. `reading` lists the subtasks that have not ended.
     pub fn request(&mut self, attempt: AttemptId, finished: &[SplitId], reading: &[u32]) -> Handout {
         let mut unknown = 0;
         let mut newly_finished = 0;
@@ -351,7 +352,7 @@ impl SplitAssigner {
         Handout { splits, no_more, unknown, waits: false }
     }
 
-    /// Returns how many more splits a reader that still holds some gets: as many again, but no more than others get. If
+    /// Returns how many more splits to give a reader that holds `held`: enough to double them, up to an even share. If
     /// the splits cannot be divided evenly, the last ones go to the readers that ask first.
     fn left_to(&self, held: usize, reading: &[u32]) -> usize {
         let mut splits = self.splits.len() - self.finished as usize;
@@ -374,7 +375,6 @@ impl SplitAssigner {
         if self.reserves { reading.len().saturating_sub(self.readers.len()) } else { 0 }
     }
 
-    /// Returns the progress of the splits.
     pub fn progress(&self) -> SplitProgress {
         SplitProgress {
             waiting: self.splits.len() as u32 - self.assigned,
@@ -403,8 +403,8 @@ impl SplitAssigner {
         }
     }
 
-    /// Returns the state of the splits for a checkpoint: all splits except those that were finished according to the
-    /// readers' snapshots. Subtasks that had finished before have read all theirs.
+    /// Returns the splits to store in a checkpoint: those that the readers' snapshots do not show as finished. All
+    /// splits of a finished subtask count as finished.
     pub fn state(&self, readers: &BTreeMap<u32, ReaderSnapshot>, finished: &BTreeSet<u32>) -> SourceState {
         let mut done: BTreeSet<SplitId> = BTreeSet::new();
         let mut held: BTreeMap<SplitId, &Bytes> = BTreeMap::new();

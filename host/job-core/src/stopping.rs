@@ -1,5 +1,5 @@
-//! FAILING and CANCELLING: every task is told to stop, is told again if it does not confirm, and loses its slot if it
-//! never does.
+//! FAILING and CANCELLING: the job cancels every task, and repeats unconfirmed cancellations. A task that never
+//! confirms loses its slot.
 
 use millrace_types::{ExecutionState, Failure, FailureKind, JobStatus};
 
@@ -89,7 +89,7 @@ impl JobCore {
         }
     }
 
-    /// Takes away the slots of tasks that did not stop, which ends them. The job does not wait for that.
+    /// Revokes the slots of tasks that did not stop. This ends the tasks, but the job does not wait for them.
     fn give_up(&mut self, out: &mut Vec<Command>) {
         let failure = self.did_not_stop();
         for task in self.job.unfinished_tasks() {

@@ -1,4 +1,4 @@
-//! The subtasks of a vertex, as others may see them.
+//! The public view of a vertex and its subtasks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,18 +14,17 @@ const FAILURE_BYTES_MAX: usize = 512;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SubtaskView {
     pub state: ExecutionState,
-    /// Attempt number.
     pub attempt: u32,
     /// TaskManager that runs or ran the attempt; `None`: it was not deployed.
     pub task_manager: Option<TaskManagerId>,
     /// Time at which the attempt entered each of its states.
     pub timestamps: BTreeMap<ExecutionState, Timestamp>,
     pub figures: TaskFigures,
-    /// Accumulators that its operators keep themselves, once the attempt has ended.
+    /// The operators' accumulators. Set when the attempt ends.
     pub accumulators: Arc<TaskAccumulators>,
     /// Short form of the failure, without the guest's stack.
     pub failure: Option<Arc<Failure>>,
-    /// Newest earlier attempts, the newest last. Earlier attempts have no such list themselves.
+    /// The most recent earlier attempts, oldest first. Their own `earlier` lists are empty.
     pub earlier: Vec<Arc<SubtaskView>>,
 }
 
@@ -65,7 +64,7 @@ impl SubtaskView {
         self.earlier.iter().map(Arc::as_ref).find(|earlier| earlier.attempt == number)
     }
 
-    /// Starts the next attempt, and keeps the current one, which has ended, among at most `max` earlier ones.
+    /// Starts the next attempt. Moves the ended attempt to the history, which keeps at most `max` attempts.
     pub(crate) fn renew(&mut self, now: Timestamp, max: usize) {
         assert!(self.state.is_terminal(), "attempt {} is {}, another one cannot follow", self.attempt, self.state);
         let mut earlier = std::mem::take(&mut self.earlier);
@@ -75,7 +74,6 @@ impl SubtaskView {
         self.earlier = earlier;
     }
 
-    /// Records the attempt's failure.
     pub(crate) fn fail(&mut self, failure: &Failure) {
         let mut message = failure.message.clone();
         message.truncate(message.floor_char_boundary(FAILURE_BYTES_MAX));
@@ -118,7 +116,7 @@ pub struct VertexView {
 }
 
 impl VertexView {
-    /// Returns the number of subtasks in each state, including states without any.
+    /// Returns the number of subtasks in each state, including states with a count of zero.
     pub fn task_counts(&self) -> BTreeMap<ExecutionState, u32> {
         let mut counts: BTreeMap<ExecutionState, u32> = ExecutionState::ALL.iter().map(|state| (*state, 0)).collect();
         for subtask in &self.subtasks {

@@ -89,7 +89,8 @@ pub struct JobView {
     pub rescales: Arc<RescaleHistory>,
     /// Progress of the splits of each source whose splits are listed.
     pub splits: BTreeMap<NodeId, SplitProgress>,
-    /// Number of restarts since the JobManager started: one for each failure that the restart strategy answered.
+    /// Number of restarts since the JobManager started: one per failure for which the restart strategy allowed a
+    /// restart.
     pub restarts: u32,
     pub restart_strategy: RestartStrategy,
     pub exceptions: Arc<ExceptionHistory>,
@@ -112,8 +113,8 @@ impl JobView {
         if self.status.is_terminal() { self.timestamps.get(&self.status).copied() } else { None }
     }
 
-    /// Returns the job without the earlier attempts of its tasks, and without their individual checkpoint statistics:
-    /// these take the most space and are missed the least.
+    /// Returns the view without earlier attempts and per-subtask checkpoint statistics, its largest and least useful
+    /// parts.
     #[must_use]
     pub fn without_earlier_attempts(&self) -> Self {
         let mut view = self.clone();
@@ -126,7 +127,7 @@ impl JobView {
         view
     }
 
-    /// Returns the number of subtasks in each state, including states without any.
+    /// Returns the number of subtasks in each state, including states with a count of zero.
     pub fn task_counts(&self) -> BTreeMap<ExecutionState, u32> {
         let mut counts: BTreeMap<ExecutionState, u32> = ExecutionState::ALL.iter().map(|state| (*state, 0)).collect();
         for (state, count) in self.vertices.iter().flat_map(|vertex| vertex.task_counts()) {

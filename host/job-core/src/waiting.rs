@@ -25,7 +25,7 @@ impl JobCore {
         }
     }
 
-    /// Starts to collect what the tasks need to run for the first time under this leader.
+    /// Starts to collect slots and splits for the first deployment under this leader.
     pub(crate) fn begin(&mut self, out: &mut Vec<Command>) {
         self.change_phase(Phase::Waiting);
         self.job.view.enter(JobStatus::Created, self.job.now);
@@ -69,7 +69,7 @@ impl JobCore {
         if waits && needed == self.slots.needed() {
             self.show_waiting(Some((free, total)));
         } else if self.scaling.is_none() || !matches!(self.job.phase, Phase::Running) {
-            // A job that runs with fewer slots than it requests expects this message.
+            // A running adaptive job is exempt: it may run with too few slots, so it expects this message.
             self.job.drop_message(DropReason::TooLate);
         }
     }
@@ -94,7 +94,7 @@ impl JobCore {
         out.push(Command::RequestSlots { count: self.slots.needed() });
     }
 
-    /// Requests lost slots again, so that the ResourceManager reports again what is missing.
+    /// Requests replacements for lost slots. The ResourceManager then reports any shortage again.
     pub(crate) fn replace_lost_slots(&mut self, out: &mut Vec<Command>) {
         self.request_slots_needed(out);
         if !matches!(self.job.phase, Phase::Running) {

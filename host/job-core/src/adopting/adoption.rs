@@ -37,7 +37,7 @@ impl Adoption {
         self.tasks.values_mut().find(|found| found.presence.attempt == *attempt)
     }
 
-    /// Updates a reported task with a report that it has sent since.
+    /// Applies a later status report to a task that is already known.
     pub(super) fn note_report(&mut self, report: &TaskReport) -> Result<(), Refusal> {
         let Some(found) = self.find(&report.attempt) else { return Ok(()) };
         let task = &mut found.presence;
@@ -73,8 +73,8 @@ impl Adoption {
         Ok(())
     }
 
-    /// Returns the slot of each shared slot. Its running tasks must all be in the same slot, which no other shared slot
-    /// uses. Finished tasks need no slot: theirs may have been lost or reassigned since.
+    /// Maps each shared slot to a physical slot. The running tasks of a shared slot must all be in one physical slot,
+    /// which no other shared slot uses. Finished tasks are exempt: their slots may have been lost or reassigned.
     pub(super) fn assigned_slots(&self, sharing: &SlotSharing) -> Result<Places, Refusal> {
         let mut slots = Places::new();
         let mut shared_by = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Adoption of tasks that were all reported: rebuilds the old leader's view of them.
+//! Adopts the tasks after all have been reported, and rebuilds the old leader's view of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -90,8 +90,7 @@ impl JobCore {
             scaling.adopted(&self.job.spec.graph, self.job.now);
         }
         self.coordinator.triggered_at = self.job.now;
-        // A newer checkpoint could not be read: the tasks' progress since the last readable one is in no usable
-        // checkpoint.
+        // If a newer checkpoint was unreadable, take one at once: no usable checkpoint has the tasks' recent progress.
         self.coordinator.at_once = self.job.spec.lost.is_some();
         self.take_slots(&adoption, slots, out);
         self.note_takeover(true, "all its tasks were alive and continued from its newest checkpoint", out);

@@ -1,4 +1,4 @@
-//! Acknowledgements and refusals of checkpoints by tasks.
+//! Handles tasks that acknowledge or decline a checkpoint.
 //!
 //! Invariant: an acknowledgement is validated before it becomes part of a checkpoint: paths stay within the folder,
 //! uids are the task's own, and splits were assigned to its reader.
@@ -38,8 +38,8 @@ impl Coordinator {
         }
         let waits = |pending: &&mut Pending| pending.awaited.contains(&task);
         let Some(pending) = self.pending.get_mut(&ack.checkpoint).filter(waits) else {
-            // The checkpoint was aborted in the meantime, so it does not need these files. A complete one does. A
-            // complete savepoint has a folder of its own, which the job does not clean up.
+            // These files are garbage if the checkpoint was aborted, but not if it completed. A completed savepoint has
+            // its own folder, which the job does not clean up.
             let is_retained = self.retained.iter().any(|kept| kept.id() == ack.checkpoint);
             let is_known = is_retained || self.pending.contains_key(&ack.checkpoint);
             if self.ids.was_used(ack.checkpoint) && !is_known {
@@ -64,7 +64,7 @@ impl Coordinator {
             Ok(task) => {
                 let why = format!("{} declined it: {}", job.task_name(task), decline.failure);
                 if decline.subsumed {
-                    // Not an error: a newer checkpoint was faster.
+                    // Not an error: a newer checkpoint has subsumed this one.
                     return self.abort(job, decline.checkpoint, &why, out);
                 }
                 self.declined(job, decline.checkpoint, task, &why, out);
@@ -172,7 +172,7 @@ fn assembled(job: &Job, sources: &Sources, pending: &Pending) -> CompletedCheckp
     }
     CompletedCheckpoint {
         id: pending.barrier.checkpoint,
-        // When it is restored, it is a checkpoint like any other.
+        // An upgrade's checkpoint is restored like any other checkpoint.
         kind: if pending.is_upgrade() { SnapshotKind::Checkpoint } else { pending.barrier.kind },
         triggered_at: pending.barrier.triggered_at,
         completed_at: job.now,

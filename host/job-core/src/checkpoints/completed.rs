@@ -19,8 +19,8 @@ pub struct CompletedCheckpoint {
     pub triggered_at: Timestamp,
     /// Time of the last task's acknowledgement.
     pub completed_at: Timestamp,
-    /// Folder that the paths are relative to; `None`: the job's checkpoint folder. Code that reads a savepoint, or
-    /// another job's checkpoint, sets this to where it was found, since it may have been moved.
+    /// Base folder of the paths; `None`: the job's checkpoint folder. A savepoint or another job's checkpoint may have
+    /// been moved, so the code that reads one sets this field to the actual location.
     pub folder: Option<Box<str>>,
     /// Operators by uid, including those without state.
     pub operators: BTreeMap<String, OperatorState>,
@@ -60,7 +60,7 @@ impl OperatorState {
     }
 }
 
-/// Splits of a source that were not read to the end, and the number of the others.
+/// The unfinished splits of a source, and the number of its finished splits.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SourceState {
     /// Number of splits that were read to the end.
@@ -81,16 +81,16 @@ pub struct SplitState {
     pub split: Bytes,
     /// Position to resume from, opaque to all but the source; empty: the beginning of the split.
     pub offset: Bytes,
-    /// Whether a reader had received it.
+    /// Whether a reader had received the split.
     pub held: bool,
 }
 
 /// Records that an unaligned barrier overtook.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InFlightState {
-    /// Subtask that stored the records: of the consumer, or of its producer.
+    /// Index of the consumer or producer subtask that stored the records.
     pub subtask: u32,
-    /// Whether that subtask was the consumer's. A channel's records at the consumer come before those at the producer.
+    /// Whether the consumer stored the records. Within a channel, the consumer's records precede the producer's.
     pub at_consumer: bool,
     pub records: InFlight,
 }
@@ -133,6 +133,6 @@ pub struct StartFrom {
     pub from: StoredCheckpoint,
     /// Whether state of operators that the job does not have is discarded; otherwise the job fails.
     pub allow_non_restored_state: bool,
-    /// Whether the job owns the checkpoint, and deletes it once it has one of its own: Flink's CLAIM mode.
+    /// Flink's CLAIM mode: whether the job owns this checkpoint and deletes it after its first own checkpoint.
     pub claim: bool,
 }

@@ -52,15 +52,15 @@ impl Coordinator {
         };
         let stored = StoredCheckpoint { checkpoint, location };
         if stored.checkpoint.kind == (SnapshotKind::Savepoint { stop: false }) {
-            // No pointer leads to a plain savepoint, since the user may delete it. The job therefore never restarts
-            // from it, and nothing that was prepared for it is committed before the next checkpoint.
+            // A plain savepoint gets no pointer, since the user may delete it. The job therefore never restarts from
+            // it, and its prepared transactions are committed only with the next checkpoint.
             self.complete(job, &stored, out);
         } else if let Some(pending) = self.pending.get_mut(&id) {
             pending.stage = Stage::Stored(stored);
         }
     }
 
-    /// Starts to write the next pointer, unless the outcome of another one is open.
+    /// Starts to write the next pointer, unless the outcome of an earlier write is still unknown.
     pub(crate) fn persist_next(&mut self, job: &mut Job, out: &mut Vec<Command>) {
         if self.unsettled().is_some() || !job.is_ongoing() {
             return;
@@ -174,7 +174,6 @@ impl Coordinator {
         }
     }
 
-    /// Completes a checkpoint.
     fn complete(&mut self, job: &mut Job, stored: &StoredCheckpoint, out: &mut Vec<Command>) {
         let id = stored.checkpoint.id;
         let Some(pending) = self.pending.remove(&id) else { return };
@@ -220,7 +219,7 @@ impl Coordinator {
             job.checkpoints_view().discarded(checkpoint.id);
             out.push(Command::DeleteCheckpoint { checkpoint: checkpoint.id, location });
         }
-        // A savepoint does not show which of the job's files the running tasks will name again.
+        // A savepoint does not show which of the job's files the running tasks will refer to again.
         if stored.checkpoint.kind == SnapshotKind::Checkpoint {
             self.delete_unused_files(id, out);
             self.list_files(out);
@@ -274,7 +273,7 @@ impl Coordinator {
         let kind = self.pending.get(&id).map(|pending| pending.barrier.kind);
         let counts = kind == Some(SnapshotKind::Checkpoint);
         self.abort(job, id, why, out);
-        // Further checkpoints that fail in the same step fail with the job, and do not count after its restart.
+        // Further failures in the same step belong to the same job failure, and do not count after the restart.
         if !counts || self.exhausted.is_some() {
             return;
         }

@@ -47,10 +47,10 @@ pub(crate) enum Stage {
     /// Some tasks have not acknowledged it yet.
     Collecting,
     Storing(Arc<CompletedCheckpoint>),
-    /// Its pointer waits until the write of another one is settled.
+    /// The metadata is stored. The pointer waits until the write of another pointer is settled.
     Stored(StoredCheckpoint),
     Persisting(StoredCheckpoint, WriteId),
-    /// The core reads whether its pointer was written, or retries that read at this time.
+    /// The core is reading the pointer back. The timestamp, if any, is when it retries a failed read.
     Reading(StoredCheckpoint, Option<Timestamp>),
 }
 
@@ -65,17 +65,17 @@ pub(crate) struct Pending {
     /// Tasks that had finished when it was triggered.
     pub finished: BTreeSet<Task>,
     pub request: Option<Request>,
-    /// Time at which it is aborted, unless its pointer is being written.
+    /// Time at which the checkpoint is aborted, unless its pointer is being written.
     pub deadline: Timestamp,
 }
 
 impl Pending {
-    /// Returns whether it is unknown if the pointer is in the metadata store.
+    /// Returns whether the outcome of the pointer's write is still unknown.
     pub fn is_unsettled(&self) -> bool {
         matches!(self.stage, Stage::Persisting(..) | Stage::Reading(..))
     }
 
-    /// Returns whether tasks run other code after it.
+    /// Returns whether tasks switch to new code after this checkpoint.
     pub fn is_upgrade(&self) -> bool {
         self.barrier.kind == SnapshotKind::Upgrade
     }
@@ -108,7 +108,7 @@ impl Retained {
 #[derive(Debug)]
 pub(crate) struct Stop {
     pub request: RequestId,
-    /// Whether the sources were told to end: without the savepoint they have to be read again from the last checkpoint.
+    /// Whether the sources were drained. If the savepoint then fails, they must restart from the last checkpoint.
     pub drained: bool,
     /// The savepoint, once it is complete: the tasks are then about to finish.
     pub taken: Option<SnapshotLocation>,
@@ -121,27 +121,27 @@ pub(crate) struct Coordinator {
     pub pending: BTreeMap<CheckpointId, Pending>,
     /// Retained checkpoints, the newest last.
     pub retained: Vec<Retained>,
-    /// Checkpoint that the job started from, as long as it may have to start from it again.
+    /// The checkpoint that the job started from. Kept while a restart may still need it.
     pub start_from: Option<Retained>,
     /// Whether `start_from` is deleted once the job has a checkpoint of its own.
     pub claimed: bool,
     /// Waiting requests.
     pub requests: VecDeque<Request>,
     pub stop: Option<Stop>,
-    /// Failure of the savepoint for which the sources were told to end: the whole job goes back to its last checkpoint.
+    /// Set if a savepoint failed after the sources were drained. The whole job then restarts from its last checkpoint.
     pub undrain: Option<Failure>,
     pub upgrade: Option<Upgrade>,
     /// Number of upgrades requested so far.
     pub upgrades: u64,
     /// Graph of the new code at the requested parallelism, until the scheduler takes it over.
     pub upgraded_to: Option<Arc<JobGraph>>,
-    /// Reason why tasks may run code that did not become the job's: all of them are about to restart.
+    /// Set if an upgrade failed while tasks may already run the new code. All tasks then restart.
     pub undo: Option<Failure>,
     /// Time at which a checkpoint was last triggered, or tasks were last deployed.
     pub triggered_at: Timestamp,
     /// Time at which the last checkpoint ended.
     pub ended_at: Option<Timestamp>,
-    /// Time at which the last checkpoint that tasks can restart from was completed.
+    /// Completion time of the newest checkpoint that tasks can restart from.
     pub completed_at: Option<Timestamp>,
     /// Number of failures in a row.
     pub failures: u32,
@@ -149,12 +149,12 @@ pub(crate) struct Coordinator {
     pub exhausted: Option<Failure>,
     /// Whether a checkpoint is wanted without waiting for the interval.
     pub at_once: bool,
-    /// Tasks that end with the next checkpoint that they take part in.
+    /// Tasks that wait for a final checkpoint before they finish.
     pub awaiting: BTreeSet<AttemptId>,
     pub garbage: Garbage,
     /// Whether there may be unknown files of earlier attempts.
     pub unlisted: bool,
-    /// Checkpoints that were aborted while their metadata was being written, until that write is answered.
+    /// Checkpoints that were aborted during the write of their metadata. Each stays here until its write returns.
     pub abandoned: BTreeSet<CheckpointId>,
     /// Checkpoint that each region's tasks started from.
     pub restored_from: BTreeMap<usize, CheckpointId>,
@@ -165,7 +165,7 @@ impl Coordinator {
         let mut restored: Vec<_> = spec.restored.iter().cloned().map(Retained::new).collect();
         restored.sort_by_key(Retained::id);
         let claimed = spec.start_from.as_ref().is_some_and(|start| start.claim);
-        // A claimed checkpoint is deleted once the job has one of its own.
+        // A claimed checkpoint is deleted after the job's first own checkpoint.
         let start = spec.start_from.as_ref().filter(|_| !claimed || restored.is_empty());
         let start_from = start.map(|start| Retained::new(start.from.clone()));
         let used = restored.iter().chain(&start_from).map(|retained| retained.id().0).max().unwrap_or(0);

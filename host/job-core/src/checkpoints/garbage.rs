@@ -1,19 +1,19 @@
 //! Files of the job's folder that may no longer be needed.
 //!
-//! When checkpoint n completes, a file is deleted if no task has named it for a checkpoint after n, and no retained
-//! checkpoint and no acknowledgement of a pending one names it. Nothing can refer to it later:
+//! When checkpoint n completes, a file is deleted unless it is referenced. References come from retained checkpoints,
+//! and from acknowledgements of pending checkpoints or of any checkpoint after n. No new reference can appear later:
 //! - Pending checkpoints below n end with n's completion; later acknowledgements of them change nothing.
 //! - A running attempt has acknowledged n, since n would not be complete otherwise; a finished attempt sends nothing
-//!   more. For later checkpoints, an attempt names only files that it named for n, which is retained, and newer ones: a
-//!   task never returns to a file that it has replaced by a merged one. Newer files are either unknown here, and so not
-//!   deleted, or were named for a checkpoint above n, and are kept until such a checkpoint completes.
+//!   more. For later checkpoints, an attempt refers only to its files of n, which is retained, and to newer files. A
+//!   task never reuses a file that a merge has replaced. A newer file is not deleted while it is unknown here. After a
+//!   task has reported it for a checkpoint above n, it is kept until such a checkpoint completes.
 //! - An attempt that starts later is restored from a retained checkpoint.
 //!
 //! Savepoints and the checkpoint that a job started from have folders of their own, which are not touched. n is never a
-//! savepoint: acknowledgements of a savepoint do not show which of the job's files the tasks will name again.
+//! savepoint: acknowledgements of a savepoint do not show which of the job's files the tasks will refer to again.
 //!
-//! Invariant: bounded. Files beyond the limit, and all files when a JobManager dies, are forgotten until the folder is
-//! listed ([`super::orphans`]).
+//! Invariant: the number of tracked files is bounded. Files beyond the limit are forgotten, and so are all files when a
+//! JobManager dies. They stay untracked until the folder is listed ([`super::orphans`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ use millrace_types::CheckpointId;
 /// Maximum number of files remembered.
 const CANDIDATES_MAX: usize = 200_000;
 
-/// Files that may no longer be needed, with the last checkpoint that they were named for.
+/// Candidates for deletion, each with the last checkpoint that referred to it.
 #[derive(Debug, Default)]
 pub(crate) struct Garbage(BTreeMap<Box<str>, CheckpointId>);
 
@@ -38,8 +38,8 @@ impl Garbage {
         }
     }
 
-    /// Returns the files that can be deleted after a checkpoint has completed. Files in use are only forgotten: the
-    /// checkpoints that use them note them again.
+    /// Returns the files that can be deleted after a checkpoint has completed. Files in use leave the candidates but
+    /// are not returned. They become candidates again when their checkpoints are discarded.
     pub fn collect(&mut self, completed: CheckpointId, in_use: &BTreeSet<&str>) -> Vec<Box<str>> {
         let settled: Vec<_> = self.0.extract_if(.., |_, last| *last <= completed).map(|(file, _)| file).collect();
         settled.into_iter().filter(|file| !in_use.contains(&**file)).collect()

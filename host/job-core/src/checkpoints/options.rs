@@ -23,10 +23,10 @@ const INTERVAL_MS_MIN: u64 = 10;
 /// Shortest timeout in milliseconds, as in Flink.
 const TIMEOUT_MS_MIN: u64 = 10;
 
-/// Highest limit of concurrent checkpoints that can be set.
+/// Upper limit for `max_concurrent`.
 const CONCURRENT_MAX: u32 = 16;
 
-/// Highest number of retained checkpoints that can be set.
+/// Upper limit for `retained_max`.
 const RETAINED_MAX: u32 = 64;
 
 pub const CHECKPOINT_OPTIONS: [NamedOption; 11] = [
@@ -85,7 +85,7 @@ pub struct CheckpointOptions {
     pub min_pause_ms: u64,
     /// Maximum number of checkpoints in progress at a time.
     pub max_concurrent: u32,
-    /// Number of failures in a row that do not make the job fail over.
+    /// Number of consecutive failures that the job tolerates without a failover.
     pub tolerable_failures: u32,
     pub mode: CheckpointMode,
     /// Whether barriers may overtake records.

@@ -1,12 +1,12 @@
-//! Cleanup of files that acknowledgements no longer mention: files that an earlier leader would have deleted, and files
-//! of tasks that ended before they had reported them.
+//! Cleans up orphaned files, which no acknowledgement mentions any more. An earlier leader did not get to delete them,
+//! or their task ended before it reported them.
 //!
-//! The first checkpoint that completes after a takeover or a restart has the folder listed, once. The files of ended
-//! attempts then count as unused in [`super::garbage`], unless a task names them. No other attempt writes under their
-//! names. Of the files of others, current attempts name only those that they started from, and these were all named for
-//! a complete checkpoint, or are not named again.
+//! After a takeover or a restart, the first completed checkpoint triggers one listing of the folder. The files of ended
+//! attempts then become candidates in [`super::garbage`], unless a task refers to them. This is safe because no other
+//! attempt writes under their names, and a current attempt refers to them only if it was restored from them. Such a
+//! file is either part of a complete checkpoint already, or is never referenced again.
 //!
-//! A task that its JobManager has lost contact with may still write a file after the listing. That file stays until the
+//! A task that has lost contact with its JobManager may still write a file after the listing. That file stays until the
 //! next listing.
 
 use millrace_protocol::writer_of;
@@ -17,7 +17,7 @@ use crate::event::Command;
 use crate::job::Job;
 
 impl Coordinator {
-    /// Lists the job's files if that is outstanding. A checkpoint has just completed, so all tasks of the job run.
+    /// Lists the job's files if a listing is due. A checkpoint has just completed, so all tasks of the job run.
     pub(crate) fn list_files(&mut self, out: &mut Vec<Command>) {
         if std::mem::take(&mut self.unlisted) {
             out.push(Command::ListFiles);
@@ -27,7 +27,7 @@ impl Coordinator {
     pub(crate) fn files_listed(&mut self, job: &Job, files: &[Box<str>]) {
         let is_over = |file: &&str| writer_of(job.spec.job, file).is_some_and(|writer| self.is_over(job, &writer));
         let left: Vec<&str> = files.iter().map(|file| &**file).filter(is_over).collect();
-        // A task that uses one of these files for a later checkpoint names it again.
+        // If a task uses one of these files for a later checkpoint, it reports the file again.
         self.garbage.note(left, CheckpointId(0));
     }
 

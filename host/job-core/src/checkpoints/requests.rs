@@ -1,7 +1,7 @@
 //! User requests: a checkpoint, a savepoint, or stopping the job with a savepoint.
 //!
-//! Invariant: each request is answered once. A request that stops the job is answered when the job has finished, or
-//! when it is certain that it will not; the job then continues.
+//! Invariant: each request is answered once. A request that stops the job is answered when the job has finished or the
+//! stop has failed. After a failed stop, the job continues.
 
 use millrace_protocol::TaskOrder;
 use millrace_types::{Failure, FailureKind, SAVEPOINT_FOLDER_BYTES_MAX};
@@ -62,8 +62,8 @@ impl Coordinator {
         self.requests.push_back(request);
     }
 
-    /// Tells the sources to end. The order for the savepoint takes the same way and so reaches them after their end. No
-    /// other checkpoint is started afterwards: after a restart, the job continues from where the sources were.
+    /// Tells the sources to end. The savepoint's trigger follows on the same path, so they handle it after they end. No
+    /// other checkpoint starts afterwards, so a restart resumes from source positions before the drain.
     pub(crate) fn drain(&mut self, job: &Job, out: &mut Vec<Command>) {
         if let Some(stop) = &mut self.stop {
             stop.drained = true;
@@ -116,8 +116,8 @@ impl Coordinator {
         }
     }
 
-    /// Returns whether the job's end has to wait: for the outcome of a pointer's write, for a requested snapshot, or
-    /// because the job goes back after a failed savepoint.
+    /// Returns whether the job must wait before it ends: for a pointer's write, for a requested snapshot, or for the
+    /// rollback after a failed savepoint.
     pub(crate) fn end_waits(&self, job: &Job) -> bool {
         let stops = self.stop.as_ref().is_some_and(|stop| stop.taken.is_none());
         let asked = stops || self.undrain.is_some() || self.pending.values().any(|pending| pending.request.is_some());

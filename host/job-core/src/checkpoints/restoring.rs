@@ -2,14 +2,14 @@
 //! therefore differ from those of the checkpoint.
 //!
 //! - A subtask reads the segments of every earlier subtask that had some of its key groups, and skips the entries of
-//!   others.
+//!   other key groups.
 //! - List state is distributed; union and broadcast state goes to all subtasks.
 //! - Transactions that subtask n of a sink had prepared go to subtask n modulo the parallelism, and are committed
 //!   first.
 //! - Splits that readers held are distributed among the readers, with their offsets; splits that no reader had received
 //!   wait as before.
 //! - Records that a barrier had overtaken are processed before any others. Depending on their exchange they go to the
-//!   subtasks of their keys, to all subtasks, or to the subtasks in turn.
+//!   subtasks of their keys, to all subtasks, or round-robin.
 //!
 //! Invariant: all tasks and sources of a region are restored from the same complete checkpoint.
 
@@ -55,9 +55,9 @@ impl CompletedCheckpoint {
         })
     }
 
-    /// Returns the in-flight records of a subtask. If the parallelism is unchanged, each subtask gets its own.
-    /// Otherwise, records with keys go to all subtasks, which skip those of others; broadcast records go to all
-    /// subtasks once; and the rest is distributed in turn.
+    /// Returns the in-flight records of a subtask. If the parallelism is unchanged, each subtask gets its own. After a
+    /// rescale, every subtask gets all keyed records and skips the keys that it does not own. Every subtask also gets
+    /// one copy of broadcast records. Other records are distributed round-robin.
     fn in_flight_of(&self, graph: &JobGraph, vertex: usize, subtask: u32) -> Vec<InFlight> {
         let vertex = &graph.vertices[vertex];
         let consumes = |uid: &str| vertex.nodes.iter().any(|(_, node)| node.uid == uid);
@@ -74,7 +74,7 @@ impl CompletedCheckpoint {
                 stored.at_consumer == at_consumer && consumes(&stored.records.target_uid) && mine
             })
         };
-        // In the order of their channels.
+        // Keep the order within each channel: the consumer's records come first.
         own(true).chain(own(false)).map(|stored| stored.records.clone()).collect()
     }
 }
@@ -97,12 +97,12 @@ fn operator_restore(state: &OperatorState, subtask: u32, parallelism: u32, range
     restore
 }
 
-/// Fits a job's graph to the checkpoint that it starts from: operators that derive their number of key groups from
-/// their parallelism take over the number that their keyed state was written with.
+/// Fits a job's graph to the checkpoint that the job starts from. An operator without an explicit max parallelism takes
+/// the max parallelism of its keyed state.
 ///
 /// # Errors
-/// The checkpoint has state of operators that the graph does not have, unless that is allowed; or its keyed state has a
-/// number of key groups that the graph cannot take over.
+/// - The checkpoint has state of operators that are not in the graph, and non-restored state is not allowed.
+/// - The graph cannot use the max parallelism of the keyed state.
 pub fn fit_graph(
     graph: &JobGraph,
     checkpoint: &CompletedCheckpoint,
@@ -196,8 +196,8 @@ impl Coordinator {
         Some(Arc::clone(&chosen.stored.checkpoint))
     }
 
-    /// Marks the checkpoint of a task's region as unreadable if that is why the task fails. Returns the failure, which
-    /// then names the checkpoint that the job goes back to.
+    /// If a task failed to read its state, marks the checkpoint as unreadable for the task's region. Returns the
+    /// failure with the fallback checkpoint added to its message.
     pub(crate) fn note_unreadable(&mut self, job: &Job, task: Task, failure: &Failure) -> Option<Failure> {
         let begins = matches!(job.subtask(task).state, ExecutionState::Deploying | ExecutionState::Initializing);
         if failure.kind != FailureKind::StateUnreadable || !begins {

@@ -18,7 +18,6 @@ pub struct Figures {
 }
 
 impl Figures {
-    /// Adds a value.
     pub fn add(&mut self, value: u64) {
         self.min = if self.count == 0 { value } else { self.min.min(value) };
         self.max = self.max.max(value);
@@ -30,7 +29,6 @@ impl Figures {
         self.recent.push_back(value);
     }
 
-    /// Returns the number of values.
     pub fn count(&self) -> u64 {
         self.count
     }

@@ -14,7 +14,7 @@ use crate::sources::Sources;
 use crate::task::Task;
 
 impl Coordinator {
-    /// Does what checkpoints need after each step: reserves ids, writes pointers and triggers the next checkpoint.
+    /// Runs after each step: reserves ids, writes pointers and triggers the next checkpoint.
     pub(crate) fn advance(&mut self, job: &mut Job, sources: &Sources, out: &mut Vec<Command>) {
         self.reserve_ids(job, out);
         self.persist_next(job, out);
@@ -35,7 +35,7 @@ impl Coordinator {
         if !job.is_running() || concurrent >= job.spec.checkpoints.max_concurrent {
             return None;
         }
-        // An upgrade goes before all other checkpoints, and alone.
+        // An upgrade's checkpoint has priority, and no other checkpoint runs at the same time.
         if self.upgrade_is_due() {
             return None;
         }
@@ -131,7 +131,7 @@ impl Coordinator {
         }
     }
 
-    /// Replaces the checkpoints that wait for a task that has finished, since they cannot be completed. Once all
+    /// Aborts and retries the checkpoints that wait for a finished task, since they can never complete. Once all
     /// sources of a region have finished, tasks with transactions wait for one more checkpoint.
     pub(crate) fn finished_during_checkpoints(&mut self, job: &mut Job, task: Task, out: &mut Vec<Command>) {
         let waits = |pending: &Pending| pending.awaited.contains(&task);
@@ -154,8 +154,8 @@ impl Coordinator {
         }
     }
 
-    /// Records that a task waits for a checkpoint in order to end. If all running tasks do, waiting for the interval
-    /// gains nothing, and a checkpoint is taken at once.
+    /// Records that a task waits for its final checkpoint. If all running tasks wait, the checkpoint starts at once:
+    /// waiting for the interval would gain nothing.
     pub(crate) fn awaiting_checkpoint(&mut self, job: &mut Job, attempt: AttemptId) {
         if let Err(reason) = job.live_task(&attempt) {
             return job.drop_message(reason);
@@ -181,7 +181,7 @@ fn alignment_at(job: &Job, kind: SnapshotKind) -> Alignment {
     }
 }
 
-/// Returns whether no barrier will reach a task by itself: it has no inputs, or all its producers have finished.
+/// Returns whether a task must be triggered directly: it has no inputs, or all its producers have finished.
 fn producers_finished(job: &Job, task: Task, finished: &BTreeSet<Task>) -> bool {
     let graph = &job.spec.graph;
     let mut edges = graph.edges.iter().enumerate().filter(|(_, edge)| edge.target_vertex == task.vertex);

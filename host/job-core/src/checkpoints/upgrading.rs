@@ -5,10 +5,10 @@
 //! the code are written atomically.
 //!
 //! Invariants:
-//! - Until that write is known to have taken effect, the job's code is the old one, and every restart uses it.
-//! - Once the barrier was sent, tasks may run the new code. If the write does not take effect, all tasks restart from
-//!   the newest checkpoint, which the restart strategy does not count. Such a checkpoint must therefore exist before
-//!   the barrier is sent.
+//! - Until that write is known to have taken effect, the job keeps the old code, and every restart uses the old code.
+//! - After the barrier is sent, tasks may run the new code. If the write does not take effect, all tasks restart from
+//!   the newest checkpoint, so a checkpoint must exist before the barrier is sent. The restart strategy does not count
+//!   this restart.
 //! - Each request is answered once.
 
 use std::collections::BTreeSet;
@@ -31,8 +31,7 @@ use crate::task::Task;
 pub(crate) enum UpgradeStage {
     /// Some tasks have not reported yet that they are ready.
     Asking { awaited: BTreeSet<Task>, deadline: Timestamp },
-    /// All tasks are ready. `first` is the checkpoint that was taken before the upgrade, if the job had none to go back
-    /// to.
+    /// All tasks are ready. If the job had no checkpoint to roll back to, `first` is the one taken for that purpose.
     Ready { first: Option<CheckpointId> },
     /// The upgrade's checkpoint is in progress.
     Taking,
@@ -57,7 +56,7 @@ pub(crate) struct Graphs {
 }
 
 impl Coordinator {
-    /// Asks the tasks whether they can run other code, and to prepare it if `graphs` is given.
+    /// Asks the tasks whether they can run new code, and to prepare it if `graphs` is given.
     pub(crate) fn begin_upgrade(
         &mut self,
         job: &Job,
@@ -175,18 +174,18 @@ impl Coordinator {
         self.upgrade.as_ref().is_some_and(|upgrade| matches!(upgrade.stage, UpgradeStage::Taking))
     }
 
-    /// Returns whether tasks may run code that is not the job's.
+    /// Returns whether tasks may be running the code of an uncommitted upgrade.
     pub(crate) fn runs_other_code(&self) -> bool {
         self.upgrade_is_taken() || self.undo.is_some()
     }
 
-    /// Returns whether task failures are attributed to new code that is being given up, or will be.
+    /// Returns whether a task failure counts as a failure of the upgrade, which is then rolled back.
     pub(crate) fn undoes_upgrade(&self) -> bool {
         self.runs_other_code() && self.unsettled().is_none()
     }
 
     /// Sends the upgrade's barrier once all tasks are ready and no checkpoint is in progress. If the job has no
-    /// checkpoint to go back to, takes an ordinary one first.
+    /// checkpoint to roll back to, takes an ordinary one first.
     pub(crate) fn take_upgrade(&mut self, job: &mut Job, sources: &Sources, out: &mut Vec<Command>) {
         let Some(Upgrade { stage: UpgradeStage::Ready { first }, .. }) = &self.upgrade else { return };
         let first = *first;
@@ -227,7 +226,7 @@ impl Coordinator {
         out.push(Command::UpgradeEnded { request, result: Ok(UpgradeEnd::Upgraded { checkpoint }) });
     }
 
-    /// Gives up an upgrade whose checkpoint was aborted: all tasks will restart with the old code.
+    /// Aborts an upgrade whose checkpoint was aborted: all tasks will restart with the old code.
     pub(crate) fn upgrade_lost(&mut self, why: &str, out: &mut Vec<Command>) {
         let Some(Upgrade { request, .. }) = self.upgrade.take() else { return };
         let message = format!(
@@ -239,7 +238,7 @@ impl Coordinator {
         out.push(Command::UpgradeEnded { request, result: Err(failure) });
     }
 
-    /// Gives up an upgrade whose barrier was not sent: the job continues unchanged.
+    /// Aborts an upgrade whose barrier was not sent: the job continues unchanged.
     pub(crate) fn refuse_upgrade(&mut self, job: &Job, failure: Failure, out: &mut Vec<Command>) {
         let Some(Upgrade { request, id, .. }) = self.upgrade.take() else { return };
         for task in job.unfinished_tasks() {
@@ -250,7 +249,7 @@ impl Coordinator {
         out.push(Command::UpgradeEnded { request, result: Err(failure) });
     }
 
-    /// Gives up an upgrade because tasks are being stopped, unless its barrier was sent.
+    /// Aborts an upgrade because tasks are being stopped, unless its barrier was sent.
     pub(crate) fn give_up_upgrade(&mut self, job: &Job, why: &str, out: &mut Vec<Command>) {
         let stage = self.upgrade.as_ref().map(|upgrade| &upgrade.stage);
         if matches!(stage, Some(UpgradeStage::Asking { .. } | UpgradeStage::Ready { .. })) {

@@ -76,7 +76,7 @@ impl CheckpointView {
     }
 }
 
-/// Adds up the bytes and takes the longer durations.
+/// Sums the byte counts and takes the maximum of each duration.
 pub(crate) fn total(one: &SnapshotFigures, other: &SnapshotFigures) -> SnapshotFigures {
     SnapshotFigures {
         start_delay_ms: one.start_delay_ms.max(other.start_delay_ms),
@@ -91,7 +91,6 @@ pub(crate) fn total(one: &SnapshotFigures, other: &SnapshotFigures) -> SnapshotF
     }
 }
 
-/// Numbers of checkpoints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CheckpointCounts {
     /// Number of times that tasks were restored from a checkpoint.
@@ -112,9 +111,9 @@ pub struct CheckpointSummary {
     pub state_bytes: Figures,
     /// Time from the trigger to the last acknowledgement, in milliseconds.
     pub duration_ms: Figures,
-    /// Records that arrived during alignment, in bytes.
+    /// Bytes of records that arrived during alignment.
     pub processed_bytes: Figures,
-    /// Records that became part of a checkpoint, in bytes.
+    /// Bytes of in-flight records stored in the checkpoint.
     pub persisted_bytes: Figures,
     /// The longest alignment of a subtask, in milliseconds.
     pub alignment_ms: Figures,
@@ -125,7 +124,6 @@ pub struct CheckpointSummary {
 pub struct RestoredView {
     pub id: CheckpointId,
     pub kind: SnapshotKind,
-    /// Time of the restore.
     pub at: Timestamp,
     pub location: Box<str>,
 }
@@ -171,7 +169,7 @@ impl CheckpointsView {
         self.counts.total += 1;
         self.counts.in_progress += 1;
         self.history.push_front(Arc::new(view));
-        // A checkpoint in progress stays, since its end has yet to be shown.
+        // Keep checkpoints that are in progress, so that their outcome can be shown.
         let mut kept = 0;
         let max = self.options.history_max;
         self.history.retain(|view| {
@@ -228,7 +226,7 @@ impl CheckpointsView {
         }
     }
 
-    /// Removes the statistics of single subtasks.
+    /// Removes the statistics of individual subtasks.
     pub(crate) fn shorten(&mut self) {
         let latest = [&mut self.latest_completed, &mut self.latest_savepoint, &mut self.latest_failed];
         for view in self.history.iter_mut().chain(latest.into_iter().flatten()) {

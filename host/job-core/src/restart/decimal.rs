@@ -15,7 +15,7 @@ pub struct Decimal {
     millionths: u64,
 }
 
-/// Error of a text that is no such number.
+/// The text is not a valid [`Decimal`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DecimalError;
 
@@ -35,7 +35,7 @@ impl Decimal {
         Self { millionths }
     }
 
-    /// Multiplies an amount by this number; returns the largest amount on overflow.
+    /// Multiplies an amount by this number; saturates on overflow.
     pub fn times(self, amount: u64) -> u64 {
         let product = u128::from(amount) * u128::from(self.millionths) / u128::from(SCALE);
         u64::try_from(product).unwrap_or(u64::MAX)

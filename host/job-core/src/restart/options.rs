@@ -17,10 +17,10 @@ const BACKOFF_RESET: &str = "restart-strategy.exponential-delay.reset-backoff-th
 const BACKOFF_JITTER: &str = "restart-strategy.exponential-delay.jitter-factor";
 const BACKOFF_ATTEMPTS: &str = "restart-strategy.exponential-delay.attempts-before-reset-backoff";
 
-/// Highest number of failures per interval that can be set, since that many are remembered.
+/// Upper limit for the number of failures per interval. The policy keeps that many failures in memory.
 const RATE_FAILURES_MAX: u32 = 10_000;
 
-/// Highest number of attempts: Java's largest, which stands for any number.
+/// Java's `Integer.MAX_VALUE`, which stands for unlimited attempts.
 const ATTEMPTS_MAX: u32 = i32::MAX as u32;
 
 pub const RESTART_OPTIONS: [NamedOption; 12] = [
@@ -55,7 +55,7 @@ enum Kind {
     ExponentialDelay,
 }
 
-/// Values of all options, each checked by itself.
+/// The values of all options, validated individually.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestartOptions {
     kind: Option<Kind>,

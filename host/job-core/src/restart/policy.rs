@@ -1,7 +1,7 @@
-//! Application of a restart strategy to the failures of one job.
+//! Applies a restart strategy to the failures of one job.
 //!
-//! Invariant: called once for each failure that a restart would answer. Failures of other tasks until that restart are
-//! part of it, and waiting for slots is no failure.
+//! Invariant: the policy is consulted once per failure that could cause a restart. Failures of other tasks before that
+//! restart count as the same failure. Waiting for slots is not a failure.
 
 use std::collections::VecDeque;
 
@@ -17,9 +17,9 @@ const FIXED_DELAY_QUIET_MS_MIN: u64 = 60_000;
 pub(crate) struct RestartPolicy {
     strategy: RestartStrategy,
     seed: u64,
-    /// Number of failures; for exponential delays, since the delays last started again from the first one.
+    /// Number of failures. With exponential delay, counts from the last reset of the backoff.
     failures: u32,
-    /// For a failure rate: the newest failures, up to one more than the interval may have.
+    /// For failure-rate: the times of the newest failures, at most one more than the limit per interval.
     times: VecDeque<Timestamp>,
     /// For exponential delays: the next delay without jitter.
     backoff_ms: u64,
@@ -98,14 +98,14 @@ impl RestartPolicy {
         self.backoff_ms = delay.multiplier.times(backoff_ms).min(delay.backoff_ms_max);
         let jitter_ms = delay.jitter_factor.times(backoff_ms);
         let lowest = backoff_ms.saturating_sub(jitter_ms);
-        // The bias of the remainder is too small to matter in a delay in milliseconds.
+        // The modulo bias is negligible for a delay in milliseconds.
         let spread =
             mix(self.seed.wrapping_add(u64::from(self.failures))) % jitter_ms.saturating_mul(2).saturating_add(1);
         Some(lowest.saturating_add(spread).clamp(delay.backoff_ms_initial, delay.backoff_ms_max))
     }
 }
 
-/// Spreads neighbouring numbers over all numbers, with SplitMix64's finalizer.
+/// Scrambles a number with SplitMix64's finalizer.
 fn mix(number: u64) -> u64 {
     let mut z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -120,7 +120,7 @@ mod tests {
 
     const MINUTE: u64 = 60_000;
 
-    /// Returns the answers to failures, each of which comes `ran_ms` after a deployment.
+    /// Returns the restart delay for each failure. Each failure occurs `ran_ms` after a deployment.
     fn answers(strategy: RestartStrategy, ran_ms: &[u64]) -> Vec<Option<u64>> {
         let mut policy = RestartPolicy::new(strategy, 7);
         let mut now = Timestamp(0);

@@ -33,7 +33,7 @@ pub enum RestartStrategy {
     ExponentialDelay(ExponentialDelay),
 }
 
-/// Delays that grow with each failure, until the job has run without one for long enough.
+/// Delays that grow with each failure, and reset after a long enough time without failures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExponentialDelay {
     /// First and shortest delay, in milliseconds.
@@ -42,12 +42,12 @@ pub struct ExponentialDelay {
     pub backoff_ms_max: u64,
     /// Ratio of each delay to the one before.
     pub multiplier: Decimal,
-    /// Time without a failure after which delays start again from the first one, in milliseconds.
+    /// Time without a failure after which the backoff resets, in milliseconds.
     pub reset_threshold_ms: u64,
     /// Fraction by which a delay is randomly lengthened or shortened, so that jobs that failed together do not restart
     /// together.
     pub jitter_factor: Decimal,
-    /// Maximum number of restarts until the delays start again from the first one.
+    /// Maximum number of restarts between two resets of the backoff.
     pub attempts_max: u32,
 }
 

@@ -44,13 +44,13 @@ pub const SCHEDULER_OPTIONS: [NamedOption; 6] = [
 pub struct AdaptiveOptions {
     /// Time that a job waits for one slot per slot sharing group before it fails, in milliseconds; `None`: forever.
     pub wait_timeout_ms: Option<u64>,
-    /// Time that a job which has these slots waits for all that it wants, in milliseconds.
+    /// Time that a job with enough slots to run waits for all its desired slots, in milliseconds.
     pub stabilization_ms: u64,
     /// Time that a running job waits for still more slots after some have come, in milliseconds.
     pub executing_stabilization_ms: u64,
     /// Minimum time that a job runs before it scales up, in milliseconds.
     pub cooldown_ms: u64,
-    /// Time that it then waits for a checkpoint, in milliseconds; `None`: derived from the checkpoint interval.
+    /// Time that a scale-up waits for a checkpoint, in milliseconds; `None`: derived from the checkpoint interval.
     pub max_delay_ms: Option<u64>,
 }
 
@@ -66,7 +66,7 @@ impl Default for AdaptiveOptions {
     }
 }
 
-/// Values of all options, each checked by itself.
+/// The values of all options, validated individually.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SchedulerOptions {
     is_adaptive: bool,
@@ -88,7 +88,7 @@ impl SchedulerOptions {
         match setting.option.key {
             WAIT_TIMEOUT => {
                 self.adaptive.wait_timeout_ms = match setting.value.strip_prefix('-') {
-                    // The rest still has to be a valid duration.
+                    // The text after the minus sign must still be a valid duration.
                     Some(negative) => Setting { value: negative, ..setting }.duration_ms(0).map(|_| None)?,
                     None => Some(setting.duration_ms(0)?),
                 }

@@ -33,7 +33,7 @@ impl JobCore {
         }
     }
 
-    /// Records the start of a rescale. One that was in progress ends without effect.
+    /// Records the start of a rescale. Any rescale in progress ends without effect.
     pub(crate) fn begin_rescale(&mut self, cause: RescaleCause) {
         let Some(scaling) = &self.scaling else { return };
         let runs = !matches!(cause, RescaleCause::InitialSchedule);

@@ -16,7 +16,7 @@ pub(super) struct More {
     pub since: Timestamp,
     /// Time at which the slots count as stable.
     pub settled_at: Timestamp,
-    /// Time from which on the next checkpoint triggers the restart.
+    /// The first checkpoint that completes after this time triggers the restart.
     pub decided_at: Option<Timestamp>,
 }
 
@@ -28,7 +28,7 @@ pub(crate) struct Scaling {
     pub(super) desired: Arc<JobGraph>,
     /// Minimum number of subtasks of each vertex.
     pub(super) least: Vec<u32>,
-    /// Whether the user has requested another parallelism than the deployed one: such a change is not delayed.
+    /// Whether the user has requested a parallelism that is not deployed yet. Such a change skips the cooldown.
     pub(super) asked: bool,
     /// Time since which the job has been waiting for slots.
     pub(super) waiting_since: Timestamp,
@@ -93,7 +93,7 @@ impl Scaling {
         &self.desired
     }
 
-    /// Sets the graph of other code, at the same parallelism.
+    /// Replaces the desired graph after an upgrade. The parallelism stays the same.
     pub fn set_desired(&mut self, desired: Arc<JobGraph>) {
         self.desired = desired;
     }
@@ -112,7 +112,7 @@ impl Scaling {
         self.options.wait_timeout_ms.map(|timeout_ms| self.waiting_since.plus_ms(timeout_ms))
     }
 
-    /// Returns when the job makes do with the slots that it has.
+    /// Returns when the job stops waiting for more slots and starts with those it has.
     pub(super) fn settles_at(&self) -> Option<Timestamp> {
         let settled = self.sufficient_since?.plus_ms(self.options.stabilization_ms);
         Some(self.waits_until().map_or(settled, |until| settled.min(until)))
@@ -134,23 +134,23 @@ impl Scaling {
         suffices.then_some(fitting)
     }
 
-    /// Returns whether a graph gives no vertex fewer subtasks than it has, unless fewer are desired.
+    /// Returns whether `graph` keeps or raises the parallelism of every vertex, except where less is desired.
     fn is_no_less(&self, job: &Job, graph: &JobGraph) -> bool {
         let wanted = job.spec.graph.vertices.iter().zip(&self.desired.vertices);
         let wanted = wanted.map(|(has, desired)| has.parallelism.min(desired.parallelism));
         graph.vertices.iter().zip(wanted).all(|(vertex, wanted)| vertex.parallelism >= wanted)
     }
 
-    /// Returns the graph that the waiting job will run with a number of slots, once that is decided: at once if no
-    /// vertex shrinks, otherwise after a time in which more slots may come.
+    /// Returns the graph that the waiting job will run in `slots` slots, if it is decided. It is decided at once if no
+    /// vertex shrinks, otherwise after the stabilization timeout.
     pub fn decided_graph(&self, job: &Job, slots: u32) -> Option<JobGraph> {
         let fitting = self.fitting(job, slots)?;
         let is_settled = self.settles_at().is_some_and(|at| at <= job.now);
         (is_settled || self.is_no_less(job, &fitting)).then_some(fitting)
     }
 
-    /// Returns `None` unless the slots suffice to scale up, or for what the user requests instead; otherwise whether
-    /// they suffice for the whole desired parallelism.
+    /// Returns whether `slots` suffice for the full desired parallelism. Returns `None` if they allow neither a
+    /// scale-up nor the change that the user requested.
     pub(super) fn more_fits(&self, job: &Job, slots: u32) -> Option<bool> {
         let active = active_regions(job);
         let used = job.spec.graph.slots_of(|vertex| active[job.regions.of_vertex(vertex)]);

@@ -102,7 +102,7 @@ fn present(presence: Presence) -> Input {
     Input::Present(Box::new(presence))
 }
 
-/// Creates a job that knows everything but the tasks of TaskManager b.
+/// Creates a reconciling job that lacks only the report of TaskManager b.
 fn reconciling(spec: JobSpec) -> Harness {
     let mut harness = Harness::of(spec);
     harness.step(Input::Start);
@@ -140,7 +140,7 @@ fn all_tasks_are_adopted_as_they_are() {
     assert_eq!((subtask.figures.records_in, subtask.task_manager.clone()), (9, Some(tm("b"))));
     assert!(view.takeovers[0].adopted && view.takeovers[0].epoch == LeaderEpoch(7));
     assert_eq!(view.restarts, 0);
-    // Their reports count as usual.
+    // Reports of the adopted tasks are handled as usual.
     harness.report(harness.attempt(1, 1), ExecutionState::Finished);
     assert_eq!(harness.state(1, 1), ExecutionState::Finished);
 }
@@ -150,7 +150,7 @@ fn readers_go_on_with_what_they_have_and_get_what_nobody_has() {
     let mut harness = reconciling(with_checkpoint(5));
     let source = harness.attempt(0, 1);
     let source = AttemptId { attempt: 2, ..source };
-    // The reader sends a request before the leader knows it.
+    // The reader sends a request before it is adopted.
     let mut finished = vec![SplitId(1)];
     harness.step(present(presence(1)));
     assert_eq!(harness.status(), JobStatus::Running);
@@ -228,7 +228,7 @@ fn without_checkpoints_the_splits_are_listed_and_compared() {
     assert!(refused(&harness, &commands).contains("the folder is gone"));
 }
 
-/// A reason that the job's history states, and the fault of the second TaskManager's tasks that leads to it.
+/// The expected reason in the job's history, and the change to the second TaskManager's report that causes it.
 type Wrong = (&'static str, fn(&mut Presence));
 
 const WRONGS: [Wrong; 16] = [
@@ -293,7 +293,7 @@ fn tasks_that_do_not_report_in_time_and_those_that_end_meanwhile() {
     assert_eq!(harness.core.next_deadline(), Some(Timestamp(1_001 + TIMEOUT_MS)));
     let commands = harness.deadline();
     assert_eq!(refused(&harness, &commands), "2 of its 4 tasks were reported in time");
-    // A TaskManager that reports later has nothing that belongs to the job.
+    // The job releases the slots of a TaskManager that reports too late.
     let commands = harness.step(present(presence(1)));
     assert_eq!(commands, [Command::ReleaseSlots { slots: vec![offer("b", 0, 2)] }]);
 
@@ -371,7 +371,7 @@ fn a_task_that_had_finished_counts_where_the_job_runs_with_fewer_subtasks_than_i
 fn a_task_that_has_finished_need_not_be_where_the_others_of_its_slot_are() {
     let mut harness = reconciling(with_checkpoint(5));
     let mut second = presence(1);
-    // Its region continued to run when another region, which shared its slot, was restarted elsewhere.
+    // The task's region kept running while another region from the same slot restarted elsewhere.
     second.slots.push(offer("b", 1, 9));
     second.tasks[0].allocation = allocation(9);
     second.tasks[0].state = ExecutionState::Finished;
@@ -410,7 +410,7 @@ fn tasks_go_back_to_where_they_were_adopted() {
             harness.step(Input::MetadataWritten { write: *write });
         }
     }
-    // In order, the first subtasks would go to TaskManager 0, and the second to a.
+    // Assigning slots in sorted order would put subtasks 0 on TaskManager "0" and subtasks 1 on "a".
     harness.step(Input::SlotsOffered(vec![offer("0", 0, 3), offer("a", 1, 4)]));
     assert_eq!(harness.status(), JobStatus::Running);
     for vertex in &harness.core.view().vertices {

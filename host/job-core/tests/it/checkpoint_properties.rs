@@ -23,8 +23,7 @@ enum Event {
     AcknowledgeAll,
     Decline(usize),
     Stored(usize, bool),
-    /// A write is answered: it took effect and is reported as such, it took effect and is reported as failed, or
-    /// neither.
+    /// A write returns. It succeeds, or takes effect but reports a failure, or fails without effect.
     Write(usize, bool, bool),
     /// The read of a pointer succeeds or fails.
     Read(usize, bool),
@@ -215,7 +214,7 @@ proptest! {
     }
 }
 
-/// Checks that the events cause the situations that the property is about: otherwise it would prove nothing.
+/// Checks that the random events reach the situations under test. Otherwise the property would hold vacuously.
 #[test]
 fn the_events_lead_to_what_the_property_speaks_of() {
     use proptest::strategy::ValueTree;

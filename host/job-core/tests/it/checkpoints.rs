@@ -52,7 +52,7 @@ pub fn ack(attempt: AttemptId, checkpoint: CheckpointId, snapshot: SubtaskSnapsh
 }
 
 impl Harness {
-    /// Lets all tasks acknowledge, each with files of these names, and the checkpoint be stored.
+    /// Lets every task acknowledge with the given files, then stores the checkpoint.
     pub fn take(&mut self, checkpoint: CheckpointId, files: &[&str]) -> Vec<Command> {
         for task in self.all_attempts() {
             let counts = task.vertex == self.attempt(1, 0).vertex;
@@ -64,7 +64,7 @@ impl Harness {
         self.step(Input::CheckpointStored { checkpoint, result: Ok(format!("/job/chk-{checkpoint}").into()) })
     }
 
-    /// Same as [`Self::take`], and its pointer is written.
+    /// Like [`Self::take`], but also writes the pointer.
     pub fn complete(&mut self, checkpoint: CheckpointId, files: &[&str]) -> Vec<Command> {
         let commands = self.take(checkpoint, files);
         let [Command::PersistCheckpoint { write, .. }] = commands[..] else { panic!("{commands:?}") };
@@ -220,7 +220,7 @@ fn checkpoints_that_fail_at_once_fail_the_job_once() {
         spec.checkpoints.max_concurrent = 3;
     });
     (0..3).for_each(|_| drop(harness.deadline()));
-    // The JobManager stood still, so all three are late.
+    // The JobManager was paused, so all three checkpoints are overdue.
     harness.now = harness.now.plus_ms(60_000);
     harness.step(Input::DeadlineReached);
     assert_eq!(harness.status(), JobStatus::Restarting);
@@ -304,14 +304,14 @@ fn a_task_that_finishes_amid_a_checkpoint_costs_no_failure_and_begins_another_on
     let second = harness.attempt(0, 1);
     let commands = harness.report(first, ExecutionState::Finished);
     assert_eq!(kinds(&commands), ["aborted", "aborted", "aborted", "trigger"]);
-    // All sources have finished, so no barrier would come: the tasks after them are triggered directly.
+    // All sources have finished, so no barrier would come: the downstream tasks are triggered directly.
     let commands = harness.report(second, ExecutionState::Finished);
     assert_eq!(kinds(&commands), ["aborted", "aborted", "trigger", "trigger"]);
     let count = harness.attempt(1, 0);
     let Command::Order { attempt, order: TaskOrder::TriggerCheckpoint(barrier), .. } = &commands[2] else { panic!() };
     assert_eq!((*attempt, barrier.checkpoint), (count, CheckpointId(3)));
     assert_eq!(harness.status(), JobStatus::Running);
-    // Tasks that finish after the last checkpoint wait for no other.
+    // Tasks that finish after the final checkpoint do not wait for another one.
     harness.report(count, ExecutionState::Finished);
     let commands = harness.report(harness.attempt(1, 1), ExecutionState::Finished);
     assert_eq!(kinds(&commands), ["request", "release", "persist"]);

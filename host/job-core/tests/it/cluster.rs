@@ -76,7 +76,6 @@ impl Cluster {
         cluster
     }
 
-    /// Adds a TaskManager.
     pub fn register(&mut self, name: &str) {
         self.register_at(name, None);
     }
@@ -147,7 +146,6 @@ impl Cluster {
         }));
     }
 
-    /// Fails a task.
     pub fn fail(&mut self, attempt: AttemptId, failure: Failure) {
         self.running.remove(&attempt);
         let state = ExecutionState::Failed;

@@ -1,4 +1,4 @@
-//! Deployments: what a TaskManager gets to run one subtask.
+//! The deployment descriptors of subtasks.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -49,7 +49,7 @@ fn failures_that_follow_are_kept_with_the_first_up_to_a_limit() {
     let concurrent: Vec<_> = exceptions.entries[0].concurrent.iter().map(|entry| &entry.failure.message[..]).collect();
     assert_eq!(concurrent, ["failure 1", "failure 2"]);
     assert!(exceptions.truncated);
-    // They failed while they were being cancelled.
+    // These tasks failed while they were being cancelled.
     assert_eq!(harness.state(1, 1), ExecutionState::Canceled);
     assert_eq!(harness.written(1), [Command::JobEnded { status: JobStatus::Failed }]);
 }

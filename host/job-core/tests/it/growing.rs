@@ -99,9 +99,9 @@ const READERS: [u32; 3] = [0, 1, 2];
 struct Reader {
     held: Vec<SplitId>,
     received: u64,
-    /// Whether it waits for an answer to its request.
+    /// Whether the reader waits for an answer to its request.
     waits: bool,
-    /// Finished splits that it has not reported: it reports them with its next request.
+    /// Finished splits that the reader will report with its next request.
     finished: Vec<SplitId>,
 }
 

@@ -1,4 +1,4 @@
-//! RESTARTING: a failure that the restart strategy answers.
+//! RESTARTING: failures after which the restart strategy allows a restart.
 
 use millrace_graph::{JobGraph, Partitioning};
 use millrace_job_core::{Command, DropReason, EnumerationId, Input, JobOptions, RestartStrategy};
@@ -350,7 +350,7 @@ fn tasks_whose_slots_were_all_lost_go_back_to_where_they_were() {
     harness.written(2);
     harness.splits(0, 1);
     harness.splits(2, 1);
-    // In order, the first subtasks would go to TaskManager 0, and the second to a.
+    // Assigning slots in sorted order would put subtasks 0 on TaskManager "0" and subtasks 1 on "a".
     harness.step(Input::SlotsOffered(vec![offer("0", 0, 3), offer("a", 1, 4)]));
     assert_eq!(harness.status(), JobStatus::Running);
     for vertex in &harness.core.view().vertices {

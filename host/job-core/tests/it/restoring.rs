@@ -294,8 +294,8 @@ fn a_subtask_that_had_finished_does_nothing_again() {
 }
 
 proptest! {
-    /// Readers take splits, seal, take more, and are lost: splits that the checkpoint does not count as finished are
-    /// read again.
+    /// Readers take splits, snapshot, take more splits and fail. Splits that are unfinished in the checkpoint are read
+    /// again.
     #[test]
     fn each_split_is_finished_held_or_waits(
         count in 0..12u8, readers in 1..4u32, before in proptest::collection::vec((0..4u32, any::<bool>()), 0..20),

@@ -1,4 +1,4 @@
-//! RUNNING: what tasks report.
+//! RUNNING: task reports.
 
 use std::collections::BTreeMap;
 

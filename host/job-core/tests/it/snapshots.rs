@@ -13,7 +13,7 @@ use millrace_types::{AttemptId, CheckpointId, ExecutionState, KeyGroupRange, Sna
 
 use crate::harness::failure;
 
-/// Returns the first vertex of a vertex's region: those that exchange records, directly or indirectly.
+/// Returns the first vertex of the region that contains `vertex`. A region is a connected component of the graph.
 fn region(graph: &JobGraph, vertex: usize) -> usize {
     let mut reached = BTreeSet::from([vertex]);
     for _ in 0..graph.edges.len() {
@@ -34,7 +34,7 @@ const COMMITTABLE: u32 = 4;
 
 #[derive(Default)]
 pub struct Snapshots {
-    /// Files that each running attempt will name again, oldest first, and its splits.
+    /// Files that each running attempt will refer to again, oldest first.
     attempts: BTreeMap<AttemptId, Vec<String>>,
     /// Snapshots of running attempts at the barriers of checkpoints, until they are acknowledged.
     sealed: BTreeMap<(CheckpointId, AttemptId), SubtaskSnapshot>,
@@ -44,7 +44,7 @@ pub struct Snapshots {
     expected: BTreeMap<CheckpointId, BTreeSet<AttemptId>>,
     kinds: BTreeMap<CheckpointId, SnapshotKind>,
     aborted: BTreeSet<CheckpointId>,
-    /// Checkpoints whose metadata the job wants written, and all that it ever stored.
+    /// Checkpoints whose metadata the job has asked to write.
     pub storing: Vec<CheckpointId>,
     pub stored: BTreeMap<CheckpointId, Arc<CompletedCheckpoint>>,
     /// Writes in progress: ids, and pointers with the retained checkpoints.
@@ -77,7 +77,7 @@ pub struct Snapshots {
 }
 
 impl Snapshots {
-    /// Learns from an input what has happened.
+    /// Updates the model from an input.
     pub fn learn(&mut self, input: &Input) {
         match input {
             Input::MetadataWritten { write } => {
@@ -113,7 +113,7 @@ impl Snapshots {
         self.sealed.retain(|(_, of), _| of != attempt);
     }
 
-    /// Forgets attempts that are gone, since they name no more files.
+    /// Forgets attempts that are gone, since they no longer refer to files.
     pub fn keep(&mut self, running: impl Fn(&AttemptId) -> bool) {
         self.attempts.retain(|attempt, _| running(attempt));
         self.sealed.retain(|(_, attempt), _| running(attempt));

@@ -58,7 +58,7 @@ fn requests_that_do_not_fit_are_dropped() {
     let stale = AttemptId { attempt: 9, ..reader };
     assert_eq!(ask(&mut harness, stale, &[]), []);
     assert_eq!(harness.dropped(DropReason::StaleAttempt), 1);
-    // The second vertex does not run the source, and the first one no source "split".
+    // The second vertex does not run the source, and "split" in the first vertex is not a source.
     let other = harness.attempt(1, 0);
     assert_eq!(ask(&mut harness, other, &[]), []);
     let no_source = SplitRequest { attempt: reader, node: NodeId(1), finished: vec![] };
@@ -127,8 +127,8 @@ proptest! {
         prop_assert_eq!(assigner.progress().assigned as usize, assigned_splits.len());
     }
 
-    /// No split ends. Regardless of the order in which the readers send requests, and of when the last one starts, all
-    /// splits are read in the end, evenly by all readers.
+    /// All splits are unbounded. They end up evenly spread over the readers, in whatever order the readers start and
+    /// send requests.
     #[test]
     fn splits_without_end_are_spread_evenly(
         splits in 0..40u8, readers in 1..6u32, order in proptest::collection::vec(0..6u32, 0..40),
@@ -152,8 +152,8 @@ proptest! {
         prop_assert_eq!(notified.len(), readers as usize);
     }
 
-    /// Splits of an endless source wait in the checkpoint, or all of them are held: other readers soon have all of
-    /// them.
+    /// After a rescale, the new readers soon get all unbounded splits, whether or not readers held them in the
+    /// checkpoint.
     #[test]
     fn splits_without_end_are_spread_again_after_a_rescale(
         splits in 1..30u8, held in 0..30u8, readers in 1..6u32, ended in 0..3u32,

@@ -22,7 +22,7 @@ const REQUEST: RequestId = RequestId(7);
 const FIRST: CheckpointId = CheckpointId(1);
 const NEW: Digest = Digest::from_bytes([9; 32]);
 
-/// Returns word count with other code: names and components differ.
+/// Returns word count with new code: names and components differ.
 fn new_graph() -> JobGraph {
     let mut graph = word_count();
     for vertex in &mut graph.vertices {
@@ -77,7 +77,7 @@ fn answer(commands: &[Command]) -> Result<UpgradeEnd, String> {
     found.expect("an answer").map_err(|failure| failure.to_string())
 }
 
-/// Creates a job with a checkpoint, whose upgrade's barrier was sent.
+/// Creates a job that has a checkpoint and has sent the barrier of an upgrade.
 fn taking() -> Harness {
     let mut harness = checkpointed(|spec| spec.options.restart_strategy = RestartStrategy::None);
     harness.deadline();

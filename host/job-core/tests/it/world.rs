@@ -112,7 +112,7 @@ impl World {
         self.history.push(input);
     }
 
-    /// Learns from an input what has happened.
+    /// Updates the model from an input.
     fn learn(&mut self, input: &Input) {
         self.snapshots.learn(input);
         let held = |accepted: &BTreeMap<AllocationId, SlotId>, name: &TaskManagerId| {
@@ -315,7 +315,7 @@ impl World {
         RequestId(self.history.len() as u128)
     }
 
-    /// Lets the files and the metadata store work.
+    /// Delivers pending acknowledgements, and completes all pending IO of checkpoints.
     fn keep_snapshots(&mut self) {
         while self.snapshots.has_sealed()
             && let Some(ack) = self.snapshots.acknowledgement(0)
