@@ -9,20 +9,20 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TenantRecord {
     pub added_at: Timestamp,
-    /// Limits of this tenant, besides those of the cluster.
+    /// Limits of this tenant, in addition to those of the cluster.
     pub quotas: BTreeMap<Quota, u64>,
 }
 
 /// The rights of a token. Only the token's digest is stored, never the token itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenRecord {
-    /// The tenant on whose behalf its holder acts.
+    /// The tenant that the token's holder acts for.
     pub tenant: TenantId,
     pub role: Role,
-    /// The name that its creator gave it.
+    /// Chosen by the token's creator.
     pub name: String,
     pub created_at: Timestamp,
-    /// When it expires; `None` if it never does.
+    /// `None` if the token never expires.
     pub expires_at: Option<Timestamp>,
 }
 

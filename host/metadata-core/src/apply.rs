@@ -83,10 +83,10 @@ impl MetadataState {
     }
 
     fn begin_epoch(&mut self) -> Applied {
-        // The counter of 64 bits outlives any cluster; saturating keeps replay total.
+        // A 64-bit counter never overflows in practice. Saturating ensures that replaying the log cannot panic.
         self.epoch = LeaderEpoch(self.epoch.0.saturating_add(1));
         let mut applied = Applied::new(Response::Epoch(self.epoch));
-        // The processes behind these uploads no longer lead, so nobody would end the uploads.
+        // The processes that began these uploads no longer lead, so nobody else would end the uploads.
         for (id, tenant) in &mut self.tenants {
             if !tenant.uploads.is_empty() {
                 let tenant = Arc::make_mut(tenant);
@@ -127,7 +127,7 @@ impl MetadataState {
         }
     }
 
-    /// Returns a tenant's state for a change. Earlier clones of the whole state stay as they were.
+    /// Returns a tenant's mutable state, copying on write: earlier clones of the state are unaffected.
     fn tenant_mut(&mut self, tenant: &TenantId) -> Option<&mut TenantState> {
         self.tenants.get_mut(tenant).map(Arc::make_mut)
     }

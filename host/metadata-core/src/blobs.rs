@@ -16,7 +16,7 @@ impl TenantState {
         bundles.chain(jobs).chain(self.uploads.values().flatten().cloned()).collect()
     }
 
-    /// Marks those of the blobs for deletion that nothing else needs, and returns them.
+    /// Marks each of `blobs` for deletion unless it is still needed. Returns the marked blobs.
     pub(crate) fn release(&mut self, tenant: &TenantId, blobs: impl IntoIterator<Item = BlobKey>) -> Vec<BlobKey> {
         let needed = self.needed_blobs(tenant);
         let blobs: BTreeSet<BlobKey> = blobs.into_iter().filter(|blob| !needed.contains(blob)).collect();

@@ -43,7 +43,7 @@ pub enum Command {
     /// Ends an upload whose blobs are all written, and adds their bundle. Answers [`Response::BundleAdded`].
     AddBundle {
         tenant: TenantId,
-        /// The upload, which ends.
+        /// The upload to end.
         upload: UploadId,
         bundle: BundleRecord,
     },
@@ -69,7 +69,7 @@ pub enum Command {
         /// The failure that caused the change, if any; `None` keeps the recorded one.
         failure: Option<Failure>,
     },
-    /// Stores the details that are shown of a job that has ended.
+    /// Stores the details of an ended job for display.
     ArchiveJob {
         tenant: TenantId,
         job: JobId,
@@ -96,16 +96,15 @@ pub enum Command {
     RecordCheckpointId {
         tenant: TenantId,
         job: JobId,
-        /// The leader that uses them. The command is refused if a newer one exists.
+        /// The proposer's epoch. The command is refused if a newer leader exists.
         epoch: LeaderEpoch,
         checkpoint: u64,
     },
-    /// Replaces the set of a job's retained checkpoints, with at most one new one. A job that has ended gets no new
-    /// one.
+    /// Replaces a job's retained checkpoints. Adds at most one checkpoint, and none if the job has ended.
     SetCheckpoints {
         tenant: TenantId,
         job: JobId,
-        /// The leader that decides. The command is refused if a newer one exists.
+        /// The proposer's epoch. The command is refused if a newer leader exists.
         epoch: LeaderEpoch,
         /// The new checkpoint.
         add: Option<Box<CheckpointPointer>>,
@@ -122,7 +121,7 @@ pub enum Command {
     CompleteUpgrade {
         tenant: TenantId,
         job: JobId,
-        /// The leader that decides. The command is refused if a newer one exists.
+        /// The proposer's epoch. The command is refused if a newer leader exists.
         epoch: LeaderEpoch,
         /// The checkpoint after which the new code runs.
         add: Box<CheckpointPointer>,
@@ -160,12 +159,12 @@ pub enum Command {
         tenant: TenantId,
         token: TokenId,
     },
-    /// Replaces the grants of a tenant: the network and the files that its code may reach.
+    /// Replaces a tenant's grants: the HTTP origins and environment variables that its code may access.
     SetGrants {
         tenant: TenantId,
         grants: Grants,
     },
-    /// Adds what jobs have used since the last command of this kind.
+    /// Adds the resource usage of jobs since the last such command.
     RecordUsage {
         /// The end of the period.
         at: Timestamp,
@@ -186,7 +185,7 @@ pub enum Response {
     Ids(Range<u64>),
     Upload(UploadId),
     BundleAdded {
-        /// Whether the bundle was not there before.
+        /// False if the bundle already existed.
         new: bool,
     },
 }

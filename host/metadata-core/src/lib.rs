@@ -5,11 +5,11 @@
 //!   replica.
 //! - A rejected command changes nothing; a command whose [`Applied::changed`] is false changed nothing either.
 //! - Every record belongs to a tenant. No command of one tenant reads or changes records of another.
-//! - A blob that a bundle, an unfinished job or an upload in progress needs is never marked for deletion, and a blob
-//!   marked for deletion cannot be used before its deletion is confirmed. Blobs are written before a command names
-//!   them, and deleted after a command has marked them.
+//! - A blob is never marked for deletion while a bundle, an unfinished job or an upload needs it. A marked blob cannot
+//!   be used before its deletion is confirmed. Blobs are written before a command names them, and deleted after a
+//!   command has marked them.
 //! - Checkpoint ids are used once. A retained checkpoint is removed by a command first, and its files are deleted after
-//!   that. Both kinds of commands are refused to leaders of earlier epochs.
+//!   that. Leaders of earlier epochs can neither reserve ids nor remove checkpoints.
 //! - A command that is proposed in an epoch is refused once a later epoch has begun.
 //! - The status of a job that has ended is final.
 //! - Every collection has a named limit in [`limits`].

@@ -7,7 +7,7 @@ pub const TENANTS_MAX: usize = 1_000;
 /// Maximum number of valid tokens of a tenant.
 pub const TOKENS_PER_TENANT_MAX: usize = 1_000;
 
-/// Maximum number each of origins, variables and Kafka brokers granted to a tenant.
+/// Maximum number of a tenant's grants of each kind: origins, variables and Kafka brokers.
 pub const GRANTS_MAX: usize = 100;
 
 /// Number of months for which a tenant's usage is kept.
@@ -29,20 +29,20 @@ pub const CONDEMNED_PER_TENANT_MAX: usize = 10_000;
 /// Maximum number of a tenant's jobs that have not ended.
 pub const UNFINISHED_JOBS_PER_TENANT_MAX: usize = 1_000;
 
-/// Total size of a tenant's unfinished jobs: arguments, settings and graphs, in bytes.
+/// Maximum total size of a tenant's unfinished jobs: arguments, settings and graphs, in bytes.
 pub const UNFINISHED_BYTES_PER_TENANT_MAX: u64 = 256 * 1024 * 1024;
 
-/// Size of one job: arguments, settings and graphs, in bytes.
+/// Maximum size of one job: arguments, settings and graphs, in bytes.
 pub const JOB_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
-/// Size of the archived details of a job, in bytes.
+/// Maximum size of the archived details of a job, in bytes.
 pub const DETAILS_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Maximum number of ended jobs kept for a tenant. The job that ended first is removed first.
 pub const HISTORY_JOBS_PER_TENANT_MAX: usize = 1_000;
 
-/// Total size of a tenant's ended jobs with their archived details, in bytes. The job that ended first is removed
-/// first.
+/// Maximum total size of a tenant's ended jobs with their archived details, in bytes. The job that ended first is
+/// removed first.
 pub const HISTORY_BYTES_PER_TENANT_MAX: u64 = 64 * 1024 * 1024;
 
 pub const VERTICES_PER_JOB_MAX: usize = 10_000;

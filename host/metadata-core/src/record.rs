@@ -21,7 +21,7 @@ pub struct BundleRecord {
     pub name: String,
     /// The application's version in the manifest.
     pub version: String,
-    /// The component with the builder; `None` if the manifest states the graph.
+    /// The component with the builder; `None` if the manifest declares the graph.
     pub entry: Option<String>,
     /// Digests of the components, by their names in the manifest.
     pub components: BTreeMap<String, Digest>,
@@ -35,7 +35,7 @@ pub struct JobSubmission {
     pub bundle: BundleId,
     /// Arguments of the builder.
     pub args: Vec<String>,
-    /// Parallelism of nodes that state none.
+    /// Parallelism of nodes that do not set their own.
     pub default_parallelism: u32,
     /// Further options of the run, by name.
     pub settings: BTreeMap<String, String>,
@@ -45,7 +45,7 @@ pub struct JobSubmission {
     /// Encoded; this crate does not read it.
     pub job_graph: Bytes,
     pub submitted_at: Timestamp,
-    /// The leader that accepted it.
+    /// Epoch of the leader that accepted the job.
     pub submitted_in: LeaderEpoch,
 }
 
@@ -64,7 +64,7 @@ pub struct JobCode {
     pub bundle: BundleId,
     /// Arguments of the builder.
     pub args: Vec<String>,
-    /// Parallelism of nodes that state none.
+    /// Parallelism of nodes that do not set their own.
     pub default_parallelism: u32,
     pub graph_digest: Digest,
     /// Encoded; this crate does not read it.
@@ -74,7 +74,7 @@ pub struct JobCode {
 }
 
 impl JobSubmission {
-    /// Returns the submission with other code.
+    /// Returns the submission with new code.
     pub(crate) fn with_code(&self, code: JobCode) -> Self {
         let JobCode { bundle, args, default_parallelism, graph_digest, stream_graph, job_graph } = code;
         Self { bundle, args, default_parallelism, graph_digest, stream_graph, job_graph, ..self.clone() }
@@ -85,9 +85,9 @@ impl JobSubmission {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckpointPointer {
     pub id: CheckpointId,
-    /// Checkpoint or savepoint: a job that claimed a savepoint retains that, too.
+    /// Checkpoint or savepoint. A job also retains a savepoint that it has claimed.
     pub kind: SnapshotKind,
-    /// Absolute path of the folder that has its metadata.
+    /// Absolute path of the folder with the checkpoint's metadata.
     pub folder: String,
     pub metadata_bytes: u64,
     /// The xxh3_64 of its metadata, with seed 0.
@@ -102,15 +102,15 @@ pub struct JobRecord {
     pub submission: JobSubmission,
     /// Digests of the bundle's components. They are kept while the job runs, even if the bundle is removed.
     pub components: BTreeMap<String, Digest>,
-    /// Highest attempt number that its tasks have used. Every leader continues above it.
+    /// Highest attempt number used so far. A new leader continues with higher numbers.
     pub highest_attempt: u32,
-    /// Current attempt numbers of its vertices' tasks, in the order of the graph; a missing one is 0. A leader adopts
-    /// tasks with these numbers only.
+    /// Current attempt number of each vertex, in graph order; missing entries are 0. A leader adopts only tasks with
+    /// these numbers.
     pub attempts: Vec<u32>,
     /// Takeovers by new leaders, the newest last.
     pub takeovers: Vec<Takeover>,
-    /// Minimum and desired parallelism of each vertex, as a user requested them for the running job, in the order of
-    /// the graph. Empty: as the graph says.
+    /// Minimum and desired parallelism that the user requested for each vertex of the running job, in graph order. If
+    /// empty, the graph's parallelism applies.
     pub requirements: Vec<(u32, u32)>,
     pub status: JobStatus,
     /// When the job last entered each status.
@@ -121,7 +121,7 @@ pub struct JobRecord {
     pub details: Option<Bytes>,
     /// Retained checkpoints, the oldest first. They outlast the job until their files are deleted.
     pub checkpoints: Vec<CheckpointPointer>,
-    /// Highest checkpoint id that was used. Every leader continues above it.
+    /// Highest checkpoint id used so far. A new leader continues with higher ids.
     pub highest_checkpoint: u64,
 }
 

@@ -14,7 +14,7 @@ pub enum Rejection {
     /// The tenant has no such upload, or it belonged to an earlier leader.
     #[error("there is no upload {0}: it was ended or a new leader has begun; upload the bundle again")]
     NoSuchUpload(UploadId),
-    /// A bundle or an upload names a blob that its upload does not have.
+    /// The command refers to a blob that is not part of the upload.
     #[error("the blob {0} is not part of the upload")]
     NotUploaded(BlobKey),
     #[error("the blob {0} belongs to another tenant")]
@@ -55,7 +55,7 @@ pub enum Rejection {
     TooMany {
         what: &'static str,
         limit: u64,
-        /// What makes room.
+        /// How to get below the limit.
         remedy: &'static str,
     },
     /// A value that no correct caller sends.
@@ -76,7 +76,7 @@ impl Rejection {
         )
     }
 
-    /// Returns whether the same command may succeed a moment later, without anybody's action.
+    /// Returns whether the same command may succeed a moment later, without intervention.
     pub const fn is_retryable(&self) -> bool {
         matches!(self, Self::BlobBeingDeleted(_))
     }
@@ -87,14 +87,14 @@ pub(crate) fn check_size(what: &'static str, actual: u64, limit: u64) -> Result<
     if actual > limit { Err(Rejection::TooLarge { what, actual, limit }) } else { Ok(()) }
 }
 
-/// Refuses more than `max` of something.
+/// Fails if `actual` exceeds `max`.
 pub(crate) fn check_at_most(what: &'static str, actual: usize, max: usize) -> Result<(), Rejection> {
     let actual = actual as u64;
     let max = max as u64;
     if actual > max { Err(Rejection::OutOfRange { what, actual, min: 0, max }) } else { Ok(()) }
 }
 
-/// Refuses one more if there are `limit` already.
+/// Fails if the count has already reached `limit`.
 pub(crate) fn check_count(
     what: &'static str,
     count: usize,

@@ -11,7 +11,7 @@ use crate::command::UploadId;
 use crate::record::{BundleRecord, JobRecord};
 use crate::usage::TenantUsage;
 
-/// The replicated state. Clones are cheap: they share what neither of them changes.
+/// The replicated state. Clones are cheap: unchanged parts are shared.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetadataState {
     pub(crate) epoch: LeaderEpoch,
@@ -19,11 +19,11 @@ pub struct MetadataState {
     pub(crate) next_upload: u64,
     /// Tenants that own bundles or jobs.
     pub(crate) tenants: BTreeMap<TenantId, Arc<TenantState>>,
-    /// Not in version 6 of the log's records: its states read as having none.
+    /// Added in record version 7. Empty when read from an older state.
     pub(crate) access: Access,
-    /// Not in version 7.
+    /// Added in record version 8.
     pub(crate) usage: BTreeMap<TenantId, Arc<TenantUsage>>,
-    /// The network and the files that tenants' code may reach. The last field in version 8.
+    /// The HTTP origins and environment variables that tenants' code may access. The last field in record version 8.
     pub(crate) grants: BTreeMap<TenantId, Arc<Grants>>,
     /// The Kafka brokers that tenants' connectors may reach. The last field.
     pub(crate) brokers: BTreeMap<TenantId, Arc<BTreeSet<BrokerAddress>>>,
@@ -53,7 +53,7 @@ pub(crate) struct TenantState {
     pub(crate) uploads: BTreeMap<UploadId, BTreeSet<BlobKey>>,
     /// Blobs that nothing needs and whose deletion is not confirmed yet.
     pub(crate) condemned: BTreeSet<BlobKey>,
-    /// Ended jobs, in the order in which they ended. Clocks are not trusted with that.
+    /// Ended jobs, in the order in which they ended. The order comes from the log, since clocks are unreliable.
     pub(crate) history: BTreeMap<u64, JobId>,
     pub(crate) next_ended: u64,
     pub(crate) unfinished_bytes: u64,
@@ -105,7 +105,7 @@ impl MetadataState {
         jobs.filter(|(_, job)| !job.status.is_terminal())
     }
 
-    /// Returns all blobs that are to be deleted, until their deletion is confirmed.
+    /// Returns the blobs that are marked for deletion and not yet confirmed as deleted.
     pub fn condemned(&self) -> impl Iterator<Item = &BlobKey> {
         self.tenants.values().flat_map(|tenant| &tenant.condemned)
     }
@@ -119,7 +119,7 @@ impl MetadataState {
         self.access.tokens.iter().map(|(digest, token)| (TokenId::from(*digest), token))
     }
 
-    /// Returns the tenants that were added. The default tenant needs no adding, and is included if it has quotas.
+    /// Returns the tenants that were added. The default tenant is built in, and is included only if it has quotas.
     pub fn added_tenants(&self) -> impl Iterator<Item = (&TenantId, &Arc<TenantRecord>)> {
         self.access.tenants.iter()
     }
@@ -129,7 +129,7 @@ impl MetadataState {
         *tenant == TenantId::default_tenant() || self.access.tenants.contains_key(tenant)
     }
 
-    /// Returns the network and the files that a tenant's code may reach.
+    /// Returns the HTTP origins and environment variables that a tenant's code may access.
     pub fn grants(&self, tenant: &TenantId) -> Grants {
         self.grants.get(tenant).map_or_else(Grants::default, |grants| Grants::clone(grants))
     }

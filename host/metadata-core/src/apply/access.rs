@@ -21,7 +21,7 @@ impl MetadataState {
         Ok(Applied::done())
     }
 
-    /// Removes a tenant without bundles and unfinished jobs, and its tokens.
+    /// Removes a tenant and its tokens. The tenant must have no bundles and no unfinished jobs.
     pub(super) fn remove_tenant(&mut self, tenant: TenantId) -> Result<Applied, Rejection> {
         if tenant == TenantId::default_tenant() {
             return Err(Rejection::TenantStays(tenant));
@@ -110,7 +110,7 @@ impl MetadataState {
         Ok(Applied::done())
     }
 
-    /// Refuses one more of something if the tenant's quota is used up.
+    /// Fails if `count` has reached the tenant's quota.
     pub(super) fn check_quota(&self, tenant: &TenantId, quota: Quota, count: usize) -> Result<(), Rejection> {
         match self.quota(tenant, quota) {
             Some(limit) if count as u64 >= limit => Err(Rejection::OverQuota { quota, limit }),

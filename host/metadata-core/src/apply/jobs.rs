@@ -137,7 +137,7 @@ impl MetadataState {
         Ok(Applied::done())
     }
 
-    /// Returns an unfinished job for a change.
+    /// Returns the mutable record of an unfinished job.
     fn unfinished_job(&mut self, tenant: &TenantId, id: JobId) -> Result<&mut JobRecord, Rejection> {
         let job = self.tenant_mut(tenant).and_then(|state| state.jobs.get_mut(&id)).ok_or(Rejection::NoSuchJob(id))?;
         if job.status.is_terminal() {
@@ -158,7 +158,7 @@ impl MetadataState {
         let Some(state) = self.tenant_mut(tenant) else { return Err(Rejection::NoSuchJob(id)) };
         let Some(job) = state.jobs.get_mut(&id).map(Arc::make_mut) else { return Err(Rejection::NoSuchJob(id)) };
         let before = job.bytes();
-        // The details may be a slice of a larger buffer, which a copy releases.
+        // Copy the details: they may be a slice that keeps a larger buffer alive.
         job.details = Some(Bytes::copy_from_slice(details));
         state.history_bytes = state.history_bytes - before + job.bytes();
         let expired = state.trim_history(tenant);

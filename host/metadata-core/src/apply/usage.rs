@@ -9,7 +9,7 @@ use crate::limits::USAGE_MONTHS_MAX;
 use crate::state::MetadataState;
 
 impl MetadataState {
-    /// Adds usage. That of jobs which are no longer recorded still counts for the month.
+    /// Adds usage. Usage of a removed job still counts towards the monthly total.
     pub(super) fn record_usage(&mut self, at: Timestamp, used: Vec<(TenantId, JobId, Usage)>) -> Applied {
         for (tenant, job, used) in used {
             if !self.knows_tenant(&tenant) {

@@ -1,4 +1,4 @@
-//! Short constructors for the subjects of the tests.
+//! Shorthand constructors for test data.
 
 use std::collections::BTreeMap;
 
