@@ -1,5 +1,5 @@
-//! Measures the duration of commands from one client and from 64 that share commits, with a single member and with a
-//! group of three over the loopback interface. `MILLRACE_BENCH_DIR` selects the disk.
+//! Measures the duration of commands with one client, and with 64 clients that share commits. Runs with a single
+//! member, and with three members on the loopback interface. `MILLRACE_BENCH_DIR` selects the disk.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a bench")]
 
 use std::collections::BTreeMap;

@@ -1,12 +1,12 @@
-//! Tracks when each member last followed this leader, and derives the leader's lease from that.
+//! Tracks when each member last accepted a call from this leader, and derives the leader's lease from that.
 //!
 //! A follower that accepts a leader's call votes for nobody else during the next [`Timing::election_timeout_max`], and
 //! the call was *sent* before that period began. So if a quorum has accepted calls sent at `t` or later, no successor
 //! can be elected before `t` plus that time: it would need the vote of at least one of them. The leader's own vote is
 //! guarded by [`Acks::admit_election`].
 //!
-//! openraft's `millis_since_quorum_ack` counts back from its last report, and a reader cannot tell how old that is. A
-//! process that was stopped would wake up with a lease from the past.
+//! openraft's `millis_since_quorum_ack` is unsuitable: it is relative to openraft's last report, whose age is unknown.
+//! A paused process would wake up and trust an expired lease.
 //!
 //! [`Timing::election_timeout_max`]: crate::Timing::election_timeout_max
 
@@ -18,8 +18,8 @@ use crate::disk::Fault;
 use crate::leadership::Lease;
 use crate::types::{MemberId, Vote};
 
-/// Lease of a leader that is the only voter. Nobody else can be elected, however long it stands still. The lease ends
-/// nevertheless, so that a disk that no longer answers is noticed.
+/// Lease duration of a leader that is the only voter. No other member can be elected, however long the leader stalls.
+/// The lease still expires, so that an unresponsive disk is noticed.
 const ALONE: Duration = Duration::from_secs(30);
 
 /// The followers' acknowledgements. All of them belong to one vote of the leader.
@@ -34,14 +34,14 @@ pub(crate) struct Acks {
 #[derive(Debug, Default)]
 struct Inner {
     vote: Option<Vote>,
-    /// For each member, when the newest call that it accepted was sent.
+    /// Send time of the newest call that each member accepted.
     sent: BTreeMap<MemberId, Instant>,
-    /// Requests for this member's vote that Raft is deciding on.
+    /// Number of vote requests that Raft is processing.
     elections: usize,
     /// Calls sent before this time do not count: this member may have voted for another one since.
     floor: Option<Instant>,
     lease: Option<Lease>,
-    /// Other members have been invited to vote, so this leader is not alone even if it has not heard from them.
+    /// Whether other members were invited to vote. If so, this leader is not alone, even before it hears from them.
     invited: bool,
 }
 
@@ -54,7 +54,7 @@ impl Acks {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records that a member accepted a call which the leader with this vote sent at this time.
+    /// Records that `member` accepted a call. The leader sent the call at `sent_at`, under `vote`.
     pub(crate) fn record(&self, vote: Vote, member: MemberId, sent_at: Instant) {
         let mut inner = self.lock();
         if inner.vote != Some(vote) {
@@ -64,18 +64,18 @@ impl Acks {
         *newest = sent_at.max(*newest);
     }
 
-    /// Returns when the newest call that the member accepted was sent.
+    /// Returns the send time of the newest call that the member accepted.
     pub(crate) fn last(&self, member: MemberId) -> Option<Instant> {
         self.lock().sent.get(&member).copied()
     }
 
-    /// Extends the lease of this member, which led with this vote and these voters at the time `as_of`. Returns the
-    /// lease if a quorum makes it valid.
+    /// Extends this member's lease. `vote` and `voters` describe its leadership at the time `as_of`. Returns the lease
+    /// if a quorum supports it.
     pub(crate) fn renew(&self, vote: Vote, voters: &[BTreeSet<MemberId>], as_of: Instant) -> Option<Lease> {
         let mut inner = self.lock();
         if inner.vote != Some(vote) {
             inner.end();
-            // A new lease for each tenure: that of an earlier one never becomes valid again.
+            // Each tenure gets a new lease, so that an old lease never becomes valid again.
             inner.lease = Some(Lease::new(self.fault.clone()));
             inner.vote = Some(vote);
             inner.sent.clear();
@@ -114,8 +114,8 @@ impl Acks {
         self.lock().end();
     }
 
-    /// Lets Raft decide on a request for this member's vote until the guard is dropped; `None` while the lease is
-    /// valid. Calls that followers accepted before the guard is dropped no longer extend a lease.
+    /// Returns a guard under which Raft may process a vote request, or `None` while the lease is valid. Calls that
+    /// followers accepted before the guard is dropped no longer extend a lease.
     pub(crate) fn admit_election(&self) -> Option<Election<'_>> {
         let mut inner = self.lock();
         if inner.lease.as_ref().is_some_and(Lease::is_valid) {
@@ -135,7 +135,7 @@ impl Inner {
     }
 }
 
-/// Guard: Raft is deciding on a request for this member's vote.
+/// Held while Raft processes a vote request.
 #[derive(Debug)]
 pub(crate) struct Election<'a>(&'a Acks);
 

@@ -17,9 +17,9 @@ type Reply = oneshot::Sender<Result<Applied, MetadataError>>;
 
 /// The callers that wait for an entry.
 struct Waiting {
-    /// Whether each reply is to a command. A barrier has no command in the entry.
+    /// Each reply has a flag: true for a command, false for a barrier, which adds nothing to the entry.
     replies: Vec<(bool, Reply)>,
-    /// Their share of the queue's byte limit.
+    /// The callers' share of the queue's byte limit.
     _permits: Vec<OwnedSemaphorePermit>,
 }
 
@@ -28,7 +28,7 @@ pub(crate) async fn run(group: Group, mut queue: mpsc::Receiver<Proposal>) {
     let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT_MAX));
     let mut kept_back = None;
     loop {
-        // Commands that arrive while all places are taken share the next entry.
+        // Commands that arrive while this waits for a permit share the next entry.
         let Ok(place) = Arc::clone(&in_flight).acquire_owned().await else { return };
         let Some(first) = (match kept_back.take() {
             Some(proposal) => Some(proposal),
@@ -42,7 +42,7 @@ pub(crate) async fn run(group: Group, mut queue: mpsc::Receiver<Proposal>) {
     }
 }
 
-/// Combines what waits into one entry. Also returns the first proposal that did not fit.
+/// Combines the queued proposals into one entry. Also returns the first proposal that did not fit.
 fn gather(first: Proposal, queue: &mut mpsc::Receiver<Proposal>) -> (Batch, Waiting, Option<Proposal>) {
     let mut batch = Batch::default();
     let mut waiting = Waiting { replies: Vec::new(), _permits: Vec::new() };
@@ -95,7 +95,7 @@ async fn submit(group: &Group, batch: Batch, waiting: Waiting, place: OwnedSemap
     });
 }
 
-/// Returns the error for an entry that Raft never got, since it had stopped before.
+/// Returns the error for an entry that was not submitted because Raft had already stopped.
 fn not_tried(cause: MetadataError) -> MetadataError {
     match cause {
         MetadataError::WriteFailed { path, cause } => MetadataError::Poisoned { path, cause },
@@ -103,9 +103,10 @@ fn not_tried(cause: MetadataError) -> MetadataError {
     }
 }
 
-/// Returns the error for an entry whose outcome is unknown, since this member has lost the lead. openraft also reports
-/// that when it removes the entry from this member's log in favour of another leader whose own entry is not stored
-/// there yet. If that leader dies, a member that still has the entry may be elected and commit it.
+/// Returns the error for an entry whose outcome is unknown because this member lost leadership.
+///
+/// The outcome is unknown even if openraft has truncated the entry from this member's log. The new leader's replacement
+/// may not be stored yet. If that leader dies, a member that still has the entry may be elected and commit it.
 fn undecided(error: ClientWriteError<MemberId, MemberAddresses>) -> MetadataError {
     match error {
         ClientWriteError::ForwardToLeader(_) => {

@@ -13,10 +13,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::error::MetadataError;
 use crate::store::{Store, Write, WriteError};
 
-/// Maximum number of waiting writes. Raft waits for each one, except for those of snapshots.
+/// Maximum number of queued writes. Raft waits for each write, except for snapshot writes.
 const WRITES_MAX: usize = 16;
 
-/// The reason why the metadata had to stop, once there is one. Clones share it.
+/// The fatal error of the metadata store, if one has occurred. Clones share it.
 #[derive(Debug, Clone)]
 pub(crate) struct Fault {
     cause: Arc<watch::Sender<Option<MetadataError>>>,
@@ -91,14 +91,14 @@ impl Disk {
         answer.await.map_err(|_| self.gone())?
     }
 
-    /// Returns the error for a panic of the thread: redb panics where a file contradicts itself.
+    /// Returns the error for a panic of the thread: redb panics on a corrupt file.
     fn gone(&self) -> MetadataError {
         let cause = MetadataError::corrupt(self.store.path(), "it contradicts itself");
         self.fault.report(&cause);
         cause
     }
 
-    /// Reports a failure, which stops the metadata, and returns it.
+    /// Reports a fatal error, which stops the metadata store. Returns the same error.
     pub(crate) fn fail(&self, cause: MetadataError) -> MetadataError {
         self.fault.report(&cause);
         cause

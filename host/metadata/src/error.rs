@@ -1,4 +1,4 @@
-//! Errors of the metadata.
+//! Errors of the metadata store.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -73,7 +73,7 @@ pub enum MetadataError {
         path: PathBuf,
         /// The member that owns the file.
         found: MemberId,
-        /// The member that opened it.
+        /// The member that tried to open the file.
         expected: MemberId,
     },
     #[error("the metadata cannot be started: {0}")]
@@ -90,7 +90,7 @@ pub enum MetadataError {
     /// The requested change of the group's members is not possible.
     #[error("the members cannot be changed: {0}")]
     Membership(String),
-    /// Writing the command failed. Whether it is stored shows when the file is opened again.
+    /// Writing the command failed. Only reopening the file shows whether the command was stored.
     #[error(
         "cannot write the metadata file {}: {cause}; the change may or may not be stored. Check the disk, then start \
          the JobManager again", path.display()

@@ -59,7 +59,7 @@ impl Group {
         })
     }
 
-    /// Fails unless this member leads, as far as it knows. Nothing is passed to Raft or stored then.
+    /// Fails if this member does not consider itself the leader. The proposal then never reaches Raft or the disk.
     pub(crate) fn may_propose(&self) -> Result<(), MetadataError> {
         if let Some(cause) = self.fault.cause() {
             return Err(cause);
@@ -92,7 +92,7 @@ impl Group {
         self.run(async move { raft.change_membership(changes, false).await.map(drop) }).await
     }
 
-    /// Runs a change on the metadata's own threads, with a time limit.
+    /// Runs a change on the metadata store's own threads, with a time limit.
     async fn run(
         &self,
         change: impl Future<Output = Result<(), RaftError<MemberId, ClientWriteError<MemberId, MemberAddresses>>>>

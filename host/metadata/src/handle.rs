@@ -1,4 +1,4 @@
-//! The interface of the metadata to the rest of the JobManager.
+//! The interface of the metadata store to the rest of the JobManager.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -23,14 +23,14 @@ pub(crate) struct Proposal {
     pub(crate) command: Option<Proposed>,
     pub(crate) bytes: usize,
     pub(crate) reply: oneshot::Sender<Result<Applied, MetadataError>>,
-    /// Its share of the queue's byte limit.
+    /// The proposal's share of the queue's byte limit.
     pub(crate) permit: OwnedSemaphorePermit,
 }
 
 /// Reads and changes the metadata. Clones share it.
 ///
 /// A handle may belong to an epoch ([`MetadataHandle::in_epoch`]). Its proposals are refused as soon as a later epoch
-/// has begun, wherever its leader is: [`MetadataError::is_fenced`].
+/// has begun, on any member. See [`MetadataError::is_fenced`].
 #[derive(Debug, Clone)]
 pub struct MetadataHandle {
     epoch: Option<LeaderEpoch>,
@@ -83,8 +83,9 @@ impl MetadataHandle {
         self.ask(Some(proposed), bytes).await
     }
 
-    /// Waits until every earlier proposal of this process is settled, and returns a state that shows the outcome and is
-    /// at least as new as any answer given anywhere. What this state lacks was not stored and never will be.
+    /// Waits until every earlier proposal of this process is settled, and returns the resulting state. The state
+    /// includes every command that any member has acknowledged. An earlier proposal that is missing from it was not
+    /// stored and never will be.
     ///
     /// # Errors
     /// As [`MetadataHandle::propose`], except for those about a single command. A handle of an earlier epoch is refused
@@ -133,18 +134,20 @@ impl MetadataHandle {
         }
     }
 
-    /// Returns the newest state that this member has. It includes every answer given by this process and, while this
-    /// member leads with a valid lease and has begun an epoch, every answer given anywhere. The state of a follower may
-    /// be old.
+    /// Returns this member's newest state, which includes every command that this process has acknowledged. On a leader
+    /// that has a valid lease and has begun an epoch, it also includes those that other members acknowledged. A
+    /// follower's state may be stale.
     pub fn state(&self) -> Arc<MetadataState> {
         Arc::clone(&self.state.borrow())
     }
 
-    /// A state that is not older than anything that was answered anywhere when this was called. It costs a round to the
-    /// followers and no write. What was proposed and not answered may still come: see [`MetadataHandle::barrier`].
+    /// Performs a linearizable read: the state includes every command that any member acknowledged before this call.
+    /// The read costs a round trip to the followers, but no write. Unanswered proposals may still take effect later;
+    /// see [`MetadataHandle::barrier`].
     ///
-    /// The first one of a process costs a write. openraft lets a leader that was restarted within its term lead on, and takes
-    /// an entry of its former life for the one that shows what is decided: what was acknowledged since then may be missing.
+    /// The first read costs a write if this process has not committed anything yet. openraft lets a leader that
+    /// restarts within its term keep leading, and takes the read index from an entry written before the restart.
+    /// Without the write, the read could miss commands that were acknowledged after that entry.
     ///
     /// # Errors
     /// [`MetadataError::NotLeader`], [`MetadataError::OutcomeUnknown`], [`MetadataError::Closed`].
@@ -156,29 +159,30 @@ impl MetadataHandle {
         Ok(self.state())
     }
 
-    /// Follows the state from here on.
+    /// Subscribes to future changes of the state.
     pub fn watch(&self) -> StateWatch {
         let mut state = self.state.clone();
         state.mark_unchanged();
         StateWatch { state }
     }
 
-    /// Follows who leads.
+    /// Subscribes to changes of leadership.
     pub fn leadership(&self) -> LeadershipWatch {
         LeadershipWatch { leadership: self.leadership.clone() }
     }
 
-    /// How the group fares, as this member sees it.
+    /// Returns the status of the group, as this member sees it.
     pub fn status(&self) -> GroupStatus {
         self.group.status()
     }
 
-    /// Adds a member: it receives all that there is first, and votes then. Doing it again finishes what was cut off. The
-    /// new member was started with [`crate::Formation::Join`], on a new file, under an id that the group never had.
+    /// Adds a member, which first catches up and then becomes a voter. Repeating the call completes an interrupted
+    /// addition. The new member must have been started with [`crate::Formation::Join`], on a new file, under an id that
+    /// the group never had.
     ///
     /// # Errors
     /// - [`MetadataError::NotLeader`]: ask the leader.
-    /// - [`MetadataError::Membership`]: why it cannot be done.
+    /// - [`MetadataError::Membership`]: the change is not possible.
     /// - [`MetadataError::OutcomeUnknown`]: the new member, or a quorum, is not reached in time.
     pub async fn add_member(&self, id: MemberId, addresses: MemberAddresses) -> Result<(), MetadataError> {
         self.group.add(id, addresses).await
@@ -192,7 +196,7 @@ impl MetadataHandle {
         self.group.remove(id).await
     }
 
-    /// A member is reached elsewhere from now on.
+    /// Changes the addresses of a member.
     ///
     /// # Errors
     /// As [`MetadataHandle::add_member`].
@@ -201,8 +205,8 @@ impl MetadataHandle {
     }
 }
 
-/// The size of a command as it is written, in bytes. One that could not be read back is refused here: in the log it would
-/// keep every member from starting.
+/// Returns the encoded size of a command, in bytes. Refuses a command that cannot be decoded again: in the log, it
+/// would prevent every member from starting.
 fn size_if_readable(proposed: &Proposed) -> Result<usize, MetadataError> {
     let broken = |how: String| MetadataError::Internal(format!("a command is not stored, since {how}"));
     let unwritable = |cause: postcard::Error| broken(format!("it cannot be written: {cause}"));
@@ -218,15 +222,15 @@ fn size_if_readable(proposed: &Proposed) -> Result<usize, MetadataError> {
     }
 }
 
-/// Follows the state.
+/// A subscription to changes of the state.
 #[derive(Debug)]
 pub struct StateWatch {
     state: watch::Receiver<Arc<MetadataState>>,
 }
 
 impl StateWatch {
-    /// Waits for a state that is newer than the last one that was seen here; `None`: the service has ended. States in
-    /// between are skipped.
+    /// Waits for a state that this watch has not seen, and skips intermediate states. Returns `None` if the service has
+    /// ended.
     pub async fn changed(&mut self) -> Option<Arc<MetadataState>> {
         self.state.changed().await.ok()?;
         Some(Arc::clone(&self.state.borrow_and_update()))

@@ -12,10 +12,10 @@ use crate::error::MetadataError;
 use crate::leadership::{Leadership, Tenure};
 use crate::types::{MemberAddresses, MemberId, Raft, Vote};
 
-/// Interval of its checks when no event causes one earlier: a small part of any lease.
+/// Longest interval between two leadership checks. Much shorter than any lease.
 const LOOK_INTERVAL: Duration = Duration::from_millis(15);
 
-/// A snapshot of what Raft knows.
+/// A snapshot of Raft's state.
 struct View {
     vote: Vote,
     leads: bool,
@@ -31,18 +31,18 @@ pub(crate) struct Follower {
     pub(crate) raft: Raft,
     pub(crate) acks: Arc<Acks>,
     pub(crate) fault: Fault,
-    /// A leader that is silent for longer no longer counts as one.
+    /// A leader that is silent for longer than this is considered gone.
     pub(crate) leader_timeout: Duration,
 }
 
 impl Follower {
-    /// Runs until Raft stops. Closing the metadata ends this task first.
+    /// Runs until Raft stops. Closing the metadata store ends this task first.
     pub(crate) async fn follow(self, published: watch::Sender<Leadership>) {
         loop {
             let as_of = Instant::now();
             let view = tokio::select! {
                 view = view(self.member, &self.raft) => view,
-                // Raft waits for its disk. Its last report holds until the lease is over.
+                // Raft is blocked on its disk. Its last report is valid only until the lease expires.
                 () = lease_end(&published) => {
                     publish(&published, Leadership::NoLeader);
                     continue;
@@ -82,7 +82,7 @@ impl Follower {
     }
 }
 
-/// Returns what Raft knows; `None` if it has stopped.
+/// Returns Raft's state; `None` if Raft has stopped.
 async fn view(member: MemberId, raft: &Raft) -> Option<View> {
     let view = raft.with_raft_state(move |state| {
         let vote = *state.vote_ref();
@@ -110,7 +110,7 @@ fn publish(published: &watch::Sender<Leadership>, next: Leadership) {
     });
 }
 
-/// Waits until the published lease is over; forever if there is none.
+/// Waits until the published lease expires. Never returns if there is no lease.
 async fn lease_end(published: &watch::Sender<Leadership>) {
     loop {
         let lease = match &*published.borrow() {

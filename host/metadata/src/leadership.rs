@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use crate::disk::Fault;
 use crate::types::{MemberAddresses, MemberId};
 
-/// A period during which a single member leads. The later of two is the greater one.
+/// A period during which a single member leads. Later tenures compare greater.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tenure {
     /// Raft's term. Several members may be elected in one term, one after the other.
@@ -22,8 +22,8 @@ pub struct Tenure {
 pub enum Leadership {
     /// This member leads, and a quorum has answered within the lease.
     ///
-    /// Another variant replaces this one before a successor can act. If it returns with the same tenure, no other
-    /// member has led in between, and the epoch begun in it is still the newest.
+    /// Another variant replaces this one before a successor can act. If `Leader` returns with the same tenure, no other
+    /// member has led in between, and that tenure's epoch is still the newest.
     Leader {
         /// A new tenure needs a new epoch ([`crate::MetadataHandle::begin_epoch`]).
         tenure: Tenure,
@@ -74,8 +74,7 @@ impl Lease {
         Self { until: Arc::default(), fault }
     }
 
-    /// Returns until when the lease is valid. It is extended all the time. `None` if it is over or the metadata had to
-    /// stop.
+    /// Returns when the lease expires unless it is renewed; `None` if it has expired or the metadata store has failed.
     pub fn valid_until(&self) -> Option<Instant> {
         let until = *self.until.lock().unwrap_or_else(PoisonError::into_inner);
         until.filter(|until| Instant::now() < *until && self.fault.cause().is_none())
@@ -98,7 +97,7 @@ pub struct LeadershipWatch {
 }
 
 impl LeadershipWatch {
-    /// Returns who leads. A lease that is over is reported as [`Leadership::NoLeader`], never as an outdated leader.
+    /// Returns who leads. An expired lease is reported as [`Leadership::NoLeader`], never as an outdated leader.
     pub fn current(&mut self) -> Leadership {
         match &*self.leadership.borrow_and_update() {
             Leadership::Leader { lease, .. } if !lease.is_valid() => Leadership::NoLeader,

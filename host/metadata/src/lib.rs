@@ -6,10 +6,10 @@
 //!
 //! Invariants:
 //! - A command answered with success is on the disks of a quorum. Readers see committed commands only.
-//! - Every log entry can be read back: a command that cannot is refused before it is proposed.
+//! - Every log entry can be read back: a command that cannot be decoded is refused before it is proposed.
 //! - Opening the file restores everything that was acknowledged, or fails and says why. Damage is skipped on request
-//!   only, and never silently. Commits have two phases, so that a damaged newest commit is an error and not a step
-//!   back.
+//!   only, and never silently. Commits have two phases, so that a damaged newest commit is an error and not a silent
+//!   rollback.
 //! - After a failed write nothing more is written, committed or answered, since the state of the file is unknown.
 //!   [`MetadataService::fatal`] returns the cause, and the process ends with it.
 //! - [`MetadataHandle::leadership`] and the [`Lease`] end a leader's tenure before a successor can act.

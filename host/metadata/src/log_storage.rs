@@ -1,7 +1,7 @@
 //! Stores Raft's log and vote in the file.
 //!
 //! Invariants:
-//! - Whatever Raft gets confirmed is on disk.
+//! - A write is on disk before it is confirmed to Raft.
 //! - An entry is purged only when a snapshot on disk includes it. Raft asks for the purge as soon as it has *begun* to
 //!   install a snapshot; a crash in between would lose both.
 
@@ -34,7 +34,7 @@ pub(crate) struct LogStorage {
     reader: LogReader,
     vote: Option<Vote>,
     committed: Option<LogId>,
-    /// The part of `committed` that is on disk. It is written along with entries.
+    /// The value of `committed` on disk. It is written together with entries.
     committed_on_disk: Option<LogId>,
     purged: Option<LogId>,
     last: Option<LogId>,
@@ -130,7 +130,7 @@ impl RaftLogStorage<RaftTypes> for LogStorage {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<()> {
-        // Not worth a write of its own: a member that lacks it learns again what is committed.
+        // Not worth a separate write: a member that loses the commit index learns it again.
         self.committed = committed;
         Ok(())
     }

@@ -21,7 +21,7 @@ use crate::types::{Answers, Entry, LogId, MemberId, RaftTypes, SnapshotMeta, Sto
 
 type Result<T> = std::result::Result<T, StorageError<MemberId>>;
 
-/// Pieces of a snapshot written by one transaction, which limits how long log entries wait.
+/// Number of snapshot pieces per transaction. Limits how long log entries wait for the disk.
 const PIECES_PER_WRITE: usize = 16;
 
 /// Writes snapshots, one at a time.
@@ -53,7 +53,7 @@ impl Snapshots {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// Writes a snapshot unless there is a newer one: another one may be installed while this one is built.
+    /// Writes a snapshot unless a newer one exists. Raft may install a newer snapshot while this one is being built.
     async fn write(&self, meta: &SnapshotMeta, bytes: &[u8]) -> std::result::Result<(), MetadataError> {
         let mut generation = self.generation.lock().await;
         if meta.last_log_id < *self.covered.borrow() {

@@ -7,7 +7,7 @@ use crate::types::{MemberAddresses, MemberId};
 /// The status of the group, as one member sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupStatus {
-    /// The member that reports it.
+    /// The member that reports this status.
     pub member: MemberId,
     /// `None` if no leader is known.
     pub leader: Option<MemberId>,

@@ -1,4 +1,4 @@
-//! Options and limits of the metadata.
+//! Options and limits of the metadata store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use crate::types::{MemberAddresses, MemberId};
 /// Largest encoded command, in bytes.
 pub(crate) const COMMAND_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Total size of commands that wait or are being written, in bytes.
+/// Maximum total size of commands that wait or are being written, in bytes.
 pub(crate) const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Maximum number of waiting commands.
@@ -20,26 +20,26 @@ pub(crate) const QUEUE_COMMANDS_MAX: usize = 1_024;
 /// Maximum number of commands in one log entry.
 pub(crate) const BATCH_COMMANDS_MAX: usize = 256;
 
-/// Total size of the commands in one log entry, in bytes. A single command may be larger.
+/// Maximum total size of the commands in one log entry, in bytes. A single command may be larger.
 pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Maximum number of log entries in progress: one is written here while another travels to the followers.
 pub(crate) const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 
-/// Size of the log since the last snapshot that triggers the next one, in bytes, unless the snapshot itself is larger.
+/// Log growth that triggers the next snapshot, in bytes. If the last snapshot is larger, its size is the threshold.
 pub(crate) const LOG_BYTES_MIN: u64 = 8 * 1024 * 1024;
 
-/// Of the entries between two snapshots, this fraction stays in the log after the second one, so that a follower that
-/// lags a little needs no snapshot.
+/// After a snapshot, the log keeps `snapshot_entries / LOG_KEPT_DIVISOR` entries, so that a slightly lagging follower
+/// needs no snapshot.
 pub(crate) const LOG_KEPT_DIVISOR: u64 = 16;
 
 /// Largest snapshot, in bytes. It is held in memory while it is written or received.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 2 * 1024 * 1024 * 1024;
 
-/// Part of a snapshot in one message to another member, in bytes.
+/// Size of the snapshot chunks sent to another member, in bytes.
 pub(crate) const SNAPSHOT_CHUNK_BYTES: u64 = 1024 * 1024;
 
-/// Total size of the log entries in one message to another member, in bytes. A single entry may be larger.
+/// Maximum total size of the log entries in one message to another member, in bytes. A single entry may be larger.
 pub(crate) const APPEND_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Maximum number of log entries in one message to another member.
@@ -51,7 +51,7 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = COMMAND_BYTES_MAX + 1024 * 1024;
 /// Maximum number of members, including learners.
 pub const MEMBERS_MAX: usize = 16;
 
-/// Options of the metadata.
+/// Options of the metadata store.
 #[derive(Debug, Clone)]
 pub struct MetadataOptions {
     /// The file, created if it is missing. Its folder has to exist.
@@ -60,7 +60,7 @@ pub struct MetadataOptions {
     pub cache_bytes: usize,
     /// Number of log entries after which a snapshot replaces them.
     pub snapshot_entries: u64,
-    /// The member that this process is. A file belongs to one member forever.
+    /// The member id of this process. A file belongs to one member forever.
     pub member: MemberId,
     /// How the group is formed if the file is new; ignored later.
     pub formation: Formation,
@@ -74,7 +74,7 @@ pub struct MetadataOptions {
 }
 
 impl MetadataOptions {
-    /// A group of one in this file. It can be extended once its member has an address
+    /// Returns the options of a single-member group. The group can grow after its member has an address
     /// ([`crate::MetadataHandle::readdress_member`]).
     pub fn new(path: impl Into<PathBuf>) -> Self {
         let member = 1;
@@ -107,9 +107,11 @@ pub enum Formation {
 pub struct Timing {
     /// Longest interval between a leader's messages. openraft checks its clock every one and a half intervals.
     pub heartbeat_interval: Duration,
-    /// Minimum time from [`Timing::election_timeout_max`] of silence until a member stands for election.
+    /// Minimum time that a member waits before it stands for election. The wait begins after the leader has been silent
+    /// for [`Timing::election_timeout_max`].
     pub election_timeout_min: Duration,
-    /// Maximum time until then. Also how long followers vote for nobody else after a leader's last message.
+    /// Maximum wait before a member stands for election. Also how long followers refuse other candidates after the
+    /// leader's last message.
     pub election_timeout_max: Duration,
 }
 
@@ -124,8 +126,8 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// Returns how long a leader may act after a quorum last followed it: a fifth less than its followers wait, for
-    /// clocks that run at different speeds.
+    /// Returns how long a leader may act after a quorum last accepted its call. This is a fifth shorter than the
+    /// followers' wait, to allow for clock drift.
     pub fn lease(&self) -> Duration {
         self.election_timeout_max.mul_f64(0.8)
     }

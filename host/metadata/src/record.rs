@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The version that is written. The earliest versions had a log without members, jobs without requirements, and graphs
-/// that do not say which watermarks depend on time.
+/// The version that is written. Early versions did not store members, job requirements, or which watermarks depend on
+/// time.
 pub(crate) const VERSION: u8 = 9;
 
 /// The oldest version that can be read. Its entries are still valid as they are, while its state lacks the last fields

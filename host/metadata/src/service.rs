@@ -31,10 +31,10 @@ use crate::peers::{GrpcTransport, PeerEndpoint, PeerServer, Peers, Transport, se
 use crate::store::{Loaded, Store};
 use crate::types::Raft;
 
-/// Threads of Raft. With two, one can wait while the other answers.
+/// Number of Raft threads. With two, one can block while the other responds.
 const THREADS: usize = 2;
 
-/// Time limit for the start of a group of one.
+/// Time limit for starting a single-member group.
 const ALONE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time limit for background work to end.
@@ -46,7 +46,7 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the length of the log is checked.
 const LOG_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The running metadata store of one member. Dropping it closes it.
+/// The running metadata store of one member. Closes on drop.
 pub struct MetadataService {
     started: Started,
     endpoint: PeerEndpoint,
@@ -74,14 +74,14 @@ impl MetadataService {
         Self::start(options, Arc::new(GrpcTransport::new(options.tls.clone())), || Store::open(options))
     }
 
-    /// Opens the store by `open`, then joins the group.
+    /// Opens the store by calling `open`, then joins the group.
     pub(crate) fn start(
         options: &MetadataOptions,
         transport: Arc<dyn Transport>,
         open: impl FnOnce() -> Result<(Store, Loaded), MetadataError>,
     ) -> Result<(Self, MetadataHandle), MetadataError> {
         let config = check(options)?;
-        // redb panics where a file contradicts itself. The caller gets an error about a damaged file.
+        // redb panics on a corrupt file. Turn the panic into an error.
         let opened = std::panic::catch_unwind(AssertUnwindSafe(open));
         let contradiction = || MetadataError::corrupt(&options.path, "it contradicts itself");
         let (store, loaded) = opened.unwrap_or_else(|_| Err(contradiction()))?;
@@ -117,8 +117,8 @@ impl MetadataService {
         self.endpoint.clone()
     }
 
-    /// Serves the other members at an address of its own, from the metadata's own threads, until the service is closed.
-    /// Returns the address; port 0 selects a free one.
+    /// Serves the other members at an address of its own, from the metadata store's own threads, until the service is
+    /// closed. Returns the address; port 0 selects a free one.
     ///
     /// # Errors
     /// The address cannot be listened on.
@@ -127,8 +127,8 @@ impl MetadataService {
         serve(self.endpoint(), address, runtime.handle())
     }
 
-    /// Waits until the metadata has to stop, for example after a failed write or read, and returns the cause. No
-    /// commands are accepted or answered any more, and the process ought to end with this cause.
+    /// Waits for a fatal error, such as a failed write or read, and returns it. The store then accepts and answers no
+    /// more commands, and the process should exit with this error.
     pub fn fatal(&self) -> impl Future<Output = MetadataError> + Send + 'static {
         let fault = self.fault.clone();
         async move { fault.wait().await }
@@ -155,7 +155,7 @@ impl Drop for MetadataService {
     }
 }
 
-/// Ends Raft, then its threads, then the thread that writes.
+/// Stops Raft, then its threads, then the writer thread.
 fn end(raft: Option<Raft>, runtime: Runtime, writer: JoinHandle<()>) {
     // A runtime must not be ended from within another one, so a new thread does it.
     let ending = std::thread::spawn(move || {
@@ -211,7 +211,7 @@ fn check(options: &MetadataOptions) -> Result<Arc<Config>, MetadataError> {
         install_snapshot_timeout: millis(INSTALL_TIMEOUT),
         max_payload_entries: APPEND_ENTRIES_MAX,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(options.snapshot_entries.max(1)),
-        // A follower that lags further gets a snapshot, which has to be newer than that.
+        // A follower that lags by more entries gets a snapshot. Snapshots must be more frequent than this.
         replication_lag_threshold: options.snapshot_entries.saturating_mul(2).max(2),
         snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES,
         max_in_snapshot_log_to_keep: options.snapshot_entries / LOG_KEPT_DIVISOR,
@@ -220,7 +220,6 @@ fn check(options: &MetadataOptions) -> Result<Arc<Config>, MetadataError> {
     config.validate().map(Arc::new).map_err(|error| MetadataError::Options(error.to_string()))
 }
 
-/// A member that has started.
 struct Started {
     raft: Raft,
     acks: Arc<Acks>,
@@ -228,7 +227,7 @@ struct Started {
     lead: AbortHandle,
 }
 
-/// What the start needs.
+/// The inputs for starting a member.
 struct Starting {
     options: MetadataOptions,
     config: Arc<Config>,
@@ -320,7 +319,7 @@ async fn wait_to_lead(
     }
 }
 
-/// Requests a snapshot when the log has become large with few entries.
+/// Requests a snapshot when the log grows large in bytes, even if it has few entries.
 async fn bound_log(raft: Raft, snapshots: Arc<Snapshots>, appended: Arc<AtomicU64>) {
     let mut seen = *snapshots.covered().borrow();
     loop {

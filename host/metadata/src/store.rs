@@ -88,14 +88,14 @@ impl Store {
         }
         let file = File::options().read(true).write(true).open(path).map_err(|cause| failed(cause.into()))?;
         if file.metadata().map_err(|cause| failed(cause.into()))?.len() == 0 {
-            // redb would create a new store in it.
+            // redb would silently create a new store in an empty file.
             return Err(MetadataError::corrupt(path, "it is empty"));
         }
         let backend = FileBackend::new(file).map_err(|cause| failed(cause.into()))?;
         Self::open_on(backend, options)
     }
 
-    /// Opens the store in `backend`, which stands for the file.
+    /// Opens the store in `backend`, which takes the place of the file.
     pub(crate) fn open_on(
         backend: impl StorageBackend,
         options: &MetadataOptions,

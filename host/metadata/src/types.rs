@@ -26,7 +26,7 @@ pub(crate) type StoredMembership = openraft::StoredMembership<MemberId, MemberAd
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<MemberId, MemberAddresses>;
 pub(crate) type Metrics = openraft::RaftMetrics<MemberId, MemberAddresses>;
 
-/// Id of a member. It is never reused for another one.
+/// Id of a member. Ids are never reused.
 pub type MemberId = u64;
 
 /// The addresses of a member.

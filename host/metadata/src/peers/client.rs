@@ -1,8 +1,8 @@
 //! Raft's calls to another member.
 //!
 //! openraft drops a call after one heartbeat interval. A large call, or one that meets a slow disk, takes longer: it
-//! would be sent again and again without ever being answered in time. So a call with entries continues in a task of its
-//! own, and its repetition takes the response from there.
+//! would be sent again and again without ever being answered in time. So a call with entries continues in a background
+//! task, and openraft's retry picks up that task's response.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -46,7 +46,7 @@ impl RaftNetworkFactory<RaftTypes> for Peers {
     }
 }
 
-/// Identifies a call with entries.
+/// Identifies an append call that carries entries.
 type CallKey = (Vote, Option<LogId>, Option<LogId>);
 
 /// The client of one member.
@@ -54,7 +54,7 @@ pub(crate) struct Peer {
     peers: Peers,
     target: MemberId,
     addresses: MemberAddresses,
-    /// The call with entries in progress.
+    /// The append call that is running in the background.
     under_way: Option<(CallKey, JoinHandle<Result<Answer, CallError>>)>,
 }
 
@@ -95,7 +95,7 @@ impl Peer {
         RPCError::Unreachable(Unreachable::new(&self.failed(reason)))
     }
 
-    /// Returns the response to a call with entries, from the one in progress if that is the same.
+    /// Sends an append call in the background and awaits the response. Reuses a running call with the same key.
     async fn append_in_background(&mut self, key: CallKey, request: &Request) -> Result<Answer, CallError> {
         if self.under_way.as_ref().is_none_or(|(under_way, _)| *under_way != key) {
             let bytes = encode_request(self.target, request).map_err(|reason| self.failed(reason))?;
@@ -135,7 +135,7 @@ async fn call(
     decode(&answer).map_err(failed)
 }
 
-/// A member that accepts a leader's call votes for nobody else for a while, whether or not it stores the entries.
+/// Records an accepted call. The member then votes for nobody else for a while, even if it did not store the entries.
 fn note(acks: &Acks, target: MemberId, vote: Vote, sent_at: Instant, answer: Option<&Answer>) {
     if let Some(Answer::Append(Ok(answer))) = answer
         && !matches!(answer, AppendEntriesResponse::HigherVote(_))

@@ -17,7 +17,7 @@ pub(super) const PEER_VERSION: u32 = 2;
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Head {
     pub(super) version: u32,
-    /// The member that the request is meant for: its address may belong to another member by now.
+    /// The intended recipient. Its address may belong to another member by now.
     pub(super) target: MemberId,
 }
 

@@ -52,8 +52,8 @@ impl PeerServer {
         }
     }
 
-    /// While its lease is valid, a leader votes for nobody else, just as its followers do. Otherwise it could help a
-    /// successor to a quorum while it still acts itself.
+    /// While its lease is valid, a leader votes for nobody else, just as its followers do. Otherwise it could help
+    /// elect a successor while it still acts as the leader.
     async fn vote(&self, request: VoteRequest<MemberId>) -> Result<Answer, String> {
         let Some(_election) = self.acks.admit_election() else {
             let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|cause| cause.to_string())?;

@@ -39,7 +39,7 @@ pub(super) fn create_file(options: &MetadataOptions) -> Result<(Store, Loaded), 
     Store::load(db, options, syncs)
 }
 
-/// Creates an empty store for the member in `options`. `backend` stands for the file.
+/// Creates an empty store for the member in `options`. `backend` takes the place of the file.
 pub(crate) fn create_on(backend: impl StorageBackend, options: &MetadataOptions) -> Result<Database, redb::Error> {
     let db = builder(options).create_with_backend(backend)?;
     let txn = begin(&db)?;

@@ -50,7 +50,7 @@ impl Store {
         Ok((store, loaded))
     }
 
-    /// Overwrites unreadable entries by empty ones.
+    /// Overwrites unreadable entries with empty ones.
     fn skip(&self, blanks: &[Entry]) -> Result<(), MetadataError> {
         if blanks.is_empty() {
             return Ok(());
@@ -66,7 +66,7 @@ impl Store {
 }
 
 /// Reads all of the log, which has to be in order and without gaps. Every entry has to be readable, except for those
-/// that the options skip. Returns the empty entries that replace these.
+/// that the options skip. Returns the empty entries that replace the skipped ones.
 fn check_log(
     txn: &ReadTransaction,
     options: &MetadataOptions,
@@ -117,8 +117,8 @@ fn check_log(
     }
 }
 
-/// Returns the id of an unreadable entry. The id precedes the contents and may be intact; otherwise the entry counts as
-/// one of the previous entry's leader.
+/// Returns the id of an unreadable entry. The id precedes the contents and may be intact. Otherwise the leader id is
+/// taken from the previous entry.
 fn id_of_unreadable(index: u64, sealed: &[u8], before: Option<LogId>) -> LogId {
     let stated = record::open(index, sealed).ok().and_then(|payload| postcard::take_from_bytes::<LogId>(payload).ok());
     let stated = stated.map(|(id, _)| id).filter(|id| id.index == index);

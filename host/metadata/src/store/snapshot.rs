@@ -1,5 +1,5 @@
-//! Snapshots of the whole state, stored in pieces: redb can place these without large gaps, and the log can be written
-//! between them.
+//! Snapshots of the whole state, stored in pieces. Pieces reduce fragmentation in redb, and let log writes proceed
+//! while a snapshot is written.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::types::SnapshotMeta;
 
 pub(crate) const PIECE_BYTES: usize = 256 * 1024;
 
-/// The header of a snapshot. It is written last, so pieces without one belong to an unfinished snapshot.
+/// The header of a snapshot. It is written last, so pieces without a header belong to an unfinished snapshot.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Header {
     /// Raft's data about the snapshot: the newest entry in it, and the members.

@@ -14,7 +14,7 @@ use crate::types::{LogId, SnapshotMeta, Vote};
 #[derive(Debug)]
 pub(crate) enum Write {
     Vote(Vote),
-    /// Appends sealed entries by index and, as it costs nothing more, records the last entry known to be committed.
+    /// Appends sealed entries by index. Also records the last known committed entry, which costs nothing extra.
     Append {
         entries: Vec<(u64, Vec<u8>)>,
         committed: Option<LogId>,
@@ -44,7 +44,7 @@ pub(crate) enum Write {
 }
 
 impl Write {
-    /// Returns `bytes` as whole pieces, numbered from `first`.
+    /// Returns a write that stores `bytes` in whole pieces, numbered from `first`.
     pub(crate) fn pieces(generation: u64, first: u64, bytes: &[u8]) -> Self {
         let sealed = (first..).zip(bytes.chunks(super::PIECE_BYTES)).map(|(place, piece)| record::seal(place, piece));
         Self::Pieces { generation, first, pieces: sealed.collect() }

@@ -66,7 +66,7 @@ impl Transport for Wire {
         let (server, delay) = self.net.route(self.from, target).ok_or_else(lost)?;
         tokio::time::sleep(delay).await;
         let answer = server.answer(&request).await;
-        // The response needs the way back.
+        // The response is lost if the reverse route is down.
         self.net.route(target, self.from).map(|_| answer).ok_or_else(lost)
     }
 }

@@ -43,8 +43,7 @@ async fn run(disk: &Disk, history: &[Command]) -> usize {
     acknowledged
 }
 
-/// Checks that the store opens on `image`, has everything that was acknowledged and at most one command more, and
-/// works.
+/// Checks that the store opens on `image` and works. It must have every acknowledged command, and at most one more.
 async fn check(image: Vec<u8>, history: &[Command], acknowledged: usize, what: &str) {
     let disk = Disk::with_image(image, Fault::Never);
     let (service, handle) = start_on(&disk).unwrap_or_else(|error| panic!("{what}: {error}"));

@@ -16,7 +16,7 @@ const SNAPSHOT: TableDefinition<'_, (u64, u64), &[u8]> = TableDefinition::new("s
 /// entry 1 is empty.
 pub(super) fn write(path: &Path, count: usize) -> MetadataOptions {
     let options = options(path);
-    // On a busy machine the member may lose its lead and regain it, which adds an entry. Then the file is written
+    // On a busy machine the member may lose leadership and regain it, which adds an entry. Then the file is written
     // again.
     while !is_written(&options, count) {
         std::fs::remove_file(path).unwrap();

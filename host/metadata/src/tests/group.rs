@@ -68,7 +68,7 @@ async fn an_isolated_leaders_lease_ends_before_a_successor_leads() {
         assert!(matches!(old_handle.leadership().current(), Leadership::NoLeader));
         let new_epoch = new_handle.begin_epoch().await.unwrap();
         assert!(new_epoch > old_epoch && new_lease.is_valid());
-        // Without a quorum it might miss newer commands, so it refuses reads.
+        // Without a quorum the old leader might miss newer commands, so it refuses reads.
         assert!(old_handle.read().await.is_err());
         cluster.net.heal();
         let refused = undecided.await.unwrap().unwrap_err();

@@ -81,7 +81,7 @@ async fn a_crash_while_a_snapshot_is_installed_leaves_the_log_or_the_snapshot() 
     for step in 0..whole.steps() {
         let disk = TestDisk::with_image(image.clone(), DiskFault::PowerLoss { step });
         // The disk closes its file after it has answered, and concurrent writes share a transaction. So a late step may
-        // happen after the answer, or not at all. Whatever was answered has to be there.
+        // happen after the answer, or not at all. Every acknowledged write must be on disk.
         let installed = install(&disk).await;
         for seed in 0..3 {
             let after = TestDisk::with_image(disk.image_after_power_loss(seed), DiskFault::Never);

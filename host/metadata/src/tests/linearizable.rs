@@ -23,7 +23,8 @@ const FAULTS: usize = 14;
 /// An operation of a client on the counter, which is the newest epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Operation {
-    /// Increments the counter; the response, if any. Without one it may have happened at any later time, or not at all.
+    /// Increments the counter, and holds the response. Without a response, the increment may happen at any later time,
+    /// or never.
     Count(Option<u64>),
     Read(u64),
 }
@@ -62,7 +63,7 @@ type Members = Arc<RwLock<Vec<(MemberId, MetadataHandle)>>>;
 
 #[derive(Default)]
 struct Record {
-    /// Actions by client. A call without a response ends its client and starts another one.
+    /// Actions by client id. After a call without a response, the client continues under a new id.
     actions: Mutex<Vec<(usize, Action<Operation>)>>,
     clients: AtomicUsize,
     answered: AtomicUsize,
@@ -209,7 +210,7 @@ async fn check(seed: u64) {
     }
 }
 
-/// Returns the history with an end for every call. One without a response may take effect until the very end.
+/// Returns the history with an end for every call. A call without a response may take effect until the very end.
 fn complete(actions: Vec<(usize, Action<Operation>)>) -> History<Operation> {
     let mut actions: Vec<_> = actions.into_iter().filter(|(client, _)| *client != usize::MAX).collect();
     let answered: BTreeSet<usize> =

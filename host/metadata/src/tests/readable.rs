@@ -231,7 +231,7 @@ proptest! {
     }
 }
 
-/// Proposes a command again if the member lost its lead for a moment on a busy machine.
+/// Proposes a command again if the member lost leadership for a moment on a busy machine.
 async fn propose(handle: &MetadataHandle, command: &Command) {
     while let Err(error) = handle.propose(command.clone()).await {
         assert!(matches!(error, MetadataError::NotLeader { .. }), "{command:?}: {error}");
@@ -286,7 +286,7 @@ fn a_log_with_a_bundle_without_a_name_opens() {
 fn an_entry_that_cannot_be_read_costs_itself_and_what_rests_on_it() {
     let folder = tempfile::tempdir().unwrap();
     let options = write(&folder.path().join("metadata.redb"), 7);
-    // In the bundle of the job that the last entry adds, the id stays intact, and the contents get an unknown kind.
+    // Corrupt the entry: keep its id, but give its payload an unknown kind.
     replace(&options.path, 7, |payload| {
         let entry: Entry = postcard::from_bytes(payload).unwrap();
         assert!(matches!(entry.payload, EntryPayload::Normal(_)));

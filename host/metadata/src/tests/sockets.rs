@@ -9,7 +9,7 @@ use millrace_metadata_core::{Command, JobSubmission, MetadataState};
 use super::{history, until};
 use crate::{Formation, Leadership, MemberAddresses, MetadataError, MetadataHandle, MetadataOptions, MetadataService};
 
-/// Returns a free address for each member. All are held until the last is found, so that they differ.
+/// Returns a free address for each member. Keeps all ports bound until the end, so that they are distinct.
 fn free_places() -> BTreeMap<u64, SocketAddr> {
     let held = [1, 2, 3].map(|member| (member, TcpListener::bind("127.0.0.1:0").unwrap()));
     held.iter().map(|(member, listener)| (*member, listener.local_addr().unwrap())).collect()
@@ -38,7 +38,7 @@ async fn three_members_agree_over_sockets() {
     for command in history() {
         decide(&members, command).await;
     }
-    // The commands together are larger than what can be sent within a heartbeat interval.
+    // Together, the commands are too large to send within one heartbeat interval.
     for job in large_jobs() {
         decide(&members, job).await;
     }

@@ -20,7 +20,7 @@ struct Builder {
     built: AtomicUsize,
 }
 
-/// Keeps the parts alive that a store needs.
+/// Keeps a store's dependencies alive.
 struct Guard {
     _folder: TempDir,
     _covered: watch::Sender<Option<LogId>>,
@@ -34,7 +34,7 @@ impl StoreBuilder<RaftTypes, LogStorage, Machine, Guard> for Builder {
         let (store, loaded) = Store::open(&options).unwrap();
         let (disk, _) = Disk::start(store, Fault::default()).unwrap();
         let snapshots = Arc::new(Snapshots::new(disk.clone(), &loaded));
-        // The suite purges entries without a snapshot, which the store would wait for.
+        // The suite purges entries without taking a snapshot. The store would otherwise wait for that snapshot.
         let everything = openraft::CommittedLeaderId::new(u64::MAX, u64::MAX);
         let (covered, in_snapshot) = watch::channel(Some(LogId::new(everything, u64::MAX)));
         let log = LogStorage::new(disk.clone(), &loaded, in_snapshot, Arc::default());
