@@ -1,7 +1,7 @@
 //! Messages about checkpoints between tasks and the JobMaster, and the parts of a checkpoint.
 //!
 //! Invariants:
-//! - A snapshot names files by their paths within the checkpoint folder of the job, or within the savepoint's own.
+//! - A snapshot names files by their paths within the checkpoint folder of the job, or within the savepoint's folder.
 //! - Files are durable before any message names them.
 //! - The segments of an operator's keyed state, in order, give its state at the barrier: each later entry replaces an
 //!   earlier one of the same address. A file may belong to many checkpoints.
@@ -85,8 +85,8 @@ pub struct OperatorSnapshot {
     pub operator_state: Option<StateBlob>,
     /// Positions of a source.
     pub reader: Option<ReaderSnapshot>,
-    /// Prepared transactions of a sink, opaque to all but the sink: committed when the checkpoint is complete, and
-    /// again when it is restored.
+    /// Prepared transactions of a sink, opaque to all but the sink. They are committed when the checkpoint is complete,
+    /// and again when it is restored.
     pub committables: Vec<Bytes>,
 }
 
@@ -116,14 +116,14 @@ impl Rerouting {
     }
 }
 
-/// Records on their way to one subtask of an operator that an unaligned barrier overtook.
+/// Records that an unaligned barrier overtook on their way to one subtask.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InFlight {
     /// The consuming operator's uid.
     pub target_uid: String,
     /// The consuming operator's port.
     pub target_port: u32,
-    /// Subtask that they were sent to.
+    /// The subtask that the records were sent to.
     pub target_subtask: u32,
     /// Where the records go if the number of subtasks has changed.
     pub rerouting: Rerouting,
@@ -151,15 +151,15 @@ pub struct SnapshotFigures {
     pub alignment_ms: u64,
     /// Time during which no record was processed, in milliseconds.
     pub sync_ms: u64,
-    /// Time from then until everything was durable, in milliseconds.
+    /// Time from the end of the synchronous phase until all data was durable, in milliseconds.
     pub async_ms: u64,
     /// Data written for this checkpoint, in bytes.
     pub checkpointed_bytes: u64,
     /// All data that the checkpoint refers to, in bytes.
     pub state_bytes: u64,
-    /// Records that arrived during alignment, in bytes.
+    /// Bytes of records that arrived during alignment.
     pub processed_bytes: u64,
-    /// Records that became part of the checkpoint, in bytes.
+    /// Bytes of in-flight records stored in the checkpoint.
     pub persisted_bytes: u64,
     /// Whether the barrier overtook records.
     pub unaligned: bool,
@@ -179,7 +179,7 @@ pub struct CheckpointAck {
 pub struct CheckpointDecline {
     pub attempt: AttemptId,
     pub checkpoint: CheckpointId,
-    /// Whether the reason is only that a newer checkpoint arrived before this one was complete: not an error.
+    /// Whether a newer checkpoint arrived before this one was complete. Such a decline is not an error.
     pub subsumed: bool,
     pub failure: Failure,
 }
@@ -212,7 +212,7 @@ pub struct TaskRestore {
     /// State by operator uid.
     pub operators: BTreeMap<String, OperatorRestore>,
     /// Records to process before any others. Records rerouted by key are processed only if their key is in the
-    /// subtask's key groups; others were chosen for this subtask.
+    /// subtask's key groups. All other records here are meant for this subtask.
     pub in_flight: Vec<InFlight>,
 }
 
@@ -221,6 +221,6 @@ pub struct TaskRestore {
 pub struct WatermarkLimit {
     /// Node that generates the watermarks.
     pub node: NodeId,
-    /// Highest watermark at which the source still reads on, in milliseconds since 1970.
+    /// The source pauses when its watermark exceeds this value, in milliseconds since 1970.
     pub watermark_max: i64,
 }

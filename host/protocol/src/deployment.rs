@@ -16,7 +16,7 @@ use crate::TaskRestore;
 pub struct ComponentRef {
     /// SHA-256 of the component's bytes, its key in the blob store.
     pub digest: Digest,
-    /// Whether the component's builder made the graph, and must return the graph of `graph_digest` again.
+    /// Whether this component's builder made the graph. If so, it must return a graph with `graph_digest` again.
     pub has_builder: bool,
     /// Resource limits of its instances.
     pub limits: SandboxLimits,
@@ -96,8 +96,8 @@ pub struct CheckpointSettings {
     /// Largest state that travels with the acknowledgement instead of in a file, in bytes: Flink's
     /// `execution.checkpointing.data-inline-threshold`.
     pub inline_bytes_max: u32,
-    /// Whether checkpoints are taken periodically: they then commit transactions, and a bounded task with transactions
-    /// ends with a final one. Otherwise there are only savepoints.
+    /// Whether checkpoints are taken periodically. If so, they commit transactions, and a bounded task with
+    /// transactions ends with a final checkpoint. Otherwise there are only savepoints.
     pub periodic: bool,
     /// Whether written and restored state is copied to the TaskManager's own disk: Flink's
     /// `execution.checkpointing.local-backup.enabled`.
@@ -127,7 +127,6 @@ pub struct TaskSettings {
     pub auto_watermark_interval_ms: u64,
     /// Seed of a test mode that flushes and discards instances after random calls.
     pub discard_instances_seed: Option<u64>,
-    /// Backend of keyed state.
     pub state_backend: StateBackendKind,
     /// Where checkpoints and savepoints are written.
     pub checkpoints: CheckpointSettings,

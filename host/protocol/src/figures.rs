@@ -66,11 +66,11 @@ numbers! {
 numbers! {
     /// Current values of a task.
     TaskGauge {
-        /// Batches that have arrived and were not read, and marks between them.
+        /// Number of received but unread batches, including the markers between them.
         InputQueue,
         /// Capacity of the input queue.
         InputQueueMax,
-        /// Batches waiting to be sent, and marks between them.
+        /// Number of batches that wait to be sent, including the markers between them.
         OutputQueue,
         /// Duration of the newest barrier alignment, in nanoseconds.
         AlignmentNs,
@@ -91,8 +91,8 @@ numbers! {
         RecordsOut,
         /// Bytes emitted.
         BytesOut,
-        /// Processor time of the calls made for the operator, in nanoseconds: fused operators run in the calls of the
-        /// first.
+        /// Processor time of the calls made for the operator, in nanoseconds. The time of fused operators counts
+        /// towards the first of them.
         CpuNs,
         /// Calls made for the operator.
         Calls,
@@ -145,7 +145,6 @@ pub struct OperatorDetail {
     pub output_watermark: EventTime,
     /// Size of the instance's linear memories, in bytes, reported with the first operator of the instance; 0: none.
     pub memory_bytes: u64,
-    /// Accumulators that the operator keeps itself.
     pub accumulators: Accumulators,
 }
 
@@ -232,7 +231,7 @@ pub enum Question {
     Flame(FlameRequest),
     /// Requests the next records that some tasks send.
     Peek(PeekRequest),
-    /// Asks whether it sees the file at this path, which the JobManager has just written.
+    /// Asks whether the TaskManager sees the file at this path, which the JobManager has just written.
     Sees(String),
 }
 

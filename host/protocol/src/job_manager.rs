@@ -75,7 +75,7 @@ pub struct TaskReport {
     /// Cause of the failure, if the task failed.
     pub failure: Option<Failure>,
     pub figures: TaskFigures,
-    /// Accumulators that the operators keep themselves, once the task has ended; before that they are sent on request.
+    /// The operators' accumulators, if the task has ended. A running task sends them only on request.
     pub accumulators: TaskAccumulators,
 }
 
@@ -143,7 +143,7 @@ pub enum ToJobManager {
     /// To a JobMaster: the tasks of its job on this TaskManager. Sent after [`Self::Register`] to a new leader, before
     /// all other messages of tasks; in several parts if there are many tasks.
     Present(Box<Presence>),
-    /// To a JobMaster: whether the task is ready to run other code.
+    /// To a JobMaster: whether the task is ready to run new code.
     UpgradeAnswered(UpgradeAnswer),
     /// To the leader: resource usage of jobs on this TaskManager since the last report.
     Used(Vec<(JobId, Usage)>),

@@ -1,4 +1,4 @@
-//! Sampling of the records that a task sends: only for people, never for decisions.
+//! Samples the records that a task sends. The samples are only displayed; no decision depends on them.
 
 use bytes::Bytes;
 use millrace_types::{JobId, VertexId};

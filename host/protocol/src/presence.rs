@@ -1,7 +1,6 @@
 //! A TaskManager's report to a new leader about the tasks that outlived the old one.
 //!
-//! Tasks are not asked: everything reported here is known at once, however long a task waits for buffers or its guest
-//! computes.
+//! The TaskManager builds the report without asking the tasks, so a backpressured or busy task cannot delay it.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +18,14 @@ pub const REPORTED_ACKS_MAX: usize = 64;
 /// Maximum number of tasks in one [`Presence`].
 pub const PRESENCE_TASKS_MAX: usize = 256;
 
-/// Tasks of one job that a TaskManager runs, or that ended there in a slot that the job still holds.
+/// The tasks of one job on a TaskManager. Includes ended tasks if the job still holds their slots.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Presence {
     pub task_manager: TaskManagerId,
     pub job: JobId,
     /// All slots of the job on this TaskManager.
     pub slots: Vec<(SlotId, AllocationId)>,
-    /// Some of the tasks.
+    /// The tasks in this part of the report. A long report is split into several messages.
     pub tasks: Vec<TaskPresence>,
 }
 
@@ -40,13 +39,13 @@ pub struct TaskPresence {
     pub allocation: AllocationId,
     /// Current state; `CANCELING` if the task was told to stop.
     pub state: ExecutionState,
-    /// Time at which the task entered each state; states before the deployment are as the deployment stated them, by
-    /// the JobManager's clock.
+    /// Time at which the task entered each state. Times before the deployment are copied from the deployment message,
+    /// and use the JobManager's clock.
     pub timestamps: BTreeMap<ExecutionState, Timestamp>,
     /// Cause of the failure, if the task failed.
     pub failure: Option<Failure>,
     pub figures: TaskFigures,
-    /// Accumulators that the operators keep themselves, if the task has ended.
+    /// The operators' accumulators, if the task has ended.
     pub accumulators: TaskAccumulators,
     /// Checkpoint that the task started from.
     pub restored_from: Option<CheckpointId>,
@@ -56,7 +55,7 @@ pub struct TaskPresence {
     pub reader: Option<ReaderPresence>,
     /// Whether the task has processed all its input and ends with the next checkpoint.
     pub awaits_checkpoint: bool,
-    /// Whether the task was told to prepare other code, and so may or may not be running it.
+    /// Whether the task was told to prepare an upgrade, and so may be running the new code.
     pub code_in_doubt: bool,
     /// Whether the task has a `collect` sink, whose rows were on their way to the old leader.
     pub collects: bool,

@@ -11,7 +11,7 @@ use crate::{SplitId, TaskDeployment, UpgradeOrder, WatermarkLimit};
 /// Asks a TaskManager, on behalf of the ResourceManager, to offer a slot to a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotRequest {
-    /// Epoch of the requesting leader; requests of leaders older than the newest seen are refused.
+    /// Epoch of the requesting leader. The TaskManager refuses the request if it has seen a newer epoch.
     pub epoch: LeaderEpoch,
     pub slot: SlotId,
     pub allocation: AllocationId,
@@ -39,7 +39,7 @@ pub struct LogRequest {
     pub job: JobId,
     /// Restricts the lines to one vertex.
     pub vertex: Option<VertexId>,
-    /// Restricts the lines to one subtask of the vertex, or to the subtasks with this number of all vertices.
+    /// Restricts the lines to this subtask index. Without `vertex`, it applies to all vertices.
     pub subtask: Option<u32>,
     /// Approximate maximum size in bytes; the newest lines are returned.
     pub bytes_max: u64,
@@ -103,7 +103,7 @@ pub enum ToTaskManager {
         /// SHA-256 of each component.
         components: Vec<Digest>,
     },
-    /// Gives a task an order besides its regular work.
+    /// Sends a control message to a running task.
     Order {
         /// Epoch of the requesting leader.
         epoch: LeaderEpoch,
@@ -119,7 +119,7 @@ pub enum TaskOrder {
     /// Starts a checkpoint. Sent to tasks that receive no barrier, because they have no inputs or all inputs have
     /// ended.
     TriggerCheckpoint(Barrier),
-    /// Reports that a checkpoint is complete: the task commits what it prepared for this or earlier ones. Sent to every
+    /// Reports that a checkpoint is complete: the task commits its transactions up to this checkpoint. Sent to every
     /// task.
     CheckpointCompleted(CheckpointId),
     /// Reports that a checkpoint was aborted. Sent to every task.
@@ -129,9 +129,8 @@ pub enum TaskOrder {
     DrainSource,
     /// Limits how far a source may be ahead of others.
     LimitWatermark(WatermarkLimit),
-    /// Adopts a task that an earlier leader deployed. The task commits what it prepared for the completed checkpoint
-    /// and earlier ones; all other checkpoints up to `over` are aborted, including those that the task hears of only
-    /// later.
+    /// Adopts a task that an earlier leader deployed. The task commits its transactions up to checkpoint `completed`.
+    /// It aborts all other checkpoints up to `over`, even if it learns of them only later.
     Adopt {
         /// Newest complete checkpoint.
         completed: Option<CheckpointId>,

@@ -1,7 +1,7 @@
-//! Code upgrades of a running job: the questions to tasks before the barrier after which they run the new code.
+//! Messages that prepare tasks for a code upgrade of a running job.
 //!
-//! Invariant: a task that has answered that it is ready runs the code of that upgrade after the next barrier of the
-//! kind [`millrace_types::SnapshotKind::Upgrade`], and only what was prepared last before that barrier.
+//! Invariant: a task that has reported ready switches to the new code after the next barrier of the kind
+//! [`millrace_types::SnapshotKind::Upgrade`]. If it has prepared several upgrades, it runs only the last one.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,6 @@ pub struct StateDeclaration {
     pub name: String,
     /// Fingerprint of the key and value types.
     pub fingerprint: String,
-    /// Kind of the state.
     pub kind: StateKind,
     /// Whether each value starts with its expiry time.
     pub expires: bool,
@@ -52,11 +51,11 @@ pub struct TaskCode {
     pub args: Vec<String>,
     /// Default parallelism passed to the builder.
     pub default_parallelism: u32,
-    /// The operator chain; its operators and streams are the same as those that run.
+    /// The operator chain. It has the same operators and streams as the running chain.
     pub vertex: JobVertex,
 }
 
-/// Asks a task whether its state fits other code, and to prepare to run that code.
+/// Asks a task whether its state fits new code, and to prepare to run that code.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskUpgrade {
     pub id: UpgradeId,
@@ -71,6 +70,6 @@ pub struct TaskUpgrade {
 pub struct UpgradeAnswer {
     pub attempt: AttemptId,
     pub id: UpgradeId,
-    /// Success if the task is ready, otherwise the reason why it cannot be.
+    /// `Ok` if the task is ready, otherwise the reason why it cannot be upgraded.
     pub result: Result<(), Failure>,
 }
