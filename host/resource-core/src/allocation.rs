@@ -39,7 +39,7 @@ impl ResourceCore {
         self.free_all(job, |_| true, out);
     }
 
-    /// Frees those slots of a job that are in certain states.
+    /// Frees the job's slots whose state matches `which`.
     fn free_all(&mut self, job: JobId, which: fn(&SlotState) -> bool, out: &mut Vec<Command>) {
         let slots: Vec<(SlotId, Grant)> = self
             .registry
@@ -66,7 +66,7 @@ impl ResourceCore {
                     *state = SlotState::Allocated { grant, since };
                 }
             }
-            // A heartbeat reported it before.
+            // A heartbeat has already reported the allocation.
             Some(state @ SlotState::Allocated { .. }) if state.is_under(allocation) => {}
             known => {
                 let reason = if known.is_some() { DropReason::StaleAllocation } else { DropReason::UnknownSlot };
@@ -84,8 +84,7 @@ impl ResourceCore {
                         self.free(slot, grant, out);
                     }
                 }
-                // A grant that is unknown here, such as one of an earlier leader. Its TaskManager frees it all the
-                // same.
+                // The grant is unknown, perhaps from an earlier leader. Ask the TaskManager to free it anyway.
                 Some(_) => {
                     let task_manager = slot.task_manager.clone();
                     let allocation = *allocation;
@@ -116,7 +115,7 @@ impl ResourceCore {
                 if attempts == 1
                     && let Some(SlotState::Freeing { silence_counts_from, .. }) = self.registry.slot_mut(slot)
                 {
-                    // No request has arrived, so the next heartbeat will report the slot as free.
+                    // No request reached the TaskManager, so its next heartbeat will report the slot as free.
                     *silence_counts_from = self.now;
                 }
             }
@@ -133,7 +132,7 @@ impl ResourceCore {
                 silence_counts_from
             }
             Some(SlotState::Pending { .. }) => retry_at,
-            // The TaskManager offered or reported it.
+            // The TaskManager has already offered or reported the slot.
             _ => self.now,
         };
         self.set(slot, SlotState::Freeing { grant, silence_counts_from, retry_at });
@@ -142,7 +141,7 @@ impl ResourceCore {
         out.push(Command::FreeSlot { task_manager, allocation });
     }
 
-    /// Repeats a request that a TaskManager did not answer; after several, chooses another slot.
+    /// Repeats a request that a TaskManager did not answer. After several attempts, chooses another slot.
     pub(crate) fn retry(&mut self, slot: &SlotId, out: &mut Vec<Command>) {
         let retry_at = self.now.plus_ms(self.options.slot_timeout_ms);
         match self.registry.slot_mut(slot).map(|state| *state) {

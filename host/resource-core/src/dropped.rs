@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DropReason {
-    /// It comes from a TaskManager that is not registered, or is about one.
+    /// The message is from or about an unregistered TaskManager.
     UnknownTaskManager,
-    /// It names a slot that its TaskManager does not have.
+    /// The message names a slot that its TaskManager does not have.
     UnknownSlot,
-    /// It names a grant that is not the slot's current one.
+    /// The message names a grant that is not the slot's current grant.
     StaleAllocation,
 }
 

@@ -34,8 +34,8 @@ pub enum Input {
     },
     /// A job has taken a slot that was offered to it.
     SlotAccepted {
-        /// Notified that the slot is lost if the grant is not valid: a TaskManager that was declared lost may have
-        /// offered it, and nobody else would tell the job.
+        /// The job to notify if the grant is invalid. The offer may come from a TaskManager that was declared lost, and
+        /// nobody else would tell the job.
         job: JobId,
         slot: SlotId,
         allocation: AllocationId,
@@ -90,7 +90,7 @@ pub enum Command {
         free: u32,
         total: u32,
     },
-    /// Asks the driver to start a worker: a TaskManager whose ids begin with the worker's id and a '-'.
+    /// Asks the driver to start a worker: a TaskManager whose id always begins with the worker's id and a '-'.
     StartWorker {
         /// An id that was never used before.
         worker: WorkerId,
@@ -100,7 +100,7 @@ pub enum Command {
     /// Tells a TaskManager that it is not registered, and why.
     RefuseTaskManager {
         task_manager: TaskManagerId,
-        /// Why, and what to do.
+        /// The reason and the remedy.
         reason: String,
     },
 }

@@ -15,8 +15,7 @@ use crate::slot::{Grant, SlotState};
 /// Longest id of a TaskManager, in bytes.
 const ID_BYTES_MAX: usize = 256;
 
-/// If a silence is noticed this long after its deadline, in milliseconds, this process itself stood still: it was
-/// stopped, or the machine had no time for it.
+/// If a heartbeat timeout is noticed this many milliseconds late, this process itself was paused or starved of CPU.
 const LATE_MS: u64 = 200;
 
 impl ResourceCore {
@@ -24,7 +23,7 @@ impl ResourceCore {
         if let Some(known) = self.registry.known.get_mut(&registration.id)
             && known.registration == registration
         {
-            // It missed the confirmation of its registration and registers once more.
+            // The TaskManager missed the confirmation and is registering again.
             known.record_heartbeat(self.now);
             return;
         }
@@ -67,8 +66,8 @@ impl ResourceCore {
         slots
     }
 
-    /// Returns the TaskManager that accepted records at the same address. The two cannot both exist, so the older one
-    /// is gone and its heartbeat timeout need not be awaited.
+    /// Returns a registered TaskManager with the same data address. Two processes cannot share an address, so the older
+    /// one is gone. There is no need to wait for its heartbeat timeout.
     fn previous_incarnation(&self, registration: &TaskManagerRegistration) -> Option<TaskManagerId> {
         let address = registration.data_address.as_ref()?;
         let mut known = self.registry.known.iter();
@@ -113,8 +112,8 @@ impl ResourceCore {
         }
     }
 
-    /// Declares TaskManagers lost that were silent for too long. If this process itself stood still, their messages may
-    /// be unread, so the timeout begins anew.
+    /// Declares TaskManagers lost after their heartbeat timeout. If this process itself was paused, their heartbeats
+    /// may still be unread, so the timeout restarts.
     pub(crate) fn drop_silent_task_managers(&mut self, out: &mut Vec<Command>) {
         let now = self.now;
         let timeout_ms = self.options.heartbeat_timeout_ms;

@@ -13,7 +13,7 @@ pub struct ResourceOptions {
     /// How long the ResourceManager waits for a TaskManager to offer or free a slot before it repeats the request, in
     /// milliseconds. Flink's `taskmanager.slot.timeout`.
     pub slot_timeout_ms: u64,
-    /// Requests for one slot before the ResourceManager chooses another slot.
+    /// Maximum number of requests for one slot before the ResourceManager chooses another slot.
     pub slot_request_attempts_max: u32,
     /// Maximum number of registered TaskManagers.
     pub task_managers_max: usize,

@@ -32,7 +32,7 @@ impl ResourceCore {
                 releasable -= slots;
                 workers.stop(&worker, self.now);
                 for id in task_managers {
-                    // No job holds a slot of it, and none will get one.
+                    // No job holds a slot of this TaskManager, and no job will get one.
                     self.task_manager_lost(&id, "it is idle and was told to stop", out);
                 }
                 out.push(Command::StopWorker { worker });

@@ -1,7 +1,7 @@
 //! Compares the slots that a TaskManager reports in its heartbeat with their recorded state.
 //!
-//! A heartbeat may have been sent before the last request or offer arrived. A slot missing from it therefore counts as
-//! free only if that cannot be the reason.
+//! A heartbeat may have been sent before the last request or offer arrived. A slot that is missing from a heartbeat
+//! therefore counts as free only if this race is ruled out.
 
 use std::sync::Arc;
 

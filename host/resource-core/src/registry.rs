@@ -1,4 +1,4 @@
-//! The registered TaskManagers, and the view of them that others get.
+//! The registered TaskManagers and their public view.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -8,15 +8,15 @@ use millrace_types::{JobId, SlotId, TaskManagerId, Timestamp};
 
 use crate::slot::SlotState;
 
-/// Maximum number of ids of lost TaskManagers kept, to refuse their return.
+/// Maximum number of lost TaskManager ids that are remembered, so that they cannot register again.
 const LOST_REMEMBERED_MAX: usize = 1_024;
 
 #[derive(Debug, Clone)]
 pub(crate) struct TaskManager {
     pub registration: TaskManagerRegistration,
     pub last_heartbeat: Timestamp,
-    /// Silence counts from here if this is later than the last heartbeat: this process stood still, and may not have
-    /// read its messages.
+    /// When the heartbeat timeout was restarted because this process had been paused and may have unread messages. The
+    /// timeout counts from this time or the last heartbeat, whichever is later.
     pub timeout_reset_at: Option<Timestamp>,
     pub memory_free_bytes: u64,
     pub metrics: Arc<BTreeMap<String, u64>>,
@@ -49,7 +49,7 @@ impl Registry {
         self.lost.contains(id)
     }
 
-    /// Removes a TaskManager and remembers its id, so that it cannot return under it.
+    /// Removes a TaskManager and remembers its id, so that the id cannot register again.
     pub fn remove(&mut self, id: &TaskManagerId) -> Option<TaskManager> {
         let removed = self.known.remove(id)?;
         if self.lost.len() == LOST_REMEMBERED_MAX {

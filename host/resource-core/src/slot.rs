@@ -13,23 +13,23 @@ pub(crate) struct Grant {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SlotState {
     Free,
-    /// Its TaskManager was asked to offer it to the job.
+    /// The TaskManager was asked to offer the slot to the job.
     Pending {
         grant: Grant,
         attempts: u32,
         retry_at: Timestamp,
     },
-    /// The job holds it.
+    /// The job holds the slot.
     Allocated {
         grant: Grant,
         since: Timestamp,
     },
-    /// Its TaskManager was asked to free it.
+    /// The TaskManager was asked to free the slot.
     Freeing {
         grant: Grant,
-        /// From this time on, a heartbeat without the grant means that the slot is free. That is at once if the
-        /// TaskManager is known to have granted the slot, or never to have received the request; otherwise not before
-        /// every heartbeat sent ahead of the grant must have arrived.
+        /// From this time on, a heartbeat without the grant means that the slot is free. There is no delay if the
+        /// TaskManager is known to have granted the slot or to have missed the request. Otherwise the delay lets all
+        /// heartbeats from before the grant arrive.
         silence_counts_from: Timestamp,
         retry_at: Timestamp,
     },

@@ -18,7 +18,7 @@ pub struct Demand {
     pub job: JobId,
     /// Slots that the job needs in total.
     pub slots: u32,
-    /// Whether the job can use fewer.
+    /// Whether the job can run with fewer slots.
     pub partly: bool,
 }
 

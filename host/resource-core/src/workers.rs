@@ -1,13 +1,13 @@
 //! Workers: TaskManagers that the ResourceManager starts and stops through a driver, as jobs need slots.
 //!
 //! A *worker* is whatever the driver starts, such as a process or a pod. Its id is never reused, and its TaskManager
-//! registers under ids that begin with it. [`plan::wanted`] decides how many workers there should be.
+//! registers under ids with the worker's id as a prefix. [`plan::wanted`] decides how many workers there should be.
 //!
 //! Invariants:
 //! - Nothing is started before the driver has listed the workers of earlier leaders, which stay in use.
-//! - No worker is started beyond the maximum number of slots, nor for a job that would lack slots even then.
-//! - A worker is stopped if no job holds a slot of it, or if its TaskManager does not register in time. From then on
-//!   its TaskManager is refused, so that no job gets a slot that is about to go.
+//! - No worker is started beyond the maximum number of slots, nor for a job that would lack slots even at that maximum.
+//! - A worker is stopped if no job holds any of its slots, or if its TaskManager does not register in time. From then
+//!   on its TaskManager is refused, so that no job gets a slot that is about to go.
 //! - Failed starts are followed by a pause, and limited in number per minute.
 
 mod options;
@@ -24,8 +24,8 @@ pub(crate) use plan::{Shortage, Situation, wanted};
 use crate::registry::Registry;
 use crate::slot::SlotState;
 
-/// How long a worker may run without its TaskManager after that had registered, and how long the workers of earlier
-/// leaders have to register before others are started in their place.
+/// How long a worker may keep running after its registered TaskManager was lost. Also how long the workers of earlier
+/// leaders have to register before they are replaced.
 const RETURN_MS: u64 = 10_000;
 
 /// A worker that ends by itself this soon after its start counts as a failed start.
@@ -34,21 +34,20 @@ const EARLY_MS: u64 = 10_000;
 /// After this time, the driver is asked again to stop a worker that still runs.
 const STOP_RETRY_MS: u64 = 15_000;
 
-/// The pause after the first of several failed starts in a row; each one doubles it.
+/// The pause after the first failed start. Each consecutive failure doubles the pause.
 const PAUSE_MIN_MS: u64 = 50;
 
 /// The period over which failed starts are counted.
 const FAILURES_WITHIN_MS: u64 = 60_000;
 
-/// Maximum number of failed starts kept. More than these in a minute change nothing.
+/// Maximum number of failed starts that are remembered. Further failures within a minute have no effect.
 const FAILURES_REMEMBERED_MAX: usize = 1_024;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WorkerId(pub String);
 
 impl WorkerId {
-    /// Returns the worker of a TaskManager. Its id is the TaskManager's up to the last '-'; the rest tells its restarts
-    /// apart.
+    /// Returns the worker of a TaskManager: the part of the id before the last '-'. The rest distinguishes restarts.
     fn of(task_manager: &TaskManagerId) -> Option<Self> {
         task_manager.0.rsplit_once('-').map(|(worker, _)| Self(worker.to_owned()))
     }
@@ -62,10 +61,10 @@ impl fmt::Display for WorkerId {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// The driver was asked to start it.
+    /// The driver was asked to start the worker.
     Ordered,
     Running,
-    /// The driver was asked to stop it, most recently at `requested_at`.
+    /// The driver was asked to stop the worker, most recently at `requested_at`.
     Stopping {
         requested_at: Timestamp,
     },
@@ -74,16 +73,16 @@ enum Stage {
 #[derive(Debug, Clone)]
 struct Worker {
     stage: Stage,
-    /// An earlier leader started it.
+    /// Whether an earlier leader started the worker.
     inherited: bool,
-    /// When it was started, or first listed.
+    /// When the worker was started, or first listed.
     started: Timestamp,
-    /// Whether its TaskManager is registered now, and whether it ever was.
+    /// Whether the worker's TaskManager is registered now.
     registered: bool,
     was_registered: bool,
     /// When its TaskManager was last registered, or the worker was started.
     absent_since: Timestamp,
-    /// Since when no job has held a slot of it.
+    /// Since when all slots of the worker have been unused.
     idle_since: Option<Timestamp>,
 }
 
@@ -104,13 +103,13 @@ impl Worker {
         matches!(self.stage, Stage::Stopping { .. })
     }
 
-    /// Returns whether its TaskManager is still expected to register.
+    /// Returns whether the worker's TaskManager is still expected to register.
     fn is_expected(&self, now: Timestamp) -> bool {
         let waited_for = !self.inherited || now < self.absent_since.plus_ms(RETURN_MS);
         !self.is_stopping() && !self.registered && !self.was_registered && waited_for
     }
 
-    /// Returns when its TaskManager will have been absent for too long.
+    /// Returns the deadline by which the worker's absent TaskManager must register.
     fn overdue_at(&self, options: &WorkerOptions) -> Option<Timestamp> {
         let limit_ms = if self.was_registered { RETURN_MS } else { options.registration_timeout_ms };
         let absent = self.stage == Stage::Running && !self.registered;
@@ -151,13 +150,13 @@ impl Workers {
         }
     }
 
-    /// Replaces the known workers by those that the driver lists.
+    /// Replaces the known workers with those that the driver lists.
     pub fn listed(&mut self, there: &BTreeSet<WorkerId>, now: Timestamp) {
         self.listed = true;
         let gone: Vec<WorkerId> = self
             .known
             .iter()
-            // One that is being started may not be listed yet.
+            // A worker that is being started may not be listed yet.
             .filter(|(id, worker)| worker.stage != Stage::Ordered && !there.contains(id))
             .map(|(id, _)| id.clone())
             .collect();
@@ -203,7 +202,7 @@ impl Workers {
         WorkerId::of(task_manager).and_then(|id| self.known.get(&id)).is_some_and(Worker::is_stopping)
     }
 
-    /// Updates each worker by the registration of its TaskManager.
+    /// Updates each worker from its TaskManager's entry in the registry.
     pub fn observe(&mut self, registry: &Registry, now: Timestamp) {
         let mut busy = BTreeMap::<WorkerId, bool>::new();
         for (id, task_manager) in &registry.known {

@@ -23,7 +23,7 @@ const fn option(key: &'static str, default: &'static str, description: &'static 
 
 pub const WORKER_OPTIONS: [WorkerOption; 7] = [
     option(SLOTS_MIN, "0", "native: minimum number of slots, kept even if no job needs them"),
-    // Flink has no limit. Here a single machine has to carry them all.
+    // Flink has no limit. Here all workers must fit on a single machine.
     option(SLOTS_MAX, "128", "native: maximum number of slots of all TaskManagers together"),
     option(REDUNDANT, "0", "native: number of spare TaskManagers while jobs run"),
     option(IDLE_TIMEOUT, "30 s", "native: how long an unused TaskManager is kept"),
@@ -44,7 +44,7 @@ pub enum WorkerOptionError {
     Invalid {
         key: &'static str,
         value: String,
-        /// What a right value looks like.
+        /// Description of a valid value.
         what: String,
     },
 }
@@ -59,11 +59,11 @@ pub struct WorkerOptions {
     pub slots_max: u32,
     /// Spare workers kept while jobs run.
     pub redundant_workers: u32,
-    /// How long a worker is kept that no job uses, in milliseconds.
+    /// How long an idle worker is kept, in milliseconds.
     pub idle_timeout_ms: u64,
     /// Maximum time from the start of a worker to the registration of its TaskManager, in milliseconds.
     pub registration_timeout_ms: u64,
-    /// Failed starts within a minute after which every pause has its full length.
+    /// After this many failed starts within a minute, every pause lasts the full `retry_interval_ms`.
     pub failures_per_minute_max: u32,
     /// Longest pause after a failed start, in milliseconds.
     pub retry_interval_ms: u64,

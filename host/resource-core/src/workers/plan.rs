@@ -6,14 +6,14 @@ use crate::workers::WorkerOptions;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Shortage {
     pub slots: u32,
-    /// Whether the job can use fewer.
+    /// Whether the job can run with fewer slots.
     pub partly: bool,
 }
 
 /// The input of [`wanted`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Situation {
-    /// What jobs lack, in the order in which they are served.
+    /// The missing slots of each job, in the order in which jobs are served.
     pub lacking: Vec<Shortage>,
     /// Slots that no job holds, and those that are being freed.
     pub free: u32,
@@ -22,7 +22,7 @@ pub(crate) struct Situation {
     pub registered: u32,
 }
 
-/// The decision.
+/// The result of [`wanted`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Wanted {
     /// Number of workers to start.
@@ -31,7 +31,7 @@ pub(crate) struct Wanted {
     pub releasable: u32,
 }
 
-/// What is left while jobs are served one after the other.
+/// The remaining capacity while jobs are served in order.
 struct Balance {
     slots_each: u32,
     /// Number of workers that may still be started.
@@ -65,7 +65,7 @@ pub(crate) fn wanted(situation: &Situation, options: &WorkerOptions) -> Wanted {
     for lacking in &situation.lacking {
         let missing = lacking.slots.saturating_sub(balance.unclaimed);
         if balance.workers_for(missing) > balance.room && !lacking.partly {
-            // It would lack slots even with new workers, which would stand idle.
+            // The job would lack slots even with new workers, so they would stay idle.
             continue;
         }
         balance.add(missing);

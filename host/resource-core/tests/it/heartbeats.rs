@@ -73,7 +73,7 @@ fn grants_that_nobody_knows_are_freed_before_the_slot_is_used() {
     assert_eq!(requests(&harness.heartbeat("a", &[])), [(slot("a", 0), grant(1), job(1))]);
     // An unknown grant that occupies a requested slot is freed, too.
     assert_eq!(harness.heartbeat("a", &[(0, 98, 9)]), [free("a", 98)]);
-    // So is one that occupies a slot which a job holds.
+    // An unknown grant is also freed if a job holds the slot.
     harness.accept(slot("a", 0), grant(1));
     assert_eq!(harness.heartbeat("a", &[(0, 97, 9)])[..2], [lost(1, &[1]), free("a", 97)]);
 }

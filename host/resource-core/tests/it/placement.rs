@@ -56,7 +56,7 @@ fn a_job_that_can_do_with_fewer_gets_what_there_is() {
     let problem = Problem { demands: vec![partly, demand(2, 1)], free: free(&[("a", 2)]), ..Problem::default() };
     let first = solve(&problem, &Assignment::new());
     assert_eq!(slots_of(&first, 1), [slot("a", 0), slot("a", 1)]);
-    // The slots that it still lacks come first, as it asked first.
+    // The first job asked first, so it gets the next free slot.
     let problem = Problem { free: free(&[("b", 1)]), ..problem };
     assert_eq!(slots_of(&solve(&problem, &first), 1).len(), 3);
 }
@@ -146,7 +146,7 @@ proptest! {
             let before = held(&previous);
             let after = held(&assignment);
             if after == before {
-                // The job has all its slots, or too few were free in its turn, and still are.
+                // Either the job has all its slots, or too few slots are free for it.
                 let missing = (demand.slots as usize).saturating_sub(before);
                 prop_assert!(missing == 0 || missing > left);
                 prop_assert!(missing == 0 || left == 0 || !demand.partly);

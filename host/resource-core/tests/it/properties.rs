@@ -43,7 +43,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
     proptest::collection::vec(event, 0..120)
 }
 
-/// A TaskManager with the slots that it has granted, and the messages to and from it in transit, in order.
+/// A TaskManager with its granted slots, and its queues of incoming and outgoing messages.
 #[derive(Default)]
 struct Machine {
     id: String,
@@ -178,7 +178,7 @@ impl World {
 
     fn request(&mut self, owner: JobId, count: u32) {
         self.wanted.insert(owner, count);
-        // Every other job can use fewer slots.
+        // Every second job can run with fewer slots.
         let partly = owner.as_bytes()[0] % 2 == 1;
         self.step(Input::SlotsRequested { job: owner, tenant: TenantId::default_tenant(), count, partly });
     }

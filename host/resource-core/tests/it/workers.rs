@@ -126,7 +126,7 @@ fn an_idle_worker_is_stopped_and_nobody_gets_its_slots() {
     let commands = harness.step(Input::Registered(registration("taskmanager-4-1-b", 2)));
     assert!(matches!(&commands[..], [Command::RefuseTaskManager { reason, .. }] if reason.contains("told to stop")));
     assert_eq!(starts(&harness.request(1, 2)), ["taskmanager-5-1"]);
-    // The request to stop it is repeated until it has ended.
+    // The stop request is repeated until the worker has ended.
     assert_eq!(stops(&harness.wait_ms(15_000)), ["taskmanager-4-1"]);
     harness.is_started("taskmanager-5-1");
     harness.list(&["taskmanager-5-1"]);
@@ -169,7 +169,7 @@ fn the_least_is_kept_and_redundant_ones_only_beside_jobs() {
     assert_eq!(harness.wait_ms(100_000), []);
     let slots = vec![(slot("taskmanager-6-1-a", 0), grant(1)), (slot("taskmanager-6-1-a", 1), grant(2))];
     harness.request(1, 0);
-    // The spare one has been idle for long.
+    // The spare worker has been idle for a long time.
     assert_eq!(stops(&harness.step(Input::SlotsReleased { slots: slots.clone() })), ["taskmanager-6-2"]);
     for (slot, allocation) in slots {
         harness.step(Input::SlotFreed { slot, allocation });
