@@ -76,7 +76,7 @@ impl JsonSchema for Role {
     }
 }
 
-/// A limit on what a tenant may use. Stored lists hold these: new variants go only at the end.
+/// A limit on a tenant's resources. Quotas are persisted, so add new variants only at the end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Quota {
@@ -85,7 +85,7 @@ pub enum Quota {
     Bundles,
     /// The parallelism of any operator.
     Parallelism,
-    /// The tenant's share of the processors, where other tenants have 1, for jobs that start from now on.
+    /// The tenant's CPU weight; the default is 1. Applies only to jobs that start after it is set.
     Weight,
     /// Slots of all jobs.
     Slots,
@@ -97,7 +97,7 @@ pub enum Quota {
     Memory,
     /// All bundles, in bytes.
     BundleBytes,
-    /// State in the newest checkpoints of all jobs, in bytes: beyond it no job starts.
+    /// Total state in the newest checkpoints of all jobs, in bytes. No job starts while the tenant exceeds it.
     CheckpointBytes,
     /// Log lines per second of each instance.
     LogLines,
@@ -138,7 +138,7 @@ impl Quota {
         }
     }
 
-    /// Returns whether it is counted in bytes.
+    /// Returns whether the quota is measured in bytes.
     pub const fn is_bytes(self) -> bool {
         matches!(self, Self::InstanceMemory | Self::Memory | Self::BundleBytes | Self::CheckpointBytes)
     }

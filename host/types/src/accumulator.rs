@@ -84,7 +84,7 @@ pub enum AccumulatorError {
         max = Accumulators::NAME_BYTES_MAX
     )]
     Name(usize),
-    /// The operator has too many: each is kept per subtask, and is a series of its own in Prometheus.
+    /// The operator has too many accumulators. Each is kept per subtask, and is a separate series in Prometheus.
     #[error("accumulator \"{0}\" exceeds the limit: an operator may have {max}", max = Accumulators::COUNT_MAX)]
     TooMany(String),
 }
@@ -103,8 +103,8 @@ impl Accumulators {
     /// Maximum length of a name, in bytes.
     pub const NAME_BYTES_MAX: usize = 100;
 
-    /// Adds to an accumulator, and creates it if necessary. It starts afresh if its kind has changed with the
-    /// operator's code.
+    /// Adds to an accumulator, and creates it if necessary. Resets the accumulator if new operator code has changed its
+    /// kind.
     pub fn add(&mut self, name: &str, added: Accumulated) -> Result<(), AccumulatorError> {
         if let Some(present) = self.0.get_mut(name) {
             *present = present.merged(added);

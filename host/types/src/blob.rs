@@ -30,7 +30,6 @@ impl BlobKind {
 /// The key of a blob, which is displayed as its path in the blob store.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BlobKey {
-    /// Its owner.
     pub tenant: TenantId,
     pub kind: BlobKind,
     /// The SHA-256 of its bytes.

@@ -21,13 +21,14 @@ impl fmt::Display for CheckpointId {
 /// How a task with several channels waits for their barriers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Alignment {
-    /// It does not wait: records after a channel's barrier are processed at once, and again after a failure. Flink's
-    /// AT_LEAST_ONCE.
+    /// The task does not wait: records after a channel's barrier are processed at once, and again after a failure.
+    /// Flink's AT_LEAST_ONCE.
     None,
     /// Channels whose barrier has arrived wait for the others.
     Aligned,
-    /// Like `Aligned` until the timeout, which starts when the checkpoint is triggered; then the barrier overtakes the
-    /// records in front of it, which become part of the checkpoint. 0: at once. Flink's unaligned checkpoints.
+    /// Flink's unaligned checkpoints. Like `Aligned` until the timeout, which counts from the checkpoint's trigger. The
+    /// barrier then overtakes the queued records, which become part of the checkpoint. With a timeout of 0, it
+    /// overtakes them at once.
     Unaligned {
         /// In milliseconds: Flink's `execution.checkpointing.aligned-checkpoint-timeout`.
         timeout_ms: u64,
@@ -41,7 +42,7 @@ pub enum SnapshotKind {
     /// Owned by the user: refers to no file outside of its own folder, and is deleted only at the user's request.
     /// Always aligned.
     Savepoint {
-        /// Whether the tasks stop after it, and end when it is complete.
+        /// Whether the tasks stop processing after the barrier, and finish when the savepoint is complete.
         stop: bool,
     },
     /// A checkpoint after which the tasks run new code. Always aligned, so that each record is processed either by the
@@ -62,11 +63,11 @@ pub const SAVEPOINT_FOLDER_BYTES_MAX: usize = 4096;
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Barrier {
     pub checkpoint: CheckpointId,
-    /// When it was triggered, by the JobMaster's clock.
+    /// When the checkpoint was triggered, by the JobMaster's clock.
     pub triggered_at: Timestamp,
     pub kind: SnapshotKind,
-    /// Whether the sources had to end before it, which stops the job: all output from the records that they read is in
-    /// front of it, too.
+    /// Whether the sources were drained before this barrier, to stop the job. If so, all output from their records also
+    /// precedes the barrier.
     pub drain: bool,
     /// How channels wait for each other's barriers.
     pub alignment: Alignment,
@@ -82,7 +83,7 @@ pub enum StateBackendKind {
     /// In memory.
     #[default]
     Hashmap,
-    /// On the TaskManager's disk, larger than its memory.
+    /// On the TaskManager's disk, so that state can exceed its memory.
     Redb,
 }
 
@@ -94,7 +95,7 @@ pub enum StateKind {
     Keyed,
     /// Belongs to a subtask: a list whose elements are distributed among the new subtasks.
     List,
-    /// Belongs to a subtask: a list; each new subtask receives the elements of all.
+    /// Belongs to a subtask: a list; each new subtask receives the elements of all old subtasks.
     Union,
     /// The same in each subtask.
     Broadcast,

@@ -1,4 +1,4 @@
-//! Points at which a process can be made to die, so that tests see what a crash exactly there leaves behind.
+//! Crash points, which let tests kill a process at an exact step and inspect the result.
 //!
 //! Invariants:
 //! - A process dies only if its own command line names a point (`docs/decisions/022-crash-points.md`): uploads of
@@ -16,7 +16,7 @@ use thiserror::Error;
 /// A point in the life of a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CrashPoint {
-    /// A task's part of a checkpoint is durable, including what its sinks prepared, and not acknowledged yet.
+    /// A task's part of a checkpoint is durable, including its prepared transactions, but is not acknowledged yet.
     Prepared,
     Acknowledged,
     /// A sink with something to commit was notified that its checkpoint is complete.
@@ -25,9 +25,9 @@ pub enum CrashPoint {
     Renamed,
     /// A sink has committed.
     Committed,
-    /// A checkpoint's description is durable, and no pointer leads to it yet.
+    /// A checkpoint's metadata is durable, but its pointer is not written yet.
     Described,
-    /// Its pointer is durable, and no task was notified yet.
+    /// The checkpoint's pointer is durable, but no task has been notified yet.
     Pointed,
     /// One task was notified that a checkpoint is complete, and the others were not yet.
     Notified,
@@ -61,7 +61,7 @@ impl fmt::Display for CrashPoint {
     }
 }
 
-/// A point, and the pass at which the process dies there. Written `POINT:PASSES`.
+/// Makes the process crash when it reaches a point for the n-th time. Written `POINT:PASSES`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CrashAt {
     pub point: CrashPoint,
@@ -98,7 +98,7 @@ impl FromStr for CrashAt {
     }
 }
 
-/// Where this process has to die; by default nowhere. Clones share their count.
+/// The crash point of this process; none by default. Clones share the pass counter.
 #[derive(Debug, Clone, Default)]
 pub struct CrashPoints(Option<Arc<Armed>>);
 
@@ -111,7 +111,7 @@ struct Armed {
 }
 
 impl CrashPoints {
-    /// How long a process that dies after a message stays alive, so that the message is still sent.
+    /// Delay of a crash that follows a message, so that the message is still sent.
     pub const LINGER: Duration = Duration::from_millis(10);
 
     /// Makes the process die at a point, by a call to `die`.
@@ -126,8 +126,8 @@ impl CrashPoints {
         }
     }
 
-    /// Passes a point. Returns whether the caller has to call [`Self::die`], for callers that have something to do
-    /// before.
+    /// Like [`Self::pass`], for callers that must act before the crash. If it returns true, the caller must call
+    /// [`Self::die`].
     pub fn is_due(&self, point: CrashPoint) -> bool {
         self.0.as_ref().is_some_and(|armed| armed.point == point && armed.left.fetch_sub(1, Ordering::Relaxed) == 1)
     }

@@ -14,9 +14,9 @@ pub enum FailureKind {
     GuestError,
     /// A call ran longer than its deadline.
     Deadline,
-    /// The guest requested more memory than it may have.
+    /// The guest exceeded its memory limit.
     Memory,
-    /// A call emitted more than it may.
+    /// A call exceeded its output limit.
     OutputLimit,
     /// The guest broke the contract: a malformed batch, an unknown port, an unknown state.
     Contract,
@@ -35,11 +35,11 @@ pub enum FailureKind {
     /// A task's part of a checkpoint cannot be read: a file is missing or damaged. Occurs only while the task is
     /// restored: the job then falls back to the previous checkpoint.
     StateUnreadable,
-    /// A checkpoint or savepoint could not be taken, or too many failed in a row; or one cannot be read for now.
+    /// A checkpoint or savepoint failed or is temporarily unreadable, or too many checkpoints failed in a row.
     Checkpoint,
     /// A fault in Millrace itself.
     Internal,
-    /// The storage of bundles cannot be read for now.
+    /// The bundle storage is temporarily unreadable.
     Storage,
 }
 
@@ -66,8 +66,8 @@ impl FailureKind {
         }
     }
 
-    /// Returns whether a restart must fail again, because the application itself is wrong: then the restart strategy is
-    /// not consulted. Other failures may have an outside cause, or depend on the current records.
+    /// Returns whether the application itself is wrong, so that a restart would fail again. Such failures bypass the
+    /// restart strategy. Other failures may have an outside cause, or depend on the current records.
     pub const fn is_permanent(self) -> bool {
         matches!(self, Self::InvalidApplication | Self::NonDeterministicGraph | Self::Compile)
     }
@@ -79,7 +79,7 @@ pub struct Failure {
     pub kind: FailureKind,
     /// What went wrong, in a sentence.
     pub message: String,
-    /// The name of the operator that it occurred in.
+    /// The name of the operator that failed.
     pub operator: Option<String>,
     /// The guest's stack, innermost frame first, one line each.
     pub backtrace: Vec<String>,

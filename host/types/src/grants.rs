@@ -1,4 +1,4 @@
-//! What a tenant's code may access outside of the cluster, and which variables of the cluster it may see.
+//! Grants: the external hosts and the environment variables that a tenant's code may access.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -101,7 +101,7 @@ impl fmt::Display for BrokerAddress {
     }
 }
 
-/// Returns the port of a URL that names none.
+/// Returns the port to use if a URL has none.
 pub const fn default_port(is_encrypted: bool) -> u16 {
     if is_encrypted { 443 } else { 80 }
 }
@@ -110,7 +110,7 @@ fn address(host: &str) -> Option<IpAddr> {
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host).parse().ok()
 }
 
-/// What a tenant's connectors may access, in addition to what their process allows the default tenant.
+/// The endpoints that a tenant's connectors may reach, in addition to those that the process allows the default tenant.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ConnectorGrants {
     /// Origins of HTTP connectors.
@@ -119,7 +119,8 @@ pub struct ConnectorGrants {
     pub kafka_brokers: Vec<String>,
 }
 
-/// What a tenant's guests may access if their bundles ask for it, and its connectors in any case.
+/// The resources that a tenant may access. Guests get a grant only if their bundle requests it; connectors need no
+/// request.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Grants {
     /// The origins that requests may go to.
@@ -129,7 +130,8 @@ pub struct Grants {
 }
 
 impl Grants {
-    /// Returns the grants that a bundle asks for: hosts, with or without a port, and variables.
+    /// Returns the subset of these grants that a bundle requests. `http` lists hosts with optional ports, and `env`
+    /// lists variables.
     #[must_use]
     pub fn asked_for(&self, http: &[String], env: &[String]) -> Self {
         let is_asked = |grant: &&HttpGrant| {

@@ -212,13 +212,13 @@ impl BundleId {
     /// The file name of a bundle that was uploaded without one.
     const UNNAMED: &str = "bundle";
 
-    /// Creates the id of a bundle with this digest, under this file name or the nearest valid one.
+    /// Creates the id of a bundle with this digest, and sanitizes the file name.
     pub fn new(digest: Digest, file_name: &str) -> Self {
         Self { digest, file_name: Self::nearest_file_name(file_name) }
     }
 
-    /// Returns the nearest valid file name, since the id is part of URLs. Characters other than ASCII letters, digits,
-    /// `.`, `-` and `_` become `_`, a long name is cut, and an empty one becomes `bundle`.
+    /// Sanitizes a file name, since the id is part of URLs. Characters other than ASCII letters, digits, `.`, `-` and
+    /// `_` become `_`, a long name is cut, and an empty one becomes `bundle`.
     pub fn nearest_file_name(file_name: &str) -> String {
         if file_name.is_empty() {
             return Self::UNNAMED.to_owned();
@@ -341,7 +341,7 @@ pub struct SlotId {
     pub index: u32,
 }
 
-/// The number of leaders so far. Messages of an epoch before the newest one seen are refused.
+/// The number of leaders so far. A receiver refuses a message if it has seen a newer epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LeaderEpoch(pub u64);

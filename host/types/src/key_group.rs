@@ -25,7 +25,7 @@ pub fn key_group_for_key(key: &[u8], max_parallelism: u32) -> KeyGroup {
 }
 
 /// Returns the key group of the key `bytes[at..at + len]`. Cheaper than [`key_group_for_key`] if keys differ in length
-/// and are surrounded by other bytes: every record of a keyed edge passes here.
+/// and are surrounded by other bytes. This runs for every record of a keyed edge.
 ///
 /// # Panics
 /// If the range is out of bounds.
@@ -42,8 +42,8 @@ fn key_group_for_hash(hash: u64, max_parallelism: u32) -> KeyGroup {
     KeyGroup(if groups.is_power_of_two() { hash & (groups - 1) } else { hash % groups } as u16)
 }
 
-/// Returns the max parallelism of a vertex that states none: one and a half times its parallelism, rounded up to a
-/// power of two, within 128 and 32768.
+/// Returns the default max parallelism of a vertex: one and a half times its parallelism, rounded up to a power of two,
+/// within 128 and 32768.
 pub fn default_max_parallelism(parallelism: u32) -> u32 {
     let scaled = parallelism.saturating_add(parallelism / 2).min(MAX_PARALLELISM_LIMIT);
     scaled.next_power_of_two().clamp(MIN_DEFAULT_MAX_PARALLELISM, MAX_PARALLELISM_LIMIT)

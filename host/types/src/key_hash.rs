@@ -1,7 +1,7 @@
 //! The hash of a key that is surrounded by other bytes, as the keys of a batch are.
 //!
 //! It is `xxh3_64`, which uses different algorithms for different lengths. A processor cannot predict the length of the
-//! next key, and a misprediction costs more than the hash. So for keys of 4 to 16 bytes, which most are, both
+//! next key, and a misprediction costs more than the hash. Most keys have 4 to 16 bytes. For these keys, both
 //! algorithms run and one result is selected.
 //!
 //! Source: `XXH3_len_4to8_64b` and `XXH3_len_9to16_64b` of <https://github.com/Cyan4973/xxHash>, with seed 0.
@@ -30,8 +30,8 @@ pub(crate) fn hash_amid(bytes: &[u8], at: usize, len: usize) -> u64 {
     short_hash_amid(bytes, at, len).unwrap_or_else(|| xxh3_64(&bytes[at..at + len]))
 }
 
-/// Does the same for a short key; `None` unless there are eight bytes from its first one on, and eight up to its last
-/// one.
+/// Hashes a key of 4 to 16 bytes. Reads the eight bytes from the key's start and the eight bytes up to its end. Returns
+/// `None` for other lengths, or if a read would leave `bytes`.
 #[inline(always)]
 fn short_hash_amid(bytes: &[u8], at: usize, len: usize) -> Option<u64> {
     if !SHORT.contains(&len) {
@@ -43,7 +43,7 @@ fn short_hash_amid(bytes: &[u8], at: usize, len: usize) -> Option<u64> {
     Some(select_unpredictable(len > 8, to_16(first, last, len as u64), to_8(first, last, len as u64)))
 }
 
-/// Returns the hash of 4 to 8 bytes. The first word begins with the first four, and the last word ends with the last
+/// Returns the hash of 4 to 8 bytes. `first` begins with the key's first four bytes, and `last` ends with its last
 /// four.
 #[inline(always)]
 fn to_8(first: u64, last: u64, len: u64) -> u64 {

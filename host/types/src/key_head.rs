@@ -1,13 +1,13 @@
 //! The first bytes of a key as a number, which orders most keys without a comparison of their bytes.
 
-/// Returns the first bytes of a key as a number. Different numbers have the order of their keys; if they are equal, the
-/// keys' bytes decide.
+/// Returns the first bytes of a key as a number. If two such numbers differ, they sort like their keys. If they are
+/// equal, compare the full keys.
 #[inline]
 pub fn key_head(key: &[u8]) -> u128 {
     u128::from(key_word(key, 0)) << 64 | u128::from(key_word(key, 8))
 }
 
-/// Returns the eight bytes of a key from an offset on as a big-endian number. Bytes after its end count as zeros.
+/// Returns the eight key bytes at offset `at` as a big-endian number, padded with zeros after the key's end.
 #[inline(always)]
 pub fn key_word(key: &[u8], at: usize) -> u64 {
     let rest = key.get(at..).unwrap_or_default();

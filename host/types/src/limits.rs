@@ -7,7 +7,7 @@ use crate::grants::Grants;
 /// Target size of a batch, in bytes.
 pub const BATCH_BYTES: u32 = 64 * 1024;
 
-/// How long a partly filled batch waits for more rows: Flink's `execution.buffer-timeout`, shorter.
+/// How long a partly filled batch waits for more rows: Flink's `execution.buffer-timeout`, with a shorter default.
 pub const BUFFER_TIMEOUT_MS: u64 = 5;
 
 /// Interval at which time-dependent watermarks are requested: Flink's `pipeline.auto-watermark-interval`.
@@ -19,7 +19,7 @@ pub const RECORD_BYTES_MAX: u32 = 16 * 1024 * 1024;
 /// Maximum size of an instance's state cache, in bytes.
 pub const STATE_CACHE_BYTES: u32 = 32 * 1024 * 1024;
 
-/// The TaskManager option for the memory of a task's state with the backend `hashmap`, which errors name.
+/// The TaskManager option that limits the memory of a task's state in the `hashmap` backend. Error messages cite it.
 pub const STATE_HEAP_OPTION: &str = "state.backend.hashmap.memory-per-task";
 
 /// The option for the size of a task's scratch file with the backend `redb`.
@@ -44,13 +44,13 @@ pub struct SandboxLimits {
     pub output_bytes_per_call_max: u64,
     /// Log lines per second; more are counted and dropped.
     pub log_lines_per_second_max: u32,
-    /// Its tenant's share of the processors, relative to other tenants.
+    /// The tenant's share of the processors, relative to other tenants.
     pub processor_weight: u32,
-    /// Maximum number of its tenant's instances in one process.
+    /// Maximum number of the tenant's instances in one process.
     pub tenant_instances_max: u32,
-    /// Linear memory of all instances of its tenant in one process, in bytes.
+    /// Linear memory of all instances of the tenant in one process, in bytes.
     pub tenant_memory_bytes_max: u64,
-    /// What it may access outside of the cluster, and which variables it may read.
+    /// The external hosts and the environment variables that the instance may access.
     pub grants: Grants,
 }
 

@@ -1,4 +1,4 @@
-//! The newest lines of a process's log, in memory, for REST if there is no log file.
+//! Keeps the newest lines of a process's log in memory. The REST API serves them if there is no log file.
 //!
 //! Invariant: at most [`LOG_TAIL_BYTES_MAX`] are held, and a line that is longer than that is cut.
 

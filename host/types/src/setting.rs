@@ -1,5 +1,4 @@
-//! Options that the part which uses them declares itself. The binary lists, validates and applies them without knowing
-//! each one.
+//! Options that are declared by the code that uses them. The binary lists, validates and applies them generically.
 
 /// An option of a process that sets a field of `T`.
 #[derive(Debug)]
@@ -21,7 +20,7 @@ pub enum Setter<T> {
     Memory(fn(&mut T, u64)),
     /// A duration, in milliseconds.
     Duration(fn(&mut T, u64)),
-    /// The same, but a bare number means seconds.
+    /// Like `Duration`, but a bare number means seconds.
     Seconds(fn(&mut T, u64)),
     Text(fn(&mut T, String)),
     /// An `http` or `https` URL; `None`: the option is not set.

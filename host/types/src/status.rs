@@ -14,7 +14,7 @@ macro_rules! named_states {
         }
 
         impl $name {
-            /// All states, in the order of a life.
+            /// All states, in lifecycle order.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
             /// Returns the state's name in Flink's REST API.

@@ -1,10 +1,10 @@
-//! Suggests known names of options, parameters and fields for unknown ones.
+//! Suggests corrections for misspelled names of options, parameters and fields.
 
-/// Minimum similarity of two names, from 0 to 1: the one that clap uses for flags.
+/// Minimum similarity of two names, from 0 to 1. clap uses the same threshold for flags.
 const SIMILARITY_MIN: f64 = 0.7;
 
 /// Returns the known name that is most similar to an unknown one, if any is similar enough. Recognizes typing errors,
-/// and names without their first parts.
+/// and dotted names that lack a prefix.
 pub fn suggestion<'a>(unknown: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let unknown = unknown.to_ascii_lowercase();
     let similarity = |known: &str| {

@@ -13,13 +13,13 @@ pub struct Takeover {
     /// The new leader.
     pub epoch: LeaderEpoch,
     pub at: Timestamp,
-    /// Whether its tasks kept running; otherwise the job restarted from its newest checkpoint.
+    /// Whether the job's tasks kept running; otherwise the job restarted from its newest checkpoint.
     pub adopted: bool,
     pub reason: Box<str>,
 }
 
 impl Takeover {
-    /// Adds this takeover to those of a job, and drops the oldest ones beyond the maximum.
+    /// Appends this takeover to a job's history, and drops the oldest entries beyond [`TAKEOVERS_MAX`].
     pub fn remember(self, takeovers: &mut Vec<Self>) {
         takeovers.push(self);
         let surplus = takeovers.len().saturating_sub(TAKEOVERS_MAX);

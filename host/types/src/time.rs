@@ -38,18 +38,18 @@ impl Timestamp {
 /// A clock that shows the time of day and also measures durations, since it never jumps.
 ///
 /// It follows a monotonic clock. If the wall clock differs, because it was set or the machine slept, this clock runs
-/// faster or slower by one part in [`SteadyClock::CORRECTION_DIVISOR`] until they agree again: no timeout is much
-/// shorter or longer than stated.
+/// faster or slower by one part in [`SteadyClock::CORRECTION_DIVISOR`] until they agree again. No timeout is therefore
+/// much shorter or longer than stated.
 #[derive(Debug, Clone)]
 pub struct SteadyClock {
-    /// The time that it showed last, since 1970.
+    /// The last time returned, since 1970.
     shown: Duration,
-    /// When it was read last.
+    /// Monotonic time of the last read.
     read_at: Instant,
 }
 
 impl SteadyClock {
-    /// The largest correction of a duration is this fraction of it.
+    /// The clock corrects at most `1 / CORRECTION_DIVISOR` of the elapsed time.
     pub const CORRECTION_DIVISOR: u32 = 8;
 
     /// Creates a clock that starts with the wall clock's time, since 1970.
@@ -71,10 +71,10 @@ impl SteadyClock {
 /// A record's time, or a watermark: milliseconds since 1970-01-01T00:00:00Z, signed.
 pub type EventTime = i64;
 
-/// The watermark of an input that has not received any.
+/// The initial watermark of an input.
 pub const MIN_EVENT_TIME: EventTime = i64::MIN;
 
-/// The watermark after all input. Timers at it fire when a bounded input ends.
+/// The final watermark. Timers with this timestamp fire when a bounded input ends.
 pub const MAX_EVENT_TIME: EventTime = i64::MAX;
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ const LEN_BYTES: usize = 4;
 const TIME_BYTES: usize = 8;
 const CLOCK_BYTES: usize = 1;
 
-/// Maximum length of a timer that is stored in place, in bytes: with its length and the tag, it fills four words.
+/// Maximum length of a timer that is stored inline, in bytes. With the length and the enum tag, it fills four words.
 const SHORT_BYTES_MAX: usize = 30;
 
 /// The clock that a timer follows.
@@ -40,7 +40,7 @@ enum TimerBytes {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TimerUpdate {
     pub timer: Timer,
-    /// Whether it was set; otherwise it has fired or was deleted.
+    /// True if the timer was set, false if it fired or was deleted.
     pub set: bool,
 }
 
@@ -53,14 +53,14 @@ impl Timer {
         Self::from_written(&bytes)
     }
 
-    /// Writes the bytes by which a table finds a timer. Replaces the content of `out`.
+    /// Encodes a timer as its lookup key for a table. Replaces the content of `out`.
     #[inline]
     pub fn write(clock: TimerClock, timestamp: EventTime, key: &[u8], namespace: &[u8], out: &mut Vec<u8>) {
         out.clear();
         out.reserve(key.len() + namespace.len() + LEN_BYTES + TIME_BYTES + CLOCK_BYTES);
         out.extend_from_slice(key);
         out.extend_from_slice(namespace);
-        // A key is part of a record, and those are shorter than 4 GiB.
+        // A key is part of a record, and records are shorter than 4 GiB.
         out.extend_from_slice(&(key.len() as u32).to_le_bytes());
         out.extend_from_slice(&timestamp.to_le_bytes());
         out.push(u8::from(clock == TimerClock::ProcessingTime));
@@ -98,7 +98,7 @@ impl Timer {
         self.parts().0
     }
 
-    /// Returns when it fires.
+    /// Returns when the timer fires.
     #[inline]
     pub fn timestamp(&self) -> EventTime {
         self.parts().1
@@ -109,7 +109,7 @@ impl Timer {
         self.parts().2
     }
 
-    /// Returns what distinguishes timers with the same key and timestamp.
+    /// Returns the namespace, which distinguishes timers with the same key and timestamp.
     #[inline]
     pub fn namespace(&self) -> &[u8] {
         self.parts().3

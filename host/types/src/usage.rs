@@ -13,7 +13,7 @@ pub struct Usage {
     pub memory_kib_ms: u64,
     /// Records that tasks received from other tasks, and those that sources read.
     pub records: u64,
-    /// Their bytes.
+    /// Total size of these records, in bytes.
     pub bytes: u64,
     /// State in checkpoints over time, in kibibytes times milliseconds.
     pub state_kib_ms: u64,
