@@ -1,5 +1,5 @@
-//! Embeds the dashboard in the binary: every file of `web-ui/dist`, plain and compressed, with a tag made from its
-//! contents.
+//! Embeds the dashboard in the binary. Each file of `web-ui/dist` is stored plain and compressed, with an entity tag
+//! computed from its contents.
 
 use std::fmt::Write as _;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -17,7 +17,7 @@ const DIST: &str = "../../web-ui/dist";
 const SOURCES: [&str; 6] = ["index.html", "package-lock.json", "tsconfig.json", "vite.config.ts", "src", "public"];
 
 fn main() -> std::io::Result<()> {
-    // Not the built page: it is newer than this run, so every build would cause another one.
+    // Watch the sources. The built page is newer than this run, so watching it would trigger a rebuild every time.
     for source in SOURCES {
         println!("cargo::rerun-if-changed=../../web-ui/{source}");
     }
@@ -44,7 +44,7 @@ fn main() -> std::io::Result<()> {
         let mut hasher = DefaultHasher::new();
         contents.hash(&mut hasher);
         let tag = format!("\"{:016x}\"", hasher.finish());
-        // Added files are detected by the folder, changed files by their own names.
+        // Cargo detects an added file through its folder, and a changed file through its own path.
         println!("cargo::rerun-if-changed={DIST}/{name}");
         let _ = writeln!(
             table,
@@ -56,8 +56,8 @@ fn main() -> std::io::Result<()> {
     std::fs::write(out.join("page.rs"), table)
 }
 
-/// Lists the files of a folder with their paths below it. Names that begin with a dot are skipped: they belong to the
-/// build tool.
+/// Lists the files below a folder by their relative paths. Skips names that begin with a dot: they belong to the build
+/// tool.
 fn list(folder: &Path, prefix: &str, names: &mut Vec<String>) -> std::io::Result<()> {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;

@@ -55,7 +55,7 @@ async fn session(State(state): State<RestState>, Caller(principal): Caller) -> J
     Json(session_info(&state, principal))
 }
 
-/// An answer that sets the browser's cookie.
+/// A response that sets the browser's cookie.
 pub(crate) struct WithCookie<T>(HeaderValue, T);
 
 impl<T> IntoResponse for WithCookie<T>
@@ -75,8 +75,8 @@ impl<T: schemars::JsonSchema> OperationOutput for WithCookie<T> {
     }
 }
 
-/// Returns a cookie that scripts cannot read and that other sites cannot send. If this server or a proxy uses TLS, it
-/// is limited to encrypted connections.
+/// Returns a cookie that scripts cannot read and that other sites cannot send. If this server or a proxy uses TLS, the
+/// cookie is limited to encrypted connections.
 fn cookie(state: &RestState, headers: &HeaderMap, token: &str, seconds: u64) -> Result<HeaderValue, RestError> {
     let by_proxy = headers.get("x-forwarded-proto").is_some_and(|proto| proto == "https");
     let is_encrypted = by_proxy || state.options.tls.is_enabled();

@@ -1,7 +1,7 @@
 //! The accumulators of jobs, vertices and subtasks: values that operators have accumulated.
 //!
-//! For running tasks they are requested, for ended ones they are in the last report. Accumulators with the same name
-//! are merged over all subtasks and operators. If a name is used for two kinds, each kind is shown.
+//! Running tasks are asked for their values. The values of an ended task come from its last report. Accumulators with
+//! the same name are merged over all subtasks and operators. If two kinds share a name, both are shown.
 
 mod java;
 
@@ -87,8 +87,8 @@ impl Merged {
     }
 }
 
-/// Returns a job and the latest metrics of its tasks, in this order: if a task ends in between, the job already shows
-/// that.
+/// Returns a job and the latest metrics of its tasks. Reads the job after the metrics, so that a task that ends in
+/// between appears as ended.
 async fn look(
     state: &RestState,
     tenant: &TenantDispatcher,

@@ -1,4 +1,4 @@
-//! Answers other than JSON with status 200, each with its description for `openapi`.
+//! Responses other than JSON with status 200. Each type describes itself for `openapi`.
 
 use aide::OperationOutput;
 use aide::generate::GenContext;
@@ -56,7 +56,7 @@ impl OperationOutput for Text {
 /// The content type of server-sent events.
 pub(crate) const EVENT_STREAM: HeaderValue = HeaderValue::from_static("text/event-stream");
 
-/// Returns whether an answer is a stream of events.
+/// Returns whether a response is a stream of events.
 pub(crate) fn is_event_stream(answer: &Response) -> bool {
     answer.headers().get(header::CONTENT_TYPE) == Some(&EVENT_STREAM)
 }

@@ -43,7 +43,7 @@ pub(crate) struct Asked {
 }
 
 impl AuditLog {
-    /// Creates a log in this file, which is created if it does not exist.
+    /// Creates a log that appends to this file. A missing file is created.
     pub fn new(path: PathBuf) -> Self {
         Self(path.into())
     }

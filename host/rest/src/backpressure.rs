@@ -53,7 +53,7 @@ fn of_subtask(subtask: u32, detail: &TaskDetail) -> SubtaskBackpressure {
     }
 }
 
-/// Returns the answer for the running subtasks, if any.
+/// Returns the response for the running subtasks, if any.
 fn of_vertex(subtasks: Vec<SubtaskBackpressure>, end_timestamp: i64) -> VertexBackpressure {
     if subtasks.is_empty() {
         let status = "deprecated".to_owned();

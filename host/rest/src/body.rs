@@ -1,4 +1,4 @@
-//! JSON bodies: limited in size, strict, with errors that name position and cause.
+//! Parses JSON bodies strictly and limits their size. Errors name the position and the cause.
 
 use std::time::Duration;
 
@@ -21,8 +21,8 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of bytes read from a refused body before its connection is closed.
 const REFUSED_BODY_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
-/// Reads the body of a refused request. If the connection were closed while the client sends, it would not see the
-/// answer.
+/// Reads and discards the body of a refused request. A client would miss the response if the server closed the
+/// connection while the client is still sending.
 pub(crate) async fn drain(request: Request) {
     let mut body = request.into_body().into_data_stream();
     let mut drained = 0;

@@ -187,8 +187,8 @@ async fn run(
     Ok(Json(RunResponse { jobid: job.to_string(), application_id: job.to_string(), warnings }))
 }
 
-/// `POST /jars/:id/run-application`: the same as `run`. In Flink it runs the application's code in the cluster, which
-/// Millrace always does.
+/// `POST /jars/:id/run-application`: the same as `run`. Flink's endpoint runs the application's code in the cluster,
+/// and Millrace always runs it there.
 async fn run_application(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,

@@ -12,7 +12,7 @@ use millrace_types::{SnapshotKind, Timestamp};
 
 use crate::figures::{millis, time_or_minus_one};
 
-/// Returns a checkpoint. Lists omit its vertices.
+/// Returns the statistics of a checkpoint. Includes its vertices only if `with_tasks` is set.
 pub(crate) fn entry(view: &CheckpointView, now: Timestamp, with_tasks: bool) -> CheckpointEntry {
     let is_savepoint = view.kind.is_savepoint();
     let completed = view.status == CheckpointStatus::Completed;
@@ -194,7 +194,7 @@ mod tests {
         (view, part)
     }
 
-    /// Compares field names and types with recorded answers.
+    /// Compares field names and types with recorded responses.
     #[test]
     fn figures_have_the_recorded_shape() {
         let (mut view, part) = view(&[0, 1]);

@@ -19,7 +19,7 @@ use crate::path::Path;
 use crate::state::RestState;
 use crate::tenant::{PUBLIC, Tenant, VIEWER};
 
-/// The Flink version whose API this is.
+/// The Flink version whose API this server implements.
 const FLINK_VERSION: &str = "2.3.0";
 
 /// How often a dashboard should refresh.
@@ -100,7 +100,7 @@ async fn task_manager(
     Ok(Json(TaskManagerDetails { info: info_of(&found, &state), allocated_slots, metrics: figures_of(&found.metrics) }))
 }
 
-/// Returns the metrics of a TaskManager from its newest heartbeat. All its memory counts as what Flink calls the heap.
+/// Returns the metrics of a TaskManager from its newest heartbeat. Reports all its memory as Flink's heap.
 fn figures_of(reported: &BTreeMap<String, u64>) -> TaskManagerFigures {
     let of = |name: &str| reported.get(name).copied().unwrap_or(0);
     TaskManagerFigures {

@@ -1,4 +1,4 @@
-//! Answers to failed requests.
+//! Responses to failed requests.
 
 use aide::OperationOutput;
 use aide::generate::GenContext;
@@ -18,7 +18,7 @@ pub(crate) struct RestError {
     undone: bool,
 }
 
-/// When a client should retry if there is no leader, in seconds: the minimum that the header allows.
+/// Seconds that a client should wait before it retries if there is no leader. The header allows no shorter delay.
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
 impl RestError {
@@ -31,7 +31,7 @@ impl RestError {
         Self { undone: true, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, error) }
     }
 
-    /// Returns the error for an answer that cannot be serialized as JSON.
+    /// Returns the error for a response that cannot be serialized as JSON.
     pub(crate) fn unserializable(error: &serde_json::Error) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the answer cannot be shown: {error}"))
     }

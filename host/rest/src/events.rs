@@ -1,10 +1,10 @@
 //! `/events` and `/jobs/:id/events`: changes as server-sent events, a Millrace extension.
 //!
 //! Invariants:
-//! - The events of a topic are computed once for all its listeners, and only while there are any.
-//! - A listener first gets the complete state, then the differences from what it was sent last. A slow listener skips
-//!   intermediate states, and nothing is queued for it.
-//! - There are at most [`hub::STREAMS_MAX`] streams. All end when the leader whose state they report loses its lead.
+//! - A topic's events are computed once for all its listeners, and only while it has listeners.
+//! - A listener first gets the complete state, and then only the changes. A slow listener skips intermediate states,
+//!   and nothing is queued for it.
+//! - There are at most [`hub::STREAMS_MAX`] streams. They all end when this JobManager loses leadership.
 
 mod flow;
 pub(crate) mod hub;

@@ -21,7 +21,7 @@ use crate::path::{Path, Query, cannot_resolve, path_parameter};
 use crate::state::RestState;
 use crate::tenant::{Tenant, VIEWER};
 
-/// Flink's codes in place of a time.
+/// Status codes that Flink sends in the timestamp field.
 const TERMINATED: i64 = -1;
 const DISABLED: i64 = -2;
 const WAITING: i64 = -3;
@@ -72,7 +72,7 @@ impl Which {
     }
 }
 
-/// A node to which samples are still added.
+/// A node of a graph under construction.
 #[derive(Debug, Default)]
 struct Growing {
     value: u64,
@@ -96,7 +96,7 @@ impl Growing {
     }
 }
 
-/// Returns the node below the root that a sample belongs to.
+/// Returns the name of the top-level node that a sample belongs to.
 fn top(kind: FlameKind, vertex: &JobVertex) -> String {
     match kind {
         FlameKind::Guest(node) => {

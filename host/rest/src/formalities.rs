@@ -1,4 +1,4 @@
-//! Flink's endpoints that have no function in Millrace. The answers let Flink's clients continue, or say what to do
+//! Flink's endpoints that have no function in Millrace. The responses let Flink's clients continue, or say what to do
 //! instead.
 
 use aide::axum::ApiRouter;
@@ -70,8 +70,8 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 
 type Answer<T> = Result<Json<T>, RestError>;
 
-/// `DELETE /cluster`: refused. Every client of the API could end the jobs of all tenants with it, and a process
-/// supervisor would restart the processes.
+/// `DELETE /cluster`: refused. It would let any client end the jobs of all tenants, and a process supervisor would
+/// restart the processes anyway.
 async fn shut_down(Tenant(_): Tenant) -> RestError {
     RestError::new(
         StatusCode::FORBIDDEN,
@@ -108,7 +108,7 @@ async fn client_heartbeat(
     Ok(Accepted(Empty {}))
 }
 
-/// Query parameters of the former way to rescale.
+/// Query parameters of Flink's obsolete rescaling endpoint.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct RescaleQuery {
@@ -159,7 +159,7 @@ async fn profile_job_manager(Tenant(_): Tenant) -> RestError {
     no_profiler()
 }
 
-/// `POST /taskmanagers/:id/profiler`: answers in the same way.
+/// `POST /taskmanagers/:id/profiler`: answers like a Flink cluster whose profiler is disabled.
 async fn profile_task_manager(Tenant(_): Tenant) -> RestError {
     no_profiler()
 }

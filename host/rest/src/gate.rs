@@ -1,13 +1,13 @@
 //! Routes requests: this process answers them while it leads, and otherwise forwards them to the leader.
 //!
 //! Invariants:
-//! - A handler runs as part of its leader's tenure and ends with it: a replaced leader cannot change anything.
-//! - A handler that changes something is completed even if its client disconnects. Otherwise a job could be stored that
-//!   nobody runs, or a cancellation that no JobMaster learns of.
-//! - A request is forwarded at most once. Without a leader the answer is 503 with `Retry-After`, and the request had no
-//!   effect. If the leader dies after the request was forwarded, the answer is 502, since its effect is unknown.
-//! - A stream of events ends when the leader that sends it loses its lead, or when the server stops, so that the client
-//!   reconnects. Events are not buffered on the way.
+//! - A handler ends when its JobManager loses leadership, so a replaced leader cannot change anything.
+//! - A handler that changes something runs to completion even if its client disconnects. Otherwise a stored job might
+//!   never run, or a stored cancellation might never reach the JobMaster.
+//! - A request is forwarded at most once. Without a leader the response is 503 with `Retry-After`, and the request has
+//!   no effect. If the leader dies after the request was forwarded, the effect is unknown and the response is 502.
+//! - An event stream ends when its sender loses leadership or the server stops. The client then reconnects. Forwarded
+//!   events are not buffered.
 //! - The dashboard and the description of the API need no leader.
 //! - For every path, [`Pages`] first checks which web page sent the request. Following a link to the dashboard always
 //!   works.
@@ -52,7 +52,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum number of idle connections to the leader.
 const IDLE_CONNECTIONS_MAX: usize = 16;
 
-/// How long they stay open.
+/// How long an idle connection to the leader stays open.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Headers that apply to a single connection and are not forwarded.
@@ -77,7 +77,7 @@ pub(crate) struct Gate {
     uploads: Uploads,
     /// The content of `/openapi.json`, created at the first request.
     document: Arc<OnceLock<Bytes>>,
-    /// The handlers of the most recent tenure.
+    /// The handlers for the most recent epoch in which this process was the leader.
     routes: Arc<Mutex<Option<(LeaderEpoch, Router)>>>,
     client: Client<HttpsConnector<HttpConnector>, Body>,
     /// Whether the server is stopping. This ends event streams.
@@ -169,7 +169,7 @@ impl Gate {
         }
     }
 
-    /// Limits an event stream: it ends when the leader that sends it loses its lead, and when the server stops.
+    /// Makes an event stream end when its sender loses leadership or the server stops.
     fn bounded(&self, answer: Response, is_led_still: impl Fn(&Lead) -> bool + Send + Sync + 'static) -> Response {
         if !is_event_stream(&answer) {
             return answer;
@@ -193,7 +193,7 @@ impl Gate {
         let Ok(uri) = uri else { return unavailable(&format!("the leader's REST address \"{leader}\" is invalid")) };
         parts.uri = uri;
         parts.version = axum::http::Version::HTTP_11;
-        // These headers were checked for this server's name. The leader has another one.
+        // This server has checked the origin headers against its own host name, which differs from the leader's.
         for name in HOP_BY_HOP.into_iter().chain(OF_PAGES) {
             parts.headers.remove(name);
         }
@@ -233,11 +233,11 @@ async fn answer(State(gate): State<Gate>, request: Request) -> Response {
     if let Err(refused) = gate.pages.check_page(request.headers()) {
         return refused.into_response();
     }
-    // Cloned, because a borrow held while waiting would prevent the lead from changing.
+    // Cloned, because a borrow held across an await would block changes of leadership.
     let lead = gate.lead.borrow().clone();
     match lead {
         Lead::Here(dispatcher) if dispatcher.has_valid_lease() => gate.lead(&dispatcher, request).await,
-        // It has lost contact with the group, so another member may lead.
+        // This process has lost contact with the group, so another member may be the leader.
         Lead::Here(_) | Lead::Nowhere if is_group_status(&request) => Json(group_info(&gate.group)).into_response(),
         Lead::Here(_) => unavailable("this JobManager has no contact with the other members"),
         Lead::Elsewhere { .. } if request.headers().contains_key(FORWARDED) => {
@@ -256,19 +256,19 @@ fn is_group_status(request: &Request) -> bool {
     request.method() == Method::GET && path.strip_prefix("/v1").unwrap_or(path) == "/cluster/members"
 }
 
-/// Returns the answer for a request that had no effect. The client should retry.
+/// Returns the response for a request that had no effect. The client should retry.
 fn unavailable(reason: &str) -> Response {
     let text = format!("{reason}: try again in a moment; `millrace cluster status` shows the members");
     RestError::no_leader(text).into_response()
 }
 
-/// Returns the answer for a request whose effect is unknown.
+/// Returns the response for a request whose effect is unknown.
 fn unknown(reason: &str) -> Response {
     let text = format!("{reason}: the request may or may not have taken effect");
     RestError::new(StatusCode::BAD_GATEWAY, text).into_response()
 }
 
-/// A task that is aborted when nobody waits for it any more, such as a read for a client that has disconnected.
+/// A task that is aborted when this handle is dropped, for example a read whose client has disconnected.
 struct AbortOnDrop<T>(JoinHandle<T>);
 
 impl<T> AbortOnDrop<T> {

@@ -41,7 +41,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 
 type Answer<T> = Result<Json<T>, RestError>;
 
-/// Returns the job with an id from the path.
+/// Looks up a job by the id in the request's path.
 pub(crate) fn job_of(tenant: &TenantDispatcher, id: &str) -> Result<JobInfo, RestError> {
     let job: JobId = path_parameter("jobid", id)?;
     Ok(tenant.job(job)?)
@@ -202,7 +202,7 @@ pub(crate) async fn exceptions(
     Query(query): Query<ExceptionsQuery>,
 ) -> Answer<JobExceptions> {
     let max = query.max_exceptions.map_or(Ok(usize::MAX), |text| query_parameter("maxExceptions", &text))?;
-    // Flink's filter has the form `KEY:VALUE,…`. Failures have no labels here, so any label excludes all of them.
+    // Flink's filter has the form `KEY:VALUE,…`. Millrace's failures have no labels, so no failure matches a filter.
     let labels = query.failure_label_filter.unwrap_or_default();
     let asks_for_labels = labels.split(',').any(|label| !label.trim().is_empty());
     let job = job_of(&tenant, &id)?;

@@ -3,8 +3,8 @@
 //! Invariants:
 //! - Every handler gets the Dispatcher as seen by one tenant; resources of other tenants are answered with 404.
 //! - Paths work with and without `/v1`. Every error is `{"errors": [...]}`; a client's mistake is never a 500.
-//! - Handlers are stateless: they query the Dispatcher and format its answer. Only [`events`] remembers what it has
-//!   sent.
+//! - Handlers are stateless: they query the Dispatcher and format the result. Only [`events`] remembers the data that
+//!   it has sent.
 
 mod access;
 mod accumulators;

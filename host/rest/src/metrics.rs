@@ -1,7 +1,7 @@
 //! Metrics of processes, jobs and tasks: the `metrics` paths.
 //!
-//! As in Flink, the answer lists the names of all metrics, or with `get` the values of the named metrics that exist.
-//! For several tasks, jobs or TaskManagers, `agg` selects the statistics.
+//! As in Flink, a response lists the names of all metrics. With `get`, it lists the values of the named metrics and
+//! skips unknown names. For several tasks, jobs or TaskManagers, `agg` selects the statistics.
 
 pub(crate) mod aggregate;
 pub(crate) mod job;
@@ -214,14 +214,14 @@ impl<'a> Tasks<'a> {
         let id = graph.vertices[vertex].id;
         self.tasks.subtasks.iter().zip(0..).map(move |(subtask, index)| {
             let attempt = AttemptId { job, vertex: id, subtask: index, attempt: subtask.attempt };
-            // The last report before the end is out of date.
+            // After a task has ended, its last periodic report is out of date.
             let detail = figures.task(attempt).filter(|_| !subtask.state.is_terminal());
             Subject { graph, vertex, subtask, attempt, detail }
         })
     }
 }
 
-/// Returns the index of a vertex with an id from the path.
+/// Looks up the index of a vertex by the id in the request's path.
 pub(crate) fn vertex_index(job: &JobInfo, id: &str) -> Result<usize, RestError> {
     let id = path_parameter("vertexid", id)?;
     let found = job.view.graph.vertex_index(id).filter(|index| *index < job.view.vertices.len());

@@ -1,4 +1,4 @@
-//! Tokens of an identity provider, by OpenID Connect: their owners and their rights in this cluster.
+//! Verifies the tokens of an OpenID Connect provider, and maps them to principals and roles.
 //!
 //! Invariants:
 //! - A token is accepted only if it is signed with a current key of the provider, is for this cluster's audience, and
@@ -31,10 +31,10 @@ const REFRESH_AFTER: Duration = Duration::from_secs(600);
 /// Minimum time between two fetches.
 const REFRESH_MIN: Duration = Duration::from_secs(5);
 
-/// Time limit for the provider's answers.
+/// Time limit for the provider's responses.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum size of the provider's answers, in bytes.
+/// Maximum size of the provider's responses, in bytes.
 const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
 /// The trusted provider, and the meaning of its claims.
@@ -48,7 +48,7 @@ pub struct OidcOptions {
     pub tenant_claim: String,
     /// The claim that names roles, or values that [`Self::roles`] maps to roles.
     pub role_claim: String,
-    /// Roles for values that are not names of roles.
+    /// Maps other values of the role claim to roles.
     pub roles: BTreeMap<String, Role>,
 }
 
@@ -91,15 +91,15 @@ impl Oidc {
     /// If this machine has no certificate authorities to verify the provider with.
     pub fn new(options: OidcOptions) -> Result<Self, reqwest::Error> {
         signatures::install();
-        // Another part of the process may have installed the same provider before.
+        // Another part of the process may have installed the same crypto provider already.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let builder = reqwest::Client::builder().timeout(ANSWER_TIMEOUT).redirect(reqwest::redirect::Policy::none());
-        // On loopback there is no encryption, and certificates are not needed.
+        // A provider on loopback may use plain HTTP, which needs no certificates.
         let builder = if options.issuer.starts_with("http://") { builder.tls_certs_only([]) } else { builder };
         Ok(Self { http: builder.build()?, options: Arc::new(options), keys: Arc::default(), asking: Arc::default() })
     }
 
-    /// Returns whether a token may be from a provider: those have three parts, unlike the cluster's own.
+    /// Returns whether a token looks like a JWT. A JWT has three parts, unlike the cluster's own tokens.
     pub(crate) fn may_know(token: &str) -> bool {
         token.split('.').count() == 3
     }
@@ -107,7 +107,7 @@ impl Oidc {
     /// Returns the owner of a token.
     ///
     /// # Errors
-    /// 401 with what is wrong with the token.
+    /// 401, with the reason why the token is invalid.
     pub(crate) async fn principal(&self, token: &str, dispatcher: &Dispatcher) -> Result<Principal, RestError> {
         let claims = self.claims(token).await?;
         let role = self.role(&claims).ok_or_else(|| {
@@ -170,12 +170,12 @@ impl Oidc {
         self.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the provider's keys. Fetches them again if this key is missing or they are old.
+    /// Returns the provider's keys. Fetches them again if the cached keys are stale or lack `kid`.
     async fn keys(&self, kid: &str) -> Result<Arc<JwkSet>, RestError> {
         let known = self.lock_keys().clone();
         if known.is_stale_for(kid) {
             let _turn = self.asking.lock().await;
-            // The previous holder of the lock may have fetched them.
+            // The previous holder of the lock may have fetched the keys.
             if self.lock_keys().is_stale_for(kid) {
                 let fetched = self.fetch().await;
                 let mut keys = self.lock_keys();

@@ -1,8 +1,8 @@
 //! `/openapi.json`: the OpenAPI description of the REST API.
 //!
 //! Invariants:
-//! - Nothing is written by hand that the type of a handler says. Parameters, bodies and answers are derived from the
-//!   signatures with which the router accepts the handlers, so that every path that is served is described.
+//! - Parameters, bodies and responses are derived from the handlers' signatures, never written by hand. The router uses
+//!   the same signatures, so the document describes every path that is served.
 //! - Path parameters are described by their names, which are Flink's.
 //! - A process creates the document once, and needs no leader for it.
 
@@ -152,7 +152,7 @@ fn schema_of(name: &str) -> (Schema, &'static str) {
     }
 }
 
-/// Returns the answer if the request is for the document.
+/// Returns the response if the request is for the document.
 pub(crate) fn answer(request: &Request, document: impl FnOnce() -> Bytes) -> Option<Response> {
     let path = request.uri().path();
     let is_asked = request.method() == Method::GET && path.strip_prefix("/v1").unwrap_or(path) == "/openapi.json";
@@ -203,7 +203,7 @@ mod tests {
                 let id = operation["operationId"].as_str().unwrap();
                 assert!(ids.insert(id.to_owned()), "{id} is there twice");
                 let answers = operation["responses"].as_object().unwrap();
-                // Operations that are always refused have no other answer.
+                // Operations that are always refused have no other response.
                 assert!(answers.contains_key("default") && answers.len() <= 2, "{method} {path}: {answers:?}");
             }
         }

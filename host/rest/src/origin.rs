@@ -1,15 +1,14 @@
 //! Restricts which web pages may use the API: those of this server, and those whose origins `rest.allowed-origins`
 //! names.
 //!
-//! A browser sends a page's requests to any server that the page names, even if only this machine can reach it. The
-//! headers `Sec-Fetch-Site` and `Origin` say which page sent them, and no page can change these. Other programs do not
-//! send them.
+//! A browser sends a page's requests to any server, even to a server that only this machine can reach. The headers
+//! `Sec-Fetch-Site` and `Origin` identify the page, and a page cannot forge them. Only browsers send these headers.
 //!
 //! Invariants:
 //! - Requests from pages of other origins are refused before anything processes them, whatever their method.
-//! - A server that listens on loopback only answers requests for the names of loopback, for the name that it was told
-//!   to listen on, and for those of allowed origins. Otherwise an attacker could let a name of their own resolve to
-//!   this machine, and their page would have the same origin.
+//! - A server that listens on loopback accepts only these host names: loopback names, its configured name, and the
+//!   hosts of allowed origins. This prevents DNS rebinding, in which attackers point their own name at this machine to
+//!   give their page the same origin.
 
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
@@ -70,8 +69,8 @@ fn default_port(is_encrypted: bool) -> u16 {
 }
 
 impl Origin {
-    /// Returns whether a request to this host belongs to this origin. Encryption is not compared: only the page's side
-    /// knows whether the request was encrypted on its way.
+    /// Returns whether this origin has this host and port. Ignores the scheme, because only the browser knows whether
+    /// it sent the request encrypted.
     fn is_at(&self, name: &Authority) -> bool {
         let port = name.port_u16().unwrap_or(default_port(self.is_encrypted));
         self.host.eq_ignore_ascii_case(name.host()) && self.port == port
@@ -82,18 +81,18 @@ impl Origin {
 #[derive(Debug)]
 pub(crate) struct Pages {
     allowed: Vec<Origin>,
-    /// The name that this server was told to listen on; `None` if it does not listen on loopback and may have any name.
+    /// The configured host name of a server on loopback. `None` for other servers, which accept any name.
     loopback_name: Option<String>,
 }
 
 impl Pages {
-    /// Checks requests to a server that was told to listen on `HOST:PORT` and listens on this address.
+    /// Creates the checks for a server. `listen` is the configured `HOST:PORT`, and `address` is the bound address.
     pub(crate) fn new(allowed: Vec<Origin>, listen: &str, address: SocketAddr) -> Self {
         let name = listen.rsplit_once(':').map_or(listen, |(host, _)| host);
         Self { allowed, loopback_name: address.ip().is_loopback().then(|| name.to_owned()) }
     }
 
-    /// Refuses a request to a name that is not this server's.
+    /// Refuses a request whose host name does not belong to this server.
     pub(crate) fn check_name(&self, request: &Request) -> Result<(), RestError> {
         let Some(own) = &self.loopback_name else { return Ok(()) };
         let stated = request.headers().get_all(header::HOST).iter().map(shown);

@@ -34,7 +34,7 @@ const POLICY: HeaderValue = HeaderValue::from_static(
      frame-ancestors 'none'",
 );
 
-/// Returns the answer if the request is for a file of the page.
+/// Returns the response if the request is for a file of the page.
 pub(crate) fn answer(request: &Request) -> Option<Response> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return None;

@@ -145,7 +145,7 @@ mod tests {
         let mut fields = Vec::new();
         assert!(encode_fields([b"a".as_slice(), b"b,"], &mut fields).is_ok());
         assert_eq!(record(&fields, false, Format::Fields), is("fields", "[\"a\",\"b,\"]"));
-        // Half a record of fields is none.
+        // A truncated record of fields is shown as bytes.
         assert_eq!(record(&fields[..8], true, Format::Fields).0, "bytes");
     }
 }

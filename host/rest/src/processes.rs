@@ -1,4 +1,4 @@
-//! `/jobmanager`, the logs of TaskManagers, and endpoints that apply only to a JVM. These return empty answers in a
+//! `/jobmanager`, the logs of TaskManagers, and Flink's JVM endpoints. The JVM endpoints return empty responses in a
 //! format that Flink's clients can read.
 //!
 //! A log consists of the newest lines that a process holds in memory. The process writes the whole log to standard
@@ -164,7 +164,7 @@ async fn task_manager_logs(
     let id = TaskManagerId(id);
     let found = state.dispatcher.task_manager(&id)?;
     let size = state.dispatcher.process_log(&id, LOG_TAIL_BYTES_MAX as u64).await?.len() as u64;
-    // The time of the last heartbeat. The time of the last line is only in the line itself.
+    // Uses the time of the last heartbeat, because the time of the last log line is known only as text in that line.
     let mtime = millis(found.last_heartbeat);
     Ok(Json(LogList { logs: vec![LogInfo { name: TASK_MANAGER_LOG.to_owned(), size, mtime }] }))
 }

@@ -25,7 +25,7 @@ use crate::tenant::{Tenant, VIEWER};
 use crate::usage;
 use millrace_jobmanager::now;
 
-/// Maximum number of series in an answer.
+/// Maximum number of series in a response.
 const SERIES_MAX: usize = 200_000;
 
 /// The version of the text format.
@@ -56,7 +56,7 @@ const OPERATOR: &str = "taskmanager_job_task_operator";
 
 /// Returns the help text of Flink's reporter for a metric. For sandbox metrics of operators, adds what they measure.
 fn help(scope: &str, metric: &str) -> String {
-    // Guests choose some of the names, which must not break the line.
+    // Guests choose some of the names, so line breaks must be escaped.
     let name = metric.replace('\\', "\\\\").replace('\n', "\\n");
     match meaning(metric).filter(|_| scope == OPERATOR) {
         Some(meaning) => format!("{name} (scope: {scope}): {meaning}"),
@@ -96,7 +96,7 @@ impl Exposition {
             let name = filtered(&format!("flink_{scope}_{metric}"));
             let family = || Family { help: help(scope, metric), series: Vec::new() };
             let series = &mut self.families.entry(name).or_insert_with(family).series;
-            // Two names may differ only in replaced characters. A duplicate series would invalidate the whole answer.
+            // Two names may differ only in replaced characters. A duplicate series would invalidate the whole response.
             if series.last().is_some_and(|(known, _)| known.0 == labels.0) {
                 self.left_out += 1;
                 continue;
@@ -150,7 +150,7 @@ async fn exposition(State(state): State<RestState>, Tenant(tenant): Tenant) -> T
         let labels = job_labels(&here, job);
         exposition.add("jobmanager_job", &labels, &metrics_of_job(job, &figures, now));
     }
-    // Tasks come first: if there is no room for everything, operators are the least important.
+    // Tasks come first, so that operator series are the first to be dropped at the limit.
     for of_operators in [false, true] {
         for job in running() {
             for vertex in 0..job.view.graph.vertices.len() {

@@ -27,7 +27,7 @@ pub(crate) fn taken_by(operation: &Operation) -> Vec<String> {
     taken.collect()
 }
 
-/// Returns the route, restricted to requests with these parameters.
+/// Makes the route refuse all query parameters other than `taken`.
 pub(crate) fn strict(route: ApiMethodRouter<RestState>, taken: Vec<String>) -> ApiMethodRouter<RestState> {
     route.route_layer(from_fn_with_state(Arc::from(taken), check))
 }

@@ -57,7 +57,7 @@ fn cause(cause: RescaleCause) -> &'static str {
     }
 }
 
-/// Returns a rescale. Lists omit its vertices, slots and scheduler states.
+/// Converts a rescale. Includes its vertices, slots and scheduler states only if `with_details` is set.
 pub(crate) fn details(job: &JobInfo, rescale: &Rescale, with_details: bool) -> RescaleDetails {
     let vertices = || job.view.graph.vertices.iter().zip(&rescale.vertices).filter(|_| with_details);
     RescaleDetails {

@@ -1,7 +1,7 @@
 //! `/jobs/:id/resource-requirements` and `/jobs/:id/rescales`: the parallelism of jobs with the adaptive scheduler.
 //!
-//! For a job with the default scheduler, Flink answers requests for requirements with 500, and Millrace with a
-//! conflict. The history of rescales of such a job does not exist, as in Flink.
+//! If a job uses the default scheduler, a request for its requirements gets 409, where Flink returns 500. As in Flink,
+//! such a job has no rescale history.
 
 use std::collections::BTreeMap;
 
@@ -84,7 +84,7 @@ async fn require(
     Ok(Json(Empty {}))
 }
 
-/// Returns a job that has a history of rescales.
+/// Looks up a job. Fails with 404 unless the job uses the adaptive scheduler.
 fn adaptive_job(tenant: &TenantDispatcher, id: &str) -> Result<JobInfo, RestError> {
     let job = job_of(tenant, id)?;
     if job.view.desired_parallelism.is_none() {

@@ -23,7 +23,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", default)]
 pub(crate) struct ResultsQuery {
-    /// The position of the first row: `next` of the previous answer.
+    /// The position of the first row: `next` of the previous response.
     #[schemars(with = "Option<u64>")]
     from: Option<String>,
     /// How long to wait if there are no rows yet, in milliseconds.

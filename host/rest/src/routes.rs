@@ -21,7 +21,7 @@ use crate::{
     group, jobs, metrics, peek, processes, prometheus, rescaling, results, savepoints, upgrades, usage, vertices,
 };
 
-/// How many times the maximum size of an upload is read before the connection is closed.
+/// The server reads an oversized upload up to this multiple of the size limit, and then closes the connection.
 const UPLOAD_DRAINED_FACTOR: usize = 8;
 
 /// Maximum size of a JSON body.
@@ -41,8 +41,8 @@ pub(crate) fn router(state: RestState) -> Router {
 
 /// Returns all paths without their version prefix, with their descriptions.
 pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
-    // Far above the maximum size of uploads: the handler itself refuses uploads that are too large, and stores nothing
-    // of them.
+    // The body limit is far above the upload limit, because the handler itself refuses and discards uploads that are
+    // too large.
     let upload_bytes_max = usize::try_from(options.upload_bytes_max).unwrap_or(usize::MAX);
     let code = bundles::routes(upload_bytes_max.saturating_mul(UPLOAD_DRAINED_FACTOR)).merge(upgrades::routes());
     let code = if options.submissions { code } else { code.layer(from_fn(no_submissions)) };
@@ -68,7 +68,7 @@ pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
         .merge(formalities::routes())
 }
 
-/// Refuses changes of code: a process that runs a single application accepts no other one, and no new code for it.
+/// Refuses changes of code. A process that runs a single application accepts neither new applications nor upgrades.
 async fn no_submissions(request: Request, next: Next) -> Response {
     if request.method() == Method::GET {
         return next.run(request).await;

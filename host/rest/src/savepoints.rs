@@ -47,8 +47,8 @@ async fn trigger(
 ) -> Triggered {
     let job: JobId = path_parameter("jobid", &id)?;
     check_format(request.format_type.as_deref())?;
-    // The job is stopped by the savepoint. If it were cancelled afterwards, output produced in between would be written
-    // again after a restore.
+    // Stop the job with the savepoint. If the job were cancelled after the savepoint, a restore would repeat the output
+    // produced in between.
     let stop = request.cancel_job.unwrap_or(false).then_some(StopMode { drain: false });
     let trigger = trigger_of(request.trigger_id)?;
     let request = SavepointRequest { target: request.target_directory, trigger, stop };

@@ -12,8 +12,7 @@ use tokio::net::TcpListener;
 use crate::gate::Gate;
 use crate::options::RestOptions;
 
-/// How long a server waits for requests in progress when it is told to stop. Requests that wait for results can take
-/// longer.
+/// How long a stopping server waits for requests in progress. A long poll for results may exceed this limit.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
 /// A REST server that is already listening.
@@ -44,8 +43,8 @@ impl axum::serve::Listener for Connections {
 }
 
 impl RestServer {
-    /// Starts listening. Connections are served once [`Self::run`] is called: by this process's JobManager while it
-    /// leads, otherwise by the leader, to which requests are forwarded.
+    /// Starts listening; [`Self::run`] then serves the connections. This process handles requests while it is the
+    /// leader, and otherwise forwards them to the leader.
     pub async fn bind(options: RestOptions, job_manager: &JobManager) -> std::io::Result<Self> {
         let listener = TcpListener::bind(&options.listen).await?;
         let address = listener.local_addr()?;
@@ -59,7 +58,7 @@ impl RestServer {
         self.gate.asks_for_tokens()
     }
 
-    /// Returns the address that it listens on.
+    /// Returns the address that the server listens on.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

@@ -9,7 +9,7 @@ use crate::events::hub::Hub;
 use crate::options::RestOptions;
 use crate::uploads::Uploads;
 
-/// The shared state of handlers during one leader's tenure.
+/// The state that handlers share during one leader epoch.
 #[derive(Clone)]
 pub(crate) struct RestState {
     pub(crate) dispatcher: Dispatcher,

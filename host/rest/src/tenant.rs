@@ -36,7 +36,7 @@ pub(crate) const COOKIE_AGE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// The header with the tenant that an admin acts for.
 const TENANT: HeaderName = HeaderName::from_static("millrace-tenant");
 
-/// The access to a route.
+/// Who may call a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
     /// Everyone.
@@ -45,7 +45,7 @@ pub(crate) enum Access {
     From(Role),
 }
 
-/// For what a client needs to know before it has a token.
+/// For information that a client needs before it has a token.
 pub(crate) const PUBLIC: Access = Access::Public;
 /// For read-only requests.
 pub(crate) const VIEWER: Access = Access::From(Role::Viewer);
@@ -53,7 +53,7 @@ pub(crate) const VIEWER: Access = Access::From(Role::Viewer);
 pub(crate) const OPERATOR: Access = Access::From(Role::Operator);
 /// For changes of code, and for tokens.
 pub(crate) const DEVELOPER: Access = Access::From(Role::Developer);
-/// For what affects all tenants.
+/// For requests that affect all tenants.
 pub(crate) const ADMIN: Access = Access::From(Role::Admin);
 
 /// The result of the authentication layer: the caller, or why the caller is unknown.
@@ -168,7 +168,7 @@ fn missing_auth_layer() -> RestError {
     RestError::new(StatusCode::INTERNAL_SERVER_ERROR, "Internal server error.")
 }
 
-/// The caller.
+/// The authenticated sender of a request.
 pub(crate) struct Caller(pub(crate) Principal);
 
 impl OperationInput for Caller {}

@@ -1,8 +1,8 @@
 //! Uploads in progress. Their bytes are written to disk as they arrive, and read into memory when the file is complete.
 //!
 //! Invariants:
-//! - At most [`UPLOADS_MAX`] are in progress at the same time. An upload that receives less than [`PROGRESS_BYTES`] in
-//!   [`PROGRESS_TIMEOUT`] is aborted.
+//! - At most [`UPLOADS_MAX`] uploads are in progress at the same time. An upload that receives less than
+//!   [`PROGRESS_BYTES`] in [`PROGRESS_TIMEOUT`] is aborted.
 //! - Memory holds at most [`WHOLE_MAX`] complete uploads, and a buffer for each of the others.
 //! - The files have no names, so that the system frees them however the process ends.
 
@@ -41,7 +41,7 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
 /// Size of the write buffer of an upload.
 const BUFFER_BYTES: usize = 256 * 1024;
 
-/// Name of a file whose client did not name it.
+/// The file name to use if the client sends none.
 const UNNAMED: &str = "bundle";
 
 /// The form field that counts as a file even without a file name.
@@ -77,7 +77,7 @@ impl Drop for OfTenant<'_> {
 pub(crate) struct Upload {
     pub(crate) name: String,
     pub(crate) bytes: Bytes,
-    /// Frees a place in memory for the next upload when it is dropped.
+    /// Dropping this permit lets the next upload be read into memory.
     _turn: OwnedSemaphorePermit,
 }
 
@@ -135,8 +135,8 @@ impl Uploads {
         ))
     }
 
-    /// Writes a file to disk. A file that cannot be kept is still read to its end: otherwise the client's connection
-    /// would break while it sends, and it would not see the answer.
+    /// Writes a file to disk. Reads the upload to its end even if it cannot be stored. Otherwise the connection would
+    /// break while the client is sending, and the client would miss the response.
     async fn write(&self, mut field: Field<'_>) -> Result<(File, u64), RestError> {
         let folder = self.folder.clone();
         let file = tokio::task::spawn_blocking(move || tempfile::tempfile_in(folder)).await;

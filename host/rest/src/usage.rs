@@ -50,7 +50,7 @@ pub(crate) fn metrics(usage: &millrace_metadata_core::TenantUsage) -> Metrics {
     .into()
 }
 
-/// `GET /tenants/:tenant/usage`. Callers can see the usage of their own tenant, and admins that of every tenant.
+/// `GET /tenants/:tenant/usage`. Admins may query any tenant. Other callers may query only their own.
 async fn usage(
     State(state): State<RestState>,
     Caller(principal): Caller,

@@ -49,7 +49,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 
 type Answer<T> = Result<Json<T>, RestError>;
 
-/// Returns the vertex with an id from the path.
+/// Looks up a vertex by the id in the request's path.
 fn vertex_of<'a>(job: &'a JobInfo, id: &str) -> Result<(&'a JobVertex, &'a VertexView), RestError> {
     let id: VertexId = path_parameter("vertexid", id)?;
     let index = job.view.graph.vertex_index(id);

@@ -23,7 +23,7 @@ impl From<Accumulated> for Number {
     }
 }
 
-/// Returns what Java's `toString` returns for the value.
+/// Formats the value like Java's `toString`.
 pub(super) fn text(value: Accumulated) -> String {
     let number = match Number::from(value) {
         Number::Long(number) => return number.to_string(),
@@ -42,11 +42,11 @@ pub(super) fn text(value: Accumulated) -> String {
 
 /// Returns the value in Base64 as a Java object: a successful `OptionalFailure` around a `Long` or `Double`.
 pub(super) fn serialized(value: Accumulated) -> String {
-    // Everything before the class of the value: the stream header, and the object of its class, with the serial number,
-    // its custom serialization and its only field, which is null.
+    // The bytes before the value's class: the stream header and the start of the `OptionalFailure` object. They hold
+    // its `serialVersionUID`, the flag for custom serialization, and its only field, which is null.
     const OPTIONAL_FAILURE: &[u8] = b"\xac\xed\0\x05sr\0\x25org.apache.flink.util.OptionalFailure\
         \0\0\0\0\0\0\0\x01\x03\0\x01L\0\x0cfailureCauset\0\x15Ljava/lang/Throwable;xpp";
-    // A class with its serial number and its only field, which has eight bytes.
+    // A class descriptor: the `serialVersionUID` and a single field of eight bytes.
     const LONG: &[u8] = b"sr\0\x0ejava.lang.Long\x3b\x8b\xe4\x90\xcc\x8f\x23\xdf\x02\0\x01J\0\x05value";
     const DOUBLE: &[u8] = b"sr\0\x10java.lang.Double\x80\xb3\xc2\x4a\x29\x6b\xfb\x04\x02\0\x01D\0\x05value";
     // The superclass of both. The bytes of the field follow, then the end of the object.
@@ -84,7 +84,7 @@ mod tests {
         assert_eq!(text(Accumulated::LongCounter(-5)), "-5");
     }
 
-    /// The expected values are what Flink 2.3 writes for `OptionalFailure.of(5L)` and `OptionalFailure.of(3.5)`.
+    /// Flink 2.3 writes the expected values for `OptionalFailure.of(5L)` and `OptionalFailure.of(3.5)`.
     #[test]
     fn objects_are_those_of_flink() {
         let long = "rO0ABXNyACVvcmcuYXBhY2hlLmZsaW5rLnV0aWwuT3B0aW9uYWxGYWlsdXJlAAAAAAAAAAEDAAFMAAxmYWlsdXJlQ2F1c2V0ABVM\

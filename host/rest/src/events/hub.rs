@@ -20,12 +20,12 @@ use crate::error::RestError;
 /// Maximum number of event streams that a leader serves.
 pub(super) const STREAMS_MAX: usize = 256;
 
-/// Maximum silence of a stream before it sends a sign of life. This is an event, since browsers hide comments from the
-/// page.
+/// Idle time after which a stream sends a keep-alive. The keep-alive is an event, because browsers do not pass comments
+/// on to the page.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 const ALIVE: Bytes = Bytes::from_static(b"event: alive\ndata: {}\n\n");
 
-/// A subject of events.
+/// The cluster or job that a stream reports on.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Topic {
     /// The cluster as seen by a tenant.
@@ -51,7 +51,7 @@ impl Hub {
         self.topics.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns a stream of a topic. If the topic has no listeners yet, calls `look` to start producing its pictures.
+    /// Returns a stream of a topic. For the topic's first listener, calls `look` to start the updates.
     pub(super) fn listen(
         &self,
         topic: Topic,
@@ -81,7 +81,7 @@ impl Hub {
     /// Forgets a topic if it has no listeners. Returns whether it did.
     pub(super) fn remove_if_unused(&self, topic: &Topic, sender: &watch::Sender<Picture>) -> bool {
         let mut topics = self.lock();
-        // The receiver in the table counts as one. New listeners need the table, which is locked.
+        // The table holds one receiver itself. No listener can join meanwhile, because the table is locked.
         let unused = sender.receiver_count() <= 1;
         if unused {
             topics.remove(topic);
@@ -94,7 +94,7 @@ impl Hub {
 struct Listener {
     pictures: watch::Receiver<Picture>,
     sent: Picture,
-    /// Frees the stream's place when the listener is dropped.
+    /// Counts towards the limit on streams until the listener is dropped.
     _permit: OwnedSemaphorePermit,
 }
 

@@ -23,12 +23,12 @@ pub(super) struct Picture {
 #[derive(Debug)]
 pub(super) struct Seen {
     text: String,
-    /// The same value without the parts that change with time alone.
+    /// The same value after `strip_time`, for comparisons.
     timeless: Value,
 }
 
 impl Seen {
-    /// Returns a JSON value, or `before` if that is equal except for the passing of time.
+    /// Serializes `body`. Returns `before` instead if the two differ only because time has passed.
     pub(super) fn updated(before: Option<&Arc<Self>>, body: &impl Serialize) -> Result<Arc<Self>, RestError> {
         let mut timeless = serde_json::to_value(body).map_err(|error| RestError::unserializable(&error))?;
         let text = timeless.to_string();
@@ -40,8 +40,8 @@ impl Seen {
     }
 }
 
-/// Removes what changes with time alone: the clock, the duration of what has not ended, and the fraction of a second
-/// since a member last answered.
+/// Removes values that change only because time passes: the current time and durations that still grow. Rounds the time
+/// since a member last answered down to whole seconds.
 fn strip_time(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -62,7 +62,7 @@ fn strip_time(value: &mut Value) {
 }
 
 impl Picture {
-    /// Adds the body of an event. If it has not changed, uses the previous one.
+    /// Adds the body of an event. Reuses the previous body if nothing has changed.
     pub(super) fn draw(&mut self, before: &Self, name: &'static str, body: &impl Serialize) -> Result<(), RestError> {
         let before = before.bodies.iter().find(|(known, _)| *known == name).map(|(_, seen)| seen);
         self.bodies.push((name, Seen::updated(before, body)?));
@@ -76,7 +76,7 @@ impl Picture {
         before.is_some()
     }
 
-    /// Adds the jobs. Entries may be those of the previous picture.
+    /// Adds the jobs. Entries may be shared with the previous state.
     pub(super) fn draw_jobs(&mut self, jobs: BTreeMap<JobId, Arc<Seen>>) {
         self.jobs = Some(Arc::new(jobs));
     }
@@ -114,7 +114,7 @@ impl Picture {
     }
 }
 
-/// Appends an event. The data must not contain line breaks, which JSON escapes.
+/// Appends an event. The data must not contain line breaks; compact JSON never does.
 fn push(events: &mut BytesMut, name: &str, data: &str) {
     debug_assert!(!data.contains('\n'));
     for part in ["event: ", name, "\ndata: ", data, "\n\n"] {

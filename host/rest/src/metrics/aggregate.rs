@@ -72,7 +72,7 @@ fn over(id: &str, values: &[f64], statistics: &[Statistic]) -> AggregatedMetric 
     }
 }
 
-/// Returns the average deviation from the average, in percent of the average, at most 100.
+/// Returns the mean absolute deviation as a percentage of the mean, capped at 100.
 fn skew(values: &[f64], avg: f64) -> f64 {
     if avg == 0.0 {
         return 0.0;
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
     use crate::metrics::value::Value;
 
-    /// The numbers are from a recorded answer.
+    /// The numbers are from a recorded response.
     #[test]
     fn statistics_are_flinks() {
         let subtasks = [235.0, 261.0].map(|value| Metrics::from([("idle".to_owned(), Value::Real(value))]));

@@ -6,7 +6,7 @@ use millrace_types::{ExecutionState, JobStatus, Timestamp};
 use super::value::{Metrics, Value};
 use crate::figures::millis;
 
-/// Flink's value for what has never happened.
+/// Flink's value for an event that has never happened.
 const NEVER: i64 = -1;
 
 /// Returns all metrics of a job at a given time.
@@ -63,7 +63,7 @@ fn downtime(view: &JobView, now: Timestamp) -> i64 {
     }
 }
 
-/// Returns since when all subtasks are running or finished; `None` if some are not.
+/// Returns the time since which all subtasks have been running or finished; `None` if any subtask is in another state.
 fn all_running_since(view: &JobView) -> Option<Timestamp> {
     let subtasks = view.vertices.iter().flat_map(|vertex| &vertex.subtasks);
     let since = subtasks.map(|subtask| match subtask.state {

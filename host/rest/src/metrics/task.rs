@@ -1,4 +1,4 @@
-//! The metrics of a task and of its operators, by Flink's names. Those that only sandboxes have begin with `sandbox.`.
+//! The metrics of a task and of its operators, under Flink's names. Sandbox metrics begin with `sandbox.`.
 
 use millrace_graph::{JobGraph, JobVertex, NodeKind, StreamNode};
 use millrace_job_core::SubtaskView;
@@ -31,7 +31,7 @@ const OF_INSTANCE: [(&str, OperatorCounter); 4] = [
     ("sandbox.cacheMisses", OperatorCounter::CacheMisses),
 ];
 
-/// Returns what a sandbox metric means beyond its name; `None` if its name says everything.
+/// Returns the description of a sandbox metric; `None` if the name is self-explanatory.
 pub(crate) fn meaning(metric: &str) -> Option<&'static str> {
     let meaning = match metric {
         "sandbox.cpuTimeMs" | "sandbox.cpuTimeMsPerSecond" | "sandbox.calls" => {
@@ -121,7 +121,7 @@ impl Subject<'_> {
     }
 
     fn put_time(&self, metrics: &mut Metrics, counts: &Counts) {
-        // The clocks for the parts are read one after the other, so a part may slightly exceed the whole second.
+        // The timers are read one after the other, so a value may slightly exceed 1,000 ms per second.
         let rate = |counter| counts.per_second(counter).min(1_000.0);
         let whole = |counter| Value::Whole(rate(counter).round() as i64);
         put(metrics, "busyTimeMsPerSecond", Value::Real(rate(TaskCounter::BusyMs)));
@@ -164,8 +164,8 @@ impl Subject<'_> {
         put_faults(metrics, faults(self.subtask, |_| true));
     }
 
-    /// Returns the metrics of each operator that the task has reported, and of those where attempts failed. Records
-    /// passed within an instance cannot be counted: of fused operators, the first has the input and the last the
+    /// Returns the metrics of each operator that the task has reported or in which an attempt has failed. The host
+    /// cannot count records within an instance, so the first fused operator reports the input and the last reports the
     /// output.
     pub(crate) fn operator_metrics(&self) -> Vec<(NodeId, &str, Metrics)> {
         let of_node = self.of_vertex().nodes.iter().map(|(id, node)| {
@@ -190,8 +190,8 @@ impl Subject<'_> {
         faults(self.subtask, |_| true) != [0, 0]
     }
 
-    /// Returns the operator of a failure: the first one with its name, since failures have no ids. A call for a whole
-    /// instance belongs to no operator and is attributed to the first that a guest runs.
+    /// Returns the operator that failed. A failure has no operator id, so the first guest operator with a matching name
+    /// is used. A failed call for a whole instance names no operator and is attributed to the first guest operator.
     fn failed_at(&self, failure: &Failure) -> Option<NodeId> {
         let mut guests = self.of_vertex().nodes.iter().filter(|(_, node)| node.kind.guest_code().is_some());
         let found = guests.find(|(_, node)| failure.operator.as_ref().is_none_or(|name| *name == node.name));
@@ -244,9 +244,9 @@ impl Subject<'_> {
         }
     }
 
-    /// Returns the number of records per second that the task reads from outside of the job; `None` if it does not run
-    /// or has no source. If a source in a guest passes records to operators of its own instance, they cannot be
-    /// counted, and the output of the instance counts instead.
+    /// Returns the records per second that the task reads from outside of the job; `None` if the task is not running or
+    /// has no source. The host cannot count records that a guest source passes on within its instance, so it uses the
+    /// instance's output instead.
     pub(crate) fn records_read_per_second(&self) -> Option<f64> {
         let detail = self.detail?;
         let rate = |node: NodeId, counter: OperatorCounter| {
@@ -337,8 +337,8 @@ fn ended(attempt: AttemptId, figures: &TaskFigures) -> TaskDetail {
     }
 }
 
-/// Counts the attempts of a subtask that were ended by a trap, and by a deadline, with failures that `counts` accepts.
-/// Only attempts that are still kept are counted.
+/// Returns how many retained attempts of a subtask ended with a trap, and how many exceeded a deadline. `counts`
+/// selects the failures to include.
 fn faults(subtask: &SubtaskView, counts: impl Fn(&Failure) -> bool) -> [u64; 2] {
     let attempts = subtask.earlier.iter().map(AsRef::as_ref).chain([subtask]);
     let failures = attempts.filter_map(|attempt| attempt.failure.as_ref()).filter(|failure| counts(failure));

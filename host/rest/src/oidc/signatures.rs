@@ -30,7 +30,7 @@ static PROVIDER: CryptoProvider = CryptoProvider {
 
 /// Makes the JWT library verify signatures with this provider.
 pub(super) fn install() {
-    // It can be installed only once in a process.
+    // A process can install a crypto provider only once.
     let _ = PROVIDER.install_default();
 }
 
