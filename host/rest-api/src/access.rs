@@ -40,13 +40,13 @@ pub struct NewToken {
     pub expires_in_seconds: Option<u64>,
 }
 
-/// `POST /tokens`: the only answer that contains the token itself.
+/// `POST /tokens`: the only response that contains the token itself.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub struct TokenCreated {
     /// The token itself.
     pub token: String,
-    /// What `GET /tokens` returns about the token.
+    /// The token's entry in `GET /tokens`.
     #[serde(flatten)]
     pub info: TokenInfo,
 }
@@ -94,11 +94,11 @@ pub struct TenantInfo {
     pub jobs: u32,
     /// Its limits, by quota.
     pub quotas: BTreeMap<Quota, u64>,
-    /// What its code may access.
+    /// The resources that the tenant's code may access.
     pub grants: TenantGrants,
 }
 
-/// What the code of a tenant may access: bundles if they request it, connectors in any case. Body of
+/// The resources that a tenant's code may access. A bundle must also request them, but a connector need not. Body of
 /// `PUT /tenants/:tenant/grants`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -109,7 +109,7 @@ pub struct TenantGrants {
     /// Environment variables of the TaskManagers.
     #[serde(default)]
     pub env: Vec<String>,
-    /// Kafka brokers, `HOST:PORT`. The brokers that these announce are allowed too.
+    /// Kafka brokers, `HOST:PORT`. Any brokers that they advertise are allowed too.
     #[serde(default)]
     pub kafka: Vec<String>,
 }

@@ -69,7 +69,7 @@ pub struct ApplicationExceptions {
 /// The failures of an application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ApplicationExceptionHistory {
-    /// The failure that ended it, if any.
+    /// The failure that ended the application, if any.
     pub entries: Vec<ApplicationException>,
 }
 

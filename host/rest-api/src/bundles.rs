@@ -17,7 +17,7 @@ pub struct BundleList {
 /// An uploaded bundle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BundleFile {
-    /// The id to run it with.
+    /// The id used to run the bundle.
     pub id: String,
     /// The file name that it was uploaded with.
     pub name: String,
@@ -77,7 +77,7 @@ pub struct BundleUploaded {
     pub status: String,
 }
 
-/// Body of `POST /jars/:jarid/run` and `POST /jars/:jarid/run-application`, with all fields of Flink's.
+/// Body of `POST /jars/:jarid/run` and `POST /jars/:jarid/run-application`. Accepts all of Flink's fields.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct RunRequest {
@@ -116,7 +116,7 @@ pub struct RunRequest {
     pub flink_configuration: Option<BTreeMap<String, String>>,
 }
 
-/// Body of `POST /jars/:jarid/plan`, with all fields of Flink's.
+/// Body of `POST /jars/:jarid/plan`. Accepts all of Flink's fields.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct PlanRequest {
@@ -145,7 +145,7 @@ pub struct PlanRequest {
 pub struct RunResponse {
     /// The job's id.
     pub jobid: String,
-    /// The application's id, which is the same.
+    /// The application's id, which equals the job's id.
     #[serde(rename = "applicationId")]
     pub application_id: String,
     /// Warnings about this run, as sentences.

@@ -42,7 +42,7 @@ pub struct CheckpointsSummary {
     pub state_size: Spread,
     /// Time from the trigger to the last acknowledgement, in milliseconds.
     pub end_to_end_duration: Spread,
-    /// Flink's field of this name; always 0.
+    /// Present for Flink compatibility; always 0.
     pub alignment_buffered: Spread,
     /// Bytes processed during alignment.
     pub processed_data: Spread,
@@ -99,7 +99,7 @@ pub struct RestoredCheckpoint {
     pub external_path: Option<String>,
 }
 
-/// A checkpoint in the statistics; `GET /jobs/:jobid/checkpoints/details/:checkpointid` with its tasks.
+/// A checkpoint in the statistics. `GET /jobs/:jobid/checkpoints/details/:checkpointid` also includes its tasks.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct CheckpointEntry {
     /// `completed`, `in_progress` or `failed`.
@@ -124,7 +124,7 @@ pub struct CheckpointEntry {
     pub state_size: u64,
     /// Time from the trigger until it completed or failed, or until now, in milliseconds.
     pub end_to_end_duration: i64,
-    /// Flink's field of this name; always 0.
+    /// Present for Flink compatibility; always 0.
     pub alignment_buffered: u64,
     /// Bytes processed during alignment.
     pub processed_data: u64,
@@ -204,7 +204,7 @@ pub struct DurationSpread {
 /// Barrier alignment of the subtasks.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AlignmentSpread {
-    /// Flink's field of this name; always 0.
+    /// Present for Flink compatibility; always 0.
     pub buffered: Spread,
     /// Bytes processed during alignment.
     pub processed: Spread,
@@ -265,7 +265,7 @@ pub struct SubtaskDurations {
 /// Barrier alignment of a subtask.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SubtaskAlignment {
-    /// Flink's field of this name; always 0.
+    /// Present for Flink compatibility; always 0.
     pub buffered: u64,
     /// Bytes processed during alignment.
     pub processed: u64,
@@ -288,7 +288,7 @@ pub struct CheckpointConfig {
     pub min_pause: u64,
     /// Maximum number of concurrent checkpoints.
     pub max_concurrent: u32,
-    /// What is kept when the job ends.
+    /// Which checkpoints are retained after the job ends.
     pub externalization: Externalization,
     /// `HashMapStateBackend` or `RedbStateBackend`.
     pub state_backend: String,
@@ -296,7 +296,7 @@ pub struct CheckpointConfig {
     pub checkpoint_storage: String,
     /// Whether barriers may overtake records.
     pub unaligned_checkpoints: bool,
-    /// Number of consecutive failed checkpoints that do not fail the job.
+    /// Number of consecutive checkpoint failures that the job tolerates.
     pub tolerable_failed_checkpoints: u32,
     /// Time after which barriers may overtake records during alignment, in milliseconds.
     pub aligned_checkpoint_timeout: u64,
@@ -304,7 +304,7 @@ pub struct CheckpointConfig {
     pub checkpoints_after_tasks_finish: bool,
     /// Always true: a checkpoint consists of a base and the changes after it.
     pub state_changelog_enabled: bool,
-    /// Flink's field of this name. Always 0: new bases are written by size, not by time.
+    /// Present for Flink compatibility. Always 0: new bases are written by size, not by time.
     pub changelog_periodic_materialization_interval: u64,
     /// Always `filesystem`.
     pub changelog_storage: String,
@@ -313,8 +313,8 @@ pub struct CheckpointConfig {
 /// Which checkpoints are kept when a job ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Externalization {
-    /// Whether any are kept.
+    /// Whether checkpoints are retained.
     pub enabled: bool,
-    /// Whether they are deleted when the job is cancelled.
+    /// Whether checkpoints are deleted when the job is cancelled.
     pub delete_on_cancellation: bool,
 }

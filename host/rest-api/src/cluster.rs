@@ -15,7 +15,7 @@ pub struct ClusterConfig {
     pub timezone_name: String,
     /// Offset of the time zone from UTC, in milliseconds.
     pub timezone_offset: i64,
-    /// The Flink version whose API this is.
+    /// The Flink version whose API the server implements.
     pub flink_version: String,
     /// Millrace's version.
     pub flink_revision: String,
@@ -33,7 +33,7 @@ pub struct Features {
     pub web_cancel: bool,
     /// Changing a job's parallelism.
     pub web_rescale: bool,
-    /// Whether it shows finished jobs only.
+    /// Whether the dashboard shows finished jobs only.
     pub web_history: bool,
 }
 
@@ -55,7 +55,7 @@ pub struct ClusterOverview {
     pub jobs_cancelled: u32,
     /// Jobs that failed.
     pub jobs_failed: u32,
-    /// The Flink version whose API this is.
+    /// The Flink version whose API the server implements.
     pub flink_version: String,
     /// Millrace's version.
     pub flink_commit: String,
@@ -131,11 +131,11 @@ pub struct Resource {
     pub cpu_cores: f64,
     /// Linear memory of guest code.
     pub task_heap_memory: u64,
-    /// Flink's field of this name; always 0.
+    /// Present for Flink compatibility; always 0.
     pub task_off_heap_memory: u64,
-    /// Flink's field of this name; always 0.
+    /// Present for Flink compatibility; always 0.
     pub managed_memory: u64,
-    /// Flink's field of this name; always 0.
+    /// Present for Flink compatibility; always 0.
     pub network_memory: u64,
     /// Always empty.
     pub extended_resources: BTreeMap<String, f64>,
@@ -151,7 +151,7 @@ pub struct Hardware {
     pub physical_memory: u64,
     /// Free memory.
     pub free_memory: u64,
-    /// Flink's field of this name; always 0.
+    /// Present for Flink compatibility; always 0.
     pub managed_memory: u64,
 }
 

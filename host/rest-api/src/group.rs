@@ -15,7 +15,7 @@ pub struct GroupInfo {
     pub term: u64,
     /// Index of the newest entry in the answering member's log.
     pub last_log_index: Option<u64>,
-    /// Index of the newest entry that it has applied.
+    /// Index of the newest entry that the answering member has applied.
     pub applied_index: Option<u64>,
     /// The members, by id.
     pub members: Vec<MemberInfo>,
@@ -37,7 +37,7 @@ pub struct MemberInfo {
     pub lag: Option<u64>,
     /// Milliseconds since the leader sent the last request that this member answered. Only the leader reports it.
     pub last_answer_ms: Option<u64>,
-    /// Whether it answered within the leader's lease. Only the leader reports it.
+    /// Whether the member answered within the leader's lease. Only the leader reports this field.
     pub reachable: Option<bool>,
 }
 

@@ -14,11 +14,11 @@ use crate::JobPlan;
 pub struct JobDetails {
     /// The job's id.
     pub jid: String,
-    /// The application's id, which is the same.
+    /// The application's id, which equals the job's id.
     pub application_id: String,
     /// Its name.
     pub name: String,
-    /// Flink's field of this name; always false.
+    /// Present for Flink compatibility; always false.
     #[serde(rename = "isStoppable")]
     pub is_stoppable: bool,
     /// Its status.
@@ -93,19 +93,19 @@ pub struct VertexSummary {
 pub struct IoFigures {
     /// Bytes received from other tasks.
     pub read_bytes: u64,
-    /// Whether this value is exact.
+    /// Whether the number of bytes received is exact.
     pub read_bytes_complete: bool,
     /// Bytes sent to other tasks.
     pub write_bytes: u64,
-    /// Whether this value is exact.
+    /// Whether the number of bytes sent is exact.
     pub write_bytes_complete: bool,
     /// Records received from other tasks.
     pub read_records: u64,
-    /// Whether this value is exact.
+    /// Whether the number of records received is exact.
     pub read_records_complete: bool,
     /// Records sent to other tasks.
     pub write_records: u64,
-    /// Whether this value is exact.
+    /// Whether the number of records sent is exact.
     pub write_records_complete: bool,
     /// Time spent waiting for output buffers, in milliseconds.
     pub accumulated_backpressured_time: u64,
@@ -141,11 +141,11 @@ pub struct JobConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub struct ExecutionConfig {
-    /// Description of what happens after a failure.
+    /// Description of the restart strategy.
     pub restart_strategy: String,
     /// The parallelism of operators that do not set their own.
     pub job_parallelism: u32,
-    /// Flink's field of this name. Fused operators always pass records by reference.
+    /// Present for Flink compatibility. Fused operators always pass records by reference.
     pub object_reuse_mode: bool,
     /// The options and arguments of the run.
     pub user_config: BTreeMap<String, String>,

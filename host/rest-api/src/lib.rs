@@ -1,8 +1,8 @@
-//! The JSON shapes of the REST API: Flink 2.3's, field for field, and Millrace's few additions.
+//! The JSON types of the REST API. They match Flink 2.3 field for field, with a few Millrace extensions.
 //!
 //! Server and client share these types, so that neither can drift. Invariants:
 //! - Request bodies refuse unknown fields: a misspelt option must not be ignored.
-//! - Answers may gain fields; clients ignore those that they do not know.
+//! - Responses may gain fields, and clients ignore unknown fields.
 
 mod access;
 mod applications;
@@ -74,7 +74,7 @@ pub use vertices::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The answer to every failed request.
+/// The response to every failed request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Errors {
     /// Error messages, the most important first.

@@ -22,7 +22,7 @@ pub struct AggregatedMetric {
     /// The sum.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub sum: Option<f64>,
-    /// Average deviation of the values from their average, in percent of the average, at most 100.
+    /// Mean absolute deviation as a percentage of the mean, capped at 100.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub skew: Option<f64>,
 }

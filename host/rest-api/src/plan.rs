@@ -31,15 +31,15 @@ pub struct JobPlan {
 pub struct PlanNode {
     /// The vertex's id.
     pub id: String,
-    /// Flink's field of this name; always empty.
+    /// Present for Flink compatibility; always empty.
     pub operator: String,
     /// The number of subtasks.
     pub parallelism: u32,
-    /// Flink's field of this name; always empty.
+    /// Present for Flink compatibility; always empty.
     pub operator_strategy: String,
     /// The operators as HTML, one per line.
     pub description: String,
-    /// Flink's field of this name; always `{}`.
+    /// Present for Flink compatibility; always `{}`.
     pub optimizer_properties: Empty,
     /// Its inputs; absent for sources.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -15,20 +15,20 @@ pub struct ConfigEntry {
 /// `GET /jobmanager/environment`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EnvironmentInfo {
-    /// The program that runs, in place of a JVM.
+    /// Describes the Millrace binary, where Flink describes its JVM.
     pub jvm: JvmInfo,
-    /// Flink's field of this name; always empty.
+    /// Present for Flink compatibility; always empty.
     pub classpath: Vec<String>,
 }
 
-/// The program that runs, in place of a JVM.
+/// Describes the Millrace binary, where Flink describes its JVM.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JvmInfo {
     /// Millrace's version.
     pub version: String,
     /// The CPU architecture.
     pub arch: String,
-    /// Flink's field of this name; always empty.
+    /// Present for Flink compatibility; always empty.
     pub options: Vec<String>,
 }
 
@@ -42,7 +42,7 @@ pub struct LogList {
 /// A log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogInfo {
-    /// The name to request it by.
+    /// The name used to request the log.
     pub name: String,
     /// Its size, in bytes.
     pub size: u64,

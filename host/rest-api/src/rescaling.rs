@@ -38,17 +38,17 @@ pub struct RescaleConfig {
     pub scheduler_execution_mode: Option<String>,
     /// How long a job waits for the minimum number of slots, in milliseconds; -1: without a limit.
     pub submission_resource_wait_timeout_in_millis: i64,
-    /// How long it then waits for more slots, in milliseconds.
+    /// How long a job that has its minimum number of slots waits for more, in milliseconds.
     pub submission_resource_stabilization_timeout_in_millis: u64,
     /// Always `null`: slots that a job no longer needs are released at once.
     pub slot_idle_timeout_in_millis: Option<u64>,
     /// How long a job runs before it may use additional slots, in milliseconds.
     pub executing_cooldown_timeout_in_millis: u64,
-    /// How long it then waits for more slots, in milliseconds.
+    /// How long a job waits for more slots after the cooldown, in milliseconds.
     pub executing_resource_stabilization_timeout_in_millis: u64,
-    /// How long it then waits for a checkpoint, in milliseconds.
+    /// How long a job waits for a checkpoint before it rescales, in milliseconds.
     pub maximum_delay_for_triggering_rescale_in_millis: u64,
-    /// Flink's field of this name; always `null`.
+    /// Present for Flink compatibility; always `null`.
     pub rescale_on_failed_checkpoint_count: Option<u32>,
 }
 
@@ -187,6 +187,6 @@ pub struct SchedulerStateSpan {
     pub leave_timestamp_in_millis: Option<i64>,
     /// Time spent in the state, in milliseconds.
     pub duration_in_millis: Option<i64>,
-    /// Flink's field of this name; always `null`.
+    /// Present for Flink compatibility; always `null`.
     pub stringified_exception: Option<String>,
 }

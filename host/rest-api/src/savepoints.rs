@@ -60,7 +60,7 @@ pub struct DisposalRequest {
     pub savepoint_path: String,
 }
 
-/// The answer to requests that start an operation.
+/// The response to requests that start an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub struct TriggerResponse {

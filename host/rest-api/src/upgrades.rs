@@ -20,7 +20,7 @@ pub struct UpgradeRequest {
     /// If a restart is necessary: whether to drop the state of operators that the new code does not have.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub allow_non_restored_state: Option<bool>,
-    /// Whether to restart the job if necessary. Otherwise the answer only says that a restart is necessary.
+    /// Whether to restart the job if necessary. Otherwise the response only says that a restart is necessary.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub may_restart: Option<bool>,
     /// If a restart is necessary: the directory in which to create the savepoint's folder.
@@ -34,8 +34,8 @@ pub struct UpgradeRequest {
 /// The code was replaced at a barrier, and the job continues with it.
 pub const UPGRADED_AT_A_BARRIER: &str = "barrier";
 
-/// The code cannot be replaced at a barrier, but the job's state fits the new code. With `mayRestart` the job was
-/// stopped with a savepoint, and a new job that runs the bundle started from it. Without it nothing was changed.
+/// The code cannot be replaced at a barrier, but the job's state fits the new code. With `mayRestart`, the job was
+/// stopped with a savepoint, and a new job runs the bundle from that savepoint. Otherwise nothing was changed.
 pub const UPGRADE_BY_RESTART: &str = "savepoint-and-restart";
 
 /// Result of an upgrade: either a mode, or why the job was not upgraded.
@@ -57,8 +57,8 @@ pub struct UpgradeOutcome {
     /// After a restart: the new job's id.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub job_id: Option<String>,
-    /// Why the job was not upgraded, and what happened to it: it continues unchanged, was reset to a checkpoint, or was
-    /// stopped with a savepoint, which is named.
+    /// Why the upgrade failed. The text also says whether the job continues unchanged, was reset to a checkpoint, or
+    /// was stopped with a savepoint. In the last case it names the savepoint.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub failure_cause: Option<FailureCause>,
 }
