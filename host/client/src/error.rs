@@ -17,7 +17,7 @@ pub enum ClientError {
         /// The server's error messages.
         errors: Vec<String>,
     },
-    /// The answer does not match the API.
+    /// The response does not match the API.
     #[error(
         "the response to {path} does not match the API ({reason}): does the cluster run another version of Millrace?"
     )]
@@ -32,7 +32,7 @@ pub enum ClientError {
     /// The tenant's name has invalid characters.
     #[error("\"{0}\" is not a valid tenant name")]
     NoTenant(String),
-    /// The file has no usable certificate of an authority.
+    /// The file has no usable CA certificate.
     #[error("{}: {reason}: name the ca.crt that `millrace certs` made", path.display())]
     Authority { path: PathBuf, reason: String },
     /// A local file cannot be read.

@@ -1,8 +1,9 @@
 //! A typed client of the REST API, used by the command line and by the tests.
 //!
-//! Invariants: every request has a deadline ([`ClientOptions`]); an error status becomes a [`ClientError::Refused`]
-//! with the server's own messages; while another JobManager takes over, requests are sent again where that is safe
-//! (`transport.rs`).
+//! Invariants:
+//! - Every request has a deadline ([`ClientOptions`]).
+//! - An error status becomes a [`ClientError::Refused`] with the server's own messages.
+//! - During a JobManager failover, the client retries requests that are safe to repeat (`transport.rs`).
 
 mod error;
 mod transport;
@@ -20,15 +21,15 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{Call, Transport, fresh_id};
 
-/// Timeout of a request that has a bundle's components compiled. By default, the cluster stops a compiler after ten
-/// minutes.
+/// Timeout of a request that makes the cluster compile a bundle's components. By default, the cluster stops a compiler
+/// after ten minutes.
 const COMPILED_WITHIN: Duration = Duration::from_secs(11 * 60);
 
 /// Timeouts and credentials of a client.
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
     pub connect_timeout_ms: u64,
-    /// For a whole request. A request that compiles components may take longer.
+    /// Timeout of a whole request. A request that compiles components may take longer.
     pub request_timeout_ms: u64,
     /// How long requests are retried while no JobManager leads.
     pub retry_timeout_ms: u64,
@@ -36,7 +37,7 @@ pub struct ClientOptions {
     pub token: Option<Token>,
     /// The tenant for which an admin acts; defaults to the token's own.
     pub tenant: Option<String>,
-    /// A PEM file with the authority of a cluster that speaks HTTPS; defaults to the system's authorities.
+    /// A PEM file with the CA certificate of an HTTPS cluster; defaults to the system's trust store.
     pub certificate_authority: Option<PathBuf>,
 }
 
@@ -327,13 +328,13 @@ impl Client {
         self.transport.get(&format!("/savepoint-disposal/{trigger}")).await
     }
 
-    /// Returns rows of a job's `collect` sinks from a position on. The server waits up to `wait_ms` until there are
-    /// any.
+    /// Returns rows of a job's `collect` sinks, starting at position `from`. The server waits up to `wait_ms` for the
+    /// first row.
     pub async fn results(&self, id: &str, from: u64, wait_ms: u64) -> Result<api::CollectedResults, ClientError> {
         self.transport.get(&format!("/jobs/{id}/results?from={from}&wait-ms={wait_ms}")).await
     }
 
-    /// `GET /jobs/:id/log`: the log of all tasks, optionally only those of a vertex or with a subtask number.
+    /// `GET /jobs/:id/log`: the log of the job's tasks, optionally filtered by vertex and subtask index.
     pub async fn log(&self, id: &str, vertex: Option<&str>, subtask: Option<u32>) -> Result<api::JobLog, ClientError> {
         let vertex = vertex.map(|vertex| format!("vertex={vertex}"));
         let subtask = subtask.map(|subtask| format!("subtask={subtask}"));
@@ -341,7 +342,8 @@ impl Client {
         self.transport.get(&format!("/jobs/{id}/log?{}", query.join("&"))).await
     }
 
-    /// Sends any request, for endpoints without a method here: method, path after the address, optional JSON body.
+    /// Sends a request with an optional JSON body, for endpoints that have no method here. The path follows the
+    /// address.
     pub async fn raw(
         &self,
         method: Method,
@@ -380,8 +382,8 @@ impl Client {
         self.transport.json(Call::new(Method::PUT, &format!("/cluster/members/{id}")), to).await
     }
 
-    /// Triggers an operation whose outcome is fetched later. The id is chosen here, so that a JobManager starts the
-    /// operation only once, however often the request is sent.
+    /// Triggers an operation whose outcome is fetched later. The client chooses the trigger id, so that a retried
+    /// request starts the operation only once.
     async fn triggered(&self, path: &str, request: &impl Serialize) -> Result<api::TriggerResponse, ClientError> {
         let unexpected = |reason: String| ClientError::UnexpectedAnswer { path: path.to_owned(), reason };
         let mut body = serde_json::to_value(request).map_err(|error| unexpected(error.to_string()))?;

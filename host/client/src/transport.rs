@@ -1,7 +1,7 @@
-//! Sends requests to any of the cluster's JobManagers, and again if that is safe.
+//! Sends requests to any of the cluster's JobManagers, and retries them if that is safe.
 //!
 //! Invariants:
-//! - A request is retried only if nothing was done (no connection, or 503), or if it is idempotent.
+//! - A request is retried only if it had no effect (no connection, or 503) or is idempotent.
 //! - All attempts together take at most [`crate::ClientOptions::retry_timeout_ms`] longer than the request itself.
 //! - If only one address is known and it has never answered, the error is reported at once.
 
@@ -63,7 +63,7 @@ pub(crate) struct Transport {
 
 impl Transport {
     pub(crate) fn new(addresses: &str, options: &ClientOptions) -> Result<Self, ClientError> {
-        // Fails if another part of the process has installed a provider; that is the same one.
+        // Fails harmlessly if another part of the process has installed the same crypto provider already.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let bases: Vec<_> = addresses.split(',').map(|address| base_url(address.trim())).collect();
         let builder = reqwest::Client::builder();
@@ -149,7 +149,7 @@ impl Transport {
         self.answer(&call, |request| request.json(body)).await
     }
 
-    /// Sends a request and reads its answer.
+    /// Sends a request and reads its response.
     pub(crate) async fn answer<T: DeserializeOwned>(
         &self,
         call: &Call<'_>,
