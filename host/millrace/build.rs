@@ -1,5 +1,5 @@
-//! Makes cargo embed the SDKs again when a file is added to them: the embedding itself detects only changed files. Also
-//! compiles the core that applications in languages other than Rust are joined with.
+//! Makes cargo embed the SDKs again when a file is added, because the embedding macro detects only changed files. Also
+//! compiles `sdk/core`, which is composed with applications in languages other than Rust.
 
 #[path = "src/commands/toolchain.rs"]
 mod toolchain;
@@ -14,7 +14,7 @@ use toolchain::{TARGET, Toolchain, Workspace};
 const INHERITED: [&str; 6] =
     ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC", "RUSTC_WRAPPER", "RUSTC_WORKSPACE_WRAPPER", "CARGO_BUILD_TARGET"];
 
-/// Set this to skip the core, which only applications in other languages than Rust need, for a faster build.
+/// Set this variable to skip the core for a faster build. Only applications in languages other than Rust need the core.
 const WITHOUT_CORE: &str = "MILLRACE_WITHOUT_CORE";
 
 /// The same profile as for the guests of `guest-examples`.
@@ -26,7 +26,7 @@ const PROFILE: [(&str, &str); 4] = [
 ];
 
 fn main() -> Result<()> {
-    // `sdk/python` itself contains folders that its tools write to.
+    // Watch only parts of `sdk/python`, because Python's tools write to other folders in it.
     for part in
         ["c", "core", "go", "javascript", "python/millrace", "python/millrace_runtime.py", "rust", "rust-macros", "wit"]
     {
@@ -42,7 +42,7 @@ fn main() -> Result<()> {
     match built {
         Ok(None) => std::fs::write(&core, [])?,
         Ok(Some(built)) => drop(std::fs::copy(built, &core)?),
-        // Everything else works without it, and `millrace build` reports what is missing.
+        // Everything else works without the core, and `millrace build` reports that it is missing.
         Err(error) => {
             println!("cargo::warning=this binary will build applications in Rust alone: {error:#}");
             std::fs::write(&core, [])?;
@@ -56,7 +56,7 @@ fn build_core() -> Result<PathBuf> {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../sdk/core");
     let workspace = Workspace::of(&project)?;
     let toolchain = Toolchain::find(&workspace)?;
-    // A separate folder, since cargo has locked the other one. All profiles of this binary share it.
+    // The outer cargo has locked its target folder, so the core needs its own. All profiles of this binary share it.
     let target = workspace.target.join("core");
     let mut command = Command::new("cargo");
     for name in INHERITED {

@@ -100,8 +100,8 @@ pub(crate) enum Command {
     /// cannot affect its own process.
     #[command(name = "compile-component", hide = true)]
     CompileComponent,
-    /// Run an application whose functions run in the process at the other end of the standard streams, for the tests of
-    /// other languages.
+    /// Run an application for the tests of another language's SDK. Its functions run in the process that is connected
+    /// to standard input and output.
     #[command(name = "test-harness", hide = true)]
     TestHarness,
 }
@@ -360,8 +360,8 @@ pub(crate) struct StateArgs {
     /// Start with the state of a savepoint or of a retained checkpoint, given by its folder.
     #[arg(short = 's', long, value_name = "PATH")]
     pub(crate) from_savepoint: Option<String>,
-    /// Who owns the savepoint afterwards: the user, so that it is never deleted, or the job, which deletes it once it
-    /// has a newer checkpoint.
+    /// Who owns the savepoint after the restore. If the user owns it, it is never deleted. If the job owns it, the job
+    /// deletes it after a newer checkpoint.
     #[arg(long, value_enum, requires = "from_savepoint")]
     pub(crate) claim_mode: Option<ClaimModeArg>,
     /// Skip state of operators that the application does not have.

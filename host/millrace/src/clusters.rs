@@ -16,7 +16,7 @@ use crate::cli::ClusterArgs;
 /// The address of the cluster if none is specified.
 const DEFAULT_ADDRESS: &str = "127.0.0.1:8081";
 
-/// Errors on reading the file that mean that this user has saved nothing.
+/// Read errors that are treated as "no saved clusters".
 const UNKNOWN: [ErrorKind; 3] = [ErrorKind::NotFound, ErrorKind::NotADirectory, ErrorKind::PermissionDenied];
 
 /// A saved cluster.

@@ -51,7 +51,7 @@ fn client(cluster: &ClusterArgs) -> Result<Client> {
     clusters::client(cluster, &ClientOptions::default())
 }
 
-/// Uploads a bundle. This takes as long as the cluster needs to compile components that are new to it.
+/// Uploads a bundle, and waits while the cluster compiles any new components.
 async fn upload(client: &Client, bundle: &Path, progress: &Progress) -> Result<String> {
     progress.set_step(format!("uploading {}, and compiling what is new in it", bundle.display()));
     Ok(client.upload(bundle).await?)

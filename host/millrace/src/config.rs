@@ -25,7 +25,7 @@ use millrace_types::{Setter, Setting, parse_bytes, parse_duration_ms, parse_seco
 
 pub(crate) use lists::{origins, parse_definitions, split_roots};
 pub(crate) use native::{DRIVER, PROCESS_DIR, PROCESS_DRIVER, PROCESS_ENDS, REPLACES};
-// All keys, so that a new option needs no line here.
+// A glob import, so that a new option needs no line here.
 pub(crate) use options::*;
 pub(crate) use security::is_loopback;
 

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-/// The last words of names of arguments whose values are paths.
+/// An argument takes a path if its name ends with one of these words.
 const PATH_WORDS: [&str; 5] = ["input", "output", "path", "dir", "file"];
 
 /// Returns the arguments with local paths made absolute.

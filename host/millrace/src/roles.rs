@@ -1,4 +1,4 @@
-//! The roles that a process can have, one per file, and what they share.
+//! The roles that a process can have, one per file, and their shared code.
 
 pub(crate) mod application;
 mod folder;
@@ -45,8 +45,8 @@ fn block_on<T>(role: impl Future<Output = Result<T>>) -> Result<T> {
     outcome
 }
 
-/// Limits glibc's heaps. By default nearly every thread gets its own heap, which holds blocks of up to 32 MiB once some
-/// of that size were freed. A process with large state then uses up to twice the memory.
+/// Limits glibc's malloc arenas. By default nearly every thread gets its own arena. After large blocks are freed, the
+/// arenas also hold blocks of up to 32 MiB. A process with large state then uses up to twice the memory.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 fn limit_heaps() {
     /// Minimum size of blocks that are returned to the system when they are freed, in bytes. Checkpoints use such
@@ -67,7 +67,7 @@ fn limit_heaps() {
     ];
     for (limit, value) in limits {
         #[expect(unsafe_code, reason = "only C has a function for it")]
-        // SAFETY: it sets a number of the allocator's, before this process has other threads.
+        // SAFETY: `mallopt` only sets an allocator parameter, and this process has no other threads yet.
         unsafe {
             libc::mallopt(limit, value);
         }
@@ -78,7 +78,7 @@ fn limit_heaps() {
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
 fn limit_heaps() {}
 
-/// Starts logging to standard error. Standard output is reserved for what scripts read.
+/// Starts logging to standard error. Standard output is reserved for output that scripts read.
 fn start_logging() {
     // openraft logs each call to an unreachable member. Relevant errors are logged where they are handled.
     let filter = tracing_subscriber::EnvFilter::try_from_env("MILLRACE_LOG")
@@ -110,8 +110,8 @@ impl std::io::Write for ToTail {
     }
 }
 
-/// Makes writes beyond the file size limit fail with EFBIG, like writes to a full disk. If the signal of the first such
-/// write were not handled, it would end the process.
+/// Handles SIGXFSZ, which would otherwise kill the process. A write beyond the file size limit then fails with EFBIG,
+/// much like a write to a full disk.
 fn survive_full_disks() -> Result<()> {
     use tokio::signal::unix::{SignalKind, signal};
     // The handler stays installed for the life of the process, even without a listener.

@@ -1,4 +1,4 @@
-//! Escapes text from others for the user's terminal. Job names, failures and guests' logs may contain sequences that
+//! Escapes untrusted text for the user's terminal. Job names, failures and guests' logs may contain sequences that
 //! recolour, overwrite or hide text, so all output passes through here.
 
 use std::borrow::Cow;
@@ -13,8 +13,8 @@ pub(crate) fn lines(text: &str) -> String {
     text.lines().map(one_line).collect::<Vec<_>>().join("\n")
 }
 
-/// Escapes JSON but keeps its line breaks. Other such characters occur only in strings, where parsers read the escaped
-/// form as the same character.
+/// Escapes JSON but keeps its line breaks. All other unsafe characters occur inside strings, so escaping them does not
+/// change the parsed value.
 pub(crate) fn json(text: &str) -> String {
     text.lines().map(|line| escaped(line, |c| format!("\\u{:04x}", u32::from(c)))).collect::<Vec<_>>().join("\n")
 }

@@ -30,8 +30,8 @@ pub(crate) struct Login {
 
 Run again, it renews the certificates under the same authorities. Processes take them over without a restart.")]
 pub(crate) struct Certs {
-    /// The folder to write to. Copy its folders `rest` and `internal` to each machine; keep `authorities`, which signs
-    /// new certificates, where it is.
+    /// The output folder. Copy its subfolders `rest` and `internal` to each machine. Do not copy `authorities`, which
+    /// signs new certificates.
     pub(crate) folder: PathBuf,
     /// A name or address at which clients reach the REST API, in addition to this machine's own; may be repeated.
     #[arg(long, value_name = "NAME")]
@@ -136,7 +136,7 @@ pub(crate) enum TenantAction {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Revoke what `millrace tenant allow` has allowed, for jobs that start from now on.
+    /// Revoke grants of `millrace tenant allow`. This affects jobs that start from now on.
     Forbid {
         /// The tenant.
         name: String,

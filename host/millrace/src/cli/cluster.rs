@@ -19,14 +19,14 @@ pub(crate) enum ClusterAction {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Add a member, which was started with --join and an id that the group has never had.
+    /// Add a member. First start it with --join and an id that the group has never used.
     #[command(after_help = "Example:
   millrace jobmanager --id 2 --join --rpc 10.0.0.2:6123 --listen 10.0.0.2:8081 ...     on the new machine
   millrace cluster add 2 10.0.0.2:6123:8081")]
     Add(MemberArgs),
     /// Remove a member, even if it is dead.
     Remove {
-        /// Its id. It can never be used again.
+        /// The member's id. It can never be used again.
         id: u64,
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -38,7 +38,7 @@ pub(crate) enum ClusterAction {
 /// A member and its address.
 #[derive(Debug, Args)]
 pub(crate) struct MemberArgs {
-    /// Its id.
+    /// The member's id.
     pub(crate) id: u64,
     /// Its address for members, TaskManagers and clients; the default REST port is 8081.
     #[arg(value_name = "HOST:RPC_PORT[:REST_PORT]")]

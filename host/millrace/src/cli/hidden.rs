@@ -1,5 +1,4 @@
-//! Parses the command line. If that fails, clap suggests similar names; hidden commands and flags are removed from
-//! these.
+//! Parses the command line, and removes hidden commands and flags from the names that clap suggests after an error.
 
 use clap::error::{ContextKind, ContextValue};
 use clap::{Command, CommandFactory, Parser};

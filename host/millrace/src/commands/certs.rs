@@ -19,10 +19,10 @@ use rcgen::{
 use crate::cli::Certs;
 use crate::progress::println_stdout;
 
-/// Validity of an authority.
+/// How long a certificate authority is valid.
 const AUTHORITY_DAYS: u32 = 3650;
 
-/// Certificates are valid from one day ago, because clocks differ.
+/// Certificates are backdated by one day to allow for clock skew.
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Names of a cluster for clients on the same machine.
@@ -71,7 +71,7 @@ fn issue(options: &Certs, usage: &str, names: &[String], purposes: Vec<ExtendedK
     certificate.use_authority_key_identifier_extension = true;
     let key = KeyPair::generate()?;
     let signed = certificate.signed_by(&key, &issuer)?;
-    // The key first: a process that reads in between notices that the two do not match, and reads them again.
+    // Write the key first. A process that reads between the two writes sees a mismatch and reads both files again.
     write(&folder.join("tls.key"), &key.serialize_pem())?;
     write(&folder.join("tls.crt"), &signed.pem())?;
     std::fs::copy(&certificate_path, folder.join("ca.crt"))

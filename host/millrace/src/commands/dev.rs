@@ -42,7 +42,7 @@ pub(crate) async fn run(options: Dev) -> Result<()> {
     let project = std::path::absolute(&options.project)?;
     // The application's input and output are not part of its source.
     let data: Vec<PathBuf> = session.args.iter().map(PathBuf::from).filter(|path| path.is_absolute()).collect();
-    // Dropping these values stops the cluster and removes its data. A signal alone would not.
+    // Catch signals so that destructors run: they stop the cluster and remove its data.
     let stop = stop_signal()?;
     tokio::select! {
         ended = session.follow(&project, &data) => ended?,
@@ -90,7 +90,7 @@ struct Session {
 }
 
 impl Session {
-    /// Renews the job whenever the source changes. Never returns without an error.
+    /// Rebuilds and updates the job whenever the source changes. Returns only on an error.
     async fn follow(&mut self, project: &Path, data: &[PathBuf]) -> Result<()> {
         let mut seen = None;
         loop {
@@ -113,7 +113,7 @@ impl Session {
         Ok(())
     }
 
-    /// Builds the project and starts it, or upgrades the running job to it.
+    /// Builds the project. Then starts a job, or upgrades the running job.
     async fn renew(&mut self, project: &Path) -> Result<()> {
         let began = Instant::now();
         let options = Build { project: project.to_owned(), output: None, no_build: false };
@@ -166,7 +166,7 @@ impl Session {
     }
 }
 
-/// A cluster for this session. Its data is deleted with it.
+/// A temporary cluster. Dropping this value stops the cluster and deletes its data.
 struct OwnCluster {
     process: Child,
     address: String,
@@ -193,7 +193,7 @@ impl OwnCluster {
 
 impl Drop for OwnCluster {
     fn drop(&mut self) {
-        // It may have exited already.
+        // The process may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }

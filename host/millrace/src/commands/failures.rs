@@ -32,7 +32,7 @@ impl Failures {
         Ok(Some(client.exceptions(job).await?.exception_history))
     }
 
-    /// Returns the failures that were not shown yet and that a job with this status recovers from, oldest first.
+    /// Returns the failures that were not shown yet, oldest first. Returns none if the job is failing or has ended.
     pub(super) fn new_failures(&mut self, history: ExceptionHistory, status: JobStatus) -> Vec<String> {
         if status.is_terminal() || status == JobStatus::Failing {
             return Vec::new();

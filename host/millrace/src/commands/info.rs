@@ -24,7 +24,7 @@ pub(crate) async fn run(options: Info) -> Result<()> {
     let program = std::env::current_exe().context("cannot determine the path of this program")?;
     let compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
     let sandbox = Sandbox::new(SandboxOptions::new(cache.path(), compiler))?;
-    // Users plan their own application with their own rights.
+    // Planning runs locally with the user's own permissions, so access is not restricted.
     let planner = Planner::new(sandbox.clone(), SandboxLimits::default(), Reach::unrestricted()).offline();
     let args = absolute_arguments(&options.args, &std::env::current_dir()?);
     let tenant = TenantId::default_tenant();

@@ -1,5 +1,5 @@
-//! `millrace completions` and `millrace man`: generate the files that packages install with the binary from the
-//! definition of the command line.
+//! `millrace completions` and `millrace man`: generate completion scripts and manual pages from the command line's
+//! definition. Packages install these files with the binary.
 
 use anyhow::{Context, Result};
 use clap::{Arg, Command, CommandFactory};

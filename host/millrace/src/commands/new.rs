@@ -159,8 +159,8 @@ fn check_name(name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Writes embedded files. The suffix `.template` is removed from their names; it keeps cargo from treating an embedded
-/// file as a project of its own.
+/// Writes embedded files, and removes the suffix `.template` from their names. The suffix keeps cargo from treating a
+/// template as a project of its own.
 pub(super) fn copy<Files: RustEmbed>(folder: &Path, name: &str) -> Result<()> {
     for path in Files::iter() {
         let Some(file) = Files::get(&path) else { continue };
@@ -180,7 +180,7 @@ mod tests {
 
     use super::*;
 
-    /// Extracts the word count from a text, from its source to its sink, without white space, names and comment signs.
+    /// Extracts the word count pipeline from a text, from source to sink. Drops white space, names and comment markers.
     fn pipeline(text: &str, nth: usize) -> String {
         let from = text.match_indices("env.from_source").nth(nth).unwrap().0;
         let (found, _) = text[from..].split_once("\"rows\");").unwrap();

@@ -15,7 +15,7 @@ use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
 use crate::progress::{Progress, job_line, println_stdout, span};
 
-/// How long the server waits for results before it answers. The progress line is updated as often.
+/// How long the server waits for results before it answers. This is also the update interval of the progress line.
 const RESULTS_WAIT_MS: u64 = 200;
 
 pub(crate) async fn run(options: Run) -> Result<()> {
@@ -63,7 +63,7 @@ pub(crate) async fn run(options: Run) -> Result<()> {
     report(&client, &details, options.cluster.json).await
 }
 
-/// Outputs collected rows as they arrive, and warns of failures that the job recovers from, until the job has ended.
+/// Follows a job until it ends. Prints collected rows as they arrive, and warns of failures that the job recovers from.
 async fn follow(
     client: &Client,
     job: &str,

@@ -10,7 +10,7 @@ use serde::Deserialize;
 /// The compilation target of guests.
 pub(crate) const TARGET: &str = "wasm32-unknown-unknown";
 
-/// 128-bit vectors, which every host of guests supports in addition to the target's own features.
+/// Enables 128-bit SIMD in addition to the target's default features. Every Millrace host supports it.
 const TARGET_FEATURES: &str = "-Ctarget-feature=+simd128";
 
 /// The compiler installed by Debian.
@@ -82,8 +82,8 @@ impl Toolchain {
             environment.push(("RUSTC".to_owned(), DEBIAN_RUSTC.to_owned()));
             environment.push(("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_LINKER".to_owned(), text_of(&linker)?));
         }
-        // Paths of this machine would end up in panic messages, so that the same source would produce different bytes
-        // elsewhere.
+        // Remap local paths. They would end up in panic messages, and the same source would then produce different
+        // bytes on another machine.
         let mut flags = vec![TARGET_FEATURES.to_owned()];
         for (folder, name) in prefixes {
             flags.push(format!("--remap-path-prefix={}={name}", text_of(&folder)?));

@@ -31,7 +31,7 @@ use terminal::Taken;
 /// Interval between updates.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Time between the two looks that `--once` takes.
+/// Time between the two samples that `--once` takes.
 const ONCE_INTERVAL: Duration = Duration::from_millis(1_500);
 
 /// Width of the output without a terminal.
@@ -44,7 +44,7 @@ const RETRY_TIMEOUT_MS: u64 = 2_000;
 /// Maximum number of unprocessed key presses.
 const KEYS_MAX: usize = 64;
 
-/// How long the thread that reads keys waits for one before it checks whether it should exit.
+/// How long the input thread waits for a key before it checks whether it should exit.
 const KEY_POLL: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(options: Top) -> Result<()> {
@@ -60,7 +60,7 @@ pub(crate) async fn run(options: Top) -> Result<()> {
     };
     let mut shown = Shown { all: options.all || selected.is_some(), selected, ..Shown::default() };
     let mut looks = Looks::default();
-    // This happens before the terminal is taken over, so that an error such as a wrong address stays readable.
+    // Take the first sample before switching screens, so that an error such as a wrong address stays readable.
     looks.add(Look::take(&client, shown.selected.as_deref()).await?);
     if options.cluster.json {
         let jobs: Vec<_> =
@@ -147,7 +147,7 @@ async fn watch(client: &Client, mut looks: Looks, mut shown: Shown) -> Result<()
     }
 }
 
-/// Waits for the look in progress; forever if there is none.
+/// Waits for the sample in progress. Never completes if there is none.
 async fn seen(looking: &mut Option<JoinHandle<Result<Look, ClientError>>>) -> Result<Look, String> {
     let Some(handle) = looking else { return std::future::pending().await };
     let seen = handle.await;

@@ -1,6 +1,6 @@
-//! `millrace upgrade`: replaces the bundle of a job and keeps its state. If the graph keeps its shape, this happens at
-//! a barrier without a restart, otherwise with a savepoint and a restart. The cluster does both, even if this command
-//! is interrupted.
+//! `millrace upgrade`: replaces the bundle of a job and keeps its state. If the graph keeps its shape, the cluster
+//! swaps the code at a barrier. Otherwise it takes a savepoint and restarts the job. The cluster completes the upgrade
+//! even if this command is interrupted.
 
 use anyhow::{Context, Result, bail};
 use millrace_client::api::{UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
@@ -75,7 +75,7 @@ fn replaced(job: &str, outcome: &UpgradeOutcome, json: bool) -> Result<()> {
     Ok(())
 }
 
-/// Returns the request. Options that are not specified stay those of the running job.
+/// Builds the request. Unspecified options keep the values of the running job.
 fn request_of(bundle: String, options: &Upgrade) -> Result<UpgradeRequest> {
     let folder = std::env::current_dir().context("cannot determine the current folder")?;
     let args = (!options.args.is_empty()).then(|| absolute_arguments(&options.args, &folder));

@@ -1,4 +1,4 @@
-//! Tests that every option and flag that a message names exists.
+//! Tests that messages mention only options and flags that exist.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ impl Known {
         Self { keys: OPTIONS.iter().map(|spec| spec.key).chain(run_option_keys()).collect(), flags }
     }
 
-    /// Returns whether a word looks like an option: it begins like one.
+    /// Returns whether a word begins like the key of an option.
     fn looks_like_key(&self, word: &str) -> bool {
         let first = |text: &str| text.split_once('.').map(|(first, _)| first.to_owned());
         first(word).is_some_and(|begins| self.keys.iter().any(|key| first(key).as_ref() == Some(&begins)))

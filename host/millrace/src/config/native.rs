@@ -50,7 +50,7 @@ pub(super) fn check_driver(value: &str) -> Result<()> {
 }
 
 impl Configuration {
-    /// Returns the limits for workers, except the slots of each.
+    /// Returns the limits for workers. Does not set the number of slots per worker.
     pub(crate) fn workers(&self) -> Result<WorkerOptions> {
         let mut options = WorkerOptions::default();
         for option in WORKER_OPTIONS {

@@ -23,13 +23,13 @@ pub(super) enum Kind {
     Seconds,
     /// Origins of web pages.
     Origins,
-    /// An option of the restart strategies, which validate it.
+    /// Validated by `RestartOptions`.
     Restart,
-    /// An option of the scheduler, which validates it.
+    /// Validated by `SchedulerOptions`.
     Scheduler,
-    /// An option of checkpoints, which validate it.
+    /// Validated by `CheckpointOptions`.
     Checkpoints,
-    /// An option of native mode, which validates it.
+    /// Validated by `WorkerOptions`.
     Workers,
     /// The driver that starts TaskManagers.
     Driver,

@@ -82,7 +82,7 @@ async fn submit(dispatcher: &Dispatcher, name: &str, bytes: Bytes, request: RunR
     Ok(tenant.run(&bundle.id, request).await?)
 }
 
-/// Reports the job's result as that of the process: only a finished job is a success.
+/// Turns the job's final status into the result of the process. Only a finished job is a success.
 fn report(job: &JobId, status: Option<JobStatus>) -> Result<()> {
     match status {
         Some(JobStatus::Finished) => {

@@ -64,14 +64,14 @@ impl Plan {
         let rpc = options.rpc.as_deref();
         machine::set_address(&mut configuration, "--rpc", rpc, config::RPC_ADDRESS, config::RPC_PORT)?;
         let data_dir = setup::data_dir(&mut configuration, options.data_dir.as_deref())?;
-        // Its TaskManagers run elsewhere, so that nothing is accessible by default.
+        // The TaskManagers run elsewhere, so connectors may access nothing by default.
         let reach = setup::reach(&configuration, &options.reach, Reach::none())?;
         native::set_driver(&mut configuration, options)?;
         let driver = native::driver(&configuration, &data_dir, options)?;
         Ok(Self { configuration, data_dir, reach, driver })
     }
 
-    /// Applies the flags that say which member of which group this process is.
+    /// Applies the flags that set this process's group and member id.
     fn join_group(&mut self, options: &cli::JobManager) -> Result<()> {
         if let Some(id) = options.id {
             self.configuration.set(config::RAFT_ID, id.to_string(), "--id")?;
@@ -140,8 +140,7 @@ impl Core {
         if start.adopts {
             options.adoption_timeout_ms = Some(configuration.duration_ms(config::ADOPTION_TIMEOUT)?);
         } else {
-            // The only TaskManager runs in this process. It may be silent for long on a busy machine, but is never
-            // lost.
+            // The only TaskManager runs in this process. A busy machine may delay its heartbeats, but it is never lost.
             options.resources.heartbeat_timeout_ms = NEVER_MS;
         }
         let job_manager = JobManager::start(options, handle, blobs.clone(), sandbox.clone());
@@ -188,7 +187,7 @@ impl Core {
         std::future::pending().await
     }
 
-    /// Writes the usage of tenants so far, and closes.
+    /// Persists the tenants' usage if this process is the leader, and then shuts down.
     pub(crate) async fn finish(self) {
         let lead = self.job_manager.lead().borrow().clone();
         if let Lead::Here(dispatcher) = lead {

@@ -7,7 +7,7 @@ use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::debug_fn;
 
-/// Prefix of a value's further lines.
+/// Prefix of a value's continuation lines.
 const INDENT: &str = "    ";
 
 /// Formats records as `message name=value name=value`.

@@ -42,7 +42,7 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
         ensure!(peers.contains_key(&options.member), "--id {} is not among the members in --peers", options.member);
         options.formation = Formation::Bootstrap(peers);
     } else {
-        // If it has an address for others, a group of one can grow.
+        // A single-member group can grow later if the member has an address that others can reach.
         let addresses = own_addresses(configuration).unwrap_or_default();
         options.formation = Formation::Bootstrap(BTreeMap::from([(options.member, addresses)]));
     }
@@ -66,8 +66,7 @@ pub(crate) fn is_in_group(configuration: &Configuration) -> Result<bool> {
     Ok(joins || rpc_addresses(configuration)?.len() > 1)
 }
 
-/// Returns the addresses of this process for others. `None` if the options do not determine them: wildcard addresses
-/// and port 0.
+/// Returns the addresses at which others reach this process. Returns `None` for a wildcard address or port 0.
 fn own_addresses(configuration: &Configuration) -> Option<MemberAddresses> {
     let stated = |host, port| {
         let address = machine::address(configuration, host, port);

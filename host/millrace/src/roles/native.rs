@@ -50,7 +50,7 @@ fn process_folder(configuration: &Configuration, data_dir: &Path) -> Result<Path
     })
 }
 
-/// Returns the supervisor, which restarts JobManagers of the group that died on this machine, if it is enabled.
+/// Returns the supervisor, if it is enabled. It restarts the group's JobManagers on this machine when they die.
 pub(crate) fn supervisor(configuration: &Configuration, data_dir: &Path) -> Result<Option<Arc<MemberSupervisor>>> {
     let wanted = configuration.flag(config::REPLACES)?.unwrap_or_default();
     let native = configuration.text(config::DRIVER) == config::PROCESS_DRIVER;

@@ -1,4 +1,4 @@
-//! Options of the roles' parts, from the configuration.
+//! Builds the options of each subsystem from the configuration.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,7 +30,7 @@ fn named_roots(configuration: &Configuration, flags: &[PathBuf]) -> Result<Optio
     FileRoots::only(&folders).context("--file-root").map(Some)
 }
 
-/// Returns what connectors may access according to flags and configuration. `otherwise` has the defaults.
+/// Returns the resources that connectors may access, from flags and configuration. `otherwise` has the defaults.
 pub(crate) fn reach(configuration: &Configuration, flags: &ReachArgs, otherwise: Reach) -> Result<Reach> {
     let listed = |option: &'static str| {
         let texts = configuration.text(option).split(',').map(str::trim).filter(|text| !text.is_empty());
@@ -89,7 +89,7 @@ pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions>
     })
 }
 
-/// Returns where the process crashes, after checking that its role passes that point.
+/// Arms the requested crash point. Fails if this role never passes that point.
 pub(crate) fn crash_points(at: Option<CrashAt>, passed: &[CrashPoint]) -> Result<CrashPoints> {
     let Some(at) = at else { return Ok(CrashPoints::default()) };
     anyhow::ensure!(passed.contains(&at.point), "--crash-at {at}: this process never passes that point");
@@ -158,8 +158,8 @@ pub(crate) async fn blobs(
     Ok(blobs)
 }
 
-/// Returns where in S3 clients may read and write state: the locations in `file.roots`, or everything that the keys
-/// give access to if all local files are accessible.
+/// Returns the S3 locations in `file.roots`, where clients may read and write state. If access to local files is
+/// unrestricted, so is access to S3.
 fn s3_roots(configuration: &Configuration, roots: &FileRoots) -> Result<S3Roots> {
     let named = config::split_roots(configuration.text(config::FILE_ROOTS)).1;
     let named: Result<Vec<_>> =

@@ -114,7 +114,7 @@ impl TaskManagerGateway for LocalGateway {
     }
 
     fn refuse(&self, reason: &str) {
-        // Both share a clock and threads, so this happens only after the process was suspended for long.
+        // JobManager and TaskManager share a clock and threads, so only a long suspension of the process causes this.
         tracing::error!(reason, "this process's TaskManager counts as lost: start the process again");
         self.refused.send_replace(Some(reason.to_owned()));
     }

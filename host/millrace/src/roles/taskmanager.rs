@@ -64,7 +64,7 @@ pub(crate) fn run(options: &cli::TaskManager) -> Result<()> {
 fn end_with(parent: u32) -> Result<()> {
     use rustix::process::{Signal, getppid, set_parent_process_death_signal};
     set_parent_process_death_signal(Some(Signal::TERM)).context("--end-with")?;
-    // The parent may have exited before that.
+    // The parent may have exited before the signal was set up.
     let present = getppid().and_then(|pid| u32::try_from(pid.as_raw_pid()).ok());
     ensure!(present == Some(parent), "--end-with {parent}: that process is not the parent of this one, or has exited");
     Ok(())

@@ -1,5 +1,4 @@
-//! Calls of compilers that need more than the project's build command: flags for WebAssembly, or a search for the
-//! program.
+//! Completes a project's build command: finds the compiler and adds the flags for WebAssembly.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -92,7 +91,7 @@ fn go(arguments: &[String], artifact: PathBuf) -> Call {
     }
 }
 
-/// Returns Zig, from the path or from a Python package, and its first arguments.
+/// Finds Zig on `PATH` or in a Python package. Returns the program and its leading arguments.
 fn zig() -> Option<(PathBuf, Vec<String>)> {
     let of_python = || Some((programs::python_with("ziglang")?, texts(&["-m", "ziglang"])));
     programs::on_path("zig").map(|zig| (zig, Vec::new())).or_else(of_python)
@@ -101,7 +100,7 @@ fn zig() -> Option<(PathBuf, Vec<String>)> {
 fn c(compiler: &str, arguments: &[String], artifact: PathBuf) -> Result<Call> {
     let clang = if compiler == "cc" { "clang" } else { "clang++" };
     let sdk = std::env::var_os("WASI_SDK_PATH").map(|folder| Path::new(&folder).join("bin").join(clang));
-    // Zig puts the stack first by itself.
+    // Zig puts the stack at the start of memory by default.
     let mut stack = format!("-Wl,-z,stack-size={STACK_BYTES}");
     let (program, first) = if let Some(clang) = sdk {
         stack.push_str(",--stack-first");
@@ -113,7 +112,7 @@ fn c(compiler: &str, arguments: &[String], artifact: PathBuf) -> Result<Call> {
     let output = artifact.display().to_string();
     let mut flags = texts(&["--target=wasm32-wasi", "-mexec-model=reactor", "-msimd128", "-O2", &stack, "-o", &output]);
     if compiler == "c++" {
-        // WebAssembly has no unwinding that all hosts support.
+        // Not all WebAssembly hosts support unwinding.
         flags.push("-fno-exceptions".to_owned());
     }
     let arguments = [first, flags, arguments.to_vec()].concat();

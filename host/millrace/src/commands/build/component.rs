@@ -1,7 +1,7 @@
 //! Turns the output of a compiler into a component that a cluster can run.
 //!
-//! A core module needs a description of its world. It has one from its SDK, or gets one according to its exports. A
-//! component with the world `language` of `sdk/core/wit` is joined with the core.
+//! A core module needs a description of its WIT world. If its SDK has embedded none, the world is inferred from the
+//! module's exports. A component with the world `language` of `sdk/core/wit` is composed with the core (`sdk/core`).
 
 use anyhow::{Context, Result, ensure};
 use wasi_preview1_component_adapter_provider::{
@@ -13,7 +13,7 @@ use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, DecodedWasm, StringEncoding, embed_component_metadata};
 use wit_parser::Resolve;
 
-/// The core as a module; empty if it could not be built for want of a toolchain.
+/// The compiled module of `sdk/core`; empty if it was not built, for example because no toolchain was found.
 const CORE: &[u8] = include_bytes!(env!("MILLRACE_CORE"));
 const CORE_WORLD: &str = "package millrace:core;
 world core {
@@ -23,7 +23,7 @@ world core {
 const FUNCTIONS_WIT: &str = include_str!("../../../../../sdk/core/wit/functions.wit");
 const CONTRACT_WIT: &str = include_str!("../../../../../sdk/wit/millrace.wit");
 
-/// Exported by modules and components with functions; the version follows.
+/// The interface that exports user functions, without its version.
 const FUNCTIONS: &str = "millrace:functions/functions@";
 /// Exports of modules that implement the contract themselves, with the world of each export. The larger world comes
 /// first.
@@ -36,7 +36,7 @@ const DEBUGGING: &str = ".debug";
 /// Prefix of the names of sections that describe a world.
 const DESCRIPTION: &str = "component-type";
 
-/// Returns the core's bytes. Components that were joined with different ones are out of date.
+/// Returns the core's bytes. A component that was composed with a different core is out of date.
 pub(super) const fn core() -> &'static [u8] {
     CORE
 }
@@ -77,7 +77,7 @@ fn without_debugging(module: &[u8]) -> Result<Vec<u8>> {
     Ok(kept)
 }
 
-/// Adds a description of the world that the module's exports belong to, unless it has one.
+/// Infers the module's world from its exports and embeds a description, unless the module has a description already.
 fn describe(module: &mut Vec<u8>) -> Result<()> {
     let mut exports = Vec::new();
     for payload in Parser::new(0).parse_all(module) {
@@ -102,7 +102,7 @@ fn describe(module: &mut Vec<u8>) -> Result<()> {
     embed(module, &[text], world)
 }
 
-/// Describes a module by a world of the last of these packages.
+/// Embeds a description of `world` in a module. The last of `packages` must define that world.
 fn embed(module: &mut Vec<u8>, packages: &[&str], world: &str) -> Result<()> {
     let mut resolve = Resolve::default();
     let mut last = None;
@@ -113,7 +113,7 @@ fn embed(module: &mut Vec<u8>, packages: &[&str], world: &str) -> Result<()> {
     embed_component_metadata(module, &resolve, world, StringEncoding::UTF8)
 }
 
-/// Joins a component that has functions with the core. Returns any other component unchanged.
+/// Composes a component with the core if it exports user functions. Returns any other component unchanged.
 fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     if !has_functions(&component)? {
         return Ok(component);

@@ -1,5 +1,5 @@
-//! Reads the files that a build puts into a component, such as an application's modules for an interpreter, and writes
-//! its output.
+//! Reads the files that a build embeds in a component, such as an application's Python modules. Also writes the build's
+//! output.
 
 use std::collections::BTreeMap;
 use std::fs;

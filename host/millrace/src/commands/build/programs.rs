@@ -1,18 +1,18 @@
-//! Finds programs on the path, or in the folders of a project's package manager.
+//! Finds programs on `PATH`, or in the folders of a project's package manager.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// Folders for programs of npm and of Python's virtual environments, in a project's folder or a parent of it.
+/// Folders where npm and Python's virtual environments install programs, relative to a project or one of its parents.
 const PROJECT_FOLDERS: [&str; 2] = ["node_modules/.bin", ".venv/bin"];
 
-/// Returns a program of the project, or else from the path.
+/// Finds a program in the project, or else on `PATH`.
 pub(super) fn find(project: &Path, program: &str) -> Option<PathBuf> {
     let folders = project.ancestors().flat_map(|folder| PROJECT_FOLDERS.map(|within| folder.join(within)));
     folders.map(|folder| folder.join(program)).find(|file| file.is_file()).or_else(|| on_path(program))
 }
 
-/// Returns a program from the path.
+/// Finds a program on `PATH`.
 pub(super) fn on_path(program: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path).map(|folder| folder.join(program)).find(|file| file.is_file())

@@ -1,5 +1,6 @@
-//! The interpreters of Python and JavaScript as components, joined with the core. All applications of a language share
-//! one, and consist only of their files. It is built once on this machine, and compiled once by a cluster.
+//! Runtimes: the Python and JavaScript interpreters as components, composed with the core. All applications of a
+//! language share one runtime and add only their own files. Each machine builds a runtime once, and each cluster
+//! compiles it once.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -77,11 +78,11 @@ fn compile(compiler: &Compiler, path: &Path, folder: &Path) -> Result<Vec<u8>> {
     Ok(fs::read(folder.join("runtime.wasm"))?)
 }
 
-/// Returns the compiler's version. The compiler itself cannot identify a runtime: each project may have its own copy,
-/// and its output differs with every call, but projects should share one runtime.
+/// Returns the compiler's version for the cache key, so that projects share one runtime. The compiler's path would not
+/// do, because each project may have its own copy. Nor would its output, which differs with every call.
 fn version(compiler: &Path) -> Result<Vec<u8>> {
     let file = compiler.canonicalize()?;
-    // Programs of npm are in the folder of their package, and not all of them can print their version.
+    // Not every npm program can print its version, so use the `package.json` of its package.
     if let Some(package) =
         file.ancestors().skip(1).take(2).find_map(|folder| fs::read(folder.join("package.json")).ok())
     {

@@ -32,7 +32,7 @@ pub(super) struct Shown {
     pub(super) all: bool,
     /// Why the last update failed, if it did.
     pub(super) error: Option<String>,
-    /// Whether keys can be pressed.
+    /// Whether the display accepts key presses.
     pub(super) keys: bool,
 }
 
@@ -42,7 +42,7 @@ impl Shown {
         look.jobs.iter().filter(|job| self.all || !job.state.is_terminal()).collect()
     }
 
-    /// Returns the position of the selected job among those shown, or of the first one if it is not among them.
+    /// Returns the index of the selected job in `jobs`. Falls back to the first job.
     pub(super) fn position(&self, jobs: &[&JobSummary]) -> Option<usize> {
         let found = jobs.iter().position(|job| Some(&job.jid) == self.selected.as_ref());
         found.or(if jobs.is_empty() { None } else { Some(0) })
@@ -193,7 +193,7 @@ fn draw_tasks(frame: &mut Frame<'_>, area: Rect, looks: &Looks, look: &Look, job
     frame.render_widget(Table::new(rows, widths).header(header(&names)).block(block(title)), area);
 }
 
-/// Returns the names and widths of the columns. Narrow terminals lack some in the middle.
+/// Returns the names and widths of the columns. Omits some middle columns on narrow terminals.
 fn columns(wide: bool) -> Vec<(&'static str, Constraint)> {
     let bar = Constraint::Length(15);
     let mut columns = vec![("NAME", Constraint::Fill(1)), ("TASKS", Constraint::Length(7))];

@@ -13,10 +13,10 @@ const DETAILED_JOBS_MAX: usize = 16;
 /// The metric for the number of records that a job reads from its sources.
 const RATE: &str = "numRecordsInPerSecond";
 
-/// The state of a cluster at one time.
+/// A sample: the state of a cluster at one time.
 #[derive(Debug, Clone)]
 pub(super) struct Look {
-    /// When it was requested, by the local clock.
+    /// When the sample was requested, by the local clock.
     pub(super) at: Instant,
     /// The server that answered, `http://HOST:PORT`.
     pub(super) from: String,
@@ -34,7 +34,7 @@ pub(super) struct Look {
 pub(super) struct Details {
     pub(super) job: JobDetails,
     pub(super) checkpoints: CheckpointCounts,
-    /// Records read from its sources per second, if these run.
+    /// Records per second that the job reads from its sources, while they are running.
     pub(super) records_per_second: Option<f64>,
 }
 

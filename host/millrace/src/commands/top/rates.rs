@@ -1,7 +1,8 @@
-//! Computes rates from totals: the difference between two looks.
+//! Computes rates from the difference between the totals of two samples.
 //!
-//! Invariants: the totals of a restarted task begin at zero again, and its rate is zero until they exceed the old ones;
-//! rates are never negative, and shares never exceed one.
+//! Invariants:
+//! - A restarted task counts from zero again. Its rate is zero until the new totals exceed the old totals.
+//! - Rates are never negative, and shares never exceed 1.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use millrace_client::api::{IoFigures, VertexSummary};
 
 use super::look::Look;
 
-/// Number of looks that a rate is computed over. TaskManagers report twice a second, so rates over a single interval
+/// Number of samples that a rate is computed over. TaskManagers report twice a second, so rates over a single interval
 /// would fluctuate.
 const LOOKS_MAX: usize = 5;
 
@@ -26,7 +27,7 @@ pub(super) struct Rates {
     pub(super) bytes_out: f64,
 }
 
-/// The newest looks, oldest first.
+/// The newest samples, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Looks(VecDeque<Look>);
 
@@ -42,7 +43,7 @@ impl Looks {
         self.0.back()
     }
 
-    /// Returns the rates of a vertex, if there are two looks at it.
+    /// Returns the rates of a vertex, if two samples contain it.
     pub(super) fn rates(&self, job: &str, vertex: &VertexSummary) -> Option<Rates> {
         let newest = self.newest()?;
         let figures = |look: &Look| {
@@ -86,7 +87,7 @@ mod tests {
         let found = rates(&before, &now, 4, Duration::from_secs(2));
         let expected = Rates { busy: 0.5, backpressured: 1.0, records_in: 2_000.0, records_out: 0.0, bytes_out: 400.0 };
         assert_eq!(found, expected);
-        // It was restarted.
+        // The task was restarted.
         assert_eq!(rates(&now, &before, 4, Duration::from_secs(2)), Rates::default());
     }
 }

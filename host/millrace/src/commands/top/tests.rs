@@ -1,4 +1,4 @@
-//! Tests of what `millrace top` draws, on a screen in memory.
+//! Tests the output of `millrace top` on an in-memory screen.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ fn vertex(name: &str, records: u64, busy_ms: u64, backpressured_ms: u64) -> Valu
     })
 }
 
-/// Returns a look at a cluster that has run for this many seconds.
+/// Returns a sample of a cluster that has run for this many seconds.
 fn look(start: Instant, seconds: u64) -> Look {
     let overview = json!({
         "taskmanagers": 1, "slots-total": 4, "slots-available": 0, "jobs-running": 2, "jobs-finished": 1,
