@@ -11,8 +11,8 @@ use crate::checkpoint::delete::{delete_below, delete_local};
 use crate::s3::Requests;
 use crate::{BlobStore, CheckpointStore, S3Options, StorageError, StorageLocation};
 
-/// Maximum number of bucket clients kept. A process has a handful, but API clients may name other buckets where roots
-/// allow it.
+/// Maximum number of cached bucket clients. A process needs only a few, but API requests may name any bucket that the
+/// roots allow.
 const CLIENTS_MAX: usize = 64;
 
 /// Opens local folders and prefixes of buckets. Clones share their clients.
@@ -22,7 +22,7 @@ pub struct StorageAccess(Arc<Inner>);
 #[derive(Debug)]
 struct Inner {
     s3: S3Options,
-    /// Folder for files of S3 while they are read in parts.
+    /// Folder for temporary copies of S3 objects, used for ranged reads.
     scratch: PathBuf,
     requests: Requests,
     /// One per bucket, since each has its own connections.
@@ -37,13 +37,12 @@ impl Default for StorageAccess {
 }
 
 impl StorageAccess {
-    /// Uses S3 with these options. Files of S3 that are read in parts are kept, without a name, in the folder
-    /// `scratch`.
+    /// Uses S3 with these options. For ranged reads, S3 objects are downloaded to unnamed files in `scratch`.
     pub fn new(s3: S3Options, scratch: PathBuf) -> Self {
         Self(Arc::new(Inner { s3, scratch, requests: Requests::default(), clients: Mutex::default() }))
     }
 
-    /// Opens the store of checkpoints at a location. Creates a missing local folder. Blocks on local folders; sends no
+    /// Opens the checkpoint store at a location. Creates a missing local folder. Blocks on local folders; sends no
     /// request to S3 yet.
     ///
     /// # Errors
@@ -55,8 +54,8 @@ impl StorageAccess {
         }
     }
 
-    /// Opens an existing store of checkpoints, to restore a job from it. Whether S3 has anything there only shows at
-    /// the first read.
+    /// Opens an existing checkpoint store, to restore a job from it. A missing S3 location is detected only at the
+    /// first read.
     ///
     /// # Errors
     /// [`CheckpointStoreError::Missing`] or [`CheckpointStoreError::Folder`].
@@ -83,7 +82,7 @@ impl StorageAccess {
         self.open(&parse(location)?)
     }
 
-    /// Opens the store of blobs at a location. Blocks on local folders.
+    /// Opens the blob store at a location. Blocks on local folders.
     ///
     /// # Errors
     /// [`StorageError::Open`].
@@ -100,7 +99,7 @@ impl StorageAccess {
         }
     }
 
-    /// Deletes a folder with everything below it. A missing folder is no error.
+    /// Deletes a folder with everything below it. A missing folder is not an error.
     ///
     /// # Errors
     /// [`CheckpointStoreError::Delete`], [`CheckpointStoreError::List`] or [`CheckpointStoreError::Folder`].

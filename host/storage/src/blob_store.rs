@@ -1,4 +1,4 @@
-//! The store of blobs.
+//! The blob store.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 use crate::checkpoint::{remove_old, with_root_cause};
 use crate::{StorageLocation, digest_of};
 
-/// Age from which on an unfinished file counts as abandoned by its writer. A blob is written in seconds.
+/// An unfinished file of this age counts as abandoned. Writing a blob takes only seconds.
 const UNFINISHED_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// An error of the blob store.
@@ -52,7 +52,7 @@ pub enum StorageError {
         /// The blob, by its full name.
         blob: String,
     },
-    /// A blob's bytes are not those that were written.
+    /// A blob's bytes do not match its digest.
     #[error("the blob {blob} is damaged: its bytes have the digest {found}; upload the bundle again")]
     Corrupt {
         /// The blob, by its full name.
@@ -96,12 +96,12 @@ impl BlobStore {
     pub fn open_local(root: &Path) -> Result<Self, StorageError> {
         let failed = |cause: String| StorageError::Open { location: root.display().to_string(), cause };
         std::fs::create_dir_all(root).map_err(|cause| failed(cause.to_string()))?;
-        // Files, and the folders that name them, are synced before a write returns.
+        // Files and their parent folders are synced before a write returns.
         let store = LocalFileSystem::new_with_prefix(root).map_err(|cause| failed(cause.to_string()))?.with_fsync(true);
         Ok(Self::of(root.into(), Arc::new(store)))
     }
 
-    /// Returns the store at a location; the root of a local one is its folder.
+    /// Returns the store at a location. For a local location, `store` must be rooted at that folder.
     pub(crate) fn of(location: StorageLocation, store: Arc<dyn ObjectStore>) -> Self {
         let prefix = location.key();
         Self { location, store, prefix }
@@ -131,8 +131,8 @@ impl BlobStore {
     /// # Errors
     /// As [`Self::put`].
     pub async fn put_as(&self, key: &BlobKey, bytes: Bytes) -> Result<(), StorageError> {
-        // An existing blob is overwritten: its writer may have died before it was durable, or its bytes may have
-        // decayed since. Every writer of this name writes the same bytes, even a former leader.
+        // Overwrite an existing blob: its writer may have died before the blob was durable, or the blob may have been
+        // corrupted since. Every writer of this name writes the same bytes, even a former leader.
         match self.store.put(&self.path(key), PutPayload::from_bytes(bytes)).await {
             Ok(_) => Ok(()),
             Err(cause) => Err(StorageError::Write { blob: self.name(key), cause: Box::new(cause) }),
@@ -165,7 +165,7 @@ impl BlobStore {
         }
     }
 
-    /// Deletes a blob. A missing blob is no error.
+    /// Deletes a blob. A missing blob is not an error.
     ///
     /// # Errors
     /// [`StorageError::Delete`].
@@ -205,8 +205,8 @@ impl BlobStore {
         })
     }
 
-    /// Moves all blobs of another store into this one. Each is deleted there once it is durable here. Damaged blobs and
-    /// other files stay there. Returns the number of blobs moved.
+    /// Moves all blobs from `other` into this store, and returns their number. Deletes each original after its copy is
+    /// durable. Damaged blobs and other files stay in `other`.
     ///
     /// # Errors
     /// [`StorageError::List`], [`StorageError::Read`], [`StorageError::Write`] or [`StorageError::Delete`]: the
@@ -234,7 +234,7 @@ impl BlobStore {
     }
 }
 
-/// Hashes a blob on a blocking thread: a large one takes too long for a thread of the runtime.
+/// Hashes a blob on a blocking thread, because a large blob would stall an async worker thread.
 async fn digest_in_background(bytes: Bytes) -> Result<Digest, StorageError> {
     tokio::task::spawn_blocking(move || digest_of(&bytes)).await.map_err(|_| StorageError::Closed)
 }

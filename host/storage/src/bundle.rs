@@ -30,7 +30,7 @@ pub struct Component {
     pub bytes: Bytes,
 }
 
-/// A bundle that was read.
+/// A parsed bundle.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Bundle {
     pub manifest: Manifest,
@@ -42,11 +42,11 @@ pub struct Bundle {
     pub bytes: Bytes,
 }
 
-/// Reads an untrusted bundle. `file_name` is the name of the uploaded file; the application of a bare component is
-/// named after it. Hashes and inflates the content: do not call it on a thread of the runtime.
+/// Reads an untrusted bundle. For a bare component, the application is named after `file_name`. Do not call this on an
+/// async worker thread: it hashes and inflates the content.
 ///
 /// # Errors
-/// What is wrong with the bundle and where, and what to do about it.
+/// If the bundle is invalid. The error names the problem, its location and the remedy.
 pub fn read_bundle(bytes: Bytes, file_name: &str, limits: &BundleLimits) -> Result<Bundle, BundleError> {
     let (manifest, archive) = open(&bytes, file_name, limits)?;
     let Some(mut archive) = archive else {

@@ -1,11 +1,11 @@
 //! The files of a job's checkpoints, or of one savepoint, in one folder.
 //!
 //! Invariants:
-//! - A file gets its name only when all its bytes and the folders that lead to it are durable. A failed write leaves
-//!   nothing under the name.
+//! - A file gets its final name only after its bytes and its parent folders are durable. A failed write leaves nothing
+//!   under the name.
 //! - Every read is checked against the length and checksum that the writer returned.
-//! - A path never leads out of the folder: it comes from metadata, which a user may supply.
-//! - A name is written once, and never changes: a write fails if the name is taken by other content.
+//! - A path never escapes the folder. Paths come from metadata, which a user may supply.
+//! - Files are immutable: a write fails if a file with the same name has different content.
 //!
 //! # Who writes what, and why a former leader can do no harm
 //!
@@ -16,10 +16,10 @@
 //! | `savepoint-JOB-RANDOM/…` | as above, in a folder for one request | 48 random bits, drawn by the leader that was asked |
 //! | `blob/TENANT/KIND/DIGEST` | any leader | every writer writes the same bytes ([`crate::BlobStore`]) |
 //!
-//! So a replaced leader, or a task of a lost TaskManager, that still writes uses names that no other writer has. Its
-//! files have no effect: only the pointer in the metadata log decides what a job is restored from. The pointer is
-//! written after the bytes, refused to an earlier epoch, and has the length and checksum of its target. Deletions are
-//! decided in the log first, and deleted names are never used again: a late deletion only removes what is not needed.
+//! A replaced leader, or a task of a lost TaskManager, may still write, but only under names that no other writer uses.
+//! Such files have no effect, because a job is restored only through the pointer in the metadata log. The pointer is
+//! written after its target and holds the target's length and checksum. The log refuses pointers from an earlier epoch.
+//! Deletions are recorded in the log first, and names are never reused, so a late deletion removes only obsolete files.
 
 mod create;
 pub(crate) mod delete;
@@ -69,12 +69,12 @@ pub struct CheckpointStore {
     store: Arc<dyn ObjectStore>,
     /// Prefix of the store's keys.
     prefix: object_store::path::Path,
-    /// Folder for files of S3 while they are read in parts.
+    /// Folder for temporary copies of S3 objects, used for ranged reads.
     scratch: Arc<Path>,
 }
 
 impl CheckpointStore {
-    /// Opens the store in a local folder, an absolute path, which is created if it is missing. Blocks.
+    /// Opens the store in a local folder, and creates the folder if it is missing. The path must be absolute. Blocks.
     ///
     /// # Errors
     /// [`CheckpointStoreError::Folder`].
@@ -83,7 +83,7 @@ impl CheckpointStore {
         Self::open_local(folder)
     }
 
-    /// Opens the store in an existing local folder, an absolute path, to restore a job from it. Blocks.
+    /// Opens the store in an existing local folder, to restore a job from it. The path must be absolute. Blocks.
     ///
     /// # Errors
     /// [`CheckpointStoreError::Missing`] or [`CheckpointStoreError::Folder`].
@@ -100,7 +100,7 @@ impl CheckpointStore {
             }
             Err(error) => return Err(failed(error)),
         }
-        // Files, and the folders that name them, are synced before a write returns.
+        // Files and their parent folders are synced before a write returns.
         let store = LocalFileSystem::new_with_prefix(folder).map_err(|cause| failed(io::Error::other(cause)))?;
         let location = StorageLocation::from(folder);
         let scratch = folder.into();
@@ -111,7 +111,6 @@ impl CheckpointStore {
         Self { prefix: location.key(), location, store, scratch: scratch.into() }
     }
 
-    /// Returns where the files are.
     pub fn location(&self) -> &StorageLocation {
         &self.location
     }
@@ -133,7 +132,7 @@ impl CheckpointStore {
         matches!(self.location, StorageLocation::Local(_))
     }
 
-    /// Starts writing a file. A thread that may block can drive the writer's functions by `Handle::block_on`.
+    /// Starts writing a file. A blocking thread can drive the writer with `Handle::block_on`.
     ///
     /// # Errors
     /// [`CheckpointStoreError::BadPath`].
@@ -158,7 +157,7 @@ impl CheckpointStore {
         writer.finish().await
     }
 
-    /// Reads a complete file, and checks that it is the one that was written.
+    /// Reads a whole file, and verifies its length and checksum.
     ///
     /// # Errors
     /// [`CheckpointStoreError::BadPath`], [`CheckpointStoreError::Missing`], [`CheckpointStoreError::Damaged`] or
@@ -174,7 +173,7 @@ impl CheckpointStore {
         Ok(content)
     }
 
-    /// Reads a blob: the bytes in the description itself, or the file.
+    /// Reads a state blob, which is either inline or in a file.
     ///
     /// # Errors
     /// As [`CheckpointStore::read`].
@@ -185,8 +184,8 @@ impl CheckpointStore {
         }
     }
 
-    /// Opens a file to read parts of it. First checks in one pass that it is the one that was written. It stays
-    /// readable if it is deleted meanwhile. Blocks: call it on a blocking thread of a runtime.
+    /// Opens a file for ranged reads, after verifying its length and checksum in one pass. The open file stays readable
+    /// even if it is deleted. Blocks: call this on a blocking thread of a runtime.
     ///
     /// # Errors
     /// As [`CheckpointStore::read`]; [`CheckpointStoreError::Scratch`].
@@ -200,8 +199,8 @@ impl CheckpointStore {
         runtime.block_on(RangedFile::fetch(self.store.as_ref(), &self.key(&path), described, &self.scratch))
     }
 
-    /// Deletes files, and unfinished ones that would get these names. Missing files are no error. Continues after a
-    /// file that cannot be deleted.
+    /// Deletes these files and any unfinished versions of them. Ignores missing files, and continues after a failed
+    /// deletion.
     ///
     /// # Errors
     /// [`CheckpointStoreError::BadPath`], and then nothing is deleted; or the first [`CheckpointStoreError::Delete`].
@@ -255,7 +254,7 @@ impl CheckpointStore {
         tokio::task::spawn_blocking(deleting).await.unwrap_or(Err(CheckpointStoreError::Closed))
     }
 
-    /// Lists the unfinished files in a folder of the store, by the paths that they would get.
+    /// Lists the unfinished files in a folder of the store, by their final paths.
     ///
     /// # Errors
     /// [`CheckpointStoreError::BadPath`] or [`CheckpointStoreError::List`].
@@ -270,8 +269,8 @@ impl CheckpointStore {
         Ok(names.into_iter().map(|name| format!("{folder}/{name}")).collect())
     }
 
-    /// Returns the names of the folders directly in the store, in order. A folder may stay among them for a while after
-    /// its files were all deleted.
+    /// Returns the sorted names of the store's top-level folders. A folder may still be listed for a while after its
+    /// last file was deleted.
     ///
     /// # Errors
     /// [`CheckpointStoreError::List`].
@@ -290,7 +289,7 @@ impl CheckpointStore {
     }
 
     /// Deletes a folder of the store with everything below it, unfinished files of dead writers included. A missing
-    /// folder is no error.
+    /// folder is not an error.
     ///
     /// # Errors
     /// [`CheckpointStoreError::BadPath`] or [`CheckpointStoreError::Delete`].
@@ -303,8 +302,8 @@ impl CheckpointStore {
         }
     }
 
-    /// Writes the metadata of the checkpoint in `folder`; `None`: the store itself is a savepoint, which gets the
-    /// metadata. When this returns, the metadata is durable.
+    /// Writes the metadata of the checkpoint in `folder`. For a savepoint, pass `None` to write to the store's root.
+    /// When this returns, the metadata is durable.
     ///
     /// # Errors
     /// As [`CheckpointStore::write`].
@@ -313,7 +312,7 @@ impl CheckpointStore {
         self.write(&metadata::path(folder), [head, payload, tail]).await.map(|_| ())
     }
 
-    /// Reads what [`CheckpointStore::write_metadata`] wrote.
+    /// Reads the payload that [`CheckpointStore::write_metadata`] wrote.
     ///
     /// # Errors
     /// As [`CheckpointStore::read`].
@@ -338,7 +337,7 @@ impl CheckpointStore {
     }
 }
 
-/// Creates a folder and its parents, so that a crash of the machine does not undo it.
+/// Creates a folder and its parents, and syncs them so that they survive a machine crash.
 fn create_folder_durably(folder: &Path) -> io::Result<()> {
     if folder.is_dir() {
         return Ok(());
@@ -348,7 +347,7 @@ fn create_folder_durably(folder: &Path) -> io::Result<()> {
         create_folder_durably(parent)?;
     }
     match fs::create_dir(folder) {
-        // Another process was faster, or something other than a folder has the name: opening it shows which.
+        // If the name exists, another process created the folder or it is not a folder. Opening it tells which.
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
         _ => {}
     }

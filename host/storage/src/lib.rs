@@ -1,12 +1,12 @@
-//! Bundles, the store of blobs that keeps them, and the files of checkpoints and savepoints.
+//! Bundles, the blob store that keeps them, and the files of checkpoints and savepoints.
 //!
 //! Invariants:
-//! - A blob is named by its tenant and the SHA-256 of its bytes. Writing it is idempotent and durable on return; reading
-//!   it checks the bytes.
+//! - A blob is named by its tenant and the SHA-256 of its bytes. Writes are idempotent and durable on return. Reads
+//!   verify the digest.
 //! - A bundle is untrusted: nothing that it declares about itself is believed, and nothing in it is inflated beyond
 //!   [`BundleLimits`].
-//! - A [`Bundle`] exists only if its manifest is complete and every component that it names is there and is a component
-//!   by its first bytes. The rest of a component is not checked here.
+//! - A [`Bundle`] has a complete manifest and contains every component that the manifest names. This crate checks only
+//!   the first bytes of a component.
 //! - A file of a [`CheckpointStore`] is durable when its description is returned, and reads are checked against that
 //!   description.
 //! - [`LocalCopies`] are optional: each is a copy of a file of a [`CheckpointStore`].

@@ -2,10 +2,10 @@
 //!
 //! Invariants:
 //! - A copy is optional: if anything is wrong with it, the file in the checkpoint folder is used.
-//! - A copy is checked against the length and checksum of its file before it is read. One that differs is removed.
-//! - Copies delay no task: a separate thread writes them, and a copy is abandoned if the thread is too slow for it.
-//! - Copies do not outlive the process: their names are numbers that only its memory can resolve, and the folders are
-//!   emptied when it starts.
+//! - A copy is checked against the original's length and checksum before it is read. A mismatch removes the copy.
+//! - Copying never delays a task. A separate thread writes the copies, and a copy is abandoned if that thread lags.
+//! - Copies do not outlive the process. Their file names are numbers that only the in-memory index can resolve, and the
+//!   process empties the folders at startup.
 
 mod index;
 
@@ -24,17 +24,17 @@ use crate::checkpoint::RangedFile;
 use index::Index;
 pub use index::{CopyKey, CopyOwner};
 
-/// Maximum size of the chunks that wait to be written, in bytes. Beyond it copies are abandoned.
+/// Maximum total size of the queued chunks, in bytes. A copy that would exceed it is abandoned.
 const WAITING_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
-/// Maximum number of waiting chunks, files and ends of copies, with places reserved for ends. Beyond it copies are
-/// abandoned.
+/// Capacity of the copier thread's queue, including an entry reserved to finish each open copy. Copies are abandoned
+/// when the queue is full.
 const WAITING_MAX: usize = 16 * 1024;
 
 /// Number of bytes read at once from a file that is copied as a whole.
 const READ_BYTES: usize = 1024 * 1024;
 
-/// Figures of the copies, and of restored state.
+/// Metrics of the copies and of restored state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LocalFigures {
     pub copies: u64,
@@ -62,7 +62,7 @@ struct Inner {
     restored_remote_bytes: AtomicU64,
 }
 
-/// Work for the thread.
+/// Work for the copier thread.
 enum Work {
     Append {
         number: u64,
@@ -83,18 +83,18 @@ enum Work {
         file: Arc<RangedFile>,
         checksum: u64,
     },
-    /// Checks whether there are files to delete, as the thread does after all other work.
+    /// Wakes the thread to delete obsolete files. The thread also does so after any other work.
     Sweep,
     #[cfg(test)]
     Notify(std::sync::mpsc::Sender<()>),
 }
 
 impl LocalCopies {
-    /// Keeps at most `bytes_max` bytes of copies in these folders, which are created or emptied: nothing else may use
-    /// them. Blocks.
+    /// Keeps at most `bytes_max` bytes of copies in these folders. Creates or empties the folders, so nothing else may
+    /// use them. Blocks.
     ///
     /// # Errors
-    /// If there is no folder, one cannot be used, or the thread cannot be started.
+    /// If `folders` is empty, a folder cannot be used, or the thread cannot be started.
     pub fn new(folders: Vec<PathBuf>, bytes_max: u64) -> io::Result<Self> {
         if folders.is_empty() {
             return Err(io::Error::other("there is no folder for copies of state"));
@@ -135,7 +135,7 @@ impl LocalCopies {
             return;
         }
         let number = self.0.next.fetch_add(1, Ordering::Relaxed);
-        // If the queue is full, there is no copy.
+        // If the queue is full, the file is not copied.
         let _ = self.0.work.try_send(Work::Whole { number, key, file, checksum });
     }
 
@@ -155,7 +155,7 @@ impl LocalCopies {
         }
     }
 
-    /// Adds to the figures of restored state.
+    /// Adds to the metrics of restored state.
     pub fn count_restored(&self, local_bytes: u64, remote_bytes: u64) {
         self.0.restored_local_bytes.fetch_add(local_bytes, Ordering::Relaxed);
         self.0.restored_remote_bytes.fetch_add(remote_bytes, Ordering::Relaxed);
@@ -166,7 +166,7 @@ impl LocalCopies {
         self.0.index().acknowledged(owner, checkpoint, files);
     }
 
-    /// Notes that a checkpoint is complete. Deletes copies that only earlier ones need.
+    /// Notes that a checkpoint is complete. Deletes copies that only earlier checkpoints need.
     pub fn completed(&self, owner: CopyOwner, checkpoint: CheckpointId) {
         let gone = self.0.index().completed(owner, checkpoint);
         self.0.delete_later(gone);
@@ -185,7 +185,7 @@ impl LocalCopies {
         self.0.delete_later(gone);
     }
 
-    /// Returns the figures of the copies and of restored state.
+    /// Returns the metrics of the copies and of restored state.
     pub fn figures(&self) -> LocalFigures {
         let index = self.0.index();
         LocalFigures {
@@ -205,7 +205,7 @@ impl std::fmt::Debug for LocalCopies {
 
 impl Inner {
     fn index(&self) -> MutexGuard<'_, Index> {
-        // Every change of the index is complete before anything in it can panic.
+        // Poisoning is harmless: nothing can panic halfway through a change of the index.
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -220,7 +220,7 @@ impl Inner {
         waits
     }
 
-    /// Notes that a chunk no longer waits.
+    /// Notes that a chunk has left the queue.
     fn written(&self, bytes: u64) {
         self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
@@ -230,14 +230,14 @@ impl Inner {
         self.folders[folder].join(format!("copy-{number}"))
     }
 
-    /// Lets the thread delete files, since that may take long.
+    /// Leaves the deletion of files to the copier thread, because deleting can be slow.
     fn delete_later(&self, numbers: Vec<u64>) {
         if numbers.is_empty() {
             return;
         }
         let mut gone = self.gone.lock().unwrap_or_else(PoisonError::into_inner);
         if gone.is_empty() {
-            // If the queue is full, the thread has other work, and deletes after that.
+            // If the queue is full, the thread deletes the files after its other work anyway.
             let _ = self.work.try_send(Work::Sweep);
         }
         gone.extend(numbers);
@@ -265,7 +265,7 @@ impl Inner {
 pub struct CopyWriter {
     inner: Arc<Inner>,
     number: u64,
-    /// The copied file, and the place in the queue reserved for the end. None when the copy is finished or abandoned.
+    /// The file's key, and the queue entry reserved to finish the copy. `None` after the copy is finished or abandoned.
     open: Option<(CopyKey, mpsc::OwnedPermit<Work>)>,
 }
 
@@ -277,7 +277,7 @@ impl CopyWriter {
         }
     }
 
-    /// Finishes the copy, which may then be used. The file itself must be durable.
+    /// Finishes the copy and makes it available. The original file must be durable.
     pub fn finish(mut self, bytes: u64, checksum: u64) {
         if let Some((key, end)) = self.open.take() {
             end.send(Work::Finish { number: self.number, key, bytes, checksum });
@@ -352,7 +352,7 @@ impl Copier {
     }
 
     fn finish(&mut self, inner: &Inner, number: u64, key: CopyKey, bytes: u64, checksum: u64) {
-        // An abandoned copy has another length.
+        // A length mismatch means that the copy was abandoned.
         match self.open.remove(&number) {
             Some((_, written)) if written == bytes => {
                 let gone = inner.index().add(key, number, bytes, checksum);

@@ -1,8 +1,8 @@
 //! Where files are kept: a local folder, or a prefix of an S3 bucket.
 //!
 //! Invariants:
-//! - [`StorageLocation::parse`] reads the same location back from what [`std::fmt::Display`] writes.
-//! - A key of S3 has no part that is empty, `.` or `..`, and holds no credentials: a location may be logged and shown.
+//! - A location round-trips through [`std::fmt::Display`] and [`StorageLocation::parse`].
+//! - No segment of an S3 key is empty, `.` or `..`. A location holds no credentials, so it may be logged and shown.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use crate::checkpoint::StorePath;
     "\"{text}\" is not a valid storage location: {reason}; write an absolute path, file:///… or s3://bucket/prefix"
 )]
 pub struct LocationError {
-    /// The text, its beginning if it is long.
+    /// The text, truncated if it is long.
     pub text: String,
     pub reason: &'static str,
 }
@@ -39,7 +39,7 @@ impl StorageLocation {
     /// Reads an absolute path, `file:/path`, `file:///path` or `s3://bucket/prefix`.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// If the text is not a valid location.
     pub fn parse(text: &str) -> Result<Self, LocationError> {
         let refuse = |reason| Err(LocationError { text: text.chars().take(200).collect(), reason });
         // Flink's two S3 libraries have the schemes `s3a` and `s3p`.
@@ -81,7 +81,7 @@ impl StorageLocation {
         }
     }
 
-    /// Returns the folder that contains this one; the topmost one contains itself.
+    /// Returns the parent folder. The root is its own parent.
     #[must_use]
     pub fn parent(&self) -> Self {
         match self {
@@ -101,7 +101,7 @@ impl StorageLocation {
         }
     }
 
-    /// Returns the prefix of the keys of a store at this location: none for a local folder, which is its store's root.
+    /// Returns the key prefix for a store at this location. A local folder is its store's root and has an empty prefix.
     pub(crate) fn key(&self) -> object_store::path::Path {
         match self {
             Self::Local(_) => object_store::path::Path::default(),
@@ -159,7 +159,8 @@ impl S3Roots {
         }
     }
 
-    /// Returns the roots of a tenant: all of them for the default tenant, for any other the folder of its name in each.
+    /// Returns the roots of a tenant. The default tenant gets all roots. Any other tenant gets a subfolder with its
+    /// name in each listed root.
     #[must_use]
     pub fn of_tenant(&self, tenant: &TenantId) -> Self {
         match self {

@@ -41,11 +41,11 @@ pub struct Manifest {
 pub struct Application {
     pub name: String,
     pub version: String,
-    /// The component that has the builder, and that runs operators without a component. May be omitted where `[graph]`
-    /// states the graph.
+    /// The component that has the builder. It also runs operators that name no component. Optional if the manifest has
+    /// a `[graph]`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry: Option<String>,
-    /// The parallelism of nodes that state none, unless the run sets it.
+    /// The default parallelism of nodes. A run may override it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parallelism: Option<u32>,
 }
@@ -58,13 +58,14 @@ pub struct ComponentSpec {
     /// The command that builds it, run by `millrace build` in `folder`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub build: Option<Vec<String>>,
-    /// Folder of the component's source, where the command runs and `files` are; by default the manifest's own.
+    /// The component's source folder, which defaults to the manifest's folder. The command runs there, and `files` are
+    /// relative to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub folder: Option<String>,
-    /// The file that the command makes, which `millrace build` reads.
+    /// The command's output file, which `millrace build` reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub artifact: Option<String>,
-    /// The interpreter that runs the component's application, which is in its `files`.
+    /// The interpreter that runs the application in `files`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runtime: Option<Runtime>,
     /// Files and folders that become part of the component.
@@ -85,7 +86,7 @@ pub enum Runtime {
     Javascript,
 }
 
-/// Limits of a component's instances, where the cluster's are too wide. Higher ones have no effect.
+/// Tightens the cluster's limits for a component's instances. Values above the cluster's limits have no effect.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct ComponentLimits {
@@ -150,7 +151,7 @@ impl Manifest {
     /// Reads and checks a manifest.
     ///
     /// # Errors
-    /// What is wrong with it and where.
+    /// If the manifest is invalid. The error names the problem and its location.
     pub fn parse(file: &(impl AsRef<[u8]> + ?Sized)) -> Result<Self, ManifestError> {
         let file = file.as_ref();
         if file.len() > MANIFEST_BYTES_MAX {
@@ -164,7 +165,7 @@ impl Manifest {
     /// Writes the manifest; [`Manifest::parse`] reads it back.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// If the manifest is invalid.
     pub fn to_toml(&self) -> Result<String, ManifestError> {
         self.check()?;
         toml::to_string(self).map_err(|cause| ManifestError::Syntax(cause.to_string()))

@@ -1,12 +1,12 @@
 //! Clients of S3 and of compatible servers.
 //!
 //! Invariants:
-//! - No write replaces other content: a put requests that itself (`PutMode::Create`), and [`CreateOnly`] sends the end
-//!   of a multipart upload with `If-None-Match: *`, since the library cannot request it.
-//! - No request waits or is repeated forever, and no more than [`REQUESTS_MAX`] of a process are in progress.
-//! - Keys appear in no `Debug`, no error and no log.
-//! - The options take precedence, and the environment fills in the rest. All credentials come from the same one of the
-//!   two.
+//! - No write replaces other content. A put uses `PutMode::Create`. `object_store` has no such mode for multipart
+//!   uploads, so [`CreateOnly`] adds `If-None-Match: *` to the request that completes them.
+//! - No request waits or is retried forever. A process has at most [`REQUESTS_MAX`] requests in progress.
+//! - Credentials never appear in `Debug` output, errors or logs.
+//! - The options take precedence, and the environment fills in the rest. Credentials from the two sources are never
+//!   mixed.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -23,27 +23,27 @@ use object_store::client::{
 use object_store::{BackoffConfig, ClientOptions, RetryConfig};
 use tokio::sync::Semaphore;
 
-/// Maximum duration of one request, with its body: at most 8 MiB of a checkpoint's file, or a bundle.
+/// Timeout of one request, including its body. A body is a bundle, or at most 8 MiB of a checkpoint file.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Maximum time to open a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum number of retries of a request that the server refused for now, or that reached no server.
+/// Maximum number of retries after a transient server error or a failed connection.
 const RETRIES_MAX: usize = 100;
 
-/// Maximum duration of these retries, unless the options set it.
+/// Default time limit for all retries of a request.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum pause between retries.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// Maximum number of concurrent requests of a process, each from its first byte to the head of the answer. Others wait.
+/// Maximum number of concurrent requests of a process; others wait. A request counts until its response headers arrive.
 const REQUESTS_MAX: usize = 64;
 
-/// Access to S3. Unset options are taken from the environment, as Amazon's own tools do: `AWS_REGION`,
-/// `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, and for the keys `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`,
-/// `AWS_SESSION_TOKEN`, a web identity, the container's or the machine's role.
+/// Access to S3. As in Amazon's own tools, unset options come from the environment: `AWS_REGION`, `AWS_ENDPOINT_URL_S3`
+/// and `AWS_ENDPOINT_URL`. Credentials come from `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and `AWS_SESSION_TOKEN`,
+/// from a web identity, or from the role of the container or machine.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct S3Options {
     /// The server's URL; by default Amazon's own.
@@ -54,7 +54,7 @@ pub struct S3Options {
     pub secret_key: Option<String>,
     /// Whether requests have the bucket in their path, and not in the name of the host.
     pub path_style: bool,
-    /// Maximum duration of retries of a request that reached no server or was refused for now; by default a minute.
+    /// Time limit for retries after transient server errors or failed connections; by default a minute.
     pub retry_timeout: Option<Duration>,
 }
 
@@ -70,7 +70,7 @@ impl fmt::Debug for S3Options {
 impl S3Options {
     /// Returns a client of a bucket. Sends no request yet.
     pub(crate) fn client(&self, bucket: &str, requests: &Requests) -> Result<AmazonS3, object_store::Error> {
-        // Another part of the process may have installed the same provider already.
+        // Another part of the process may have installed the same crypto provider already.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let text = |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
         let builder = self.builder(bucket, std::env::vars_os().filter_map(text));
@@ -95,7 +95,7 @@ impl S3Options {
             match key {
                 Key::S3Endpoint => of_s3 = Some(value),
                 Key::Endpoint => of_all = Some(value),
-                // The environment must not change the bucket or the way to speak to the server.
+                // The environment must not change the bucket or the protocol settings.
                 Key::Bucket | Key::VirtualHostedStyleRequest | Key::ConditionalPut | Key::Client(_) => {}
                 key if keys.is_some() && is_credential_key(&key) => {}
                 key => builder = builder.with_config(key, value),
@@ -110,7 +110,7 @@ impl S3Options {
         let mut client = ClientOptions::new().with_timeout(REQUEST_TIMEOUT).with_connect_timeout(CONNECT_TIMEOUT);
         if let Some(endpoint) = self.endpoint.clone().or(of_s3).or(of_all) {
             let endpoint = endpoint.trim_end_matches('/');
-            // Without TLS there is nothing to verify, and a machine needs no certificates for it.
+            // Plain HTTP must work on a machine without CA certificates.
             let plain = endpoint.starts_with("http://");
             client = client.with_allow_http(plain).with_no_system_certificates(plain);
             builder = builder.with_endpoint(match endpoint.split_once("://") {
@@ -122,8 +122,8 @@ impl S3Options {
     }
 }
 
-/// Returns whether an option is part of the credentials. They are not mixed: a session's token only fits the keys of
-/// that session.
+/// Returns whether an option is part of the credentials. Credentials from different sources are never mixed, because a
+/// session token is valid only with its own keys.
 fn is_credential_key(key: &Key) -> bool {
     matches!(
         key,
@@ -160,7 +160,7 @@ impl HttpConnector for CreateOnlyConnector {
     }
 }
 
-/// Sends the end of a multipart upload on the condition that the name is free. The header is not signed, which the
+/// Completes a multipart upload only if the object does not exist yet. The added header is not signed, which the
 /// protocol allows.
 #[derive(Debug)]
 struct CreateOnly {

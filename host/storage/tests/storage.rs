@@ -1,4 +1,4 @@
-//! Bundles, hostile ones among them, the store of blobs, and the files of checkpoints.
+//! Tests of valid and hostile bundles, the blob store and the checkpoint store.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
 
 #[path = "storage/blobs.rs"]

@@ -1,7 +1,7 @@
 //! Reads an untrusted zip.
 //!
-//! The central directory is read entry by entry, so that its length costs nothing before it is checked. Every entry is
-//! checked against its local header. Declared sizes are never trusted: the limits apply to the bytes that are really
+//! The central directory is read entry by entry, so a large declared length allocates nothing in advance. Every entry
+//! is checked against its local header. Declared sizes are never trusted: the limits apply to the bytes that are really
 //! inflated.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,10 +14,10 @@ use zip::unstable::read::ZipIterable;
 use super::{BundleError, BundleLimits};
 use crate::manifest::check_path;
 
-/// The first bytes of a zip: of an entry, or of the end of an empty zip.
+/// The signatures that a zip can begin with: a local file header, or the end record of an empty zip.
 const MAGICS: [&[u8]; 2] = [b"PK\x03\x04", b"PK\x05\x06"];
 
-/// The bits of a Unix mode with the kind of the file, and the two kinds that are allowed.
+/// The file type mask of a Unix mode. The two allowed types follow.
 const MODE_KIND: u32 = 0o170_000;
 const MODE_FILE: u32 = 0o100_000;
 const MODE_FOLDER: u32 = 0o040_000;
@@ -49,7 +49,7 @@ impl<'a> Archive<'a> {
         for entry in zip.files().map_err(broken)? {
             let entry = entry.map_err(broken)?;
             let path = check_entry(&entry, limits)?;
-            // A folder and a file of one name are duplicates, too.
+            // A folder and a file with the same name are duplicates, too.
             if !seen.insert(path.clone()) {
                 return Err(BundleError::DuplicatePath { path });
             }
@@ -64,7 +64,7 @@ impl<'a> Archive<'a> {
         self.files.keys().map(String::as_str)
     }
 
-    /// Inflates a file; `None`: there is none.
+    /// Inflates a file. Returns `None` if the zip has no such file.
     pub(super) fn read(&mut self, path: &str) -> Result<Option<Vec<u8>>, BundleError> {
         let Some(entry) = self.files.get(path) else { return Ok(None) };
         let entry = entry.as_ref();
@@ -103,7 +103,7 @@ impl<'a> Archive<'a> {
     }
 }
 
-/// Checks the header of an entry. Returns its path, without the '/' at the end of a folder's.
+/// Checks the header of an entry. Returns its path without a trailing '/'.
 fn check_entry(entry: &ZipFileEntry<'_>, limits: &BundleLimits) -> Result<String, BundleError> {
     let raw = entry.name_raw();
     let shown = || String::from_utf8_lossy(&raw[..raw.len().min(limits.path_bytes_max)]).into_owned();

@@ -48,7 +48,7 @@ pub enum BundleError {
         /// The limit, in bytes.
         limit: u64,
     },
-    /// A file inflates to far more than it takes in the bundle.
+    /// A file exceeds the maximum compression ratio.
     #[error("the bundle's file {path:?} inflates to more than {ratio} times its size in the bundle: a zip bomb")]
     ZipBomb {
         path: String,
@@ -68,7 +68,7 @@ pub enum BundleError {
         component: String,
         path: String,
     },
-    /// A component was given that the manifest does not name.
+    /// The caller passed a component that the manifest does not name.
     #[error("there is a component \"{component}\" that millrace.toml does not name")]
     UnknownComponent {
         /// The component's name.

@@ -13,7 +13,7 @@ pub struct BundleLimits {
     pub uncompressed_bytes_max: u64,
     /// Maximum ratio of inflated to compressed size, for each file and for all files together.
     pub compression_ratio_max: u64,
-    /// Inflated size up to which the ratio does not count, in bytes: small files compress well.
+    /// The ratio limit applies only above this inflated size in bytes, because small files compress well.
     pub ratio_free_bytes: u64,
     /// Maximum length of a path, in bytes.
     pub path_bytes_max: usize,
@@ -34,7 +34,7 @@ impl Default for BundleLimits {
 }
 
 impl BundleLimits {
-    /// Returns how many bytes this many bytes of the bundle may inflate to.
+    /// Returns the maximum inflated size for this compressed size.
     pub(super) fn inflated_bytes_max(&self, compressed_bytes: u64) -> u64 {
         compressed_bytes.saturating_mul(self.compression_ratio_max).max(self.ratio_free_bytes)
     }

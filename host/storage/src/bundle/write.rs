@@ -10,7 +10,7 @@ use zip::{CompressionMethod, DateTime, System, ZipWriter};
 use super::{BundleError, MANIFEST_FILE, check_is_component};
 use crate::manifest::Manifest;
 
-/// Level of deflate. It is fixed, since another level gives other bytes.
+/// The deflate level. It is fixed so that bundles are reproducible.
 const COMPRESSION_LEVEL: i64 = 6;
 
 /// Everybody may read, nobody may execute.
@@ -21,7 +21,7 @@ const PERMISSIONS: u32 = 0o644;
 ///
 /// # Errors
 /// [`BundleError::MissingComponent`], [`BundleError::UnknownComponent`], [`BundleError::CoreModule`] and the like, or
-/// what is wrong with the manifest.
+/// an error in the manifest.
 pub fn write_bundle(manifest: &Manifest, components: &BTreeMap<String, Bytes>) -> Result<Vec<u8>, BundleError> {
     let text = manifest.to_toml()?;
     if let Some(component) = components.keys().find(|name| !manifest.components.contains_key(*name)) {

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - An existing file is never overwritten.
-//! - If it is unclear whether a write took effect, the content under the name is compared with what should be there.
+//! - If it is unclear whether a write took effect, the stored file is compared with the expected content.
 
 use std::error::Error as StdError;
 use std::fs::File;
@@ -18,13 +18,14 @@ use super::path::StorePath;
 use super::{CheckpointStore, CheckpointStoreError};
 use crate::StorageLocation;
 
-/// Maximum number of attempts to send a file to S3 if answers are lost, or if another request for its name interferes.
+/// Maximum number of attempts to send a file to S3 if responses are lost, or if another request for its name
+/// interferes.
 const PUTS_MAX: u32 = 5;
 
-/// First pause between attempts; each further one is longer by this much.
+/// Delay before the first retry. The delay grows by this amount with each retry.
 const PUT_PAUSE: Duration = Duration::from_millis(200);
 
-/// What is under a name.
+/// The result of comparing a stored file with the expected content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Found {
     Nothing,
@@ -61,15 +62,15 @@ impl CheckpointStore {
         match put {
             Ok(_) => Ok(()),
             Err(exists @ Error::AlreadyExists { .. }) => Err(exists),
-            // The library makes a hard link, and not every file system has them.
+            // `object_store` creates a hard link, which some file systems do not support.
             Err(cause) if self.is_local() => self.claim(path, payload, cause).await,
             Err(cause) => Err(cause),
         }
     }
 
-    /// Claims a local name with an empty file, which only one writer can create, and replaces it by the content. For a
-    /// moment, or if this process dies, there is an empty file that nothing refers to. If it cannot be created either,
-    /// the error is `why`, that of the first attempt.
+    /// Claims a local name by creating an empty file exclusively, and then replaces that file with the content. If this
+    /// process dies in between, the empty file remains, but nothing refers to it. If the claim fails although the name
+    /// is free, returns `why`, the error of the first attempt.
     async fn claim(&self, path: &StorePath, payload: PutPayload, why: Error) -> Result<(), Error> {
         let StorageLocation::Local(folder) = &self.location else { return Err(why) };
         let file = folder.join(path.as_str());
@@ -90,7 +91,7 @@ impl CheckpointStore {
         put.map(|_| ())
     }
 
-    /// Compares what is under a name with the expected content.
+    /// Compares the stored file with the expected length and checksum.
     pub(super) async fn find(
         &self,
         path: &StorePath,
@@ -114,8 +115,10 @@ impl CheckpointStore {
     }
 }
 
-/// Returns whether a failed write may have taken effect: the name was taken, perhaps by an earlier request of this
-/// write; S3 was busy with another request for the name (409); or the answer was lost.
+/// Returns whether a failed write may have taken effect. This is the case if:
+/// - the name was taken, perhaps by an earlier request of this write;
+/// - S3 was busy with another request for the name (409); or
+/// - the response was lost.
 pub(super) fn is_in_doubt(error: &Error) -> bool {
     if matches!(error, Error::AlreadyExists { .. } | Error::Precondition { .. }) {
         return true;
@@ -123,7 +126,7 @@ pub(super) fn is_in_doubt(error: &Error) -> bool {
     let mut next: Option<&(dyn StdError + 'static)> = Some(error);
     while let Some(error) = next {
         if let Some(lost) = error.downcast_ref::<HttpError>() {
-            // The library repeats a request that was not sent.
+            // `object_store` itself retries a request that was not sent.
             return !matches!(lost.kind(), HttpErrorKind::Connect | HttpErrorKind::Request);
         }
         next = error.source();
@@ -150,7 +153,7 @@ mod tests {
 
     use super::*;
 
-    /// A file system without hard links, such as FAT: the library fails where it makes one.
+    /// A file system without hard links, such as FAT. Writes that need a hard link fail.
     #[derive(Debug)]
     struct NoLinks(LocalFileSystem);
 
@@ -219,7 +222,7 @@ mod tests {
         assert!(matches!(write("other").await, Err(CheckpointStoreError::Taken { .. })));
         assert_eq!(store.read_blob(&written).await.unwrap(), "content");
         assert_eq!(std::fs::read_dir(folder.path().join("shared")).unwrap().count(), 1);
-        // If a folder cannot be written, the error is that of the first attempt.
+        // If the folder is not writable, the first attempt's error is returned.
         let error = store.write("missing/a", [Bytes::new()]).await.unwrap_err();
         assert!(error.to_string().contains("permission denied"), "{error}");
     }

@@ -1,4 +1,4 @@
-//! Errors of the files of checkpoints.
+//! Errors of the checkpoint store.
 
 use std::error::Error;
 use std::io;
@@ -8,7 +8,7 @@ use crate::StorageLocation;
 
 type Cause = Box<dyn Error + Send + Sync>;
 
-/// An error of a file of a checkpoint or savepoint.
+/// An error while accessing a checkpoint or savepoint.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointStoreError {
     /// The folder cannot be used.
@@ -18,10 +18,10 @@ pub enum CheckpointStoreError {
         /// Why it cannot be used.
         cause: Cause,
     },
-    /// A path does not lead into the folder.
+    /// A path is not a valid path within the store.
     #[error("\"{path}\" cannot be the path of a checkpoint's file: {reason}")]
     BadPath {
-        /// The path, its beginning if it is long.
+        /// The path, truncated if it is long.
         path: String,
         reason: &'static str,
     },
@@ -51,7 +51,7 @@ pub enum CheckpointStoreError {
         /// The file or folder.
         path: String,
     },
-    /// A file is not the one that was written.
+    /// A file's content has changed since it was written.
     #[error("{path} is damaged: {reason}")]
     Damaged {
         path: String,
@@ -65,7 +65,7 @@ pub enum CheckpointStoreError {
         path: String,
         cause: Cause,
     },
-    /// A file of S3 cannot be kept on this machine while it is read.
+    /// The temporary local copy of an S3 object cannot be written.
     #[error("cannot keep a file of S3 in {folder} while it is read: {cause}")]
     Scratch {
         folder: String,
@@ -97,8 +97,8 @@ impl CheckpointStoreError {
         matches!(self, Self::Missing { .. } | Self::Damaged { .. } | Self::BadPath { .. })
     }
 
-    /// Returns whether the state may exist and is only unavailable for now: a return to an earlier checkpoint would be
-    /// rash.
+    /// Returns whether the error may be transient. The state may still exist, so the job should not fall back to an
+    /// earlier checkpoint.
     pub fn may_pass(&self) -> bool {
         match self {
             Self::Folder { folder: path, .. } | Self::Read { path, .. } | Self::List { path, .. } => {
@@ -189,7 +189,7 @@ fn is_full(error: &(dyn Error + 'static)) -> bool {
     error.source().is_some_and(is_full)
 }
 
-/// Returns the text of an error, and that of its root cause, which has details such as "connection refused".
+/// Formats an error together with its root cause, which has details such as "connection refused".
 pub(crate) fn with_root_cause(error: &(dyn Error + 'static)) -> String {
     let text = error.to_string();
     let mut bottom = error;

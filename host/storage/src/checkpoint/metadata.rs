@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 pub const METADATA_FILE: &str = "_metadata";
 
 const MAGIC: [u8; 4] = *b"MRCP";
-/// Version 2 may have more in the payload, after the content of version 1.
+/// Version 2 may append data to the payload of version 1.
 const VERSION: u32 = 2;
 /// The oldest version that is read.
 const VERSION_MIN: u32 = 1;
@@ -25,7 +25,7 @@ pub fn path(folder: Option<&str>) -> String {
     folder.map_or_else(|| METADATA_FILE.to_owned(), |folder| format!("{folder}/{METADATA_FILE}"))
 }
 
-/// Returns what precedes the payload, the payload, and what follows it.
+/// Returns the header, the payload and the trailer.
 pub fn encode(payload: Bytes) -> [Bytes; 3] {
     let mut head = BytesMut::with_capacity(HEAD_BYTES);
     head.put_slice(&MAGIC);
@@ -37,7 +37,7 @@ pub fn encode(payload: Bytes) -> [Bytes; 3] {
     [head.freeze(), payload, Bytes::copy_from_slice(&hasher.digest().to_le_bytes())]
 }
 
-/// Checks whether a file of that length is worth reading.
+/// Checks a file's length before the file is read.
 pub fn check_length(bytes: u64) -> Result<(), String> {
     if bytes > FILE_BYTES_MAX {
         return Err(format!("it has {bytes} bytes, but the limit for checkpoint metadata is {FILE_BYTES_MAX}"));
@@ -45,7 +45,7 @@ pub fn check_length(bytes: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the payload of an intact file, or what is wrong with the file.
+/// Returns the payload of an intact file, or a description of the damage.
 pub fn decode(file: &Bytes) -> Result<Bytes, String> {
     if !file.starts_with(&MAGIC) {
         return Err("it does not start with the header of checkpoint metadata".to_owned());

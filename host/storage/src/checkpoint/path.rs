@@ -8,7 +8,7 @@ use super::CheckpointStoreError;
 /// Maximum length of a path, in bytes.
 const PATH_BYTES_MAX: usize = 1024;
 
-/// Maximum length of a part of a path, in bytes: what file systems allow, with room for the end of a temporary name.
+/// Maximum length of a path segment, in bytes. It leaves room for a temporary suffix within the file systems' limit.
 const PART_BYTES_MAX: usize = 200;
 
 /// A path within a store: parts of letters, digits, `.`, `_` and `-`, separated by `/`.

@@ -14,14 +14,14 @@ use super::CheckpointStoreError;
 /// Number of bytes read at once to check a local file.
 const CHECK_BYTES: usize = 1024 * 1024;
 
-/// Number of bytes requested from S3 at once. A file of S3 that is no larger is kept in memory while it is open.
+/// Number of bytes requested from S3 at once. An object up to this size is kept in memory while it is open.
 const FETCH_BYTES: u64 = 8 * 1024 * 1024;
 
 /// A checked and open file.
 #[derive(Debug)]
 pub struct RangedFile {
     content: Content,
-    /// For errors.
+    /// The file's name, for error messages.
     name: String,
     bytes: u64,
 }
@@ -52,8 +52,8 @@ impl RangedFile {
         Ok(Self { content: Content::File(file), name, bytes })
     }
 
-    /// Fetches a file of S3 in one pass: into memory if it is small, else into an unnamed file on the disk of
-    /// `scratch`.
+    /// Downloads an S3 object in one pass. A small object stays in memory, and a large object goes to an unnamed file
+    /// in `scratch`.
     pub(super) async fn fetch(
         store: &dyn ObjectStore,
         key: &object_store::path::Path,

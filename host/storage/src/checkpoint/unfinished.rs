@@ -1,6 +1,6 @@
 //! Unfinished files that killed writers left in local folders. A file is called `NAME#1` until it is complete, or
-//! `NAME#2` if another writer has the first name. Listings of a store omit these names. In S3 an unfinished upload has
-//! no name, and a rule of the bucket ends it.
+//! `NAME#2` if another writer uses `NAME#1`. Listings of a store omit these names. In S3 an unfinished upload has no
+//! name, and a lifecycle rule of the bucket aborts it.
 
 use std::ffi::OsString;
 use std::fs;
@@ -8,13 +8,13 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-/// Returns the name that an unfinished file would get.
+/// Returns the final name of an unfinished file.
 fn intended(name: &str) -> Option<&str> {
     let (name, number) = name.rsplit_once('#')?;
     number.parse::<u32>().is_ok().then_some(name)
 }
 
-/// Returns the names that the unfinished files of a folder would get. A missing folder has none.
+/// Returns the final names of the unfinished files in a folder. A missing folder counts as empty.
 pub(crate) fn list(folder: &Path) -> io::Result<Vec<String>> {
     let entries = match folder.read_dir() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -27,7 +27,7 @@ pub(crate) fn list(folder: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// Removes the unfinished files that would get this name.
+/// Removes the unfinished files with this final name.
 pub(crate) fn remove(file: &Path) -> io::Result<()> {
     for number in 1.. {
         let mut unfinished = OsString::from(file);

@@ -1,9 +1,11 @@
 //! Writes one file.
 //!
-//! Invariant: an existing file is not overwritten. A file of one part is written on the condition that its name is free
-//! (`create.rs`), and so is the end of a larger one on S3. If two larger files of one name end at the same moment, both
-//! writers may believe that they succeeded: a local file is renamed into place after a check, and not every S3 server
-//! evaluates the condition atomically (SeaweedFS does not). But no two writers use the same name (see [`super`]).
+//! Invariant: an existing file is not overwritten. A single-part file uses a conditional write (`create.rs`), and so
+//! does the completion of a multipart upload to S3.
+//!
+//! If two multipart files with the same name complete at the same moment, both writers may report success. Locally, the
+//! check and the rename are separate steps. Some S3 servers, such as SeaweedFS, do not evaluate the condition
+//! atomically. This race is harmless, because no two writers use the same name (see [`super`]).
 
 use std::fmt;
 
@@ -21,8 +23,8 @@ use crate::StorageLocation;
 /// Number of bytes gathered before they are written to a local file.
 const LOCAL_PART_BYTES: usize = 1024 * 1024;
 
-/// Number of bytes gathered before they are sent to S3, which accepts at most [`PARTS_MAX`] parts, and only the last
-/// one below 5 MiB.
+/// Number of bytes buffered before they are sent to S3. S3 accepts at most [`PARTS_MAX`] parts, and only the last part
+/// may be smaller than 5 MiB.
 const S3_PART_BYTES: usize = 8 * 1024 * 1024;
 
 /// Maximum number of parts of a file: S3's limit. With [`S3_PART_BYTES`] that is 78 GiB.
@@ -48,7 +50,7 @@ impl CheckpointFileWriter {
         Self { store, path, upload: None, gathered: Vec::new(), gathered_bytes: 0, parts: 0, bytes: 0, hasher }
     }
 
-    /// Appends bytes. Drop a writer that failed.
+    /// Appends bytes. After an error, the caller must drop the writer.
     ///
     /// # Errors
     /// [`CheckpointStoreError::Full`] or [`CheckpointStoreError::Write`].
@@ -56,7 +58,7 @@ impl CheckpointFileWriter {
         self.hasher.update(&chunk);
         self.bytes += chunk.len() as u64;
         let part_bytes = if self.store.is_local() { LOCAL_PART_BYTES } else { S3_PART_BYTES };
-        // All parts but the last have the same length: not every S3 server accepts others.
+        // Some S3 servers require all parts but the last to have the same length.
         while self.gathered_bytes + chunk.len() >= part_bytes {
             self.gather(chunk.split_to(part_bytes - self.gathered_bytes));
             self.put_part().await?;
@@ -96,11 +98,11 @@ impl CheckpointFileWriter {
         upload.put_part(part).await.map_err(|cause| CheckpointStoreError::write(name, cause))
     }
 
-    /// Gives the file its name. When this returns it is durable.
+    /// Commits the file under its final name. When this returns, the file is durable.
     ///
     /// # Errors
-    /// [`CheckpointStoreError::Full`] or [`CheckpointStoreError::Write`]; [`CheckpointStoreError::Taken`] if there is a file
-    /// of that name with other content.
+    /// [`CheckpointStoreError::Full`] or [`CheckpointStoreError::Write`]; [`CheckpointStoreError::Taken`] if a file
+    /// with this name has different content.
     pub async fn finish(mut self) -> Result<StateBlob, CheckpointStoreError> {
         let path = self.path.as_str().to_owned();
         let bytes = self.bytes;
@@ -114,13 +116,13 @@ impl CheckpointFileWriter {
         Ok(StateBlob::File { path, bytes, checksum })
     }
 
-    /// Gives a file of several parts its name.
+    /// Completes a multipart upload.
     async fn complete(&mut self, checksum: u64) -> Result<(), CheckpointStoreError> {
         if self.gathered_bytes > 0 {
             self.put_part().await?;
         }
         let key = self.store.key(&self.path);
-        // In a local folder, the library renames the upload over an existing file.
+        // Check first: in a local folder, `object_store` would rename the upload over an existing file.
         let is_taken = self.store.is_local() && self.store.store.head(&key).await.is_ok();
         let cause = match &mut self.upload {
             _ if is_taken => Error::AlreadyExists { path: key.to_string(), source: "it was found".into() },
@@ -130,7 +132,7 @@ impl CheckpointFileWriter {
             },
             None => return Ok(()),
         };
-        // An upload that is no longer known was completed by an earlier request.
+        // If the server no longer knows the upload, an earlier request may have completed it.
         let in_doubt = is_in_doubt(&cause) || matches!(cause, Error::NotFound { .. });
         let found = if in_doubt { self.store.find(&self.path, self.bytes, checksum).await? } else { Found::Nothing };
         match found {
@@ -150,7 +152,7 @@ impl fmt::Debug for CheckpointFileWriter {
 
 /// An upload that is aborted when it is dropped.
 struct Upload {
-    /// None when it is complete.
+    /// `None` after the upload is complete.
     inner: Option<Box<dyn MultipartUpload>>,
     location: StorageLocation,
 }
@@ -180,7 +182,7 @@ impl Drop for Upload {
             let location = self.location.clone();
             runtime.spawn(async move {
                 if let Err(error) = upload.abort().await {
-                    // It takes space until a rule of the bucket ends it, and has no name.
+                    // The upload has no name, but uses space until a lifecycle rule of the bucket aborts it.
                     tracing::debug!(%location, %error, "an unfinished upload could not be aborted");
                 }
             });

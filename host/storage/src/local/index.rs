@@ -1,16 +1,16 @@
-//! The index of copies, and of the checkpoints that may need them. Pure.
+//! The index of copies, and of the checkpoints that may need them. Does no I/O.
 //!
 //! Invariants:
-//! - A copy is found only by everything that identifies a file: job, folder, path, length and checksum.
+//! - A lookup finds a copy only if job, folder, path, length and checksum all match.
 //! - The total size stays within the limit: the least recently used copies are removed first.
-//! - A copy stays while a checkpoint needs it that is complete or may become so, and is removed after that.
+//! - A copy is kept while a completed or pending checkpoint needs it, and is removed after that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_types::{CheckpointId, JobId, VertexId};
 
-/// Maximum number of checkpoints of a subtask whose files are remembered: fewer are in progress. Beyond it the oldest
-/// are forgotten, which will not complete, except for the one that is complete.
+/// Maximum number of checkpoints tracked per subtask; fewer than this are ever in progress. Above the limit, the index
+/// forgets the oldest pending checkpoints, which will not complete. It keeps the completed checkpoint.
 const CHECKPOINTS_MAX: usize = 64;
 
 /// The subtask that owns the state.
@@ -47,7 +47,7 @@ pub(super) struct Index {
     bytes_max: u64,
     bytes: u64,
     copies: BTreeMap<CopyKey, Copy>,
-    /// The files of each subtask's checkpoints that are complete or may become so.
+    /// The files of each subtask's completed and pending checkpoints.
     named: BTreeMap<CopyOwner, BTreeMap<CheckpointId, BTreeSet<CopyKey>>>,
     clock: u64,
 }
@@ -82,7 +82,8 @@ impl Index {
         Some(*copy)
     }
 
-    /// Adds a copy, and returns the numbers of those to delete for it: its own if it is too large.
+    /// Adds a copy, and returns the numbers of the evicted copies. A copy that exceeds the size limit is evicted
+    /// itself.
     pub fn add(&mut self, key: CopyKey, number: u64, bytes: u64, checksum: u64) -> Vec<u64> {
         if bytes > self.bytes_max {
             return vec![number];
@@ -128,8 +129,8 @@ impl Index {
         self.release_unused(owner.job, earlier.into_values().flatten().collect())
     }
 
-    /// Notes that a subtask starts from a checkpoint that consists of these files: others that it acknowledged will not
-    /// complete. Returns the numbers of the copies to delete.
+    /// Notes that a subtask starts from a checkpoint with these files. The subtask's other acknowledged checkpoints
+    /// will not complete. Returns the numbers of the copies to delete.
     pub fn restored(&mut self, owner: CopyOwner, checkpoint: CheckpointId, files: BTreeSet<CopyKey>) -> Vec<u64> {
         let former = self.named.insert(owner, BTreeMap::from([(checkpoint, files)])).unwrap_or_default();
         self.release_unused(owner.job, former.into_values().flatten().collect())
@@ -260,7 +261,7 @@ mod tests {
     }
 
     proptest! {
-        /// A copy is only found for the file that it was made of, its number is returned for deletion once, and the
+        /// A lookup never returns the copy of another file. Each number is returned for deletion once, and the total
         /// size stays within the limit.
         #[test]
         fn a_copy_is_never_taken_for_another_file(steps in proptest::collection::vec(step(), 1..60)) {

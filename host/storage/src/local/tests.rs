@@ -1,4 +1,4 @@
-//! Copies on the local disk: bounded, verified, never of another file.
+//! Tests that local copies stay within their limits, are verified, and are never mixed up.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use millrace_protocol::StateBlob;
@@ -124,14 +124,14 @@ fn copies_for_which_there_is_no_room_are_given_up_and_the_others_end() {
     let world = World::new(1_000);
     let mut open: Vec<_> = (0..WAITING_MAX).map(|number| world.copies.begin(key(&number.to_string()))).collect();
     let mut first = open.swap_remove(0);
-    // All places are reserved for the ends of the copies in progress.
+    // The copies in progress have reserved all entries of the queue.
     world.copies.begin(key("beyond")).finish(0, 0);
     first.append(&Bytes::from_static(b"state"));
     first.finish(5, xxhash_rust::xxh3::xxh3_64(b"state"));
     drop(open);
     assert!(world.files().is_empty());
     assert_eq!(world.copies.figures(), LocalFigures::default());
-    // An abandoned copy frees its place.
+    // An abandoned copy frees its queue entry.
     let written = world.write("shared/a-0", b"some state");
     assert!(world.read(&written).is_some());
 }

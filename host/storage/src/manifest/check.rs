@@ -40,7 +40,7 @@ impl Manifest {
         }
         self.check_entry()?;
         self.check_capabilities()?;
-        // Building the graph finds what is wrong with it.
+        // Building the graph also validates it.
         self.stream_graph().map(drop)
     }
 

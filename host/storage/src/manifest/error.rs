@@ -2,7 +2,7 @@
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ManifestError {
-    /// It is not TOML, lacks a key, or has one that is not known; the text says where.
+    /// The file is not TOML, lacks a key, or has an unknown key. The text gives the position.
     #[error("millrace.toml cannot be read: {0}")]
     Syntax(String),
     #[error("millrace.toml has {actual} bytes, but the limit is {limit}")]
@@ -17,7 +17,7 @@ pub enum ManifestError {
     Invalid {
         /// The key of the value.
         key: String,
-        /// Why, and what to write instead.
+        /// Why the value is invalid, and how to fix it.
         reason: String,
     },
 }

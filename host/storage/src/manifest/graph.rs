@@ -15,7 +15,7 @@ use super::{Manifest, ManifestError};
 /// Maximum number of nodes, and of edges, of a graph in a manifest.
 const GRAPH_PARTS_MAX: usize = 10_000;
 
-/// The graph. A node's id is its place in the order of the uids.
+/// The graph. A node's id is its index among the sorted uids.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct ManifestGraph {
@@ -29,7 +29,7 @@ pub struct ManifestGraph {
     pub nodes: BTreeMap<String, ManifestNode>,
 }
 
-/// A node; exactly one of `source`, `operator`, `native-source`, `native-operator` and `native-sink` says what it is.
+/// A node. Exactly one of `source`, `operator`, `native-source`, `native-operator` and `native-sink` must be set.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
 pub struct ManifestNode {
@@ -50,10 +50,10 @@ pub struct ManifestNode {
     pub generates_watermarks: bool,
     /// Whether the generated watermarks also depend on the time.
     pub periodic_watermarks: bool,
-    /// Time without a watermark after which it is idle, in milliseconds, if it generates its own output watermark.
+    /// Milliseconds without a watermark until the node becomes idle. Applies only with `generates_watermarks`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_timeout_ms: Option<u64>,
-    /// How its source waits for others, if it generates its own output watermark.
+    /// Watermark alignment with other sources. Applies only with `generates_watermarks`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alignment: Option<WatermarkAlignment>,
     /// A source in a component.
@@ -77,7 +77,7 @@ pub struct ManifestNode {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct NativeSpec {
-    /// Its name.
+    /// The connector's name.
     pub connector: String,
     #[serde(default, skip_serializing_if = "toml::Table::is_empty")]
     pub options: toml::Table,

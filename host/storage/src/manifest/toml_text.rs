@@ -1,13 +1,13 @@
-//! TOML files as people save them: `millrace.toml`, and the configuration of a process.
+//! Parses hand-edited TOML files: `millrace.toml`, and the configuration of a process.
 
 use std::borrow::Cow;
 
 use serde::de::DeserializeOwned;
 
-/// Reads a TOML file: in UTF-8, or in UTF-16 with a byte order mark; with line ends of any system.
+/// Parses a TOML file in UTF-8, or in UTF-16 with a byte order mark. Accepts the line endings of any system.
 ///
 /// # Errors
-/// What is wrong with it, and in which line.
+/// If the file is invalid. The error names the problem and its line.
 pub fn parse_toml<T: DeserializeOwned>(file: &[u8]) -> Result<T, String> {
     let text = decode(file)?;
     toml::from_str(&text).map_err(|error| {
@@ -40,7 +40,7 @@ fn decode(file: &[u8]) -> Result<Cow<'_, str>, String> {
     Ok(if old_mac { Cow::Owned(text.replace('\r', "\n")) } else { text })
 }
 
-/// Returns a hint if a word processor or a web page has replaced a character of TOML in the line.
+/// Returns a hint if the line has a look-alike of a TOML character, as word processors and web pages produce.
 fn odd_character(line: &str) -> Option<String> {
     line.chars().find_map(|found| {
         let meant = match found {

@@ -1,4 +1,4 @@
-//! The store of blobs.
+//! Tests of the blob store.
 
 use bytes::Bytes;
 use millrace_storage::{BlobStore, StorageError, digest_of};

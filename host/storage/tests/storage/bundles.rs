@@ -23,8 +23,8 @@ fn a_bundle_is_read_as_it_was_written() {
 #[test]
 fn the_same_input_gives_the_same_bytes() {
     assert_eq!(bundle(), bundle());
-    // The digest depends neither on the day nor on the machine. If a new version of the zip crate changes it, bundles
-    // of the same sources get another digest, which users must be told.
+    // The digest depends on neither the date nor the machine. If a new version of the zip crate changes it, tell users
+    // that the same sources now produce a different digest.
     let empty = r#"
         application = { name = "empty", version = "1" }
         graph.nodes.numbers.native-source.connector = "datagen"

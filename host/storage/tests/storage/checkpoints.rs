@@ -75,7 +75,7 @@ async fn a_writer_that_is_dropped_leaves_nothing() {
     writer.append(vec![7; 2 << 20].into()).await.unwrap();
     assert_eq!(all_files(&folder(&store)).len(), 1);
     drop(writer);
-    // The file is removed by a thread of the pool, which a later job of the pool does not wait for.
+    // Poll: the blocking pool removes the file, and a later job of that pool would not wait for the removal.
     while !all_files(&folder(&store)).is_empty() {
         tokio::task::yield_now().await;
     }

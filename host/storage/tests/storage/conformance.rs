@@ -1,4 +1,4 @@
-//! What every store of checkpoints does: one suite, for a local folder and for a real S3 server.
+//! Conformance tests of the checkpoint store. They run against a local folder and a real S3 server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,7 +100,7 @@ async fn names_are_written_once(store: &CheckpointStore) {
     store.delete_folder("once").await.unwrap();
 }
 
-/// Checks that one of several simultaneous creators of a name wins, and that its bytes are there.
+/// Checks that one of several concurrent writers of the same name wins, and that the file has the winner's bytes.
 async fn one_of_many_creators_wins(store: &CheckpointStore) {
     for round in 0..10 {
         let name = format!("race/{round}");
@@ -168,7 +168,7 @@ async fn files_and_folders_are_listed_and_deleted(access: &StorageAccess, store:
     assert_eq!(names(store.list(Some("chk-1")).await.unwrap()), expected);
     let mut folders = store.folders().await.unwrap();
     for gone in ["once", "race"] {
-        // A server that keeps folders may name one for a while that has become empty.
+        // A server with real folders may still list an empty folder for a while.
         assert_eq!(store.list(Some(gone)).await.unwrap(), []);
         folders.retain(|folder| folder != gone);
     }

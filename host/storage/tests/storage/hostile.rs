@@ -1,4 +1,4 @@
-//! Invalid bundles: each causes an error that says why, and none costs much.
+//! Tests that invalid bundles are rejected cheaply, with an error that says why.
 
 use std::io::{Cursor, Write};
 
@@ -98,7 +98,7 @@ fn links_and_special_files_are_refused() {
     assert!(error.to_string().contains("special file"), "{error}");
 }
 
-/// Returns a zip whose one component is `content` of zeros.
+/// Returns a zip whose main component is padded with zeros to `content` bytes.
 fn bomb(content: usize) -> Vec<u8> {
     let mut main = component(1).to_vec();
     main.resize(content, 0);
@@ -113,7 +113,7 @@ fn a_zip_bomb_is_stopped_while_it_inflates() {
     let error = read(bytes.clone()).unwrap_err();
     assert_eq!(error, BundleError::ZipBomb { path: "main.wasm".to_owned(), ratio: 100 });
 
-    // It declares a small size.
+    // This zip understates the inflated size.
     let mut liar = bytes;
     patch(&mut liar, &(SIZE as u32).to_le_bytes(), &4_096u32.to_le_bytes(), 2);
     let error = read(liar).unwrap_err();
@@ -133,7 +133,7 @@ fn every_limit_holds_and_says_which_it_is() {
     assert_eq!(error_within(bundle(), &count), BundleError::TooManyEntries { actual: 3, limit: 2 });
 }
 
-/// Many small files, each below the limits of one, that are a bomb together.
+/// Many small files each stay within the per-file limits, but together form a zip bomb.
 #[test]
 fn many_small_bombs_are_one_large_bomb() {
     use std::fmt::Write as _;
@@ -183,7 +183,7 @@ fn a_directory_that_lies_is_an_error() {
         let is_expected = matches!(error, BundleError::BrokenZip(_) | BundleError::NotAPlainFile { .. });
         assert!(is_expected, "{what}: {error:?}");
     }
-    // More entries than there are, and fewer.
+    // The end record declares too few entries, and then too many.
     let end = bytes.len() - 22;
     for count in [1u16, 400] {
         let mut bytes = bytes.clone();

@@ -1,4 +1,4 @@
-//! Small files that are written to an S3 server whose answers are lost, or that is busy with the name.
+//! Tests writes of small files to an S3 server that loses responses or reports conflicts.
 
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -8,19 +8,19 @@ use std::thread::JoinHandle;
 use bytes::Bytes;
 use millrace_storage::{CheckpointStoreError, S3Options, StorageAccess, StorageLocation};
 
-/// What the server does with a put.
+/// How the server handles a put.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Put {
     Store,
-    /// It stores the file, and the connection ends in the middle of the answer.
+    /// The server stores the file, and closes the connection in the middle of the response.
     StoreInSilence,
-    /// The connection ends before it has stored anything.
+    /// The server closes the connection without storing anything.
     Drop,
     /// Another request for the name is under way.
     Conflict,
 }
 
-/// A server that holds one file, and ends when all these puts have come and one more connection is made.
+/// A mock server that holds one file and handles puts as scripted. It runs until `end` is called.
 struct Server {
     address: String,
     thread: JoinHandle<usize>,
@@ -67,7 +67,7 @@ fn serve(connection: TcpStream, file: &mut Option<Vec<u8>>, puts: &mut VecDeque<
     reader.read_exact(&mut body).unwrap();
     let (status, content) = if request.starts_with("put") {
         assert!(head.iter().any(|line| line.starts_with("if-none-match: *")), "{head:?}");
-        // The library itself repeats requests that it considers not sent.
+        // `object_store` itself retries requests that it considers unsent.
         let put = puts.pop_front().unwrap_or(Put::Store);
         if file.is_none() && matches!(put, Put::Store | Put::StoreInSilence) {
             *file = Some(body);
@@ -96,7 +96,7 @@ fn answer(mut connection: TcpStream, status: &str, content: &[u8]) -> bool {
     true
 }
 
-/// Writes a file to a server that treats puts like this. Returns the result, and how many puts did not arrive.
+/// Writes a file to a server that follows the script `puts`. Returns the result, and how many puts did not arrive.
 async fn write(there: Option<&'static [u8]>, puts: &[Put]) -> (Result<(), CheckpointStoreError>, usize) {
     let server = Server::start(there, puts);
     let scratch = tempfile::tempdir().unwrap();
