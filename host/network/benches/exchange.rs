@@ -31,7 +31,7 @@ fn threads(name: &str, threads: usize) -> Runtime {
     Builder::new_multi_thread().worker_threads(threads).thread_name(name).enable_all().build().unwrap()
 }
 
-/// The ends of the channels, and what keeps them alive.
+/// The ends of the channels, and the objects that keep them alive.
 struct Setup {
     _planes: Vec<DataPlane>,
     senders: Vec<ChannelSender>,

@@ -2,27 +2,29 @@
 //!
 //! # Why no task waits forever for a buffer
 //!
-//! A channel sends a batch under one of two rights: its own *exclusive* right, which admits one batch of any size, or
-//! the batch's size in bytes of the shared budget. The exclusive right is tried first. A sender therefore waits for
-//! buffers only while a batch of the same channel waits in its gate. The gate's task needs no buffer to take that
-//! batch, and taking it returns the right. So a sender waits only for its own consumer, never for another channel,
-//! however the budget is spread. The graph of tasks has no cycle and its sinks wait for no task, so some task can
-//! always continue. The same holds while a task deliberately leaves some of its channels unread (the alignment of
-//! barriers): what it waits for arrives under the exclusive rights of the other channels.
+//! A batch needs one of two kinds of credit. The channel's own *exclusive* credit covers one batch of any size and is
+//! tried first. Otherwise the batch takes its size in bytes from the shared budget. A sender therefore waits for
+//! buffers only while a batch of the same channel is queued in its gate. The consumer needs no buffer to take that
+//! batch, and taking it returns the credit. So a sender waits only for its own consumer, never for another channel,
+//! however the budget is spread.
 //!
-//! Between two TaskManagers a batch needs rights on both sides, and the argument holds for each:
+//! The task graph has no cycle, and sinks wait for no task, so some task can always continue. The same holds during
+//! barrier alignment, when a task leaves some channels unread: the other channels still deliver their data with their
+//! exclusive credits.
 //!
-//! - *The consumer's.* Its TaskManager reserves rights of the channel (places, the exclusive right, and some bytes of
-//!   the budget, [`BufferBudget::window_bytes`]) and grants them to the producer in advance, so each grant is backed by
-//!   reserved memory. It grants the exclusive right again as soon as it is returned, without waiting for the budget,
-//!   whose bytes are taken only if they are free. Each item that the gate takes returns a place, and places are granted
-//!   again once half of them are back. So the producer waits for the consumer's rights only while an item of this
-//!   channel is on the wire or waits in the gate.
-//! - *The wire.* Each arriving item has a reserved place: the connection's reader never waits for a gate, a budget or
-//!   its own writer, whatever the channels that share the connection do. So what is on the wire arrives.
-//! - *The producer's.* A batch is charged to the producer's own budget until it is written into the socket, under the
-//!   channel's exclusive right there, or bytes. That right is in use only while a batch of this channel waits to be
-//!   written, and the batch is written because the reader at the other end never waits.
+//! Between two TaskManagers a batch needs credits on both sides, and the argument holds for each:
+//!
+//! - *The consumer.* Its TaskManager reserves credits for the channel: places in the gate's queue, the exclusive
+//!   credit, and some bytes of the budget ([`BufferBudget::window_bytes`]). It grants them to the producer in advance,
+//!   so reserved memory backs each grant. It grants a returned exclusive credit again at once. It never waits for the
+//!   budget, and takes only bytes that are free. Each item that leaves the gate returns a place, and places are granted
+//!   again once half of them are back. So the producer waits for the consumer's credits only while an item of this
+//!   channel is on the wire or queued in the gate.
+//! - *The wire.* Each arriving item has a reserved place. The connection's reader therefore never waits for a gate, a
+//!   budget or its own writer, whatever the connection's channels do. So all data on the wire arrives.
+//! - *The producer.* Until a batch is written to the socket, it holds the channel's local exclusive credit or bytes of
+//!   the producer's budget. The exclusive credit is in use only while a batch of this channel waits to be written. That
+//!   write completes, because the reader at the other end never waits.
 //!
 //! Granted bytes that stay unused block nobody, since no channel needs the budget to make progress.
 
@@ -35,11 +37,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// Batches assumed for each channel: one in transit, and one that its writer is filling.
 const BATCHES_PER_CHANNEL: usize = 2;
 
-/// Divisor of the budget: this fraction of it may be granted to remote producers in advance.
+/// Remote producers may be granted `1 / WINDOWS_PART` of the budget in advance.
 const WINDOWS_PART: usize = 4;
 
-/// Maximum number of bytes granted in advance to a channel's remote producer, apart from the exclusive right: enough to
-/// keep it sending while a grant is in transit.
+/// Maximum number of bytes granted in advance to a channel's remote producer, besides the exclusive credit. This is
+/// enough to keep the producer sending while a grant is in transit.
 pub(crate) const WINDOW_BYTES_MAX: usize = 4 * BATCH_BYTES as usize;
 
 /// Minimum target size of a batch, however many channels share the budget, in bytes.
@@ -59,7 +61,7 @@ struct Shared {
     channels: AtomicUsize,
 }
 
-/// Counts a channel as a user of the budget while this exists.
+/// A guard that counts a channel as a user of the budget.
 #[derive(Debug)]
 pub(crate) struct ChannelShare(Arc<Shared>);
 
@@ -108,7 +110,7 @@ impl BufferBudget {
         self.shared.total_bytes as usize
     }
 
-    /// Returns the unused bytes, apart from exclusive rights.
+    /// Returns the unused bytes, apart from exclusive credits.
     pub fn free_bytes(&self) -> usize {
         self.shared.floating.available_permits()
     }

@@ -1,5 +1,4 @@
-//! Captures the in-flight data of an unaligned checkpoint: what channels hold in front of a barrier that has overtaken
-//! it.
+//! Captures the in-flight data of an unaligned checkpoint: the batches that its barrier has overtaken in the channels.
 //!
 //! Invariant: a batch is captured once, when it leaves the gate's queue. Whether it is then processed or set aside does
 //! not affect the capture.
@@ -17,7 +16,7 @@ pub struct InFlight {
     pub batch: BatchView,
 }
 
-/// Why in-flight data is incomplete, so that the checkpoint fails.
+/// Why the in-flight data is incomplete. The checkpoint then fails.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CaptureError {
     /// A producer took too long to pass the barrier on.

@@ -37,7 +37,7 @@ struct LocalLink {
 }
 
 impl LocalLink {
-    /// Never waits, since the queue has room for all that credits admit. Fails only if the gate is gone.
+    /// Never waits, since the queue has room for every item with a credit. Fails only if the gate is gone.
     fn put(&self, arrival: Arrival, credit: Option<Credit>) -> Result<(), Cause> {
         if let Arrival::Item(Item::Barrier(barrier)) = &arrival
             && matches!(barrier.alignment, Alignment::Unaligned { .. })
@@ -68,7 +68,7 @@ enum Link {
 #[derive(Debug)]
 pub struct ChannelSender {
     id: ChannelId,
-    /// For a gate of this process, what the gate admits; for a remote gate, what this process's memory admits.
+    /// For a local gate, the gate's credits. For a remote gate, credits that limit this process's memory.
     credits: Credits,
     link: Link,
     ended: bool,
@@ -93,7 +93,7 @@ impl ChannelSender {
         self.id
     }
 
-    /// Returns the right to send an item of this size ([`Item::byte_len`]), if it is available at once.
+    /// Returns the credit to send an item of this size ([`Item::byte_len`]), if it is available at once.
     pub fn try_reserve(&self, bytes: usize) -> Option<Credit> {
         match &self.link {
             Link::Local(_) => self.credits.try_reserve(bytes),
@@ -104,7 +104,7 @@ impl ChannelSender {
         }
     }
 
-    /// Waits for the right to send an item of this size: this is backpressure. Also returns when the gate is gone,
+    /// Waits for the credit to send an item of this size: this is backpressure. Also returns when the gate is gone,
     /// which [`Self::send`] then reports. Cancel-safe.
     pub async fn reserve(&self, bytes: usize) -> Credit {
         match &self.link {
@@ -124,9 +124,9 @@ impl ChannelSender {
         self.put(item, Some(credit))
     }
 
-    /// Sends a barrier right after the items sent so far, without an item's credit, and announces it to the gate as
-    /// having overtaken the unsent ones. Never waits. Returns whether it was sent: not if [`crate::BARRIERS_MAX`] such
-    /// barriers are still in the channel, nor after the end.
+    /// Sends a barrier ahead of the unsent items, and announces it to the gate as overtaking. Needs no item credit and
+    /// never waits. Returns `false` without sending if the channel has ended or already holds [`crate::BARRIERS_MAX`]
+    /// overtaking barriers.
     ///
     /// # Errors
     /// As [`Self::send`].
@@ -178,7 +178,7 @@ impl ChannelSender {
         }
     }
 
-    /// Returns what a gate of this process still admits, to grant it to a remote producer.
+    /// Returns the credits of a local gate, so that they can be granted to a remote producer.
     pub(crate) fn rights(&self) -> Option<Rights> {
         let Link::Local(link) = &self.link else {
             return None;
@@ -199,7 +199,7 @@ impl Drop for ChannelSender {
     }
 }
 
-/// The rights that a gate still admits.
+/// The credits that a gate has available for one channel.
 #[derive(Debug)]
 pub(crate) struct Rights {
     pub sources: CreditSources,
@@ -256,7 +256,7 @@ mod tests {
             let credit = sender.try_reserve(batch.byte_len())?;
             sender.send(credit, Item::Batch(batch.clone())).ok()
         };
-        // The first channel takes its exclusive right and then all of the budget.
+        // The first channel takes its exclusive credit and then all of the budget.
         while send(&mut first[0]).is_some() {}
         assert!(budget.free_bytes() < batch.byte_len());
         assert!(send(&mut second[0]).is_some(), "its exclusive right does not depend on the others");

@@ -1,4 +1,4 @@
-//! The control RPC between JobManager and TaskManagers: gRPC over HTTP/2 by tonic, messages by serde.
+//! The control RPC between JobManager and TaskManagers. It uses tonic for gRPC, and serde for the messages.
 //!
 //! A TaskManager connects to the JobManager and keeps one bidirectional stream open while it is registered. The
 //! messages of [`millrace_protocol`] travel on it in both directions, in order; when the stream ends, so does the
@@ -9,8 +9,8 @@
 //! - The first message states the version and the TaskManager's id; nothing else is accepted before the welcome.
 //! - A message that cannot be decoded, is too large or comes out of turn ends its connection and is counted; other
 //!   connections are not affected.
-//! - Both directions are bounded: a peer that does not read makes its sender wait, and silence beyond the heartbeat
-//!   timeout ends the connection on either side.
+//! - Both directions are bounded: if a peer does not read, the sender waits. Either side closes the connection after
+//!   the heartbeat timeout passes without a message.
 
 mod client;
 mod codec;

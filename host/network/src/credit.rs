@@ -1,4 +1,4 @@
-//! The rights to send through a channel.
+//! Credits for flow control. Each item needs a *place* in its channel, and a batch also needs buffer space.
 
 use std::sync::Arc;
 
@@ -8,18 +8,18 @@ use crate::budget::{BufferBudget, ChannelShare};
 use crate::item::{BARRIERS_MAX, CHANNEL_ITEMS_MAX};
 use crate::plane::grants::Granted;
 
-/// The right to send one item. It is returned when the gate takes the item, or when this is dropped.
+/// Permission to send one item. The credit returns to the channel when the gate takes the item, or on drop.
 #[derive(Debug)]
 pub struct Credit {
     _place: Option<OwnedSemaphorePermit>,
-    /// The channel's exclusive right, or bytes of the budget; `None` for items without bytes.
+    /// The channel's exclusive credit, or bytes of the budget; `None` for items without bytes.
     _buffer: Option<OwnedSemaphorePermit>,
-    /// What a remote consumer's TaskManager granted. `None` for local consumers, and if the consumer is gone.
+    /// The grant from a remote consumer's TaskManager. `None` if the consumer is local or gone.
     pub(crate) granted: Option<Granted>,
 }
 
 impl Credit {
-    /// Adds the remote consumer's grant to the right.
+    /// Adds the remote consumer's grant to the credit.
     pub(crate) fn with_grant(self, granted: Option<Granted>) -> Self {
         Self { granted, ..self }
     }
@@ -29,7 +29,7 @@ impl Credit {
     }
 }
 
-/// The rights of a channel's sender.
+/// The credits of a channel's sender.
 #[derive(Debug)]
 pub(crate) struct Credits {
     /// One permit for each item.
@@ -79,12 +79,12 @@ impl Credits {
         Credit { _place: place, _buffer: buffer, granted: None }
     }
 
-    /// Returns the right to send an overtaking barrier, if it is available at once.
+    /// Returns the credit to send an overtaking barrier, if it is available at once.
     pub(crate) fn try_reserve_barrier(&self) -> Option<Credit> {
         Some(Credit::of(Arc::clone(&self.barriers).try_acquire_owned().ok()?, None))
     }
 
-    /// Returns the sources of the rights, to grant them to a remote producer.
+    /// Returns the semaphores of the credits, so that the credits can be granted to a remote producer.
     pub(crate) fn sources(&self) -> CreditSources {
         CreditSources {
             places: Arc::clone(&self.places),
@@ -95,7 +95,7 @@ impl Credits {
     }
 }
 
-/// The sources of a channel's rights: one permit for each item, a single exclusive one, and one for each overtaking
+/// The semaphores of a channel's credits: one permit per item, a single exclusive permit, and one permit per overtaking
 /// barrier.
 #[derive(Debug)]
 pub(crate) struct CreditSources {

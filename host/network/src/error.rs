@@ -87,7 +87,7 @@ pub enum ExchangeError {
 pub enum DataPlaneError {
     #[error("cannot listen for records on {address}: {source}; give a free address of this machine")]
     Listen { address: String, source: io::Error },
-    /// No address is known that others could send to.
+    /// This TaskManager has no address to advertise to others.
     #[error(
         "the data port listens on all interfaces ({address}): set the host name that other TaskManagers should \
          connect to"

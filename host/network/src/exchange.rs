@@ -112,15 +112,15 @@ impl Exchange {
         if let Some(Meeting::Awaited(awaited)) = meetings.remove(&id) {
             match awaited.send(sender) {
                 Ok(()) => return connected.add_permits(1),
-                // The producer has just stopped waiting. Its successor finds the channel offered.
+                // The producer has just stopped waiting. Keep the offer for the next producer.
                 Err(returned) => sender = returned,
             }
         }
         meetings.insert(id, Meeting::Offered(Offer { sender, connected: Arc::clone(connected) }));
     }
 
-    /// Returns the sending ends of the channels, in order, once all consumers are there. Waits at most the connect
-    /// timeout. If the future is dropped, the ends that it already has are dropped too, and their gates notice.
+    /// Waits for all consumers, up to the connect timeout, and returns the channels' senders in order. Dropping the
+    /// future drops the senders obtained so far, which notifies their gates.
     pub async fn connect(&self, ids: &[ChannelId]) -> Result<Vec<ChannelSender>, ExchangeError> {
         // Declared before the receivers, so that it is dropped after them and finds them closed.
         let waiting = Waiting { exchange: self, ids };
@@ -136,8 +136,7 @@ impl Exchange {
         for (id, receiver) in ids.iter().zip(receivers) {
             match tokio::time::timeout_at(deadline, receiver).await {
                 Ok(Ok(sender)) => senders.push(sender),
-                // The registry drops an entry only with the producer's own future, so a closed receiver cannot occur
-                // here.
+                // The receiver cannot be closed here: the registry keeps the entry until this future is dropped.
                 Ok(Err(_)) | Err(_) => {
                     return Err(ExchangeError::TimedOut { channel: *id, waited: self.connect_timeout });
                 }
@@ -188,7 +187,7 @@ impl Exchange {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ChannelId, Meeting>> {
-        // Nothing can panic halfway through a change of the map.
+        // Poisoning is harmless: nothing can panic halfway through a change of the map.
         self.meetings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

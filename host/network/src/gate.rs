@@ -26,7 +26,7 @@ pub struct Received {
     pub item: Item,
 }
 
-/// The channels that a task reads. Its queue holds only what senders had credit for.
+/// The channels that a task reads. The senders' credits bound the gate's queue.
 #[derive(Debug)]
 pub struct Gate {
     ids: Vec<ChannelId>,
@@ -34,7 +34,7 @@ pub struct Gate {
     /// Number of channels that have not ended.
     open: usize,
     blocked: Vec<bool>,
-    /// Entries taken from the queue but not returned yet, in the order of arrival. Credits bound it.
+    /// Entries taken from the queue but not returned yet, in the order of arrival. Credits bound their number.
     aside: VecDeque<Queued>,
     /// Whether an entry that was set aside may belong to a channel that is not blocked.
     aside_may_go: bool,
@@ -49,7 +49,7 @@ impl Exchange {
     /// Offers the channels to their producers and returns the gate that reads them. A channel's position in `ids` is
     /// its position in the gate. Never waits.
     pub fn open_gate(&self, ids: Vec<ChannelId>) -> Result<Gate, ExchangeError> {
-        // Room for all that the channels' credits admit, so that queueing never waits.
+        // The queue has room for every item with a credit, so that queueing never waits.
         let (sender, queue) = mpsc::channel(ids.len().max(1) * ARRIVALS_MAX);
         let connected = Arc::new(Semaphore::new(0));
         let priority = Arc::default();
@@ -87,7 +87,7 @@ impl Gate {
         &self.ids
     }
 
-    /// Returns the number of entries that were not taken yet, and its maximum.
+    /// Returns the current and the maximum number of queued entries.
     pub fn queued(&self) -> (usize, usize) {
         (self.queue.len() + self.aside.len(), self.queue.max_capacity())
     }
@@ -107,10 +107,11 @@ impl Gate {
         }
     }
 
-    /// Returns the next item of a channel that is not blocked, in the order of arrival. Returns `None` when all
-    /// channels have ended, and while [`Self::take_capture`] has a finished capture to return, since nothing else may
-    /// arrive. Taking an item returns its credit. A lost producer is reported even if its channel is blocked.
-    /// Cancel-safe.
+    /// Returns the next item of an unblocked channel, in the order of arrival, and releases the item's credit. Reports
+    /// a lost producer even if its channel is blocked. Cancel-safe.
+    ///
+    /// Returns `None` after all channels have ended. Also returns `None` while a finished capture waits for
+    /// [`Self::take_capture`], because there may be no further item to wake the task.
     pub async fn recv(&mut self) -> Result<Option<Received>, GateError> {
         if self.open == 0 {
             return Ok(None);
@@ -162,9 +163,9 @@ impl Gate {
         self.aside_may_go = !self.aside.is_empty();
     }
 
-    /// Starts to capture what these channels deliver before the checkpoint's barrier or their end, for a snapshot that
-    /// is taken now. Queued items are captured at once, and later ones in the next calls, before the task gets them. An
-    /// incomplete capture of an older checkpoint is dropped, and its checkpoint returned.
+    /// Starts to capture in-flight data for a snapshot that is taken now. Each of these channels is captured up to the
+    /// checkpoint's barrier or the channel's end. Queued items are captured at once, and later items before the task
+    /// gets them. Drops an incomplete capture of an older checkpoint, and returns that checkpoint's id.
     ///
     /// # Panics
     /// If there is no such channel.

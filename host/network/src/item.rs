@@ -5,11 +5,11 @@ use std::sync::Arc;
 use millrace_types::{Barrier, EventTime};
 use millrace_wire::BatchView;
 
-/// Maximum number of items in a channel, batches and watermarks together. The end of input needs no place.
+/// Maximum number of items in a channel, batches and watermarks together. The end of input does not count.
 pub const CHANNEL_ITEMS_MAX: usize = 8;
 
-/// Maximum number of barriers in a channel that have overtaken unsent items: one that the consumer waits for, and one
-/// of a checkpoint that was aborted before.
+/// Maximum number of overtaking barriers in a channel: one for the current checkpoint, and one for an earlier
+/// checkpoint that was aborted.
 pub const BARRIERS_MAX: usize = 2;
 
 /// Maximum number of a channel's entries in its gate's queue: items, overtaking barriers, the end, and the report that
@@ -21,7 +21,7 @@ pub(crate) const ARRIVALS_MAX: usize = CHANNEL_ITEMS_MAX + BARRIERS_MAX + 2;
 pub enum Item {
     /// Records.
     Batch(BatchView),
-    /// No record with a timestamp at or below this one follows, in milliseconds since 1970.
+    /// A time in milliseconds since 1970. No record with this or an earlier timestamp follows.
     Watermark(EventTime),
     /// Whether to expect records and watermarks: Flink's `WatermarkStatus`. A channel is active at first.
     Status {
@@ -30,11 +30,11 @@ pub enum Item {
     },
     /// Earlier items belong to the checkpoint, later ones do not.
     Barrier(Arc<Barrier>),
-    /// Created by a gate and never sent; returned ahead of the queued items. This barrier is in a channel, and its
-    /// checkpoint may become unaligned. The barrier itself follows in order.
+    /// Announces that a barrier is in a channel and that its checkpoint may become unaligned. The gate creates this
+    /// item and returns it ahead of the queued items; it is never sent. The barrier itself follows in order.
     Announced {
         barrier: Arc<Barrier>,
-        /// Whether it has overtaken unsent items of its producer, so that it should overtake here too.
+        /// Whether the barrier has overtaken unsent items at the producer. If so, it should overtake here too.
         overtaking: bool,
     },
     /// Nothing follows.

@@ -1,20 +1,21 @@
 //! The data plane: channels with credits, the gates that read them, and the writers that distribute records over them.
 //!
 //! Invariants:
-//! - Every item waits for credit before it is sent, except an overtaking barrier, which is sent only if it has a place:
-//!   a channel holds at most [`CHANNEL_ITEMS_MAX`] items and [`BARRIERS_MAX`] such barriers, all channels of a
-//!   TaskManager together at most the bytes of its [`BufferBudget`] and one batch for each channel. A writer holds a
-//!   few more batches that have not asked for credit yet.
+//! - Every item waits for credit before it is sent. An overtaking barrier never waits: it is sent only if there is
+//!   room.
+//! - A channel holds at most [`CHANNEL_ITEMS_MAX`] items and [`BARRIERS_MAX`] overtaking barriers.
+//! - All channels of a TaskManager together hold at most its [`BufferBudget`] plus one batch per channel. A writer
+//!   holds a few more batches that have no credit yet.
 //! - A channel whose consumer takes its items always makes progress, whatever other channels do ([`BufferBudget`]'s
 //!   module explains why).
 //! - A batch is moved or shared. It is copied only where rows are regrouped: partitioned by key, or joined because a
 //!   batch is too small.
 //! - When either end of a channel is lost, the other end learns of it, and nothing of the channel remains.
 //!
-//! A channel is a [`ChannelSender`] at one end and a place in a [`Gate`] at the other. Between tasks of one process the
-//! two share a queue. Between processes there is a [`DataPlane`] on either side, with the same two ends: it fills a
-//! gate from its frames through a sender that it gets from the [`Exchange`], and its credits are those that the gate's
-//! side of the channel returned.
+//! A channel leads from a [`ChannelSender`] to a [`Gate`]. Within one process, the two share a queue. Between
+//! processes, the ends are the same, and a [`DataPlane`] on each side connects them. The receiving data plane gets a
+//! sender from the [`Exchange`] and passes arriving frames through it to the gate. It grants the producer the credits
+//! that the gate returns.
 
 mod budget;
 mod capture;

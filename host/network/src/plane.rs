@@ -47,7 +47,7 @@ use shared::Shared;
 /// Time that a closing data plane waits for sent data to arrive.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Current connections and channels of a data plane, and counts of what it has refused.
+/// A data plane's counts of open connections, open channels and refusals.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DataPlaneFigures {
     /// Connections, in both directions.
@@ -84,8 +84,7 @@ impl DataPlane {
     /// Starts to listen for other TaskManagers, on the threads of `runtime`. Their channels end in gates of `exchange`.
     ///
     /// # Errors
-    /// If it cannot listen on the address, the address does not tell others where to connect, or the id is empty or too
-    /// long.
+    /// If listening fails, there is no address to advertise, or the id is empty or too long.
     pub fn bind(
         options: DataPlaneOptions,
         id: TaskManagerId,
@@ -110,13 +109,13 @@ impl DataPlane {
         Ok(Self(Arc::new(Owner { shared, connections, exchange, address })))
     }
 
-    /// Returns the address at which others reach it, as `host:port`.
+    /// Returns the advertised address, as `host:port`.
     pub fn address(&self) -> &str {
         &self.0.address
     }
 
-    /// Returns the sending ends of channels to another TaskManager, in order, once all consumers are there. Waits at
-    /// most the exchange's connect timeout. If the future is dropped, their gates notice.
+    /// Opens channels to another TaskManager and returns their senders in order. Waits for all consumers, up to the
+    /// exchange's connect timeout. Dropping the future notifies the gates.
     ///
     /// # Errors
     /// If the TaskManager cannot be reached, was replaced by another one, or has no such consumers.
@@ -159,7 +158,6 @@ impl DataPlane {
         Ok(senders)
     }
 
-    /// Returns the current figures.
     pub fn figures(&self) -> DataPlaneFigures {
         let Shared { gauges, refusals, .. } = &*self.0.shared;
         DataPlaneFigures {
@@ -171,8 +169,8 @@ impl DataPlane {
         }
     }
 
-    /// Closes all connections and waits until they are gone. Data sent through channels that have ended is delivered
-    /// first, within a time limit; other channels fail.
+    /// Closes all connections and waits until they are gone. Channels that have ended first deliver their data, within
+    /// a time limit. All other channels fail.
     pub async fn shutdown(&self) {
         if tokio::time::timeout(DELIVERY_TIMEOUT, self.0.shared.ending.zero()).await.is_err() {
             tracing::warn!("another TaskManager has not received the remaining records in time");

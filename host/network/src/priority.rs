@@ -1,4 +1,4 @@
-//! Tells a gate, ahead of its queue, that the queue holds a barrier that may overtake or has overtaken.
+//! Announces barriers to a gate out of band. An announced barrier may overtake items, or has overtaken some already.
 //!
 //! Only the newest announcement of all channels is kept. The sender puts the barrier itself into the queue afterwards,
 //! which wakes a waiting gate.
@@ -31,7 +31,7 @@ struct State {
 }
 
 impl Priority {
-    /// Announces a barrier, if it is newer than the last one or has now overtaken.
+    /// Announces a barrier if it is newer than the last announced barrier, or if the same barrier is now overtaking.
     pub(crate) fn announce(&self, announced: Announced) {
         let latest = Some((announced.barrier.checkpoint, announced.overtaking));
         let mut state = self.lock();
@@ -52,7 +52,7 @@ impl Priority {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Nothing can panic halfway through a change.
+        // Poisoning is harmless: nothing can panic halfway through a change.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

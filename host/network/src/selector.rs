@@ -1,4 +1,4 @@
-//! Selects the channels of a batch of records. Pure.
+//! Selects the channels for a batch of records. Does no I/O.
 
 use millrace_graph::Partitioning;
 use millrace_types::{KeyGroupRange, key_group_amid};
@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 
 use crate::error::WriteError;
 
-/// An edge's way to select among its channels.
+/// How an edge selects among its channels.
 #[derive(Debug)]
 pub(crate) enum Selector {
     One(usize),
@@ -22,7 +22,7 @@ pub(crate) enum Selector {
         rng: Box<StdRng>,
         channels: usize,
     },
-    /// Each row by its key: only this one splits batches.
+    /// Routes each row by its key. Only this variant splits batches.
     ByKey(KeyShare),
 }
 
@@ -43,7 +43,8 @@ impl KeyShare {
 }
 
 impl Selector {
-    /// Creates the selector of an edge. `subtask` is the producer's: round-robin producers start at different channels.
+    /// Creates the selector of an edge. The producer's index `subtask` makes round-robin producers start at different
+    /// channels.
     pub(crate) fn new(
         partitioning: Partitioning,
         channels: usize,

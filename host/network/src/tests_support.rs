@@ -45,7 +45,7 @@ pub(crate) async fn channels(count: u32, budget: &BufferBudget) -> (Vec<ChannelS
     (senders, gate)
 }
 
-/// Creates a keyed batch whose rows have these keys, and payloads of `payload_bytes` that count the rows from `first`.
+/// Creates a batch with one row per key. Each payload has `payload_bytes` and holds the row's number, from `first`.
 pub(crate) fn keyed_batch(keys: &[u8], first: u64, payload_bytes: usize) -> BatchView {
     let mut builder = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true });
     for (number, key) in (first..).zip(keys) {

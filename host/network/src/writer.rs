@@ -26,7 +26,7 @@ use crate::error::{ChannelClosed, WriteError};
 use crate::item::Item;
 use crate::selector::{KeyShare, Selector};
 
-/// Number of batches that justify waking a consumer: waking a thread costs about as much as handling a batch.
+/// Number of batches to collect before waking a consumer. Waking a thread costs about as much as handling a batch.
 const BATCHES_TOGETHER: usize = 4;
 
 /// Options of an edge's writer.
@@ -93,8 +93,8 @@ impl OutputEdgeWriter {
         })
     }
 
-    /// Adds a batch. If [`Self::is_ready`], the caller drains before it pushes the next one, so that no more than a few
-    /// batches and the parts of one more are pending.
+    /// Adds a batch. If [`Self::is_ready`] is then true, the caller must drain before the next push. This limits the
+    /// pending data to a few batches, plus the parts of one more.
     pub fn push_batch(&mut self, batch: &BatchView, now: Instant) -> Result<(), WriteError> {
         if batch.is_empty() {
             return Ok(());
@@ -139,7 +139,7 @@ impl OutputEdgeWriter {
         }
     }
 
-    /// Splits a batch that is too large for a frame: a guest may emit far more at once than a record may have.
+    /// Splits a batch that is too large for a frame. A guest's batch may far exceed the maximum size of a record.
     fn push_in_parts(&mut self, batch: &BatchView, target_bytes: usize) {
         self.finish_builder(0);
         if self.builders[0].flags() != batch.flags() {
@@ -212,14 +212,14 @@ impl OutputEdgeWriter {
         self.pending.push_back((channel, item));
     }
 
-    /// Releases all rows that wait for more.
+    /// Queues all partly filled batches for sending.
     pub fn flush(&mut self) {
         (0..self.builders.len()).for_each(|builder| self.finish_builder(builder));
         self.flush_at = None;
         self.is_urgent = !self.pending.is_empty();
     }
 
-    /// Releases the waiting rows if the oldest one has waited for the buffer timeout.
+    /// Flushes if the oldest buffered row has reached the buffer timeout.
     pub fn flush_due(&mut self, now: Instant) {
         if self.flush_at.is_some_and(|deadline| deadline <= now) {
             self.flush();
@@ -232,16 +232,16 @@ impl OutputEdgeWriter {
         if self.is_urgent { Some(Instant::now()) } else { self.flush_at }
     }
 
-    /// Adds a watermark after all rows so far. It replaces an unsent one directly before it, so that their number stays
-    /// bounded.
+    /// Adds a watermark after all rows so far. If the last pending item is a watermark, replaces that item, so that
+    /// watermarks do not pile up.
     pub fn push_watermark(&mut self, timestamp: EventTime) {
         self.flush();
         self.withdraw_last(|item| matches!(item, Item::Watermark(_)));
         self.send_to_all(&Item::Watermark(timestamp));
     }
 
-    /// Adds a status after all rows so far: whether to expect records and watermarks from here on. Like a watermark, it
-    /// replaces an unsent one directly before it.
+    /// Marks the output as idle or active after all rows so far. If the last pending item is a status, replaces that
+    /// item.
     pub fn push_status(&mut self, idle: bool) {
         self.flush();
         self.withdraw_last(|item| matches!(item, Item::Status { .. }));
@@ -255,11 +255,11 @@ impl OutputEdgeWriter {
         self.send_to_all(&Item::Barrier(Arc::clone(barrier)));
     }
 
-    /// Lets a barrier overtake the pending items on every channel: it is sent at once, after the items already sent,
-    /// and announces itself to the gates. Returns the overtaken batches, which are part of the checkpoint and are still
-    /// sent, in order. If the barrier was pushed before and is still pending, it overtakes the items in front of it. On
-    /// channels where it was sent already, or where [`ChannelSender::try_overtake`] has no place, it overtakes nothing
-    /// and keeps its position.
+    /// Sends a barrier ahead of the pending items on every channel, and announces it to the gates. Returns the
+    /// overtaken batches. They belong to the checkpoint and are still sent, in order.
+    ///
+    /// If the barrier is already pending, it overtakes only the items in front of it. It keeps its position on a
+    /// channel that has sent it already, or where [`ChannelSender::try_overtake`] finds no room.
     pub fn push_barrier_unaligned(&mut self, barrier: &Arc<Barrier>) -> Result<Vec<InFlight>, ChannelClosed> {
         if self.barrier != Some(barrier.checkpoint) {
             self.push_barrier(barrier);
@@ -283,7 +283,7 @@ impl OutputEdgeWriter {
         Ok(overtaken)
     }
 
-    /// Removes the item that was last pushed to all channels, if it is of this kind and was not sent to any of them.
+    /// Removes the last broadcast item, if it is of this kind and no channel has sent it yet.
     fn withdraw_last(&mut self, is_of_kind: impl Fn(&Item) -> bool) {
         let last = self.pending.iter().rev().take_while(|(_, item)| is_of_kind(item));
         if last.count() >= self.channels.len() {
@@ -298,7 +298,7 @@ impl OutputEdgeWriter {
         self.send_to_all(&Item::EndOfInput);
     }
 
-    /// Sends pending items as far as there is credit. Returns whether none are left.
+    /// Sends pending items until the credit runs out. Returns whether all were sent.
     pub fn try_drain(&mut self) -> Result<bool, ChannelClosed> {
         while let Some((channel, item)) = self.pending.front() {
             if *item == Item::EndOfInput {
@@ -337,7 +337,7 @@ impl OutputEdgeWriter {
         }
     }
 
-    /// Returns the number of batches written to channels, each copy counted.
+    /// Returns the number of batches written. A broadcast batch counts once per channel.
     pub fn batches_out(&self) -> u64 {
         self.batches_out
     }
@@ -347,7 +347,7 @@ impl OutputEdgeWriter {
         self.pending.len()
     }
 
-    /// Returns the number of bytes written to channels, each copy counted.
+    /// Returns the number of bytes written. A broadcast batch counts once per channel.
     pub fn bytes_out(&self) -> u64 {
         self.bytes_out
     }

@@ -36,7 +36,7 @@ struct Handler {
     seen: mpsc::Sender<Seen>,
     known: Mutex<BTreeSet<TaskManagerId>>,
     component: Bytes,
-    /// The addresses of the group that it reports.
+    /// The group's addresses, which the handler reports.
     job_managers: Arc<Mutex<Vec<String>>>,
 }
 
@@ -237,7 +237,7 @@ async fn logs_are_asked_for_and_components_fetched() {
     let answer = link.ask(&Question::Figures, Duration::from_secs(10)).await;
     assert_eq!(answer, Ok(Answer::Figures(Vec::new())));
     let _client = answering.await.unwrap();
-    // It no longer reads its messages.
+    // The TaskManager no longer reads its messages.
     let error = link.ask(&Question::Figures, Duration::from_millis(20)).await.unwrap_err();
     assert!(error.contains("20 ms"), "{error}");
 
@@ -288,7 +288,7 @@ async fn whoever_is_refused_hears_why() {
     assert_eq!(fixture.disconnected().await, "register under a new id");
 }
 
-/// Longer than a busy machine delays an answer.
+/// Exceeds any delay that a busy machine causes.
 const SILENCE: Duration = Duration::from_millis(500);
 
 #[tokio::test]
@@ -335,7 +335,7 @@ async fn nobody_there_and_nonsense_addresses_are_told() {
     assert!(matches!(error, ControlError::Address { .. }), "{error}");
 }
 
-/// Sends bytes that are not HTTP/2, and HTTP/2 without a valid message: the connection ends, and another one works.
+/// Sends invalid HTTP/2, and valid HTTP/2 with an invalid message. The connection ends, and a new connection works.
 #[tokio::test]
 async fn garbage_ends_its_own_connection_only() {
     let mut fixture = Fixture::with_fast_heartbeats();

@@ -1,5 +1,5 @@
-//! Checks that an unaligned checkpoint over several channels is complete: the snapshot, the captured batches and the
-//! later ones contain everything.
+//! Checks that an unaligned checkpoint over several channels loses nothing. Every batch is in the snapshot, is
+//! captured, or follows the checkpoint.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::Arc;
@@ -96,7 +96,7 @@ async fn a_barrier_overtakes_a_full_channel() {
     let (checkpoint, captured) = setup.gate.take_capture().unwrap();
     assert_eq!((checkpoint, of_channel(&captured.unwrap(), 0)), (first.checkpoint, (0..8).collect()));
     assert!(setup.gate.take_capture().is_none());
-    // Nothing was processed yet. Now everything is, once and in order, and the barrier is no longer needed.
+    // The captured batches are still delivered, once and in order. The barrier is no longer needed.
     setup.push(0);
     setup.take_all();
     assert_eq!(setup.taken[0], (0..13).collect::<Vec<_>>());
@@ -109,7 +109,7 @@ async fn the_last_barrier_of_a_capture_ends_the_wait_though_nothing_follows() {
     setup.gate.begin_capture(first.checkpoint, &[0, 1], usize::MAX);
     setup.writers[0].push_barrier(&first);
     setup.writers[0].drain().await.unwrap();
-    // The first one is seen at once, and the second one while the task waits.
+    // The gate sees the first barrier at once, and the second barrier while the task waits.
     assert!(setup.gate.take_capture().is_none());
     let gate = &mut setup.gate;
     let writers = &mut setup.writers;
@@ -137,7 +137,7 @@ async fn a_barrier_that_waits_at_an_output_overtakes_later() {
     let overtaken = setup.writers[0].push_barrier_unaligned(&first).unwrap();
     assert_eq!(of_channel(&overtaken, 0), [8, 9], "what comes after it is not overtaken");
     assert!(setup.writers[0].push_barrier_unaligned(&first).unwrap().is_empty(), "it was sent");
-    // Only as many barriers overtake as there are places; the next one keeps its position.
+    // At most `BARRIERS_MAX` barriers overtake. The next barrier keeps its position.
     for checkpoint in 2..=BARRIERS_MAX as u64 {
         assert!(!setup.writers[0].push_barrier_unaligned(&barrier(checkpoint, NOW)).unwrap().is_empty());
     }
@@ -188,7 +188,7 @@ async fn a_capture_is_bounded_dropped_and_given_up() {
     assert_eq!(setup.taken[0], [0, 1, 2, 3]);
 }
 
-/// Takes the snapshot of the consumer: what it has taken from each channel. Everything later is captured.
+/// Takes the consumer's snapshot: the batches that it has read from each channel. Later batches are captured.
 fn snapshot(setup: &mut Setup, barrier: &Barrier, arrived: &[bool]) -> Vec<Vec<u64>> {
     let missing: Vec<usize> = (0..arrived.len()).filter(|channel| !arrived[*channel]).collect();
     setup.gate.begin_capture(barrier.checkpoint, &missing, usize::MAX);
@@ -199,9 +199,8 @@ fn snapshot(setup: &mut Setup, barrier: &Barrier, arrived: &[bool]) -> Vec<Vec<u
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// Producers take their snapshots at any time, aligned or not, and the consumer when it hears of the first one or
-    /// later. What it had taken, what it captures and what the producers report as overtaken add up to what each
-    /// producer had emitted.
+    /// Producers take aligned or unaligned snapshots at any time. The consumer takes its snapshot when it learns of the
+    /// first barrier, or later. The consumed, captured and overtaken batches must add up to each producer's output.
     #[test]
     fn nothing_is_lost_and_nothing_counts_twice(
         count in 1u32..4,

@@ -21,7 +21,7 @@ use crate::control::messages::{
     MESSAGE_BYTES_MAX,
 };
 
-/// Maximum number of queued answers to the JobManager's requests for logs and figures.
+/// Maximum number of queued answers to the JobManager's requests for logs and metrics.
 const LOG_ANSWERS_MAX: usize = 64;
 
 /// Addresses, timeouts and security of a connection to the JobManager.
@@ -33,7 +33,7 @@ pub struct ControlClientOptions {
     pub id: TaskManagerId,
     /// Timeout for the connection, and for the welcome.
     pub connect_timeout: Duration,
-    /// Silence after which the JobManager counts as gone.
+    /// The JobManager counts as lost after this long without a message.
     pub heartbeat_timeout: Duration,
     pub tls: PeerTls,
 }
@@ -68,8 +68,7 @@ pub struct ControlClient {
     logs: mpsc::Sender<FromTaskManager>,
     components: ComponentClient,
     heartbeat_timeout: Duration,
-    /// When the JobManager counts as gone if it stays silent. Kept between calls, since the caller may cancel
-    /// [`Self::recv`].
+    /// The deadline for the JobManager's next message. Kept between calls, since the caller may cancel [`Self::recv`].
     silent_at: Instant,
 }
 

@@ -17,7 +17,7 @@ pub enum ControlError {
     /// The JobManager refuses this TaskManager.
     #[error("the JobManager refused this TaskManager: {reason}")]
     Refused {
-        /// Why, and what to do.
+        /// The reason and the remedy.
         reason: String,
     },
     /// This JobManager is not the leader.

@@ -25,35 +25,34 @@ pub struct ControlServerOptions {
     pub listen: SocketAddr,
     /// Interval between the JobManager's heartbeats to a TaskManager.
     pub heartbeat_interval: Duration,
-    /// Silence after which a TaskManager's connection is closed.
+    /// A TaskManager's connection is closed after this long without a message.
     pub heartbeat_timeout: Duration,
-    /// Security of connections from TaskManagers and other members.
+    /// TLS settings for connections from TaskManagers and other members.
     pub tls: PeerTls,
 }
 
-/// Knows the leader that currently accepts TaskManagers.
+/// Finds the leader that currently accepts TaskManagers.
 pub trait ControlHandler: Send + Sync + 'static {
-    /// Returns this process's leader. An error means that this process does not lead; it holds the address at which the
-    /// leader accepts TaskManagers, if that is known.
+    /// Returns the leader's handler if this process is the leader. Otherwise the error holds the leader's address for
+    /// TaskManagers, if known.
     ///
-    /// A session stays with the leader that it began with, which gets all messages of its TaskManager.
+    /// A session never changes its leader: the same handler gets all messages of the session.
     fn leader(&self) -> Result<Arc<dyn LeaderHandler>, Option<String>>;
 }
 
 /// Handles the messages of TaskManagers for a leader.
 #[async_trait]
 pub trait LeaderHandler: Send + Sync + 'static {
-    /// Returns the leader's epoch.
     fn epoch(&self) -> LeaderEpoch;
 
-    /// Returns the addresses at which its group's JobManagers accept TaskManagers, `HOST:PORT`, including its own.
+    /// Returns the `HOST:PORT` at which each JobManager of the group accepts TaskManagers, including the leader.
     fn job_managers(&self) -> Vec<String>;
 
-    /// Registers a connected TaskManager. An error refuses it and is sent to it. The handler has to refuse a second
-    /// connection with the same id.
+    /// Registers a connected TaskManager. On an error, the server refuses the TaskManager and sends it the error text.
+    /// The handler must refuse a second connection with the same id.
     fn connected(&self, id: &TaskManagerId, link: TaskManagerLink) -> Result<(), String>;
 
-    /// Handles a message of a connected TaskManager, which waits meanwhile.
+    /// Handles a message from a connected TaskManager. Its next message waits until this call returns.
     async fn received(&self, id: &TaskManagerId, message: ToJobManager);
 
     /// Called when the connection of a TaskManager has ended.
@@ -63,7 +62,7 @@ pub trait LeaderHandler: Send + Sync + 'static {
     async fn component(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure>;
 }
 
-/// Current connections of a server, and counts of what it has refused.
+/// A server's counts of open connections and of refusals.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ControlServerFigures {
     /// Open streams of messages.

@@ -51,7 +51,7 @@ impl TaskManagerLink {
     /// Fetches the newest log lines of a job's tasks.
     ///
     /// # Errors
-    /// A text that says why there are none.
+    /// The reason why the log is unavailable.
     pub async fn task_log(&self, log: &LogRequest) -> Result<String, String> {
         self.fetch_log(LogWanted::Tasks(log.clone())).await
     }
@@ -59,7 +59,7 @@ impl TaskManagerLink {
     /// Fetches the newest lines of the process's log, about `bytes_max` bytes.
     ///
     /// # Errors
-    /// A text that says why there are none.
+    /// The reason why the log is unavailable.
     pub async fn process_log(&self, bytes_max: u64) -> Result<String, String> {
         self.fetch_log(LogWanted::Process { bytes_max }).await
     }
@@ -84,7 +84,8 @@ impl TaskManagerLink {
         }
     }
 
-    /// Asks a question and waits at most `wait` for the answer. No decision may depend on it.
+    /// Asks a question and waits at most `wait` for the answer. The answer is informational: no decision may depend on
+    /// it.
     ///
     /// # Errors
     /// A text that says why there is no answer.
@@ -125,7 +126,7 @@ impl TaskManagerLink {
         }
     }
 
-    /// Sends a message if there is room, and returns whether there was. For messages that are repeated soon.
+    /// Sends a message unless the queue is full, and returns whether it did. Use this for messages that recur soon.
     pub(crate) fn try_push(&self, message: FromJobManager) -> bool {
         self.outgoing.try_send(message).is_ok()
     }

@@ -23,7 +23,7 @@ pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 /// A message from a TaskManager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FromTaskManager {
-    /// The first message. In all versions it stays the first variant, with its version in front.
+    /// The first message. In every version, this must stay the first variant and `version` its first field.
     Hello {
         /// [`CONTROL_VERSION`] of the sender.
         version: u32,
@@ -48,8 +48,8 @@ pub(crate) enum FromTaskManager {
 /// A message from the JobManager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FromJobManager {
-    /// The TaskManager may not connect, or not stay connected; the connection ends after this. First variant in all
-    /// versions.
+    /// The JobManager refuses or evicts the TaskManager, and then closes the connection. This must stay the first
+    /// variant in every version.
     Refused {
         /// The reason, and what to do.
         reason: String,
@@ -74,7 +74,7 @@ pub(crate) enum FromJobManager {
         /// Address at which the leader accepts TaskManagers, `HOST:PORT`, if known.
         leader: Option<String>,
     },
-    /// The JobManager asks a question on whose answer no decision depends.
+    /// The JobManager asks for information. No decision depends on the answer.
     Ask {
         /// Identifies the answer.
         request: u64,

@@ -80,7 +80,6 @@ impl ControlServer {
         self.address
     }
 
-    /// Returns the current figures.
     pub fn figures(&self) -> ControlServerFigures {
         self.shared.figures()
     }

@@ -132,7 +132,7 @@ async fn serve(
             _ = alive.tick() => {
                 link.try_push(FromJobManager::Alive);
                 let job_managers = leader.job_managers();
-                // Without room it is sent later: waiting here would delay the timeout of a silent TaskManager.
+                // If the queue is full, the list is sent later. Waiting here would delay the heartbeat timeout.
                 if job_managers != known_job_managers && link.try_push(FromJobManager::JobManagers(job_managers.clone())) {
                     known_job_managers = job_managers;
                 }

@@ -1,4 +1,4 @@
-//! Tests of what a gate returns, and when.
+//! Tests which items a gate returns, and when.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::pin::pin;
@@ -79,7 +79,7 @@ async fn the_end_of_a_blocked_channel_is_set_aside_and_a_lost_producer_is_told()
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// However channels are blocked, each one's items arrive in order, and none while it is blocked.
+    /// For any pattern of blocking, a channel's items arrive in order, and never while the channel is blocked.
     #[test]
     fn blocking_changes_no_channels_order(steps in prop::collection::vec((0u8..8, 0usize..3), 0..120)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();

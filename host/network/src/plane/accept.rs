@@ -1,8 +1,8 @@
 //! Accepts connections.
 //!
 //! Invariants:
-//! - A connection has to identify itself and the TaskManager it wants within the handshake timeout, or is closed.
-//! - The number of concurrent handshakes is limited; further connections wait in the system's queue.
+//! - A peer must name itself and the target TaskManager within the handshake timeout, or its connection is closed.
+//! - The number of concurrent handshakes is limited; further connections wait in the listen backlog.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::plane::refusals::{Fault, Refusal};
 use crate::plane::shared::Shared;
 use crate::plane::stream::tune;
 
-/// Pause after the system failed to accept a connection: it lacks a resource that others must free.
+/// Pause after `accept` fails. The system is out of a resource, so an immediate retry would fail too.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Accepts connections until the data plane is closed.
@@ -29,7 +29,7 @@ pub(crate) async fn accept(shared: Arc<Shared>, exchange: Exchange, listener: Tc
     let mut closed = std::pin::pin!(shared.closed());
     loop {
         let next = async {
-            // Never closed, so `ok` discards no error.
+            // The semaphore is never closed, so `ok` discards no error.
             let permit = Arc::clone(&strangers).acquire_owned().await.ok();
             (permit, listener.accept().await)
         };
@@ -103,7 +103,7 @@ fn too_late(timeout: Duration) -> Fault {
 
 async fn read_hello(stream: &mut Stream) -> Result<Hello, Fault> {
     let mut head = [0; HELLO_HEAD_BYTES];
-    // The first bytes suffice to detect another protocol, whose client may never send a whole head.
+    // Check the magic bytes first: a client of another protocol may never send a whole header.
     let (magic, rest) = head.split_at_mut(4);
     read(stream, magic).await?;
     if let Some(found) = magic.first_chunk()

@@ -20,7 +20,8 @@ impl Connections {
         Self { shared, open: Mutex::default() }
     }
 
-    /// Applies `use_it` to the connection to another TaskManager, or to a new one if it returns `None` for that.
+    /// Calls `use_it` with the existing connection to `peer`. If there is none, or `use_it` returns `None`, opens a new
+    /// connection and calls `use_it` with that.
     pub(crate) fn with<T>(
         self: &Arc<Self>,
         peer: &TaskManagerId,
@@ -56,7 +57,7 @@ impl Connections {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(TaskManagerId, String), Arc<Outgoing>>> {
-        // Nothing can panic halfway through a change.
+        // Poisoning is harmless: nothing can panic halfway through a change.
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

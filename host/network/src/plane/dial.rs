@@ -10,8 +10,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::plane::refusals::Fault;
 use crate::plane::stream::tune;
 
-/// Time limit for the other side's answer. It is longer than the handshake timeout there, since this connection may
-/// have to wait for other handshakes.
+/// Time limit for the peer's answer. It exceeds the peer's handshake timeout, since this connection may have to wait
+/// for other handshakes.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Connects and performs the handshake.

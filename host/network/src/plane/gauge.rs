@@ -9,7 +9,7 @@ use tokio::sync::watch;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Gauge(Arc<AtomicUsize>);
 
-/// An object that is counted while this exists.
+/// A guard that decrements the gauge when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Counted(Arc<AtomicUsize>);
 
@@ -40,7 +40,7 @@ impl Drop for Counted {
 #[derive(Debug, Default)]
 pub(crate) struct WatchedGauge(Arc<watch::Sender<usize>>);
 
-/// An object that is counted while this exists.
+/// A guard that decrements the gauge when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Watched(Arc<watch::Sender<usize>>);
 
@@ -50,7 +50,7 @@ impl WatchedGauge {
         Watched(Arc::clone(&self.0))
     }
 
-    /// Waits until there are none. Cancel-safe.
+    /// Waits until the count is zero. Cancel-safe.
     pub(crate) async fn zero(&self) {
         // An error would mean that the sender is gone, but `self` holds it.
         let _ = self.0.subscribe().wait_for(|now| *now == 0).await;

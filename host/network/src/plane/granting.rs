@@ -1,7 +1,7 @@
-//! Grants a gate's rights to a producer in another TaskManager.
+//! Grants a gate's credits to a producer in another TaskManager.
 //!
-//! Invariant: granted rights are first taken from the channel's own, so that every item that arrives under them has a
-//! reserved place.
+//! Invariant: a credit is taken from the local channel before it is granted, so every arriving item has a reserved
+//! place.
 
 use std::sync::Arc;
 
@@ -12,10 +12,10 @@ use crate::budget::BufferBudget;
 use crate::credit::{Credit, CreditSources};
 use crate::item::CHANNEL_ITEMS_MAX;
 
-/// Number of returned places that justify a grant by themselves.
+/// Number of returned places that triggers a grant.
 const PLACES_STEP: u32 = CHANNEL_ITEMS_MAX as u32 / 2;
 
-/// Rights that were granted but not used yet.
+/// Credits that were granted but not used yet.
 #[derive(Debug, Default)]
 pub(crate) struct Outstanding {
     places: Option<OwnedSemaphorePermit>,
@@ -41,7 +41,7 @@ fn number(permit: Option<&OwnedSemaphorePermit>) -> usize {
 }
 
 impl Outstanding {
-    /// Takes the right for an item of `len` bytes; `None` if it was not granted.
+    /// Takes the credit for an item of `len` bytes; `None` if it was not granted.
     pub(crate) fn take(&mut self, len: u32, exclusive: bool) -> Option<Credit> {
         let enough = number(self.places.as_ref()) > 0
             && (len == 0 || if exclusive { self.exclusive.is_some() } else { self.window_bytes() >= len as usize });
@@ -57,7 +57,7 @@ impl Outstanding {
         Some(Credit::of(place, buffer))
     }
 
-    /// Takes the right for an overtaking barrier; `None` if it was not granted.
+    /// Takes the credit for an overtaking barrier; `None` if it was not granted.
     pub(crate) fn take_barrier(&mut self) -> Option<Credit> {
         Some(Credit::of(self.barriers.as_mut()?.split(1)?, None))
     }
@@ -71,8 +71,8 @@ impl Outstanding {
         self.window_bytes() < self.low_bytes
     }
 
-    /// Fills the window with free bytes of the budget, if that justifies a grant, and returns their number. Never
-    /// waits: the exclusive right is enough to make progress.
+    /// Refills the window from the budget if the window is low or a grant is due anyway. Returns the bytes added. Never
+    /// waits: the exclusive credit is enough to make progress.
     fn refill(&mut self, budget: &BufferBudget, is_worth_a_grant: bool) -> u32 {
         let target = budget.window_bytes();
         self.low_bytes = target / 2;
@@ -90,7 +90,7 @@ impl Outstanding {
     }
 }
 
-/// Rights that the gate has returned.
+/// Credits that the gate has returned.
 #[derive(Debug, Default)]
 pub(crate) struct Returned {
     places: Option<OwnedSemaphorePermit>,
@@ -99,7 +99,7 @@ pub(crate) struct Returned {
 }
 
 impl Returned {
-    /// Waits until the returned rights justify a grant, or `low` reports that few granted bytes are left.
+    /// Waits until the returned credits justify a grant, or `low` reports that few granted bytes are left.
     pub(crate) async fn wait(rights: &CreditSources, low: &tokio::sync::Notify) -> Self {
         let mut returned = Self::default();
         // The semaphores are never closed, so `ok` discards no error.
@@ -129,7 +129,7 @@ impl Returned {
         }
     }
 
-    /// Grants the returned rights again, together with bytes of the budget.
+    /// Grants the returned credits again, together with bytes of the budget.
     pub(crate) fn grant(self, handle: u32, budget: &BufferBudget, outstanding: &mut Outstanding) -> Option<Frame> {
         let items = u32::try_from(number(self.places.as_ref())).unwrap_or(u32::MAX);
         let barriers = u32::try_from(number(self.barriers.as_ref())).unwrap_or(u32::MAX);

@@ -1,7 +1,7 @@
 //! The producer's copy of the credits that a gate of another TaskManager has granted to it.
 //!
-//! Granted bytes are used before the exclusive credit: they are already reserved, while that credit must be granted
-//! again after every batch that uses it.
+//! Granted bytes are used first, because they are already reserved. The exclusive credit must be granted again after
+//! every batch that uses it.
 
 use std::sync::{Arc, OnceLock};
 
@@ -23,7 +23,7 @@ pub(crate) struct Grants {
     closed: OnceLock<Cause>,
 }
 
-/// The credit to send one item. [`Self::spend`] consumes it; dropping it returns it.
+/// The credit to send one item. [`Self::spend`] consumes the credit, and a drop returns it to the channel.
 #[derive(Debug)]
 pub(crate) struct Granted {
     item: OwnedSemaphorePermit,

@@ -153,7 +153,7 @@ impl Incoming {
             self.lock().insert(handle, Channel { stage: Stage::Closed, _keeper: None, _counted: None });
             return self.queue.push(Frame::Refused { handle, reason }, None);
         };
-        // Locked until the channel is in the table, since its keeper looks it up there.
+        // Hold the lock until the channel is in the table, since the `keep` task looks it up there.
         let mut channels = self.lock();
         let keeper = self.shared.spawn_aborting(keep(Arc::clone(self), handle, id));
         let channel = Channel { stage: Stage::Opening, _keeper: Some(keeper), _counted: Some(counted) };
@@ -172,7 +172,7 @@ impl Incoming {
         Some(low)
     }
 
-    /// Sends the channel's producer the grant that `add` makes, if any.
+    /// Calls `add`, and sends the resulting grant, if any, to the channel's producer.
     fn grant(&self, handle: u32, add: impl FnOnce(&mut Outstanding) -> Option<Frame>) {
         let mut channels = self.lock();
         if let Some(Channel { stage: Stage::Open(open), .. }) = channels.get_mut(&handle)
@@ -228,7 +228,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Returns the right under which an item arrives; `None` if this side has closed the channel, so that the item is
+    /// Takes the credit for an arriving item. Returns `None` if this side has closed the channel; the item is then
     /// dropped.
     fn use_credit(&self, handle: u32, len: u32, exclusive: bool) -> Result<Option<Credit>, Fault> {
         let mut channels = self.lock();
@@ -248,7 +248,7 @@ impl Incoming {
 
     fn deliver(&self, handle: u32, credit: Credit, item: Item) {
         if let Some(Channel { stage: Stage::Open(open), .. }) = self.lock().get_mut(&handle) {
-            // The channel's keeper reports a lost gate.
+            // The channel's `keep` task reports a lost gate.
             let _ = open.sender.send(credit, item);
         }
     }
@@ -275,12 +275,12 @@ impl Incoming {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u32, Channel>> {
-        // Nothing can panic halfway through a change.
+        // Poisoning is harmless: nothing can panic halfway through a change.
         self.channels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Waits for a channel's consumer, then grants what its gate admits until the gate is gone.
+/// Waits for a channel's consumer, then grants the gate's credits to the producer until the gate is gone.
 async fn keep(connection: Arc<Incoming>, handle: u32, id: ChannelId) {
     let sender = match connection.exchange.connect(&[id]).await {
         Ok(mut senders) => senders.pop(),

@@ -8,7 +8,7 @@ use millrace_tls::PeerTls;
 pub struct DataPlaneOptions {
     /// The address to listen on, as `host:port`; port 0 selects a free one.
     pub listen: String,
-    /// The host at which others reach it; defaults to that of `listen`.
+    /// The host at which others reach this TaskManager; defaults to the host in `listen`.
     pub advertised_host: Option<String>,
     /// Time limit for a connection to identify itself.
     pub handshake_timeout: Duration,
@@ -16,7 +16,7 @@ pub struct DataPlaneOptions {
     pub half_open_max: usize,
     /// Maximum number of connections; more are refused.
     pub connections_max: usize,
-    /// Security of connections between TaskManagers.
+    /// TLS settings for connections between TaskManagers.
     pub tls: PeerTls,
 }
 

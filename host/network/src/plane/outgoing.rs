@@ -25,7 +25,7 @@ use crate::plane::refusals::{Fault, Refusal};
 use crate::plane::shared::Shared;
 use crate::plane::stream::{FrameReader, write_frames};
 
-/// Completes when the consumer is connected, or cannot be.
+/// Completes when the consumer is connected, or when connecting fails.
 pub(crate) type Opened = oneshot::Receiver<Result<(), ExchangeError>>;
 
 /// A connection that this TaskManager opened.
@@ -74,7 +74,7 @@ impl RemoteLink {
         }
     }
 
-    /// Waits for a right that the consumer grants; `None` if the consumer is gone. Cancel-safe.
+    /// Waits for a credit that the consumer grants; `None` if the consumer is gone. Cancel-safe.
     pub(crate) async fn reserve(&self, bytes: usize) -> Option<Granted> {
         self.grants.reserve(bytes).await
     }
@@ -114,8 +114,7 @@ impl RemoteLink {
         Ok(())
     }
 
-    /// Queues a barrier that overtakes unsent items, if it has a granted place. Returns whether it had one. Never
-    /// waits.
+    /// Queues an overtaking barrier if there is credit for it, and returns whether it did. Never waits.
     pub(crate) fn try_overtake(&self, barrier: &Arc<Barrier>) -> Result<bool, Cause> {
         if let Some(cause) = self.grants.closed() {
             return Err(cause.clone());
@@ -303,7 +302,7 @@ impl Outgoing {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Nothing can panic halfway through a change.
+        // Poisoning is harmless: nothing can panic halfway through a change.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,8 +1,8 @@
 //! The queue of frames for a connection's writer.
 //!
-//! Invariant: queueing a frame never waits. The frames themselves bound the queue: a batch or a watermark holds a
-//! [`Credit`] of its channel, and a channel has few other frames at any time. Answers that a peer causes but does not
-//! read are limited by the reader of its frames.
+//! Invariant: queueing a frame never waits, yet the queue is bounded. Each batch or watermark holds a [`Credit`] of its
+//! channel, and a channel has few other frames at any time. The connection's reader limits the answers that pile up for
+//! a peer that does not read them.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,10 +15,10 @@ use crate::credit::Credit;
 /// Maximum number of frames that are written at once.
 const ROUND_FRAMES_MAX: usize = 64;
 
-/// Size in bytes of the batches after which no further frame joins a round, so that their buffers are free again soon.
+/// A round of writes takes no more frames once its batches reach this many bytes, so that buffers are freed soon.
 const ROUND_BYTES: usize = 512 * 1024;
 
-/// A frame, with the right to its memory until it is written.
+/// A frame, and the credit that covers its memory until it is written.
 #[derive(Debug)]
 pub(crate) struct Outbound {
     pub frame: Frame,
@@ -97,7 +97,7 @@ impl FrameQueue {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Nothing can panic halfway through a change.
+        // Poisoning is harmless: nothing can panic halfway through a change.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -37,7 +37,7 @@ pub(crate) enum Refusal {
 }
 
 impl Refusal {
-    /// Returns the reason's name in figures and logs.
+    /// Returns the reason's name in metrics and logs.
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::NotSecured => "not-secured",

@@ -31,7 +31,7 @@ pub(crate) struct Shared {
     closing: watch::Sender<bool>,
     /// Number of running futures.
     live: WatchedGauge,
-    /// Channels to remote gates whose producers have sent their final frames, which may still be in transit.
+    /// Counts outgoing channels whose final frame was sent but may still be in transit.
     pub(crate) ending: WatchedGauge,
 }
 

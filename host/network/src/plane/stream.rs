@@ -1,10 +1,10 @@
 //! Reads frames from a socket, and writes them to one.
 //!
 //! Invariants:
-//! - Memory for a body is allocated only after its header was checked. For a long body it grows with the received
-//!   bytes, so that a peer that only announces many bytes costs little.
-//! - Only the system copies a batch: it is read directly into the memory that the gate gets, and written from where it
-//!   is.
+//! - Memory for a body is allocated only after its header was checked. The buffer of a long body grows as bytes arrive,
+//!   so a peer cannot use up memory just by announcing a large length.
+//! - Only the kernel copies a batch. A batch is read directly into the buffer that the gate gets, and written directly
+//!   from its own buffer.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 use crate::plane::queue::FrameQueue;
 use crate::plane::refusals::{Fault, Refusal};
 
-/// Size of the read buffer, for headers and short frames. Bytes of a batch in it are copied once more.
+/// Size of the read buffer for headers and short frames. Batch bytes that land in this buffer need one extra copy.
 const READ_AHEAD_BYTES: usize = 4 * 1024;
 
 /// Initial capacity for a body, in bytes.
@@ -28,14 +28,14 @@ const FIRST_BODY_BYTES: usize = 512 * 1024;
 /// Maximum number of slices in one write.
 const SLICES_MAX: usize = 64;
 
-/// Silence after which the system sends a keepalive probe, and interval between probes.
+/// Idle time before the first TCP keepalive probe, and the interval between probes.
 const KEEPALIVE: Duration = Duration::from_secs(5);
 
-/// Time that sent data may stay unacknowledged before the system closes the connection. Heartbeats detect a silent
-/// process sooner; this frees what its connections hold.
+/// Time that sent data may stay unacknowledged before the kernel closes the connection. Heartbeats detect a dead peer
+/// sooner; this timeout frees the resources of its connections.
 const USER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Sets the socket options of all connections: no delay, and an end if the other machine is lost.
+/// Sets the options of every socket: `TCP_NODELAY`, and timeouts that detect the loss of the other machine.
 pub(crate) fn tune(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);

@@ -109,7 +109,8 @@ proptest! {
             let rows = rows(items);
             prop_assert!(rows.is_sorted_by_key(|(_, number)| *number));
             prop_assert_eq!(items.last(), Some(&Item::EndOfInput));
-            // A watermark is the number of rows before it: no lower row may follow it, and no higher one precede it.
+            // Each watermark equals the number of rows before it. Rows with lower numbers precede it, and the rest
+            // follow.
             let mut floor = 0;
             for item in items {
                 match item {
@@ -224,7 +225,7 @@ async fn rows_without_keys_cannot_be_spread_by_key() {
     assert_eq!(writer.push_batch(&builder.finish_view(), Instant::now()), Err(WriteError::NoKeys));
 }
 
-/// Three stages of four tasks, all to all, with a budget that admits nothing beyond the exclusive rights.
+/// Three stages of four tasks, all to all, with a budget that admits nothing beyond the exclusive credits.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_whole_graph_moves_on_without_any_shared_budget() {
     const WIDTH: u32 = 4;

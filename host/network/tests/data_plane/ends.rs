@@ -1,4 +1,4 @@
-//! Lost ends are noticed at once at the other end, and leave nothing behind.
+//! Tests that the loss of one end of a channel reaches the other end at once, and leaks nothing.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ fn send_until_closed(mut sender: ChannelSender) -> JoinHandle<String> {
 async fn a_gate_that_is_dropped_wakes_producers_that_wait_for_it() {
     let (a, b, senders, gate) = pair().await;
     let sending: Vec<_> = senders.into_iter().map(send_until_closed).collect();
-    // They wait, since nobody takes their items.
+    // The senders wait, since nobody takes their items.
     eventually("they have sent", || b.exchange.budget().free_bytes() < BUDGET_BYTES as usize).await;
     drop(gate);
     for sending in sending {
@@ -92,7 +92,7 @@ async fn a_task_manager_that_stops_fails_its_channels_at_both_ends() {
     drop(gate);
     a.is_clean().await;
     b.is_clean().await;
-    // It accepts no further connection.
+    // The data plane accepts no further connection.
     let error = with_timeout(a.plane.connect(&id("b"), b.plane.address(), &[channel(9, 9)])).await.unwrap_err();
     assert!(matches!(error, ExchangeError::Unreachable { .. }), "{error}");
 }

@@ -1,4 +1,4 @@
-//! Everything sent arrives, in order, as far as there is credit, and no channel waits for another.
+//! Tests that all items arrive in order, that credit limits the senders, and that no channel waits for another.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -107,7 +107,7 @@ async fn a_gate_that_does_not_read_bounds_its_producer_and_holds_up_nobody_else(
     }
     let waiting = sent.load(Ordering::Relaxed);
     assert!(waiting <= CHANNEL_ITEMS_MAX as u64, "{waiting} items are in a channel that nobody reads");
-    // Its grants are within the budget, except for one batch.
+    // The slow channel's grants are within the budget, except for one batch.
     assert!(b.exchange.budget().free_bytes() > BUDGET_BYTES as usize / 2);
 
     let mut next = 0;
@@ -193,14 +193,14 @@ async fn a_barrier_overtakes_what_has_no_credit_and_is_announced() {
     let sender = &mut senders[0];
     for round in 1..10 {
         let mut sent = 0;
-        // As many as there is credit for; more would wait in the writer.
+        // Send only as many items as there is credit for; more would wait in the writer.
         while sent < CHANNEL_ITEMS_MAX {
             send(sender, Item::Watermark(sent as i64)).await;
             sent += 1;
         }
         assert!(sender.try_reserve(0).is_none());
         let sent_barrier = Arc::new(barrier(round));
-        // Its place is returned a moment after it was taken.
+        // A barrier's credit returns shortly after the gate takes the barrier.
         eventually("a place for a barrier", || sender.try_overtake(&sent_barrier).unwrap()).await;
         let first = with_timeout(gate.recv()).await.unwrap().unwrap().item;
         let mut items = vec![first];

@@ -19,7 +19,7 @@ fn number_from_environment(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
-/// Creates a frame that is valid by itself, and usually in its place too.
+/// Creates a well-formed frame that is usually also valid at this point of the protocol.
 fn frame(rng: &mut StdRng, target: u32, live: &mut Vec<u32>, opened: &mut u32) -> Frame {
     let at = rng.random_range(0..=live.len());
     let handle = match live.get(at) {
@@ -66,7 +66,8 @@ fn hello() -> Vec<u8> {
     bytes
 }
 
-/// Creates frames after `begun`, which is damaged less than the rest, with `opened` channels open.
+/// Appends random frames to `begun`, and may corrupt the result. The bytes of `begun` are corrupted less often.
+/// `opened` is the number of channels that are already open.
 fn conversation(rng: &mut StdRng, target: u32, begun: Vec<u8>, mut opened: u32, sent_before: &[u8]) -> Vec<u8> {
     let mut bytes = begun;
     let begun = bytes.len();

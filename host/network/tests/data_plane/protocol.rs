@@ -17,7 +17,7 @@ fn batch_frame(handle: u32, exclusive: bool, bytes: usize) -> Frame {
     Frame::Batch { handle, exclusive, batch: batch(0, bytes).into_bytes() }
 }
 
-/// Sends frames after an open channel of handle 0, and waits until the connection is closed for that reason.
+/// Opens a channel with handle 0, sends these frames, and waits until the connection is closed for `reason`.
 async fn refused(frames: &[Frame], reason: &str) {
     let mut bytes = Vec::new();
     frames.iter().for_each(|frame| frame.encode(&mut bytes));
@@ -131,7 +131,7 @@ async fn what_was_on_its_way_to_a_gate_that_is_gone_is_passed_over() {
     b.is_clean().await;
 }
 
-/// Acts as a consumer's TaskManager that opens the channel, grants valid rights, and then sends these frames.
+/// Acts as a consumer's TaskManager that opens the channel, grants valid credits, and then sends these frames.
 async fn refused_by_the_producer(frames: &[Frame], reason: &str) {
     let a = Node::start("a");
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
