@@ -57,7 +57,7 @@ struct Newest {
     certificates: Arc<Certificates>,
     contents: Contents,
     checked_at: Instant,
-    /// The last error of the files, kept so that it is logged only once.
+    /// The last error from loading the files, kept so that it is logged only once.
     fault: Option<String>,
 }
 
@@ -75,7 +75,7 @@ impl Reloaded {
 
     /// Returns the current certificates, after reading changed files again.
     pub(crate) fn current(&self) -> Arc<Certificates> {
-        // Nothing can panic halfway through a change.
+        // Poisoning is harmless: nothing can panic halfway through a change.
         let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
         if newest.checked_at.elapsed() >= CHECK_INTERVAL {
             newest.checked_at = Instant::now();

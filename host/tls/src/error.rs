@@ -15,7 +15,7 @@ pub enum TlsError {
     #[error("{}: {reason}", path.display())]
     Unusable {
         path: PathBuf,
-        /// What is wrong, and what to do.
+        /// The problem and the remedy.
         reason: String,
     },
 }

@@ -15,12 +15,12 @@ use tokio_rustls::TlsAcceptor;
 use crate::error::explain;
 use crate::stream::Stream;
 
-/// Maximum number of concurrent handshakes; further connections wait in the system's queue.
+/// Maximum number of concurrent handshakes; further connections wait in the listen backlog.
 const HANDSHAKES_MAX: usize = 64;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Pause after the system failed to accept a connection: it lacks a resource that others must free.
+/// Pause after `accept` fails. The system is out of a resource, so an immediate retry would fail too.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// First byte of a connection that begins with a TLS handshake.
@@ -100,7 +100,7 @@ async fn accept(listener: TcpListener, acceptor: Acceptor, sender: mpsc::Sender<
         let acceptor = acceptor.clone();
         let sender = sender.clone();
         tokio::spawn(async move {
-            // If this fails, it costs only some milliseconds.
+            // A failure only adds a few milliseconds of latency.
             let _ = stream.set_nodelay(true);
             match tokio::time::timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await {
                 // Sending fails only if `Incoming` was dropped.

@@ -1,8 +1,8 @@
 //! TLS between the processes of a cluster, and for its REST API.
 //!
 //! Invariants:
-//! - With [`PeerTls::mutual`] both sides of a connection show a certificate of the cluster's own authority. Names are
-//!   not checked: a process with such a certificate belongs to the cluster.
+//! - With [`PeerTls::mutual`], both sides of a connection present a certificate issued by the cluster's own CA. Host
+//!   names are not checked: a process with such a certificate belongs to the cluster.
 //! - Certificates are read again within a second after their files change. If the new files are unusable, the previous
 //!   certificates stay in use, and the log says why.
 //! - A slow or silent client does not delay others ([`Incoming`]).

@@ -1,4 +1,4 @@
-//! A cluster process's side of a handshake, which always uses the current certificates.
+//! Presents and verifies certificates for a process of the cluster. Each handshake uses the current certificates.
 
 use std::sync::Arc;
 

@@ -30,7 +30,7 @@ struct Configurations {
 }
 
 impl PeerTls {
-    /// Requires both sides to show a certificate of the authority in the files.
+    /// Requires both sides to present a certificate issued by the CA in `files`.
     ///
     /// # Errors
     /// If the files cannot be used.

@@ -1,4 +1,4 @@
-//! TLS of the REST API: the server shows a certificate, and clients authenticate with tokens.
+//! TLS for the REST API: the server presents a certificate, and clients authenticate with tokens.
 
 use std::sync::Arc;
 

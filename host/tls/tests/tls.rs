@@ -1,4 +1,4 @@
-//! Certificates as `millrace certs` makes them, in both directions.
+//! Tests both sides of a handshake, with certificates like those from `millrace certs`.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-/// An authority and the folder of a certificate that it issued.
+/// A certificate authority and its own certificate in PEM.
 struct Authority(Issuer<'static, KeyPair>, String);
 
 impl Authority {
@@ -80,7 +80,7 @@ async fn processes_of_one_authority_find_each_other_and_no_one_else_does() {
     plain.write_all(b"hello").await.unwrap();
     assert_eq!(plain.read(&mut [0; 8]).await.unwrap_or(0), 0);
 
-    // A client that trusts this authority but has no certificate of it is refused.
+    // The server refuses a client that trusts this CA but has no certificate issued by it.
     let files =
         CertificateFiles { keystore: folders[1].path().into(), truststore: Some(folders[0].path().join("ca.crt")) };
     let mut believer = PeerTls::mutual(files).unwrap().connect(&address).await.unwrap();
