@@ -18,29 +18,29 @@ use crate::json::{self, Json};
 use crate::layer::{Function, Layer};
 use crate::plan::{Does, Keyed, Operator, Plan, Records, Step};
 
-/// What a language's builder is told.
+/// The input of a language's builder.
 #[derive(Serialize)]
 struct Context<'a> {
-    /// The values of each argument; `null` where a name stands alone.
+    /// The values of each argument; `null` for an argument without a value.
     args: BTreeMap<&'a str, Vec<Option<&'a str>>>,
     parallelism: u32,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     files: BTreeMap<String, String>,
 }
 
-/// What a step has made.
+/// The result of building a step.
 enum Built {
     Stream(Stream<Json>),
-    /// What a function makes of windows or pairs, and the late records of the operator before it.
+    /// The output of a window or join function, and the late records of the operator before that function.
     Joined {
         records: Stream<Json>,
         late: Option<Late>,
     },
-    /// A step that nothing follows.
+    /// A step without output.
     End,
 }
 
-/// Records that came too late, and the tag by which they are found.
+/// Late records, and the tag of their side output.
 struct Late {
     tag: String,
     records: Stream<Json>,
@@ -52,7 +52,7 @@ impl Late {
     }
 }
 
-/// Runs the builder of a layer, and builds what it has planned.
+/// Runs the builder of a layer, and builds the application from the returned plan.
 pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()> {
     let mut given: BTreeMap<&str, Vec<Option<&str>>> = BTreeMap::new();
     for (name, value) in args.given() {
@@ -62,7 +62,7 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
     let plan = layer.build(&serde_json::to_string(&context)?).map_err(Error::msg)?;
     let plan: Plan = json::read(&plan)?;
     for name in &plan.args {
-        // Asking makes it known. What is wrong with its value is the builder's to say.
+        // Marks the argument as known. The builder itself reports invalid values.
         drop(args.all(name));
     }
     if let Some(name) = plan.name {
@@ -99,7 +99,7 @@ struct Builder<'a> {
     built: Vec<Built>,
 }
 
-/// Names an operator, and gives it what else was stated of it.
+/// Sets an operator's uid, name and parallelism, where the step gives them.
 fn describe<T: Data>(mut stream: Stream<T>, step: &Described) -> Stream<T> {
     if let Some(uid) = &step.uid {
         stream = stream.uid(uid);
@@ -113,7 +113,7 @@ fn describe<T: Data>(mut stream: Stream<T>, step: &Described) -> Stream<T> {
     stream
 }
 
-/// What a step says of its operator.
+/// The settings of a step's operator.
 struct Described {
     uid: Option<String>,
     name: Option<String>,
@@ -121,7 +121,7 @@ struct Described {
 }
 
 impl Described {
-    /// For the second operator of a step: the first one has the state, and so the uid.
+    /// Returns the settings for a step's second operator. The first operator has the state, so it keeps the uid.
     const fn without_state(&self) -> Self {
         Self { uid: None, name: None, parallelism: self.parallelism }
     }
@@ -155,7 +155,7 @@ impl Builder<'_> {
         })
     }
 
-    /// Has a function make records of windows that have ended.
+    /// Adds an operator that calls a function for each window that has ended.
     fn finished<E: HasEnded + Data>(
         &self,
         windows: Stream<E>,
@@ -335,7 +335,7 @@ fn write<E: Encode<Json>>(
     }
 }
 
-/// A row of CSV as an object, or as a list of its fields if its columns have no names.
+/// Converts a CSV row to an object, or to a list of fields if the columns have no names.
 fn row_of(names: &[String], row: &Fields) -> Json {
     let mut out = String::from(if names.is_empty() { "[" } else { "{" });
     for (index, field) in row.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! The component: the application is in another one, which exports `millrace:functions/functions`.
+//! The core as a Wasm component. The application is a second component, which exports `millrace:functions/functions`.
 #![expect(unsafe_code, reason = "calls of the component ABI")]
 
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use millrace::{Args, Environment, Result};
 use crate::application;
 use crate::layer::Layer;
 
-/// Where a call leaves its `result<string, string>`.
+/// The return area for a call's `result<string, string>`.
 #[repr(C)]
 struct Outcome {
     is_error: u8,
@@ -50,10 +50,10 @@ unsafe extern "C" {
 }
 
 impl Bytes {
-    /// The bytes, which the component owns.
+    /// Takes ownership of the bytes.
     ///
     /// # Safety
-    /// They are those of a list that a call has just returned, and are taken once.
+    /// The bytes must belong to a list that a call has just returned, and must be taken only once.
     unsafe fn take(self) -> Vec<u8> {
         if self.len == 0 {
             return Vec::new();
@@ -63,15 +63,15 @@ impl Bytes {
     }
 }
 
-/// Makes a call and takes what it has left.
+/// Makes a call and takes ownership of its result.
 fn outcome_of(call: impl FnOnce(*mut Outcome)) -> Result<String, String> {
     let mut outcome = Outcome { is_error: 0, text: std::ptr::null_mut(), len: 0 };
     call(&raw mut outcome);
     let text = if outcome.len == 0 {
         String::new()
     } else {
-        // SAFETY: the text was allocated by this component's `cabi_realloc`, for its length, and is valid UTF-8, as the component model
-        // guarantees of strings. Nobody else has it.
+        // SAFETY: this component's `cabi_realloc` allocated the text with exactly this length, and nothing else owns
+        // it. The component model guarantees that strings are valid UTF-8.
         unsafe { String::from_raw_parts(outcome.text, outcome.len, outcome.len) }
     };
     if outcome.is_error == 0 { Ok(text) } else { Err(text) }
@@ -93,9 +93,9 @@ impl Layer for Imported {
         if files.len == 0 {
             return BTreeMap::new();
         }
-        // SAFETY: as in `Bytes::take`; the files lie one after the other.
+        // SAFETY: as in `Bytes::take`; the files are contiguous in memory.
         let files = unsafe { Vec::from_raw_parts(files.start, files.len, files.len) };
-        // SAFETY: each is taken once.
+        // SAFETY: each name and each content is taken once.
         let texts = files.into_iter().map(|File(name, content)| unsafe { [name.take(), content.take()] });
         texts.map(|texts| texts.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())).map(Into::into).collect()
     }

@@ -1,4 +1,4 @@
-//! How the records of other languages leave the component and come into it.
+//! The formats in which records enter and leave the component.
 
 use millrace::data::DecodeError;
 use millrace::graph::Format;
@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 
 use crate::json::{self, Json};
 
-/// Lines of text: a record is a string. One that is something else is written as its JSON.
+/// Lines of text: a record is a string. Any other value is written as JSON.
 #[derive(Debug, Clone, Copy)]
 pub struct Text;
 

@@ -1,4 +1,4 @@
-//! What the functions of an application get and return, by the step that names them.
+//! The inputs and outputs of an application's functions, for each kind of step.
 //!
 //! | step | gets | returns |
 //! | --- | --- | --- |
@@ -11,7 +11,7 @@
 //! | fold | `[[state or null, [record, …]], …]`, one for each key | the states after each record: `[[state, …], …]` |
 //! | processKeyed | [`KeyedCall`](keyed) | a [`KeyedReply`](keyed) |
 //! | window, fold | `[state or null, [record, …]]` | the new state |
-//! | window, function | `[[key, [start, end] or null, state or null, [record, …]], …]`: the records are those that no fold has had | a [`Reply`] |
+//! | window, function | `[[key, [start, end] or null, state or null, [record, …]], …]`, with the records not yet folded | a [`Reply`] |
 //! | coGroup | `[[key, [start, end] or null, [record of the first stream, …], [record of the second, …]], …]` | a [`Reply`] |
 //! | intervalJoin | `[[record of the first stream, record of the second], …]` | `[record, …]` |
 
@@ -27,7 +27,7 @@ use serde::Deserialize;
 
 use crate::json::{Raw, fault};
 
-/// A record that a function emits: its value, its timestamp if that is its own, and its side output if it goes into one.
+/// An emitted record: its value, an optional timestamp of its own, and an optional side output tag.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Emitted<'a>(
     #[serde(borrow)] pub Raw<'a>,
@@ -35,18 +35,18 @@ pub(crate) struct Emitted<'a>(
     #[serde(default, borrow)] pub Option<Cow<'a, str>>,
 );
 
-/// What a function has done that sees more than its record.
+/// The reply of a function that has a context.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Reply<'a> {
-    /// What it has emitted for each record that it got.
+    /// The emitted records, as one list for each input record.
     #[serde(borrow)]
     pub outputs: Vec<Vec<Emitted<'a>>>,
     #[serde(default, borrow)]
     pub accumulated: Vec<Accumulated<'a>>,
 }
 
-/// What was added to an accumulator: its name, its kind, the number, and of how many numbers that is the sum.
+/// An update of an accumulator: its name, its kind, a number, and how many values that number combines.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Accumulated<'a>(#[serde(borrow)] Cow<'a, str>, Kind, f64, #[serde(default)] u64);
 
@@ -60,12 +60,12 @@ enum Kind {
     Average,
 }
 
-/// Whoever has accumulators: the contexts of process functions.
+/// Access to accumulators, which the contexts of process functions provide.
 pub(crate) trait Accumulators {
     fn accumulator<A: Accumulator>(&self, name: &str) -> Result<A>;
 }
 
-/// Adds to accumulators what a function has added to its own.
+/// Applies a function's accumulator updates to the operator's accumulators.
 pub(crate) fn accumulate(context: &impl Accumulators, accumulated: &[Accumulated<'_>]) -> Result<()> {
     for Accumulated(name, kind, number, count) in accumulated {
         match kind {
@@ -80,7 +80,7 @@ pub(crate) fn accumulate(context: &impl Accumulators, accumulated: &[Accumulated
     Ok(())
 }
 
-/// An error if a function has not answered for each record.
+/// Checks that a function has returned one answer for each record.
 pub(crate) fn check_count(answers: usize, records: usize) -> Result<()> {
     if answers == records {
         return Ok(());

@@ -1,5 +1,5 @@
-//! Runs an application for a test of another language: its functions stay in the test's own process, with its debugger, and this
-//! one has all else. Both write a JSON value a line.
+//! Runs an application for a test in another language. The application's functions stay in the test's process, where a
+//! debugger can reach them; this process does everything else. Both processes write one JSON value per line.
 //!
 //! The test begins with a [`Run`]. This process then asks `{"build": context}` or `{"call": [function, input]}`, which the test
 //! answers with `{"ok": text}` or `{"error": text}`, and ends with `{"done": …}` or `{"failed": text}`.
@@ -18,18 +18,18 @@ use serde_json::{Value, json};
 use crate::application;
 use crate::layer::Layer;
 
-/// What a test wants to see run.
+/// A test's request to run the application.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct Run {
     #[serde(default)]
     args: Vec<String>,
-    /// By the names of the sources.
+    /// The records of each source, by its name.
     #[serde(default)]
     inputs: BTreeMap<String, Input>,
     #[serde(default = "one")]
     parallelism: u32,
-    /// Throws instances away at random: what the application gives must not change by that.
+    /// A seed for discarding instances at random, which must not change the results.
     #[serde(default)]
     discard_instances: Option<u64>,
     /// The names of the sinks whose rows the test wants.
@@ -124,10 +124,10 @@ fn outcome(output: &PipelineOutput, run: &Run) -> Result<Value> {
     Ok(json!({ "done": { "sinks": sinks.collect::<Result<serde_json::Map<_, _>>>()? } }))
 }
 
-/// Runs one application for the process at the other end.
+/// Runs one application for the test's process.
 ///
 /// # Errors
-/// If that process cannot be spoken to. What is wrong with the application is told to it.
+/// Communication with the test's process fails. Errors of the application are sent to that process instead.
 pub fn serve(mut answers: impl BufRead + 'static, questions: impl Write + 'static) -> Result<()> {
     let mut line = String::new();
     answers.read_line(&mut line)?;
@@ -135,7 +135,7 @@ pub fn serve(mut answers: impl BufRead + 'static, questions: impl Write + 'stati
     let test = Rc::new(Test { ends: RefCell::new((answers, questions)) });
     let layer: Rc<dyn Layer> = Rc::clone(&test) as Rc<dyn Layer>;
     let builder = move |env: &Environment, args: &Args| application::build(&layer, env, args);
-    // A fold that fails has no other way to say so than a panic.
+    // A fold can report a failure only by panicking.
     let ran = catch_unwind(AssertUnwindSafe(|| run_pipeline(builder, &options_of(&run))));
     let ran = ran.unwrap_or_else(|panic| {
         Err(Error::msg(panic.downcast_ref::<String>().map_or("the core has panicked: see its output", String::as_str)))

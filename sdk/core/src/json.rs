@@ -1,4 +1,4 @@
-//! Records, keys and states as JSON texts: what every language reads and writes by itself.
+//! Records, keys and states as JSON texts, which every language can read and write.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub fn quote(text: &str, out: &mut String) {
     }
 }
 
-/// The text of a record: that of a JSON string, and of any other value its JSON.
+/// Returns the content of a JSON string, or the JSON text of any other value.
 pub fn text_of(json: &str) -> Result<Cow<'_, str>> {
     match json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
         Some(inner) if !inner.contains('\\') => Ok(Cow::Borrowed(inner)),
@@ -40,7 +40,7 @@ pub fn text_of(json: &str) -> Result<Cow<'_, str>> {
     }
 }
 
-/// The one text that a key has, however a language writes it: so all of them send it to the same subtask.
+/// Returns the canonical text of a key, so that all languages send equal keys to the same subtask.
 pub fn canonical(key: &str) -> Result<Json> {
     if key.starts_with('"') && !key.contains('\\') {
         return Ok(key.to_owned());
@@ -48,7 +48,7 @@ pub fn canonical(key: &str) -> Result<Json> {
     Ok(whole_numbers(serde_json::from_str(key)?).to_string())
 }
 
-/// Makes `1.0` the `1` that some languages write for it.
+/// Converts whole floats to integers, since some languages write `1.0` as `1`.
 fn whole_numbers(value: Value) -> Value {
     match value {
         Value::Number(number) => match number.as_f64() {
@@ -60,7 +60,7 @@ fn whole_numbers(value: Value) -> Value {
             _ => Value::Number(number),
         },
         Value::Array(values) => values.into_iter().map(whole_numbers).collect(),
-        // In the order of their names, which a map keeps that is made so.
+        // Inserts the fields sorted by name, so the result is sorted even if the map keeps insertion order.
         Value::Object(fields) => {
             let sorted: BTreeMap<_, _> = fields.into_iter().collect();
             sorted.into_iter().map(|(name, value)| (name, whole_numbers(value))).collect()
@@ -69,7 +69,7 @@ fn whole_numbers(value: Value) -> Value {
     }
 }
 
-/// Appends a value to others, with a comma between them.
+/// Appends a value to a comma-separated list.
 pub fn append(values: &mut Json, value: &str) {
     if !values.is_empty() {
         values.push(',');
@@ -82,7 +82,7 @@ pub fn array<S: AsRef<str>>(values: impl IntoIterator<Item = S>) -> Json {
     array_of(values, |value, out| out.push_str(value.as_ref()))
 }
 
-/// An array of what is written for each item.
+/// Builds an array by calling `write` for each item.
 pub fn array_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Json)) -> Json {
     let mut out = Json::from("[");
     for item in items {
@@ -95,17 +95,17 @@ pub fn array_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Js
     out
 }
 
-/// Reads what a language's layer has answered.
+/// Parses an answer of a language's layer.
 pub fn read<'a, T: Deserialize<'a>>(answer: &'a str) -> Result<T> {
     serde_json::from_str(answer).map_err(fault)
 }
 
-/// An error that is none of the application's.
+/// Returns an error for a bug in a language's SDK, not in the application.
 pub fn fault(what: impl Display) -> Error {
     Error::msg(format_args!("a fault of this language's SDK, please report it: {what}"))
 }
 
-/// A value that is handed on as it is.
+/// A value that is passed on without parsing.
 pub type Raw<'a> = &'a RawValue;
 
 #[cfg(test)]

@@ -5,18 +5,18 @@ use std::rc::Rc;
 
 use millrace::{Error, Result};
 
-/// What a language's SDK does by itself: it has the application's functions, and calls them for many records at once. All
-/// texts are JSON.
+/// The language-specific part of an SDK. It holds the application's functions and calls them for many records at once.
+/// All texts are JSON.
 pub trait Layer: 'static {
     /// Runs the builder and returns its [`Plan`](crate::plan::Plan).
     fn build(&self, context: &str) -> Result<String, String>;
 
-    /// Files that the component has with it, by name: the application itself, for a language whose component interprets it.
+    /// Returns the files embedded in the component, by name. For an interpreted language, they hold the application.
     fn files(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }
 
-    /// Calls a function. What it gets and returns depends on the step that names it: see [`crate::functions`].
+    /// Calls a function. Its input and output depend on the kind of step: see [`crate::functions`].
     fn call(&self, function: u32, input: &str) -> Result<String, String>;
 }
 
@@ -28,7 +28,7 @@ pub(crate) struct Function {
 }
 
 impl Function {
-    /// Calls it. An error is what the language says of it: the exception and where it came from.
+    /// Calls the function. An error holds the language's own report: the exception and its location.
     pub fn call(&self, input: &str) -> Result<String> {
         self.layer.call(self.number, input).map_err(Error::msg)
     }

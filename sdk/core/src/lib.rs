@@ -1,8 +1,8 @@
-//! What the SDKs of all languages share: graphs, state, timers and windows.
+//! The core that the SDKs of other languages share: graphs, state, timers and windows.
 //!
-//! A language's own part, its [`Layer`](layer::Layer), has the application's functions and nothing else to do than to call
-//! them. Records are JSON texts, and go back and forth many at a time: an interpreter reads a whole list of them by its own
-//! native code, where taking a batch apart byte by byte would cost it many times what the functions do.
+//! Each language adds a [`Layer`](layer::Layer), which only calls the application's functions. Records are JSON texts,
+//! and each call passes many of them. An interpreter parses such a list in native code. Decoding a batch byte by byte
+//! in the interpreter would cost many times as much as the functions themselves.
 #![deny(unsafe_code)]
 
 pub mod application;

@@ -1,4 +1,4 @@
-//! What a language's builder returns: the application, step by step. Functions are named by their numbers in the layer.
+//! The plan that a language's builder returns: the application's steps. Steps refer to the layer's functions by number.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,12 @@ use serde_json::Value;
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Plan {
-    /// Its name, if it has one.
     #[serde(default)]
     pub name: Option<String>,
-    /// The names of the arguments that the builder has asked for: others are refused.
+    /// The names of the arguments that the builder has read. Other arguments are rejected.
     #[serde(default)]
     pub args: Vec<String>,
-    /// Each one refers to earlier ones by their places.
+    /// A step refers to earlier steps by index.
     pub steps: Vec<Step>,
     /// Operators for other components of the bundle.
     #[serde(default)]
@@ -26,14 +25,14 @@ pub struct Plan {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Operator {
-    /// What the others call it.
+    /// The name by which other components refer to the operator.
     pub name: String,
-    /// How its records cross between the components.
+    /// The format of the records sent between the components.
     #[serde(default = "json")]
     pub records: Records,
-    /// Step 0 stands for the records that come, and is not in the list.
+    /// Step 0 stands for the incoming records, and is not in the list.
     pub steps: Vec<Step>,
-    /// The step whose records go back.
+    /// The step whose records are sent back.
     pub output: usize,
 }
 
@@ -41,19 +40,17 @@ const fn json() -> Records {
     Records::Json
 }
 
-/// An operator, and what can be said of each.
+/// An operator and its settings.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Step {
-    /// What it does.
     pub does: Does,
-    /// Names its state in later versions of the application.
+    /// Identifies the operator's state in later versions of the application.
     #[serde(default)]
     pub uid: Option<String>,
-    /// Its name for people.
+    /// The name that users see.
     #[serde(default)]
     pub name: Option<String>,
-    /// The number of its subtasks.
     #[serde(default)]
     pub parallelism: Option<u32>,
 }
@@ -62,14 +59,14 @@ pub struct Step {
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Keyed {
-    /// The step whose records they are.
+    /// The step that produces the records.
     pub of: usize,
-    /// The function that gives records their keys; none: each is its own key.
+    /// The key selector; `None`: each record is its own key.
     #[serde(default)]
     pub by: Option<u32>,
 }
 
-/// What the records of a connector, or of another component, are.
+/// The record format of a connector or of another component.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Records {
@@ -79,78 +76,78 @@ pub enum Records {
     Json,
     /// Lists of fields.
     Csv,
-    /// Any JSON value, written as MessagePack. Between components alone.
+    /// Any JSON value, encoded as MessagePack. Used only between components.
     Msgpack,
 }
 
-/// What a step does.
+/// The operation of a step.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase", deny_unknown_fields)]
 pub enum Does {
     /// Reads from a connector of the host.
     Source { connector: String, options: BTreeMap<String, Value>, records: Records },
-    /// One record for each.
+    /// Maps each record to one record.
     Map { of: usize, function: u32 },
-    /// Any number of records for each.
+    /// Maps each record to any number of records.
     FlatMap { of: usize, function: u32 },
-    /// The records for which the function holds.
+    /// Keeps the records for which the function returns true.
     Filter { of: usize, function: u32 },
-    /// Any number of records for each, with timestamps and side outputs.
+    /// Maps each record to any number of records, with timestamps and side outputs.
     Process { of: usize, function: u32 },
-    /// The records that an operator has put into a side output.
+    /// Reads a side output of an operator.
     Side { of: usize, tag: String },
-    /// The records of all of them.
+    /// Merges the records of several steps.
     Union { of: Vec<usize> },
-    /// Gives records timestamps, and the stream watermarks.
+    /// Assigns timestamps and generates watermarks.
     Timestamps { of: usize, function: u32, delay_ms: i64, idle_ms: Option<u64> },
-    /// The state of each key after each of its records.
+    /// Folds the records of each key into a state, and emits the key and the state after every record.
     Fold { of: Keyed, function: u32 },
     /// A function with state and timers for each key.
     ProcessKeyed { of: Keyed, function: u32, ttl_ms: Option<i64> },
-    /// The records of each key, in windows.
+    /// Groups the records of each key in windows.
     Window {
         of: Keyed,
         windows: Windows,
         #[serde(default)]
         lateness_ms: u64,
-        /// The side output of records that come too late.
+        /// The side output for late records.
         late: Option<String>,
-        /// Folds records into what a window keeps; none: it keeps them all.
+        /// Folds records into the window's state; `None`: the window keeps all its records.
         fold: Option<u32>,
-        /// Makes records of what a window has when it ends.
+        /// Turns a window's contents into records when the window ends.
         function: u32,
     },
-    /// The records of two streams with the same key, in the same window.
+    /// Groups the records of two streams by key and window.
     CoGroup {
         of: Keyed,
         with: Keyed,
         windows: Windows,
         #[serde(default)]
         lateness_ms: u64,
-        /// The side output of records of either stream that come too late.
+        /// The side output for late records of either stream.
         late: Option<String>,
-        /// Makes records of what a window has when it ends.
+        /// Turns a window's contents into records when the window ends.
         function: u32,
     },
-    /// Pairs of records with the same key, the second of which is so long after the first. It may be before, too.
+    /// Pairs records with the same key if the second is `from_ms` to `to_ms` later. Both bounds may be negative.
     IntervalJoin {
         of: Keyed,
         with: Keyed,
         from_ms: i64,
         to_ms: i64,
-        /// The side output of records of either stream that come too late.
+        /// The side output for late records of either stream.
         late: Option<String>,
-        /// Makes a record of each pair.
+        /// Maps each pair to one record.
         function: u32,
     },
-    /// Sends records through an operator of another component, and gets what comes back.
+    /// Sends records through an operator of another component.
     Via {
         of: usize,
         component: String,
-        /// One of several.
+        /// Selects the operator if the component offers several.
         #[serde(default)]
         function: String,
-        /// Handed over to it.
+        /// Configuration that is passed to the operator.
         #[serde(default)]
         config: String,
         records: Records,
@@ -163,9 +160,9 @@ pub enum Does {
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase", deny_unknown_fields)]
 pub enum Windows {
-    /// All of them, until the input ends.
+    /// One window with all records, which ends with the input.
     EndOfInput {},
-    /// One window after the other.
+    /// Consecutive windows that do not overlap.
     Tumbling {
         size_ms: u64,
         #[serde(default)]
@@ -182,7 +179,7 @@ pub enum Windows {
         #[serde(default)]
         processing_time: bool,
     },
-    /// Windows that end when no record came for so long.
+    /// Windows that end after `gap_ms` without records.
     Session {
         gap_ms: u64,
         #[serde(default)]

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 /// A function, from JSON to JSON.
 type Function = fn(Value) -> Value;
 
-/// An application whose plan is written down.
+/// An application with a fixed plan.
 struct Written {
     plan: Value,
     functions: Vec<Function>,
@@ -55,7 +55,7 @@ fn count(folded: Value) -> Value {
     json!(folded[0].as_u64().unwrap_or(0) + records)
 }
 
-/// `word,count` of windows that have ended.
+/// Emits `word,count` for each window that has ended.
 fn counted(windows: Value) -> Value {
     let outputs = each(&windows, |window| {
         let total = count(json!([window[2], window[3]]));
@@ -64,7 +64,7 @@ fn counted(windows: Value) -> Value {
     json!({ "outputs": outputs })
 }
 
-/// With and without instances that are thrown away.
+/// Returns options for two runs: one keeps its instances, the other discards them.
 fn options() -> [PipelineOptions; 2] {
     [PipelineOptions::new(), PipelineOptions::new().parallelism(3).discard_instances(7)]
 }
@@ -145,7 +145,7 @@ fn states_and_timers_belong_to_keys() {
 fn windows_fold_or_keep_their_records() {
     let time: Function = |records| each(&records, |record| record["at"].clone());
     let key: Function = |records| each(&records, |record| record["of"].clone());
-    /// Key, begin of the window, and the number of its records.
+    /// Emits each window's key, start and number of records.
     fn sized(windows: Value) -> Value {
         let total = |window: &Value| window[2].as_u64().unwrap_or(0) + list(&window[3]).len() as u64;
         json!({"outputs": each(&windows, |window| json!([[[window[0], window[1][0], total(window)]]]))})
@@ -178,7 +178,7 @@ fn windows_fold_or_keep_their_records() {
 fn streams_are_joined_by_window_and_by_interval() {
     let time: Function = |records| each(&records, |record| record[1].clone());
     let key: Function = |records| each(&records, |record| record[0].clone());
-    /// Key, begin of the window, and the times of both streams' records.
+    /// Emits each window's key and start, and the timestamps of both streams' records.
     fn grouped(windows: Value) -> Value {
         let times = |records: &Value| each(records, |record| record[1].clone());
         let row = |window: &Value| json!([[[window[0], window[1][0], times(&window[2]), times(&window[3])]]]);

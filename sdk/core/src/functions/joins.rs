@@ -1,4 +1,4 @@
-//! Two streams joined by key, and by window or the distance of their timestamps.
+//! Window joins and interval joins of two keyed streams.
 
 use millrace::{Either, GlobalWindows, KeyedStream, OutputTag, Stream};
 
@@ -7,12 +7,12 @@ use crate::json::{self, Json};
 
 type Keyed = KeyedStream<Json, Json>;
 
-/// The records of both streams, as a window function gets them: those of the first are in the place of a state.
+/// Packs the records of both streams for a window function. The first stream's records take the place of the state.
 fn both(first: &[Json], second: &[Json]) -> Kept {
     (Some(json::array(first)), second.join(","))
 }
 
-/// Groups the records of both streams by key and window. What comes out are windows that have ended.
+/// Groups the records of both streams by key and window. Emits each window when it ends.
 pub(crate) fn by_time(
     first: &Keyed,
     second: &Keyed,
@@ -37,7 +37,7 @@ pub(crate) fn to_the_end(first: &Keyed, second: &Keyed) -> Stream<EndedInput> {
     })
 }
 
-/// Pairs of records, as lists of two, the second of which is `from` to `to` after the first.
+/// Emits each pair `[first, second]` in which the second record is `from_ms` to `to_ms` later than the first.
 pub(crate) fn pairs(first: &Keyed, second: &Keyed, (from_ms, to_ms): (i64, i64), late: Option<&str>) -> Stream<Json> {
     let mut join = first.interval_join(second).between(from_ms, to_ms);
     if let Some(tag) = late.map(OutputTag::new) {

@@ -1,8 +1,8 @@
 //! Functions with state and timers for each key. A state is one JSON value, which the function gets and gives back.
 //!
-//! A function gets `{"keys": [[key, state or null], …], "events": [[place of its key, record, time or null], …], "watermark": …,
-//! "now": …}`. An event that is a timer has `null` for the record, and its clock, `"event"` or `"processing"`, after its
-//! time. The watermark is `null` before the first one and `"end"` when all input has ended.
+//! A function gets `{"keys": [[key, state or null], …], "events": [[key index, record, time or null], …], "watermark":
+//! …, "now": …}`. A timer event has `null` as its record, and its clock as a fourth item: `"event"` or `"processing"`.
+//! The watermark is `null` before the first watermark, and `"end"` when all input has ended.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -27,28 +27,28 @@ impl Accumulators for Context {
     }
 }
 
-/// What a function has done.
+/// The reply of a keyed function.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct KeyedReply<'a> {
-    /// States that it has written or read: what is read may have been changed in place.
+    /// The states that the function wrote or read. It may have changed a state in place after reading it.
     #[serde(borrow)]
     states: Vec<Used<'a>>,
-    /// What it has emitted for each event.
+    /// The emitted records, as one list for each event.
     #[serde(borrow)]
     outputs: Vec<Vec<Emitted<'a>>>,
-    /// Timers that it has set or deleted: the place of the key, the clock, the time, and whether it is set.
+    /// Timer changes: the key's index, the clock, the time, and `true` to set the timer or `false` to delete it.
     #[serde(default, borrow)]
     timers: Vec<(usize, Cow<'a, str>, i64, bool)>,
     #[serde(default, borrow)]
     accumulated: Vec<Accumulated<'a>>,
 }
 
-/// A state by the place of its key, and whether it was written; `null`: there is none any more.
+/// A key's index, its state (`null` if cleared), and whether the function wrote the state.
 #[derive(Deserialize)]
 struct Used<'a>(usize, #[serde(borrow)] Raw<'a>, #[serde(default)] bool);
 
-/// The keys of some events, each once, in the order in which they come first.
+/// The distinct keys of some events, in order of first appearance.
 #[derive(Default)]
 struct Keys {
     places: HashMap<KeyHandle, usize>,
@@ -141,7 +141,7 @@ impl KeyedBulkFunction<Json, Json> for Process {
         check_count(reply.outputs.len(), events.len())?;
         for Used(place, value, is_written) in reply.states {
             context.turn_to(keys.handle(place)?, None);
-            // Writing what was only read would let it live on.
+            // Writing back a state that was only read would renew its time to live.
             if is_written || state.with(|state| state.map_or("null", String::as_str) != value.get()) {
                 set_state(state, value);
             }

@@ -17,7 +17,7 @@ impl Accumulators for Context {
     }
 }
 
-/// Emits what a function has, for the record that the context was turned to.
+/// Emits one output of a function for the context's current record.
 fn emit(context: &mut Context, Emitted(value, time, tag): Emitted<'_>) {
     let value = value.get().to_owned();
     match (tag, time) {
@@ -27,7 +27,7 @@ fn emit(context: &mut Context, Emitted(value, time, tag): Emitted<'_>) {
     }
 }
 
-/// Hands over what a function has answered for records with these timestamps.
+/// Emits the records of a reply and updates the accumulators. `time` returns the timestamp of an input record.
 pub(crate) fn take(
     reply: Reply<'_>,
     records: usize,
@@ -95,7 +95,7 @@ pub(crate) fn process(function: Function) -> impl Fn(Records<'_, Json>, &mut Con
     }
 }
 
-/// Asks for a key of each record.
+/// Wraps a function that returns the key of each record.
 pub(crate) fn keys(function: Function) -> impl Fn(&[Json]) -> Result<Vec<Json>> {
     move |records| {
         let answer = function.call(&json::array(records))?;
@@ -104,7 +104,7 @@ pub(crate) fn keys(function: Function) -> impl Fn(&[Json]) -> Result<Vec<Json>> 
     }
 }
 
-/// Asks for the timestamp of each record.
+/// Wraps a function that returns the timestamp of each record.
 pub(crate) fn timestamps(function: Function) -> impl Fn(&[Json]) -> Result<Vec<i64>> {
     move |records| json::read(&function.call(&json::array(records))?)
 }

@@ -1,7 +1,7 @@
-//! Windows, and the functions that make records of what is in them.
+//! Windows and window functions.
 //!
-//! Where windows never share or merge what they have, records are folded as they come, many at a time. Elsewhere a window keeps
-//! its records: a function that takes in a record cannot join two states.
+//! Windows that never overlap or merge fold their records as they arrive, many at a time. Other windows keep their
+//! records, because a fold function cannot merge two states.
 
 use std::time::Duration;
 
@@ -20,19 +20,19 @@ use crate::plan::Windows;
 /// How many bytes of records are folded in one call, unless the window ends before.
 const FOLDED_BYTES: usize = 4 * 1024;
 
-/// What a function is given in one call: more would take memory, and save no time.
+/// Input size of one call. Larger calls would use more memory and save no time.
 const CALL_BYTES: usize = 256 * 1024;
 
-/// What a window has: the state that its records were folded into, and the records that were not, with commas between them.
+/// A window's contents: the folded state, and the records that are not folded yet, separated by commas.
 pub(crate) type Kept = (Option<Json>, Json);
 
-/// A window of time that has ended: its key, its begin and end, and what it has.
+/// A time window that has ended: its key, its start and end, and its contents.
 pub(crate) type Ended = (Json, (i64, i64), Kept);
 
 /// All records of a key, when the input has ended.
 pub(crate) type EndedInput = (Json, Kept);
 
-/// What a function is told of a window that has ended.
+/// A window that has ended, as input for a window function.
 pub(crate) trait HasEnded {
     fn parts(&self) -> (&Json, Option<(i64, i64)>, &Kept);
 }
@@ -49,7 +49,7 @@ impl HasEnded for EndedInput {
     }
 }
 
-/// Keeps what windows have.
+/// The aggregate function that collects a window's contents.
 struct Keep {
     /// Folds records as they come.
     fold: Option<Function>,
@@ -69,7 +69,7 @@ impl AggregateFunction<Json> for Keep {
             let input = format!("[{},[{records}]]", state.as_deref().unwrap_or("null"));
             match fold.call(&input) {
                 Ok(folded) => *state = Some(folded),
-                // An aggregate function has no way to fail but this one, and what it says becomes the failure of the task.
+                // An aggregate function can fail only by panicking. The message becomes the task's failure.
                 Err(error) => std::panic::panic_any(error.to_string()),
             }
             records.clear();
@@ -88,7 +88,7 @@ impl AggregateFunction<Json> for Keep {
     }
 }
 
-/// The windows of time that there are, as one type: so the code of their operators is there once.
+/// All kinds of time windows in one type, so that their operators are compiled only once.
 pub(crate) enum TimeWindows<T> {
     Tumbling(TumblingEventTimeWindows),
     TumblingProcessing(TumblingProcessingTimeWindows),
@@ -98,7 +98,7 @@ pub(crate) enum TimeWindows<T> {
     SessionProcessing(ProcessingTimeSessionWindows<T>),
 }
 
-/// Calls a method of the windows that these are.
+/// Calls a method on the window assigner of any variant.
 macro_rules! of_windows {
     ($self:ident, $method:ident($($argument:expr),*)) => {
         match $self {
@@ -140,7 +140,7 @@ impl<T: 'static> WindowAssigner<T> for TimeWindows<T> {
     }
 }
 
-/// Windows of time; none: all records of a key are one.
+/// Returns the assigner of time windows, or `None` if all records of a key form one window.
 pub(crate) fn time_windows<T>(windows: Windows) -> Option<TimeWindows<T>> {
     let ms = Duration::from_millis;
     Some(match windows {
@@ -169,7 +169,7 @@ pub(crate) fn time_windows<T>(windows: Windows) -> Option<TimeWindows<T>> {
     })
 }
 
-/// Late records: for how long they are waited for, and where they go after that.
+/// The allowed lateness, and the side output for records that arrive even later.
 pub(crate) struct Lateness {
     pub allowed: Duration,
     pub side: Option<OutputTag<Json>>,
@@ -181,7 +181,7 @@ impl Lateness {
     }
 }
 
-/// Groups the records of each key in windows of time. What comes out are those that have ended.
+/// Groups the records of each key in time windows. Emits each window when it ends.
 pub(crate) fn by_time(
     keyed: &KeyedStream<Json, Json>,
     windows: TimeWindows<Json>,
@@ -204,7 +204,7 @@ pub(crate) fn to_the_end(keyed: &KeyedStream<Json, Json>, fold: Option<Function>
     keyed.window(GlobalWindows::end_of_stream()).aggregate(Keep { fold })
 }
 
-/// Has a function make records of windows that have ended.
+/// Wraps a window function, which turns ended windows into records.
 pub(crate) fn finish<E: HasEnded>(
     function: Function,
 ) -> impl Fn(Records<'_, E>, &mut ProcessContext<Json>) -> Result<()> {
