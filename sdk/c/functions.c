@@ -4,7 +4,7 @@
 
 #include "internal.h"
 
-/* A key of a call with its state. */
+/* A key that occurs in a call, and the key's state. */
 typedef struct {
   mr_value key, state;
   bool is_written;
@@ -93,7 +93,7 @@ void mr_delete_timer(mr_context *context, int64_t at, mr_clock clock) { timer(co
 int64_t mr_watermark(const mr_context *context) { return context->watermark; }
 int64_t mr_now(const mr_context *context) { return context->now; }
 
-/* Writes the accumulators, which end the reply of a function with a context. */
+/* Writes the accumulators: the last field in the reply of a function that has a context. */
 static void put_accumulated(mr_context *context) {
   static const char *const kinds[] = {"count", "sum", "minimum", "maximum", "average"};
   mr_puts(context->out, ",\"accumulated\":[");

@@ -16,7 +16,7 @@ extern "C" {
 #define MR_FORMAT(at)
 #endif
 
-/* ---- Values. Those that a function gets or creates are valid until it returns. ---- */
+/* ---- Values. A value that a function gets or creates is valid until the function returns. ---- */
 
 /* Text in UTF-8, without a zero at its end. */
 typedef struct {
@@ -74,8 +74,8 @@ void *mr_allocate(size_t size);
 /* Fails the job's attempt with a message, once the function has returned. */
 void mr_fail(const char *format, ...) MR_FORMAT(1);
 
-/* ---- Functions. They must not keep anything in variables: an instance may be discarded at any time. What has to last
-   belongs in state. ---- */
+/* ---- Functions. They must not keep anything in variables: an instance may be discarded at any time. Use state for
+   data that must last. ---- */
 
 typedef struct mr_context mr_context;
 
@@ -174,7 +174,7 @@ typedef struct {
   int step;
 } mr_stream;
 
-/* The same, with a key for each record. */
+/* A stream whose records have keys: Flink's KeyedStream. */
 typedef struct {
   int step, function;
 } mr_keyed_stream;
@@ -199,7 +199,7 @@ mr_stream mr_map(mr_stream records, mr_map_function function);
 mr_stream mr_filter(mr_stream records, mr_filter_function function);
 /* Maps each record to any number of records, with timestamps, side outputs and accumulators. */
 mr_stream mr_process(mr_stream records, mr_process_function function);
-/* Returns the records of a side output: those emitted with this tag, and late ones that were sent to it. */
+/* Returns a side output: the records emitted with this tag, and the late records sent to this tag. */
 mr_stream mr_side_output(mr_stream records, const char *tag);
 /* Merges the records of both streams. */
 mr_stream mr_union(mr_stream one, mr_stream other);
@@ -227,8 +227,7 @@ typedef struct {
   int64_t size_ms, slide_ms, offset_ms;
   /* Whether records are grouped by the wall clock instead of their timestamps. */
   bool processing_time;
-  /* How long windows of event time are kept after their ends: a late record whose window still exists makes it emit
-     again. */
+  /* How long an event-time window is kept after its end. During that time, a late record fires the window again. */
   int64_t lateness_ms;
   /* The side output for records whose windows are gone; NULL: they are dropped. */
   const char *late;

@@ -78,7 +78,7 @@ mr_stream mr_read(mr_connector source) {
   memset(made, 0, sizeof *made);
   mr_buffer options = {0};
   put_connector(&options, source);
-  /* Skips the comma that put_connector writes first, for sinks. */
+  /* Skips the leading comma from put_connector, which only sinks need. */
   mr_putf(&made->does, "{\"source\":{");
   mr_puts(&made->does, options.data + 1);
   free(options.data);
@@ -173,7 +173,7 @@ mr_windows mr_sliding(int64_t size_ms, int64_t slide_ms) {
 }
 mr_windows mr_session(int64_t gap_ms) { return (mr_windows){.kind = MR_SESSION, .size_ms = gap_ms}; }
 
-/* Completes a step with its windows and the function that handles those that have ended. */
+/* Completes a step with its windows and its window function. */
 static mr_stream windowed(mr_buffer *out, mr_windows windows, mr_function function) {
   static const char *const kinds[] = {"endOfInput", "tumbling", "sliding", "session"};
   mr_putf(out, ",\"windows\":{\"%s\":{", kinds[windows.kind]);

@@ -4,8 +4,8 @@ import "unsafe"
 
 // This file exports the interface functions of sdk/core/wit in the canonical ABI of the component model.
 
-// begun is whether Go's runtime has started. Before that, the WASI adapter allocates two pages: for its state and its
-// stack.
+// begun reports whether Go's runtime has started. Before it starts, the WASI adapter allocates two pages for the
+// adapter's own state and stack.
 var begun bool
 
 func init() { begun = true }
@@ -20,7 +20,7 @@ var (
 // and Go's allocator sometimes reads the clock.
 var incoming, incomingBytes uintptr
 
-// incomingBytesMin is the minimum size of that memory.
+// incomingBytesMin is the minimum size of the memory at incoming.
 const incomingBytesMin = 64 * 1024
 
 //go:linkname sbrk runtime.sbrk
@@ -47,7 +47,7 @@ func allocate(_ unsafe.Pointer, _, align, size uint32) unsafe.Pointer {
 	return unsafe.Pointer(incoming)
 }
 
-// outcome is a result<string, string>. It has no Go pointers, because those have 64 bits and the memory's have 32.
+// outcome is a result<string, string>. It avoids Go pointers, which have 64 bits: Wasm addresses have 32.
 type outcome struct{ isError, text, length uint32 }
 
 // last is the result of the last call, which the caller reads after the call.

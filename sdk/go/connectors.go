@@ -3,7 +3,7 @@ package millrace
 // Records is the format of a connector's records, or of records sent between components.
 type Records string
 
-// Text, JSON values and rows of CSV; and, only between components, JSON values encoded as MessagePack.
+// The record formats: text, JSON, CSV and MessagePack. MessagePack is used only between components.
 const (
 	Text        Records = "text"
 	JSON        Records = "json"

@@ -109,7 +109,7 @@ type KeyedFunction[K, T, S, U any] struct {
 	TTL time.Duration
 }
 
-// remembered is a key of a call with its state.
+// remembered is a key that occurs in a call, and the key's state.
 type remembered[K, S any] struct {
 	key       K
 	state     *S
@@ -169,7 +169,7 @@ func ProcessKeyed[K, T, S, U any](keyed KeyedStream[K, T], f KeyedFunction[K, T,
 			key.isWritten = key.isWritten || c.State != key.state
 			key.state = c.State
 		}
-		// The reply of any context, with its closing brace replaced by states and timers.
+		// Extends the basic reply: states and timers replace its closing brace.
 		out := c.reply()
 		out = append(out[:len(out)-1], `,"states":[`...)
 		for place, key := range keys {

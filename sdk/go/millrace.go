@@ -12,9 +12,9 @@ import (
 	"strings"
 )
 
-// Builder describes an application. It runs once for the graph and again in every instance, with the same arguments. It
-// and the functions of its operators must not keep anything in variables: an instance may be discarded at any time.
-// What has to last belongs in state.
+// Builder describes an application. It runs once for the graph and again in every instance, with the same arguments.
+// Neither the builder nor the operators' functions may keep anything in variables: an instance may be discarded at any
+// time. Use state for data that must last.
 type Builder func(env *Environment, args *Args) error
 
 // described is the builder that a component's main function has passed to Main.

@@ -30,7 +30,7 @@ func (p *plan) add(does string, what map[string]any) int {
 	return len(p.steps) - 1
 }
 
-// each turns a function of one record into one of many.
+// each wraps a function of one record so that it handles a list of records.
 func each[T, U any](call func(T) U) function {
 	read, write := readerOf[T](), writerOf[U]()
 	return func(input []byte) []byte {

@@ -110,7 +110,7 @@ func Process[T, U any](s Stream[T], f func(record T, c *Context[U])) Stream[U] {
 	return next[U](s.plan, "process", s.step, call, nil)
 }
 
-// SideOutput returns the records of a side output: those emitted with this tag, and late ones that were sent to it.
+// SideOutput returns a side output: the records emitted with this tag, and the late records sent to this tag.
 func SideOutput[U, T any](s Stream[T], tag string) Stream[U] {
 	return next[U](s.plan, "side", s.step, nil, map[string]any{"tag": tag})
 }
@@ -142,8 +142,8 @@ func (s Stream[T]) IdleAfter(span time.Duration) Stream[T] {
 	return s
 }
 
-// Via sends the records through an operator of another component of the bundle, perhaps in another language. They are
-// sent as JSON, unless another format is given, which has to be that of the operator.
+// Via sends the records through an operator of another component of the bundle, perhaps in another language. The format
+// defaults to JSON and must match the operator's format.
 func Via[U, T any](s Stream[T], component, operator string, records ...Records) Stream[U] {
 	more := map[string]any{"component": component, "function": operator, "records": crossing(records)}
 	return next[U](s.plan, "via", s.step, nil, more)

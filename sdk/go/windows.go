@@ -53,7 +53,7 @@ func Session(gap time.Duration) Windows {
 	return Windows{kind: "session"}.with("gapMs", milliseconds(gap))
 }
 
-// Offset shifts all windows, such as days that do not start at midnight UTC.
+// Offset shifts all windows, for example for days that do not start at midnight UTC.
 func (w Windows) Offset(offset time.Duration) Windows {
 	return w.with("offsetMs", milliseconds(offset))
 }
@@ -61,8 +61,8 @@ func (w Windows) Offset(offset time.Duration) Windows {
 // ByProcessingTime groups records by the wall clock instead of their timestamps.
 func (w Windows) ByProcessingTime() Windows { return w.with("processingTime", true) }
 
-// Lateness keeps windows of event time for this long after their ends. A late record whose window still exists makes it
-// emit again.
+// Lateness keeps an event-time window for this long after its end. During that time, a late record fires the window
+// again.
 func (w Windows) Lateness(span time.Duration) Windows {
 	w.lateness = span
 	return w

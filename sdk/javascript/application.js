@@ -15,7 +15,7 @@ function described(error) {
 }
 
 /**
- * Runs a function. Throws its error as the text that the job's failure shows.
+ * Runs a function. If it throws, rethrows the error as the text for the job's failure message.
  * @template T @param {() => T} run
  */
 function guarded(run) {

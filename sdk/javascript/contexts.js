@@ -80,7 +80,7 @@ export class KeyedContext extends Context {
   timers = [];
   /** @type {unknown[]} */
   states;
-  /** The places of the states that were used, and whether they were written. @type {Map<number, boolean>} */
+  /** Maps the index of each used state to whether the state was written. @type {Map<number, boolean>} */
   used = new Map();
 
   /** @param {unknown[]} states @param {number | null} watermark @param {number} now */

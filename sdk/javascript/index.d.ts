@@ -2,7 +2,7 @@
 export type Duration = number | string;
 
 /**
- * A JSON value. Records, keys and states are JSON values: what functions return is converted as `JSON.stringify` does.
+ * A JSON value. Records, keys and states are JSON values: `JSON.stringify` converts the results of functions.
  */
 export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
 
@@ -31,9 +31,9 @@ export interface Functions {
  * });
  * ```
  *
- * `describe` runs once for the graph and again in every instance, with the same arguments. It and the functions of its
- * operators must not keep anything in variables: an instance may be discarded at any time. What has to last belongs in
- * state.
+ * `describe` runs once for the graph and again in every instance, with the same arguments. Neither `describe` nor the
+ * operators' functions may keep anything in variables: an instance may be discarded at any time. Use state for data
+ * that must last.
  */
 export function application(describe: (env: Environment, args: Args) => void): Functions;
 
@@ -163,7 +163,7 @@ export interface Stream<T> {
   filter(function_: (record: T) => unknown, about?: About): Stream<T>;
   /** Maps each record to any number of records, with timestamps, side outputs and accumulators. */
   process<U>(function_: (record: T, context: Context<U>) => void, about?: About): Stream<U>;
-  /** Returns the records of a side output: those emitted with this tag, and late ones that were sent to it. */
+  /** Returns a side output: the records emitted with this tag, and the late records sent to this tag. */
   sideOutput<U = unknown>(tag: string): Stream<U>;
   /** Merges the records of all these streams. */
   union(...others: Stream<T>[]): Stream<T>;
@@ -201,15 +201,15 @@ export interface KeyedStream<K, T> {
     options?: About & { onTimer?: (context: KeyedContext<K, U, S>, clock: Clock) => void; ttl?: Duration },
   ): Stream<U>;
   /**
-   * Groups the records of each key in windows. Windows of event time are kept for `lateness` after their ends: a late
-   * record whose window still exists makes it emit again. Later records go to the side output `late`, or are dropped
-   * without one.
+   * Groups the records of each key in windows. An event-time window is kept for `lateness` after its end. During that
+   * time, a late record fires the window again. Later records go to the side output `late` if it is set, and are
+   * dropped otherwise.
    */
   window(windows: Windows, options?: { lateness?: Duration; late?: string }): WindowedStream<K, T>;
   /**
-   * Pairs the records of both streams that have the same key and close timestamps. Maps each pair to one record. The
-   * second record's timestamp has to be `between` these spans after the first's: both bounds are inclusive and may be
-   * negative. Late records of either stream go to the side output `late`, or are dropped without one.
+   * Pairs the records of both streams that have the same key and close timestamps. Maps each pair to one record.
+   * `between` bounds the second record's timestamp minus the first's. Both bounds are inclusive and may be negative.
+   * Late records of either stream go to the side output `late` if it is set, and are dropped otherwise.
    */
   intervalJoin<V, U>(
     other: KeyedStream<K, V>,
@@ -256,7 +256,7 @@ export interface Windows {
 }
 
 export interface WindowOptions {
-  /** Shifts all windows, such as days that do not start at midnight UTC. */
+  /** Shifts all windows, for example for days that do not start at midnight UTC. */
   offset?: Duration;
   /** Whether records are grouped by their timestamps, which is the default, or by the wall clock. */
   clock?: Clock;

@@ -1,5 +1,5 @@
-// The runtime of applications in JavaScript. `millrace build` compiles it to one component that all of them share. An
-// application is a script among the component's files, which defines `application`. It may have a source map.
+// The JavaScript runtime. `millrace build` compiles it to one component that all JavaScript applications share. An
+// application is a script among the component's files. The script defines `application` and may have a source map.
 
 /** @typedef {{ build(context: string): string, call(number: number, input: string): string }} Functions */
 
@@ -37,7 +37,7 @@ function numbers(part) {
 }
 
 /**
- * Returns the original position of a position in the script, such as `src/app.ts:12:5`.
+ * Maps a position in the script to its source position, such as `src/app.ts:12:5`.
  * @param {number} line @param {number} column Both from 1.
  */
 function origin(line, column) {

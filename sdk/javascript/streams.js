@@ -9,7 +9,7 @@ import { distance, milliseconds } from "./windows.js";
  */
 const each = (records, function_) => records.map((record) => function_(record));
 
-/** @param {any} found What `flatMap`'s function has returned. @returns {unknown[]} */
+/** @param {any} found The result of `flatMap`'s function. @returns {unknown[]} */
 function listOf(found) {
   if (found === null || found === undefined) return [];
   if (typeof found === "object" && Symbol.iterator in found) return [...found];
@@ -23,7 +23,7 @@ class Plan {
   /** @type {string | undefined} */
   name;
 
-  /** @param {((input: any) => unknown)[]} functions Each takes what `sdk/core/src/functions.rs` says. */
+  /** @param {((input: any) => unknown)[]} functions `sdk/core/src/functions.rs` describes their inputs. */
   constructor(functions) {
     this.functions = functions;
   }
@@ -179,7 +179,7 @@ class WindowedStream {
 
   /**
    * @param {"window" | "coGroup"} does
-   * @param {object} more What only this kind of step has.
+   * @param {object} more The fields that only this kind of step has.
    * @param {(key: any, kept: [any, any[]], window: any, context: Context) => void} finish
    * @param {any} about
    */
