@@ -12,7 +12,7 @@ pub struct Crash {
     pub lost: bool,
 }
 
-/// Counts the steps of leaders, and knows at which of them they crash.
+/// Counts the leaders' steps, and holds the planned crashes.
 #[derive(Debug, Default)]
 pub(crate) struct Crashes {
     pub(crate) planned: Vec<Crash>,

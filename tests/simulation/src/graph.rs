@@ -14,7 +14,7 @@ use crate::scenario::{Scenario, Shape};
 /// Number of key groups of every operator.
 pub(crate) const MAX_PARALLELISM: u32 = 16;
 
-/// Operator names, which determine what an operator does; those of sources end with their number.
+/// Operator names. The name determines an operator's behaviour; a source's name ends with its number.
 pub(crate) const SOURCE: &str = "source-";
 pub(crate) const RELAY: &str = "relay";
 pub(crate) const COUNT: &str = "count";

@@ -52,9 +52,9 @@ use world::World;
 #[derive(Debug)]
 pub struct Failed {
     pub seed: u64,
-    /// The violation.
+    /// Description of the violation.
     pub what: String,
-    /// Events that led to it, newest last; empty unless a trace was requested.
+    /// Events that led to the violation, newest last; empty unless a trace was requested.
     pub trace: Vec<String>,
 }
 

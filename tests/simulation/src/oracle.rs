@@ -1,10 +1,10 @@
-//! Decides when a leader must take over a job's tasks, and when it must not: from the true state of the tasks, which no
-//! process in the cluster can see, and from what has reached the leader. It shares no code with the leader's own
+//! Decides whether a leader must adopt a job's tasks. The oracle uses the messages that have reached the leader, and
+//! the true state of the tasks, which no process in the cluster can see. It shares no code with the leader's own
 //! decision.
 //!
 //! Invariants, checked at each step of a JobMaster that may adopt:
-//! - It adopts at exactly the step at which it knows all tasks of the recorded attempts and nothing prevents it.
-//! - It refuses at exactly the step at which something prevents it, and at no other.
+//! - The JobMaster adopts exactly when it knows all tasks of the recorded attempts and nothing prevents adoption.
+//! - The JobMaster refuses exactly when something prevents adoption.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -181,8 +181,8 @@ impl Oracle {
         self.reconciling = Some(reconciling);
     }
 
-    /// Records an input before it reaches the JobMaster. `present` are the tasks on TaskManagers; `deployed` returns
-    /// what was deployed.
+    /// Records an input before it reaches the JobMaster. `present` returns whether a task is on a TaskManager, and
+    /// `deployed` whether it was ever deployed.
     pub(crate) fn observe(
         &mut self,
         now: Timestamp,

@@ -1,5 +1,5 @@
-//! The output of the sinks: parts that a commit makes visible, as with the file sink, and the invariants of all visible
-//! output.
+//! The output of the sinks, and its invariants. As with the file sink, output consists of parts that a commit makes
+//! visible.
 //!
 //! Invariants, checked at every change where the job is exactly-once:
 //! - No record is visible twice, and neither is any count of a key.
@@ -159,7 +159,7 @@ impl Output {
             assert!(seen <= 1 || !scenario.exactly_once, "{record:?} is visible {seen} times");
         }
         if drained && !scenario.exactly_once {
-            // Records to be read again after the barrier are not, and what a sink received of them stays.
+            // A drained job may stop before it replays all records after a barrier, but their earlier output stays.
             return;
         }
         let mut windows: BTreeMap<(u16, i64), u32> = BTreeMap::new();

@@ -1,7 +1,7 @@
-//! Channels between tasks: FIFO queues between one attempt of the producer and one of the consumer, which end with
-//! either.
+//! Channels between tasks. A channel is a FIFO queue from a producer attempt to a consumer attempt, and ends when
+//! either attempt ends.
 //!
-//! Items beyond a channel's credit are those that its producer has not sent yet: an unaligned barrier overtakes them.
+//! Items beyond a channel's credit count as not sent yet, so an unaligned barrier overtakes them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -58,7 +58,7 @@ impl Plane {
         assert!(!std::mem::replace(there, true), "{id:?} has two ends of one kind");
     }
 
-    /// Returns whether both ends are open. True also for a broken channel: its users notice that when they use it.
+    /// Returns whether both ends were opened, even if the channel is broken now. Tasks notice a break on use.
     pub(crate) fn is_connected(&self, id: &ChannelId) -> bool {
         self.channels.get(id).is_some_and(|channel| channel.has_producer && channel.has_consumer)
     }
@@ -81,8 +81,8 @@ impl Plane {
         true
     }
 
-    /// Closes one end. A producer that has not finished and a consumer that failed break the channel, and some items in
-    /// transit may be lost.
+    /// Closes one end. The channel breaks if the producer has not finished or the consumer has failed. Some items in
+    /// transit may then be lost.
     pub(crate) fn leave(&mut self, id: &ChannelId, end: End, finished: bool, lost: usize) {
         let channel = self.get(id);
         match end {

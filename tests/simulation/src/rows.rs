@@ -38,7 +38,7 @@ pub(crate) enum Row {
     Read(Record),
     /// The record is the `count`th of its key.
     Counted { record: Record, key: u16, count: u32 },
-    /// A window of a key has ended with this many records, or with this many more late ones.
+    /// A key's window has fired. `count` is the number of its records, or of additional late records.
     Window { key: u16, window: i64, count: u32 },
 }
 

@@ -20,7 +20,7 @@ pub(crate) enum Shape {
     TwoSources,
 }
 
-/// The activity of a job whose leader dies at each of its steps.
+/// The kind of job that runs while a test crashes the leader at each step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
     /// Checkpoints of keyed state and windows, on two TaskManagers.
@@ -115,9 +115,9 @@ pub(crate) struct Scenario {
     pub(crate) pace_ms: u64,
     /// Number of items that a channel accepts before its producer waits.
     pub(crate) credit: usize,
-    /// How often a segment is sent inline with the acknowledgement.
+    /// Probability, per thousand, that a segment is sent inline with the acknowledgement.
     pub(crate) inline: u64,
-    /// Number of segments of an operator above which they are merged.
+    /// An operator's segments are merged when there are more than this many.
     pub(crate) segments_max: usize,
     /// Whether a source without a split reports that it is idle.
     pub(crate) idles: bool,
@@ -178,7 +178,7 @@ impl Scenario {
             let fault = fault(rng);
             scenario.faults.push((at, fault));
             if fault == Fault::DamageCheckpoint && rng.chance(500) {
-                // Makes tasks fall back to before the upgrade, and the leader learn of that.
+                // Forces the tasks back to a checkpoint before the upgrade; the next leader has to detect this.
                 scenario.faults.push((at + 5, Fault::CrashTaskManager));
                 scenario.faults.push((at + rng.between(60, 200), Fault::CrashJobManager));
             }
@@ -253,7 +253,7 @@ impl Scenario {
         scenario
     }
 
-    /// Returns the number of sources whose records are counted: the first ones.
+    /// Returns the number of sources whose records are counted. These sources come first.
     pub(crate) fn counted_sources(&self) -> u8 {
         if self.shape == Shape::TwoSources { 2 } else { 1 }
     }
@@ -343,7 +343,7 @@ fn fault(rng: &mut Rng) -> Fault {
     match rng.below(16) {
         0..=3 => Fault::CrashTaskManager,
         4 => Fault::StopTaskManager(rng.between(20, 400)),
-        // Long enough that its tasks run elsewhere when it resumes.
+        // Long enough for the tasks to restart elsewhere before the TaskManager resumes.
         5..=8 => Fault::StopTaskManager(rng.between(ZOMBIE_MS_MIN, 500)),
         9 | 10 => Fault::BreakConnection,
         11..=13 => Fault::CrashJobManager,

@@ -18,7 +18,7 @@ pub(crate) enum Content {
 #[derive(Debug, Default)]
 pub(crate) struct Store {
     files: BTreeMap<String, Arc<Content>>,
-    /// Contents sent inline with acknowledgements: a blob's bytes are its index here.
+    /// Contents sent inline with acknowledgements. An inline blob holds an index into this list.
     inline: Vec<Arc<Content>>,
     descriptions: BTreeMap<Box<str>, Arc<CompletedCheckpoint>>,
     damaged: BTreeSet<String>,
@@ -44,8 +44,8 @@ impl Store {
         StateBlob::Inline(Bytes::copy_from_slice(&(self.inline.len() as u64 - 1).to_be_bytes()))
     }
 
-    /// Reads a blob. Fails if a fault has damaged it, or if it was deleted: only a task that has been replaced still
-    /// needs a deleted one.
+    /// Reads a blob. Fails if the blob is damaged or deleted. Only a task that has been replaced can still need a
+    /// deleted blob.
     pub(crate) fn read(&self, folder: &str, blob: &StateBlob) -> Result<Arc<Content>, String> {
         match blob {
             StateBlob::Inline(bytes) => {
@@ -88,8 +88,8 @@ impl Store {
         self.descriptions.insert(location.into(), checkpoint);
     }
 
-    /// Reads a checkpoint's description; `None` if it is damaged. Panics if it is missing: it was deleted although it
-    /// is needed.
+    /// Reads a checkpoint's description; `None` if it is damaged. Panics if the description is missing, which means
+    /// that it was deleted too early.
     pub(crate) fn description(&self, location: &str) -> Option<Arc<CompletedCheckpoint>> {
         if self.damaged.contains(location) {
             return None;

@@ -1,4 +1,4 @@
-//! One task of a simulated TaskManager: an interpreter around the production parts of `task-core`, which takes the same
+//! One task of a simulated TaskManager: an interpreter around the production parts of `task-core`. It takes the same
 //! steps as `millrace-taskmanager`, in the same order, one small step at a time.
 
 mod body;
@@ -36,7 +36,7 @@ use sink::Sink;
 use source::{SourceDriver, SourceTask};
 use uploads::{Segment, Uploads};
 
-/// Time that a task whose peer is gone waits to be cancelled before it fails by itself, in milliseconds.
+/// How long a task waits for cancellation after it loses a peer, in milliseconds. Then the task fails by itself.
 const PEER_GRACE_MS: u64 = 60;
 
 /// Everything that a task can access.
@@ -180,7 +180,7 @@ impl Task {
         }
     }
 
-    /// Takes one step. Returns an error if it did something, or if something went wrong.
+    /// Takes one step. Returns `Err` not only on a failure, but also to return early after making progress.
     fn try_step(&mut self, env: &mut Env<'_>) -> Result<Option<ExecutionState>, EarlyReturn> {
         match &self.phase {
             Phase::Deployed => {
@@ -395,7 +395,7 @@ impl Task {
     }
 }
 
-/// Why a step returned early: it did something, or something went wrong.
+/// Why a step returned early: it made progress, or it failed.
 enum EarlyReturn {
     On,
     Wrong(TaskError),

@@ -1,5 +1,5 @@
-//! A simulated TaskManager: the production slot table, fence and tracker, and tasks. One value is one run of the
-//! process with one id, and may have several leaders in turn.
+//! A simulated TaskManager: simulated tasks with the production slot table, fence and tracker. Each value models one
+//! run of the process under one id, and may connect to several leaders in turn.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The cluster: one queue of events, in the order of a clock that only it moves.
+//! The simulated cluster: one queue of events, ordered by time. Only these events advance the clock.
 //!
 //! Invariant: a seed decides everything. All random choices use one generator, in the order of the events.
 
@@ -151,7 +151,7 @@ pub(crate) struct World {
     metadata: MetadataState,
     job_manager: Option<JobManager>,
     lives: u64,
-    /// Number of connections so far, and those over which nothing arrives.
+    /// Number of connections opened so far, and the connections that drop all messages.
     connections: u64,
     broken: std::collections::BTreeSet<u64>,
     oracle: Oracle,
@@ -160,7 +160,7 @@ pub(crate) struct World {
     task_managers_begun: u32,
     job: Job,
     requests: u128,
-    /// Savepoints that drain the job, and whether one of them was complete: only then may the job end early.
+    /// Savepoints that drain the job, and whether one of them has completed. Only then may the job end early.
     draining: std::collections::BTreeSet<Box<str>>,
     drained: bool,
     /// Savepoint for the next job, once the current one has ended.
@@ -224,7 +224,7 @@ impl World {
         world
     }
 
-    /// Plans crashes of the leader at these steps; without any, the steps are named.
+    /// Plans crashes of the leader at these steps. If there are no crashes, the run records the names of its steps.
     pub(crate) fn plan(&mut self, crashes: &[Crash]) {
         self.crashes.named = crashes.is_empty();
         self.crashes.planned = crashes.to_vec();

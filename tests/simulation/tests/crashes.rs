@@ -1,5 +1,5 @@
-//! Crashes the leader before each of its steps, one run for each, with and without loss of the messages in transit; and
-//! then a second time some steps later. `MILLRACE_CRASH=Commits:3:120:lost` runs one of them alone and prints it.
+//! Crashes the leader before each of its steps, in one run per step, with and without loss of the messages in transit.
+//! Further runs add a second crash some steps later. `MILLRACE_CRASH=Commits:3:120:lost` replays and prints one run.
 #![allow(clippy::print_stdout, clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
@@ -8,16 +8,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use millrace_simulation::{Crash, Failed, Protocol, Takeover, run_protocol};
 
-/// Number of runs without a crash, whose steps are the crash points.
+/// Number of crash-free runs. Their steps become the crash points.
 const SEEDS: u64 = 3;
 
-/// Maximum number of steps between the first and the second crash: most of an adoption.
+/// Maximum number of steps between the first and the second crash. This covers most of an adoption.
 const SECOND_MAX: usize = 24;
 
 const PROTOCOLS: [Protocol; 5] =
     [Protocol::Checkpoints, Protocol::Splits, Protocol::Rescale, Protocol::Adaptive, Protocol::Commits];
 
-/// Returns steps that the leader must take in a protocol, so that it crashes before and after them.
+/// Returns the steps that a protocol must include, so that the test covers crashes before and after them.
 fn steps_of(protocol: Protocol) -> &'static [&'static str] {
     const CHECKPOINT: [&str; 8] = [
         "ReserveCheckpointIds",

@@ -11,7 +11,7 @@ use millrace_simulation::{Doubt, Takeover, run};
 /// Default number of seeds.
 const SEEDS: u64 = 12_000;
 
-/// Takeovers that must each occur in some seeds: all but the loss of a slot whose TaskManager remains.
+/// Takeover outcomes that must each occur in some seed. Only the loss of a slot on a live TaskManager is left out.
 const HAPPENS: [Takeover; 13] = [
     Ok(()),
     Err(Doubt::Failed),
@@ -49,7 +49,7 @@ fn whatever_breaks_no_record_is_lost_or_doubled_and_the_job_ends() {
     let next = AtomicU64::new(from);
     let events = AtomicU64::new(0);
     let takeovers: Mutex<BTreeMap<Takeover, u64>> = Mutex::default();
-    // Seeds by failure message, without its numbers.
+    // Groups seeds by failure message, ignoring the numbers in the message.
     let failures: Mutex<BTreeMap<String, Vec<(u64, String)>>> = Mutex::default();
     let hook = std::panic::take_hook();
     // Failures are reported below, with the seeds that replay them.

@@ -68,7 +68,7 @@ impl TaskBody for Operators<'_, '_> {
     }
 }
 
-/// Returns the output of a future that never waits, as is true of all futures here.
+/// Returns the output of a future that is ready at once. No future in the simulation ever waits.
 pub(crate) fn at_once<F: Future>(future: F) -> F::Output {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(output) => output,

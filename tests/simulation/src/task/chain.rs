@@ -55,8 +55,8 @@ pub(crate) struct Chain {
     code: Digest,
     /// Code that the operators are prepared to run.
     prepared: Option<(UpgradeId, Digest)>,
-    /// A checkpoint was aborted while other code was prepared: other tasks may already have sent records for that code,
-    /// and all of them will be restored.
+    /// Whether a checkpoint was aborted during an upgrade. Other tasks may already have sent records from the new code;
+    /// all tasks will be restored.
     gave_up: bool,
 }
 
@@ -100,7 +100,7 @@ impl Chain {
         Self { progress, operators, chained, outputs, ended: false, code, prepared: None, gave_up: false }
     }
 
-    /// Prepares other code.
+    /// Prepares the new code of an upgrade.
     pub(crate) fn prepare(&mut self, id: UpgradeId, code: Option<Digest>) {
         self.prepared = code.map(|code| (id, code));
     }
@@ -123,7 +123,7 @@ impl Chain {
         self.code = code;
     }
 
-    /// Checks that a record is processed by the same code that sent it: an upgrade's barrier separates them.
+    /// Checks that a record's sender and receiver run the same code: an upgrade's barrier separates old from new.
     pub(crate) fn check_code(&self, sent_by: Digest) {
         assert!(sent_by == self.code || self.gave_up, "a record came past the barrier of an upgrade");
     }
@@ -341,8 +341,8 @@ impl Chain {
     }
 }
 
-/// Moves the barrier, which is the last item, before all unsent items, and returns the rows that it overtakes. It does
-/// not overtake other barriers.
+/// Moves the barrier from the end of the queue ahead of all unsent items, but never past another barrier. Returns the
+/// overtaken rows.
 fn overtake(items: &mut std::collections::VecDeque<Item>, sent: usize) -> Vec<Row> {
     let Some(barrier) = items.pop_back() else { return Vec::new() };
     let last_barrier = items.iter().rposition(|item| matches!(item, Item::Barrier(_)));

@@ -1,7 +1,7 @@
 //! The keyed operator: counts the records of each key, and those of each window of event time.
 //!
-//! Invariant, checked at every record where channels keep the order of a split: a key receives each of its records
-//! once, in input order. So a lost or duplicated record is found where it happens.
+//! Invariant: a key receives each of its records once, in input order. If the channels keep the order of a split, every
+//! record is checked, so a loss or a duplicate is detected where it happens.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ impl Counter {
         self.timers.set_tracking(true);
     }
 
-    /// Returns the part of these key groups that it owns.
+    /// Returns the part of these key groups that this subtask owns.
     pub(crate) fn own(&self, of: KeyGroupRange) -> KeyGroupRange {
         let start = of.start.max(self.key_groups.start);
         let end = of.end.min(self.key_groups.end);

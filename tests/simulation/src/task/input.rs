@@ -279,7 +279,7 @@ impl GatedBody for InputTask<'_, '_> {
     }
 
     async fn finish_answers(&mut self) -> Result<(), TaskError> {
-        // No operator queries others.
+        // The simulation has no async I/O operators.
         Ok(())
     }
 }

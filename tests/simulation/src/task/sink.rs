@@ -1,4 +1,4 @@
-//! The two-phase-commit sink, as the TaskManager's `NativeSink` drives the file sink.
+//! The two-phase-commit sink. It models the file sink as driven by the TaskManager's `NativeSink`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub(crate) struct Sink {
 }
 
 impl Sink {
-    /// Commits the parts that the restored checkpoint had prepared, and removes later ones of earlier attempts.
+    /// Commits the parts of the restored checkpoint, and removes the parts that earlier attempts wrote after it.
     pub(crate) fn open(
         node: NodeId,
         attempt: AttemptId,

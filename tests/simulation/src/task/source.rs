@@ -1,4 +1,4 @@
-//! Feeds a chain from a source, with the TaskManager's own `SplitQueue`, as its `SourceDriver` does.
+//! Feeds a chain from a source, like the TaskManager's `SourceDriver`. Uses the production `SplitQueue`.
 
 use std::sync::Arc;
 

@@ -23,7 +23,7 @@ use crate::store::Content;
 #[derive(Debug, Clone)]
 pub(crate) struct Segment {
     pub(crate) segment: StateSegment,
-    /// Folder that contains its path, if not the job's checkpoint folder.
+    /// Folder that the segment's path is relative to; `None`: the job's checkpoint folder.
     pub(crate) folder: Option<String>,
 }
 

@@ -75,7 +75,7 @@ impl World {
         let newest = task_manager.newest;
         match self.job_manager.as_ref().map(|manager| manager.epoch) {
             Some(epoch) if epoch > newest => self.connect(number),
-            // This leader considers it dead.
+            // This leader considers the TaskManager dead.
             Some(_) => {
                 let after = self.rng.between(1, 20);
                 self.end_life(number, after, Doubt::Crashed);
@@ -109,8 +109,8 @@ impl World {
         self.schedule(there, Event::Disconnected { task_manager: number, connection });
     }
 
-    /// Closes the leader's end of all connections. Messages in transit to the leader are lost; with `lost`, so are some
-    /// of those to the TaskManagers.
+    /// Closes the leader's end of all connections. Messages in transit to the leader are lost. If `lost` is set, some
+    /// messages to the TaskManagers are lost too.
     pub(crate) fn part_from_leader(&mut self, connected: impl IntoIterator<Item = (u32, u64)>, lost: bool) {
         for (number, connection) in connected {
             if lost {

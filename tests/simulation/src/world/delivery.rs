@@ -120,8 +120,7 @@ impl World {
 
     pub(crate) fn heartbeat(&mut self, number: u32) {
         if let Some(awake_at) = self.asleep(number) {
-            // Its heartbeat timer was suspended too: until it fires, the tasks continue without knowing what they
-            // missed.
+            // The heartbeat timer was suspended too. Until it fires, the tasks continue as if nothing had happened.
             let after = self.rng.below(HEARTBEAT_MS);
             return self.schedule(awake_at - self.now + after, Event::Heartbeat { task_manager: number });
         }

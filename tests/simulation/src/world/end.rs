@@ -1,4 +1,4 @@
-//! The end of a job: checks that it is the right one, and starts the next job.
+//! Checks that a job has ended as expected, and starts the next job.
 
 use std::sync::Arc;
 

@@ -55,7 +55,7 @@ impl World {
                     task_manager.stopped_until = task_manager.stopped_until.max(until);
                 }
                 if for_ms >= ZOMBIE_MS_MIN {
-                    // A new TaskManager takes its place, so that its tasks run elsewhere when it resumes.
+                    // Starts a replacement, so that the tasks run elsewhere when the suspended TaskManager resumes.
                     let after = self.rng.below(ZOMBIE_MS_MIN);
                     self.schedule(after, Event::StartTaskManager);
                 }
@@ -72,8 +72,8 @@ impl World {
         let Some(manager) = self.job_manager.take() else { return };
         self.oracle.leader_lost();
         self.part_from_leader(manager.connected, lost);
-        // A pending proposal is decided before the next epoch begins, or never; or it arrives late, and the epoch
-        // fences it.
+        // A pending proposal has three possible fates: it is decided before the next epoch begins, it is lost, or it
+        // arrives late and the new epoch fences it.
         let proposals = self.events.iter().filter(|(_, event)| matches!(event, Event::Proposed(_)));
         let keys: Vec<_> = proposals.map(|(key, _)| *key).collect();
         for key in keys {

@@ -26,7 +26,8 @@ pub(crate) struct Master {
     pub(crate) job: JobId,
     /// Highest checkpoint that it has begun.
     pub(crate) begun: Option<CheckpointId>,
-    /// First attempt that it deploys; attempts that were recorded when it started; whether it has adopted those.
+    /// The first attempt that this JobMaster deploys. The next fields hold the attempts that were recorded when it
+    /// started, and whether it has adopted them.
     pub(crate) first: u32,
     pub(crate) recorded: Vec<u32>,
     pub(crate) adopted: bool,
@@ -186,7 +187,7 @@ impl World {
             }
             ResourceCommand::RefuseTaskManager { task_manager, .. } => {
                 let number = number_of(&task_manager);
-                // Each side notices at its own time: until then a zombie continues, and is heard.
+                // Each side notices at its own time. Until then a zombie keeps running, and its messages arrive.
                 let connection = self.job_manager.as_ref().and_then(|manager| manager.connected.get(&number).copied());
                 if let Some(connection) = connection {
                     self.part(number, connection, REFUSED_MS_MAX);
@@ -244,7 +245,7 @@ fn reconciling(spec: &JobSpec, runs_with: impl Fn(VertexId, u32) -> Option<u32>)
         }
         let first = vertex.nodes.first().and_then(|(_, stream)| newest?.operators.get(&stream.uid));
         let had_ended = |subtask: &u32| {
-            // At another parallelism the subtasks are different ones, unless all had finished.
+            // After a rescale, finished subtasks count only if the whole operator had finished.
             let same = |state: &&OperatorState| state.is_finished() || state.parallelism == parallelism;
             first.filter(same).is_some_and(|state| state.is_finished() || state.finished.contains(subtask))
         };

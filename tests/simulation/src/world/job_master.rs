@@ -1,4 +1,4 @@
-//! The JobMaster's shell: feeds the core, carries out its commands, and checks what they promise.
+//! The JobMaster's shell: feeds the core, executes its commands, and checks their invariants.
 
 use millrace_job_core::{Command, CompletedCheckpoint, Input};
 use millrace_protocol::{TaskDeployment, TaskOrder, ToTaskManager};
@@ -203,8 +203,8 @@ impl World {
         assert!(running.is_none(), "{attempt:?} is deployed beside {running:?}");
     }
 
-    /// Checks that no earlier attempt of the subtask that this leader has deployed or adopted is left on a TaskManager,
-    /// except on those that count as lost.
+    /// Checks that no TaskManager still runs an earlier attempt of the subtask. Ignores lost TaskManagers, and attempts
+    /// that this leader has neither deployed nor adopted.
     fn check_nothing_runs(&self, attempt: AttemptId) {
         let Some(manager) = &self.job_manager else { return };
         let Some(master) = &manager.master else { return };

@@ -77,7 +77,7 @@ pub(crate) enum What {
 impl World {
     pub(crate) fn proposed(&mut self, proposal: &Proposal) {
         if !proposal.is_late && self.crashes_at(|| format!("decide {}", crate::crashes::name_of(&proposal.change))) {
-            // The crash has already decided whether it is applied.
+            // The crash has already decided whether the proposal is applied.
             return;
         }
         let fenced = matches!(proposal.change, Change::Pointer { .. } | Change::Ids { .. });
@@ -128,7 +128,7 @@ impl World {
         self.send_to_job(proposal.job, input);
     }
 
-    /// Applies or drops all late proposals before a read: the store decides in order, so none may be applied after it.
+    /// Applies or drops all late proposals before a read. The store decides in order, so none may follow the read.
     fn settle_late(&mut self) {
         let late = |event: &Event| matches!(event, Event::Proposed(proposal) if proposal.is_late);
         let keys: Vec<_> = self.events.iter().filter(|(_, event)| late(event)).map(|(key, _)| *key).collect();
