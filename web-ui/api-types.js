@@ -1,12 +1,12 @@
 /**
- * Writes the types of `src/api/schema.ts` to its output, made from an `/openapi.json` at its input. `scripts/api-types` calls it.
+ * Reads `/openapi.json` from standard input and prints the types for `src/api/schema.ts`. `scripts/api-types` runs it.
  *
- * Shapes alone: descriptions can be read in `/openapi.json`, and may change without this file.
+ * Descriptions are left out, so they can change without a change to `schema.ts`. Read them in `/openapi.json`.
  */
 import { text } from "node:stream/consumers";
 import openapiTS, { astToString } from "openapi-typescript";
 
-/** Describes a schema without changing its type. */
+/** Keywords that annotate a schema without changing its type. */
 const REMARKS = ["description", "title", "format", "default", "minimum", "maximum", "examples"];
 
 /**
@@ -21,7 +21,7 @@ function bare(schema) {
 }
 
 /**
- * @param {Record<string, unknown>} schemas by names that may be those of remarks
+ * @param {Record<string, unknown>} schemas by name; a name is kept even if it is in `REMARKS`
  */
 function eachBare(schemas) {
   return Object.fromEntries(Object.entries(schemas).map(([name, schema]) => [name, bare(schema)]));

@@ -1,6 +1,6 @@
 /**
  * The build: one folder of static files that the binary embeds. Paths are relative, so the page also works below a prefix.
- * `vite` and `vite preview` send what is not the page on to a running cluster (MILLRACE, 127.0.0.1:8081 unless set).
+ * `vite` and `vite preview` proxy API requests to a running cluster (MILLRACE, default 127.0.0.1:8081).
  */
 import { defineConfig } from "vitest/config";
 
@@ -14,7 +14,7 @@ export default defineConfig({
     target: "es2022",
     modulePreload: { polyfill: false },
     rollupOptions: {
-      // Directives for servers that render React mean nothing here.
+      // Ignores warnings about directives for server-side React, which the dashboard does not use.
       onwarn: (warning, warn) => {
         if (warning.code !== "MODULE_LEVEL_DIRECTIVE") warn(warning);
       },

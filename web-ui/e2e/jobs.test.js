@@ -87,7 +87,7 @@ async function watermarkMoves(page, vertices) {
   await until("the watermark moves", async () => ![undefined, first].includes(await watermark()));
 }
 
-/** Waits for a notification with all of these texts. Looks for them at once, since it closes by itself. */
+/** Waits for a notification with all of these texts. Checks them together, since notifications close by themselves. */
 function messageSays(page, ...texts) {
   return texts.reduce((found, hasText) => found.filter({ hasText }), page.getByRole("alert")).waitFor();
 }

@@ -12,8 +12,8 @@ const VERTEX_PANELS = [
 ];
 
 /**
- * Combinations of width and colour scheme. axe's rules depend on the scheme or on the layout, never on both, so two are
- * checked.
+ * Combinations of width and colour scheme. Each axe rule depends on the scheme or on the layout, never on both, so axe
+ * checks only two combinations.
  */
 const VARIANTS = Object.keys(WIDTHS).map(Number).flatMap((width) => SCHEMES.map((scheme) => ({ width, scheme, checked: (scheme === "dark") === (width < 1_000) })));
 
@@ -45,8 +45,8 @@ function onCluster(name, act) {
 }
 
 /**
- * Waits until `look`, which runs in the page, finds nothing missing. Polls from here, since a starved browser draws no
- * frames to wait for.
+ * Waits until `look`, which runs in the page, finds nothing missing. Polls from the test's process, since a browser
+ * that is short of CPU time draws no animation frames.
  */
 async function complete(page, look) {
   let missing = [];
@@ -78,7 +78,7 @@ async function visit(page, place) {
   await settled(page);
 }
 
-/** Returns a place that visits a page and runs `act` there before the page is checked. */
+/** Returns a function that visits a page and runs `act` there before the page is checked. */
 function prepared(place, act) {
   return async (page) => {
     await visit(page, place);
@@ -87,7 +87,7 @@ function prepared(place, act) {
   };
 }
 
-/** Returns a place that opens the dialog of a job's action. */
+/** Returns a function that opens the dialog of a job's action. */
 function dialogOf(job, action) {
   return prepared(`job/${job}`, async (page) => {
     await page.getByRole("group", { name: "Actions" }).getByRole("button", { name: action }).click();
@@ -96,8 +96,8 @@ function dialogOf(job, action) {
 }
 
 /**
- * Checks pages, given by name and place, in each variant; a place is a path or a function that leads there. Pages share
- * components, so each fault is reported once, with where it was first seen and how often.
+ * Checks pages in each variant. A page has a name and a place: a path, or a function that navigates to the page. Pages
+ * share components, so each fault is reported once, with its first location and its count.
  */
 async function look(pages, seen = views) {
   const wrong = new Map();

@@ -1,7 +1,7 @@
 /** Mantine theme in Millrace's colours. The tokens are in styles/tokens.css. */
 import { type CSSVariablesResolver, createTheme, type MantineColorsTuple } from "@mantine/core";
 
-/** Water over a mill wheel; shade 7 carries white text with a contrast of 5.5. */
+/** The primary colour. White text on shade 7 has a contrast ratio of 5.5. */
 const mill: MantineColorsTuple = [
   "#e6f6f9", "#d3ebf0", "#a6d6e0", "#76c0d0", "#4fadc1", "#379fb6", "#2897b0", "#0b7285", "#09687a", "#065867",
 ];

@@ -61,8 +61,8 @@ function isOfNetwork(text) {
 }
 
 /**
- * Returns the accessibility faults that axe-core rates serious or critical. The driver injects its script, since pages
- * accept none.
+ * Returns the accessibility faults that axe-core rates serious or critical. The driver injects axe-core, since the
+ * content security policy blocks inline scripts.
  */
 export async function accessibility(page) {
   if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(axe);

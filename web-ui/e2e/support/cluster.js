@@ -125,8 +125,8 @@ export class Cluster {
   }
 
   /**
-   * Returns the JSON of an answer. Retries on 503: a JobManager that briefly does not lead, as on a starved machine,
-   * has done nothing.
+   * Returns the JSON of a response. Retries on 503, which means that the request had no effect: on an overloaded
+   * machine, the JobManager may briefly stop leading.
    */
   async answer(path, request) {
     const answer = await until(`a leader answers ${path}`, async () => {

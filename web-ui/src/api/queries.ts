@@ -77,7 +77,7 @@ interface PathOptions {
   enabled?: boolean;
 }
 
-/** Stops polling what the server does not have. */
+/** Stops polling a path once the server reports it as missing. */
 function unlessMissing(pollMs: number | false) {
   return (query: { state: { error: Error | null } }) =>
     query.state.error instanceof ApiError && query.state.error.isMissing ? false : pollMs;

@@ -4,7 +4,7 @@ import { ApiError, getJson, sendJson } from "./client";
 import { keys } from "./keys";
 import type { Role, SessionInfo } from "./types";
 
-/** Roles in ascending order: each may do all that the ones before it may. */
+/** Roles in ascending order: each role includes the permissions of the roles before it. */
 const ROLES: readonly Role[] = ["viewer", "operator", "developer", "admin"];
 
 export function useSession() {
@@ -17,7 +17,7 @@ export function isUnknown(error: Error | null): boolean {
 }
 
 /**
- * Returns why the user may not do what requires the role `least`, or null if they may. Servers without roles allow
+ * Returns the reason for a refusal if the user's role is below `least`, or else null. Servers without roles allow
  * everything.
  */
 export function whyNot(session: SessionInfo | undefined, least: Role): string | null {

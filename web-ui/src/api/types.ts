@@ -1,4 +1,4 @@
-/** Types of the REST API: those generated from the server's description, and those that it lacks. */
+/** Types of the REST API: the types generated from the OpenAPI document, and the types that the document lacks. */
 import type { JobSummary, SessionInfo, VertexRequirements } from "./schema";
 
 export type * from "./schema";
@@ -24,7 +24,7 @@ export interface ListedJobs {
   jobs: ListedJob[];
 }
 
-/** An event of the list of jobs. The first one holds all jobs, later ones what changed. */
+/** An update of the job list. The first event holds all jobs; later events hold only changes. */
 export interface JobsEvent extends ListedJobs {
   removed?: string[];
 }

@@ -24,8 +24,8 @@ export const WIDTH_MIN = 0.0008;
 export const FRAMES_MAX = 6_000;
 
 /**
- * Lays out the frame at `focus` with its callers and children. If that frame is gone, uses its nearest caller that is
- * left.
+ * Lays out the frame at `focus` with its callers and children. If that frame is gone, uses its nearest remaining
+ * caller.
  */
 export function layFlame(root: FlameNode, focus: readonly string[] = []): Frame[] {
   const frames: Frame[] = [];
@@ -58,11 +58,11 @@ export interface Hot {
   name: string;
   /** Samples in the function itself. */
   self: number;
-  /** Samples in it or in what it calls; recursive calls count once. */
+  /** Samples in the function and its callees; recursive calls count once. */
   total: number;
 }
 
-/** Returns the functions with the most samples in themselves, largest first. The root does not count as one. */
+/** Returns the functions with the most self samples, in descending order. Leaves out the root. */
 export function hottest(root: FlameNode, most: number): Hot[] {
   const found = new Map<string, Hot>();
   const walk = (node: FlameNode, callers: ReadonlySet<string>, isRoot: boolean) => {

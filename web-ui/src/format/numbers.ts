@@ -68,7 +68,7 @@ export function plural(count: number, one: string, many = `${one}s`): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`;
 }
 
-/** Parses a number that Flink may send as text or as "NaN"; returns null if it is none. */
+/** Parses a number that Flink may send as text or as "NaN"; returns null if the value is not a number. */
 export function toNumber(value: unknown): number | null {
   const number = typeof value === "string" ? Number(value) : value;
   return isNumber(number) ? number : null;

@@ -2,7 +2,7 @@
 
 const NONE = "–";
 
-/** The watermark of a stream that had none yet, and of one that has ended. */
+/** Special watermarks: before a stream's first watermark, and after the stream's end. */
 const WATERMARK_NONE = -(2 ** 63);
 const WATERMARK_END = 2 ** 63;
 

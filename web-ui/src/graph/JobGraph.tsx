@@ -22,7 +22,7 @@ const WIDE_PX_MIN = 760;
 const HEIGHT_PX_MAX = 620;
 const ZOOM_MIN = 0.1;
 const ZOOM_MAX = 1.6;
-/** Text is unreadable below this scale, so the graph at first scrolls instead of shrinking further. */
+/** Minimum initial zoom. Smaller text is unreadable, so a larger graph scrolls instead. */
 const ZOOM_READABLE = 0.75;
 
 interface JobGraphProps {
@@ -66,7 +66,7 @@ export function JobGraph({ plan, vertices = [], figures, selected = null, onSele
   );
 }
 
-/** Scrolls a graph that does not fit to its first source, instead of to an empty corner. */
+/** If the graph does not fit, scrolls to its first source, so that the view does not start in an empty corner. */
 function useFirstInSight(scroller: React.RefObject<HTMLDivElement | null>, layout: Layout | null, direction: Direction, scale: number): void {
   const first = layout === null ? undefined : inOrder(layout, direction)[0];
   const shown = useRef<Layout | null>(null);

@@ -51,7 +51,7 @@ export function nodeHeight(operators: readonly Operator[], plain = false): numbe
   return HEAD_HEIGHT + rows * OPERATOR_HEIGHT + segmentsOf(shown).length * SEGMENT_GAP + (plain ? PLAIN_FOOT_HEIGHT : FOOT_HEIGHT);
 }
 
-/** Lays out a plan. `plain`: it does not run, so its vertices show no rates. */
+/** Lays out a plan. `plain` means that the job is not running, so its vertices show no rates. */
 export function layoutPlan(plan: JobPlan, direction: Direction, plain = false): Layout {
   const graph = new graphlib.Graph({ multigraph: true });
   const wide = direction === "LR";

@@ -5,9 +5,9 @@ import type { FiguresEvent, JobPlan, VertexRates } from "../api/types";
 export type EdgeRates = (from: string, to: string) => number | null;
 
 /**
- * Returns the rates of a plan's edges. Events report what a vertex reads from each producer. Figures derived from
- * successive polls only have a vertex's total input and output: these are an edge's rate if the vertex has one input,
- * or its producer one output.
+ * Returns the rates of a plan's edges. Events report a vertex's input rate for each producer. Polling gives only a
+ * vertex's total input and output. With polling, an edge's rate is therefore known only if its consumer has one input
+ * or its producer has one output.
  */
 export function edgeRates(plan: JobPlan, figures: FiguresEvent | undefined): EdgeRates {
   const edges = plan.nodes.flatMap((node) => (node.inputs ?? []).map((input) => ({ from: input.id, to: node.id })));
@@ -15,7 +15,7 @@ export function edgeRates(plan: JobPlan, figures: FiguresEvent | undefined): Edg
   return (from, to) => {
     const [producer, reader] = [figures?.vertices[from], figures?.vertices[to]];
     const told = reader?.recordsInPerSecondFrom;
-    // Several edges between two vertices are reported as one sum, which fits none of them.
+    // Parallel edges between two vertices are reported as one sum, so their own rates are unknown.
     if (told !== undefined) return between.get(pair({ from, to })) === 1 ? (told[from] ?? null) : null;
     if (inputs.get(to) === 1) return reader?.recordsInPerSecond ?? null;
     return outputs.get(from) === 1 ? (producer?.recordsOutPerSecond ?? null) : null;

@@ -1,4 +1,4 @@
-/** Scrolling by dragging with a mouse; fingers scroll by themselves. */
+/** Scrolls when the user drags with a mouse. The browser already handles touch. */
 import { type RefObject, useEffect } from "react";
 
 /** Shorter movements are clicks. */

@@ -1,6 +1,6 @@
 /**
- * A stream of server-sent events. If the server has none, the caller is notified and polls, and the stream is retried
- * later. A stream that is silent for two keep-alives is replaced, since it may be dead.
+ * A stream of server-sent events. If the server offers no stream, the caller is told to poll, and the stream is retried
+ * later. A stream that is silent for two keep-alive intervals is replaced, since it may be dead.
  */
 import { eventsUrl } from "../api/client";
 import { reportAnswer } from "./status";

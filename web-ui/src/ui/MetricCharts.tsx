@@ -13,7 +13,7 @@ import { Notice, Shown } from "./states";
 /** Maximum number of charts. */
 const CHARTS_MAX = 12;
 
-/** Smallest upper end of a chart of shares, whose ticks are whole percents. */
+/** The axis of a percentage chart reaches at least this value, since its ticks are whole percents. */
 const SHARE_MAX_AT_LEAST = 0.04;
 
 const LOOK_MS = 2_000;

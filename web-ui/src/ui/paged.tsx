@@ -6,7 +6,7 @@ import { formatCount } from "../format/numbers";
 /** Number of rows shown first, and added by each click. */
 export const PAGE_ROWS = 100;
 
-/** Returns the rows to show and the button for more, or null if these are all. `what` names the rows: "vertices". */
+/** Returns the rows to show and a "more" button (null if all rows are shown). `what` names the rows: "vertices". */
 export function usePaged<Row>(rows: readonly Row[], what: string, rowsMax = PAGE_ROWS): [readonly Row[], ReactNode] {
   const [shown, setShown] = useState(rowsMax);
   if (rows.length <= shown) return [rows, null];

@@ -1,4 +1,4 @@
-/** What failed, newest first: the guest's backtrace, where it ran, and what failed at the same time. */
+/** A job's failures, newest first, each with the guest's backtrace, its location and concurrent failures. */
 import { useState } from "react";
 import type { ExceptionEntry, JobExceptions } from "../../api/types";
 import { formatAgo, formatDateTime } from "../../format/times";

@@ -75,7 +75,7 @@ export function TimelineTab({ job }: { job: JobDetails }) {
   );
 }
 
-/** Returns when everything shown runs, plus a margin that makes the running phase visible. */
+/** Returns the time by which all rows were running, plus a margin that makes the running phase visible. */
 function startedAt(rows: readonly Row[], now: number): number {
   const running = rows.flatMap((row) => row.phases.filter((phase) => phase.state === "RUNNING").map((phase) => phase.from));
   const first = Math.min(...rows.flatMap((row) => row.phases.map((phase) => phase.from)));

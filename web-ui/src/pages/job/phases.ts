@@ -32,8 +32,8 @@ export function wordsOf(states: readonly string[]): string[] {
 }
 
 /**
- * Returns the phase of each state: it lasts until the next one, or until now if it is the last and not terminal. States
- * that were never reached have time 0.
+ * Returns the time span of each state. A state lasts until the next state begins. The last state lasts until now,
+ * unless it is terminal. States that were never reached have the timestamp 0.
  */
 export function phasesOf(timestamps: Readonly<Record<string, number>>, now: number): Phase[] {
   const seen = Object.entries(timestamps).filter(([, at]) => at > 0).sort(([, a], [, b]) => a - b);
@@ -41,8 +41,8 @@ export function phasesOf(timestamps: Readonly<Record<string, number>>, now: numb
 }
 
 /**
- * Returns when a vertex's first subtask reached each state. A terminal state counts once all subtasks have ended, from
- * the last one on.
+ * Returns when a vertex's first subtask reached each state. A terminal state begins only when the last subtask has
+ * ended.
  */
 export function vertexTimestamps(subtasks: readonly Pick<SubtaskTimes, "timestamps">[]): Record<string, number> {
   const found: Record<string, number> = {};

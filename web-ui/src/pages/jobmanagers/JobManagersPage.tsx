@@ -68,8 +68,8 @@ function Group({ found }: { found: GroupInfo }) {
 const ROLE_TONES: Readonly<Record<string, string>> = { leader: "info", voter: "ok", learner: "mute" };
 
 function MemberRow({ member, here }: { member: MemberInfo; here: boolean }) {
-  // A single JobManager reports no address, since no other has to find it. This page has reached it, so its own address
-  // is used.
+  // A single JobManager reports no address, since no other member has to find it. The address from which this page was
+  // loaded is shown instead.
   const rest = listening(member.rest) ?? (here ? window.location.host : "–");
   const reachable = member.reachable === null ? "not known" : member.reachable ? "yes" : "no";
   return (

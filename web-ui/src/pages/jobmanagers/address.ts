@@ -1,6 +1,6 @@
 /** Addresses at which JobManagers listen. */
 
-/** Returns an address that has a port, else null: a process that needs no port reports none. */
+/** Returns the address if it has a port, or else null. A process that does not listen reports no port. */
 export function listening(address: string | null | undefined): string | null {
   const port = Number(/:(\d+)$/.exec(address ?? "")?.[1] ?? 0);
   return port > 0 ? (address ?? null) : null;

@@ -12,7 +12,7 @@ import { Notice } from "../../ui/states";
 import { useNow } from "../../ui/useNow";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
 
-/** Smallest number of jobs with which the filter appears. */
+/** The filter appears when there are at least this many jobs. */
 const FILTER_FROM = 6;
 
 interface JobsTableProps {

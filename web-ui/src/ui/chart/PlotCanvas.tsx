@@ -1,4 +1,4 @@
-/** The drawing of a chart. Loaded with the first chart. */
+/** Draws a chart. This module is loaded when the first chart is shown. */
 import { useEffect, useRef } from "react";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
@@ -9,7 +9,7 @@ export interface PlotCanvasProps {
   spec: ChartSpec;
   x: readonly number[];
   height: number;
-  /** Colour scheme; another one needs a new chart. */
+  /** Colour scheme. Changing it recreates the chart. */
   scheme: string;
   /** Index of the point under the pointer. */
   onPoint: (index: number | null) => void;

@@ -16,11 +16,11 @@ export interface ChartSeries {
 export interface ChartSpec {
   series: readonly ChartSeries[];
   format: (value: number | null) => string;
-  /** What the horizontal axis counts: seconds since 1970, or just numbers. */
+  /** Unit of the horizontal axis: seconds since 1970, or plain numbers. */
   axis: "time" | "number";
   /** Values are bytes: the axis counts in powers of two. */
   binary?: boolean;
-  /** Smallest upper end of the vertical axis. */
+  /** The vertical axis reaches at least this value. */
   maxAtLeast?: number;
 }
 
@@ -32,7 +32,7 @@ const VARIABLES: Record<ChartColor, string> = {
 const DECIMAL = [1, 2, 5].flatMap((step) => [0, 1, 2, 3, 4, 5, 6].map((power) => step * 10 ** power)).sort((a, b) => a - b);
 const BINARY = Array.from({ length: 45 }, (_, power) => 2 ** power);
 
-/** Steps of an axis of time, in seconds: whole ones, up to a day. */
+/** Tick intervals of a time axis, in seconds, up to a day. */
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 21_600, 43_200, 86_400];
 
 /** Minimum length of a time axis, in seconds: a new chart fills up from its right end. */

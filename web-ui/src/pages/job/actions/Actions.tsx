@@ -12,9 +12,9 @@ import { UpgradeDialog } from "./UpgradeDialog";
 interface Action {
   label: string;
   danger?: boolean;
-  /** Lowest role that may do it. */
+  /** Lowest role that may perform the action. */
   least: Role;
-  /** Returns why it cannot be done now, or null if it can. */
+  /** Returns why the action is unavailable now, or null if it is available. */
   whyNot: (job: JobDetails) => string | null;
   Dialog: (props: DialogProps) => React.ReactNode;
 }

@@ -1,4 +1,4 @@
-/** Table of the newest checkpoints. A selected one unfolds, and stays when newer ones push it out of the history. */
+/** Table of the newest checkpoints. The selected checkpoint expands, and stays visible after it leaves the history. */
 import { useState } from "react";
 import type { CheckpointEntry, JobDetails } from "../../../api/types";
 import { formatBytes } from "../../../format/numbers";

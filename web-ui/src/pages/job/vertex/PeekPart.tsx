@@ -1,4 +1,4 @@
-/** Shows records that pass right now. Runs on request, since it waits for records. */
+/** Shows a live sample of a vertex's output. Samples only on request, since sampling waits for records. */
 import { Button, Select } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
