@@ -114,12 +114,21 @@ async fn stop_with(client: &Client, job: &str, folder: &str, drain: bool) -> Res
 
 /// Stops a job with a savepoint below that folder, and returns the savepoint's location.
 pub async fn stop_at_last(jobs: &Jobs, job: &str, folder: &Path) -> Result<String> {
+    stop_until_finished(jobs, job, folder, false).await
+}
+
+/// Like [`stop_at_last`], but ends the sources first.
+pub async fn drain_at_last(jobs: &Jobs, job: &str, folder: &Path) -> Result<String> {
+    stop_until_finished(jobs, job, folder, true).await
+}
+
+async fn stop_until_finished(jobs: &Jobs, job: &str, folder: &Path, drain: bool) -> Result<String> {
     let mut outcome = None;
     for number in 0..STOPS_MAX {
         let state = jobs.wait_running(job).await?.state;
         ensure!(!state.is_terminal(), "job {job} is {state} already: it was to last until it is stopped");
         let folder = folder.join(number.to_string());
-        outcome = Some(match stop(&jobs.client, job, &folder.to_string_lossy()).await {
+        outcome = Some(match stop_with(&jobs.client, job, &folder.to_string_lossy(), drain).await {
             Ok(request) => ended(&jobs.client, job, &request).await,
             Err(error) => Err(error),
         });

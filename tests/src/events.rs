@@ -1,5 +1,7 @@
 //! A client for a cluster's server-sent events.
 
+use std::time::Instant;
+
 use anyhow::{Context, Result, ensure};
 use reqwest::{Client, Response, StatusCode};
 use serde_json::Value;
@@ -62,7 +64,9 @@ impl Events {
     /// Waits for an event of this name that satisfies a condition. Reconnects if the stream ends, as browsers do: on a
     /// busy machine a leader may lose its leadership.
     pub async fn wait_for(&mut self, name: &str, condition: impl Fn(&Value) -> bool) -> Result<Value> {
+        let deadline = Instant::now() + PATIENCE;
         loop {
+            ensure!(Instant::now() < deadline, "waited {PATIENCE:?} for a matching event \"{name}\" of {}", self.path);
             match self.next().await? {
                 Some((event_name, data)) if event_name == name && condition(&data) => return Ok(data),
                 Some(_) => {}

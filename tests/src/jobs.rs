@@ -64,6 +64,7 @@ impl Jobs {
         let runs = |details: &JobDetails| {
             details.state == JobStatus::Running
                 && details.vertices.iter().all(|vertex| vertex.status == ExecutionState::Running)
+                && all_tasks_started(details)
         };
         let details = self.wait_for(job, |details| runs(details) || details.state.is_terminal()).await?;
         if details.state.is_terminal() && details.state != JobStatus::Finished {
@@ -110,6 +111,17 @@ impl Jobs {
             tokio::time::sleep(POLL).await;
         }
     }
+}
+
+/// Returns whether each task runs or has finished, as checkpoints and savepoints require. The status of a vertex does
+/// not show this: as in Flink, a vertex is RUNNING while some of its subtasks are still being deployed.
+pub fn all_tasks_started(details: &JobDetails) -> bool {
+    all_tasks(details, |state| matches!(state, ExecutionState::Running | ExecutionState::Finished))
+}
+
+/// Returns whether the state of each task satisfies a condition.
+pub fn all_tasks(details: &JobDetails, condition: impl Fn(ExecutionState) -> bool) -> bool {
+    details.vertices.iter().flat_map(|vertex| &vertex.tasks).all(|(state, count)| *count == 0 || condition(*state))
 }
 
 /// Options for running a bundle.

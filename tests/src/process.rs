@@ -135,9 +135,27 @@ impl Process {
         Ok(self.child.wait()?.success())
     }
 
-    /// Suspends it without notice.
+    /// Suspends it without notice, and waits until all its threads have stopped: a signal takes effect asynchronously.
     pub fn freeze(&self) -> Result<()> {
-        self.signal("STOP")
+        self.signal("STOP")?;
+        let deadline = Instant::now() + PATIENCE;
+        while !self.is_stopped()? {
+            if Instant::now() > deadline {
+                bail!("process {} has not stopped after {PATIENCE:?}", self.id());
+            }
+            std::thread::park_timeout(POLL);
+        }
+        Ok(())
+    }
+
+    /// Returns whether each of its threads is stopped or has ended.
+    fn is_stopped(&self) -> Result<bool> {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.id()))?;
+        Ok(threads.flatten().all(|thread| {
+            // A thread that has ended has no file. The state follows the name, which is in parentheses.
+            let stat = std::fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
+            stat.rsplit_once(") ").is_none_or(|(_, fields)| fields.starts_with(['T', 't', 'Z', 'X']))
+        }))
     }
 
     /// Resumes it.

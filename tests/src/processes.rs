@@ -112,8 +112,10 @@ impl Processes {
         arguments: &[&str],
     ) -> Result<Self> {
         let arguments = all_arguments(&access, folder, arguments);
-        let free = ("127.0.0.1:0", "127.0.0.1:0");
-        let job_manager = JobManager::start(folder, "job-manager", free, &[], &arguments)?;
+        // Another process could take an ephemeral port while the JobManager restarts.
+        let rest = free_address()?;
+        let rpc = free_address()?;
+        let job_manager = JobManager::start(folder, "job-manager", (&rest, &rpc), &[], &arguments)?;
         Self::around(access, folder, vec![job_manager], arguments)?.with_task_managers(task_managers, slots).await
     }
 

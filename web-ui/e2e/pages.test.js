@@ -219,6 +219,7 @@ onCluster("what is asked before something is done to a job, and before a bundle 
     }),
     "submit-asking": prepared(`submit?bundle=${asks}`, async (page) => {
       const capabilities = page.getByTestId("capabilities");
+      await capabilities.waitFor();
       assert.deepEqual(await capabilities.getByRole("listitem").allTextContents(), ["env: REGION not granted", "http: api.example.com:8080 not granted", "sockets: db.example.com:5432 not granted"]);
     }),
     "submit-nexmark": prepared(`submit?bundle=${nexmark}`, async (page) => {

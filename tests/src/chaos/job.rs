@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use millrace_types::{CrashAt, ExecutionState, JobStatus};
+use millrace_types::{CrashAt, JobStatus};
 
 use super::limits::{FINISH_TIME_MAX, POLL, STEP_TIME_MAX, eventually};
 use super::output::Output;
 use super::plan::{EVENTS_PER_SECOND, Harm, JobPlan, Moment, SLOTS, TASK_MANAGERS};
 use crate::access::Access;
 use crate::checkpoints::{self, Figures, Savepoint};
-use crate::jobs::Run;
+use crate::jobs::{Run, all_tasks_started};
 use crate::pace::Pace;
 use crate::processes::Processes;
 use crate::repository;
@@ -190,8 +190,7 @@ impl Job {
 
     async fn all_run(&self) -> Result<bool> {
         let details = self.cluster.client.job(&self.id).await?;
-        let settled = [ExecutionState::Running, ExecutionState::Finished];
-        Ok(details.vertices.iter().all(|vertex| settled.contains(&vertex.status)))
+        Ok(all_tasks_started(&details))
     }
 
     /// Injects a fault.

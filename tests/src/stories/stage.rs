@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
-use millrace_types::{ExecutionState, JobStatus};
+use millrace_types::JobStatus;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -14,6 +14,7 @@ use super::patience;
 use super::plan::{Begin, Input, Run, SLOTS, Step, Story};
 use crate::clock::Clock;
 use crate::cluster::Cluster;
+use crate::jobs::all_tasks_started;
 use crate::repository;
 
 /// The adaptive scheduler waits neither for more slots than exist, nor for a checkpoint that may be an hour away.
@@ -283,9 +284,12 @@ impl Stage {
         self.until("the job to run", async |stage| {
             let is_over = stage.status().await?.is_terminal();
             let details = stage.cluster.client.job(stage.job()?).await?;
-            let settled = [ExecutionState::Running, ExecutionState::Finished];
-            let runs = details.state == JobStatus::Running
-                && details.vertices.iter().all(|vertex| settled.contains(&vertex.status));
+            // An adaptive job that started before it had all its slots is about to restart.
+            let is_scaled = details
+                .vertices
+                .iter()
+                .all(|vertex| vertex.desired_parallelism.is_none_or(|desired| desired == vertex.parallelism));
+            let runs = details.state == JobStatus::Running && is_scaled && all_tasks_started(&details);
             Ok((is_over || runs).then_some(()))
         })
         .await

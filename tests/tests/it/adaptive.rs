@@ -44,7 +44,8 @@ async fn a_job_goes_on_at_the_parallelism_that_its_slots_allow() -> Result<()> {
     let query = Query::start(&cluster, folder.path(), "q5", 3, &OPTIONS).await?;
     let job = query.job.clone();
     wait_for_parallelism(&cluster, &job, 3).await?;
-    checkpoints::wait_for(&cluster, &job, |figures| figures.completed >= 2).await?;
+    // If a slot was offered late, the job has already scaled up once.
+    let at_start = checkpoints::wait_for(&cluster, &job, |figures| figures.completed >= 2).await?;
 
     cluster.kill_task_manager(0)?;
     wait_for_parallelism(&cluster, &job, 2).await?;
@@ -55,7 +56,7 @@ async fn a_job_goes_on_at_the_parallelism_that_its_slots_allow() -> Result<()> {
     wait_for_parallelism(&cluster, &job, 3).await?;
     query.wait_for_checkpoints(&cluster, 1).await?;
     let figures = checkpoints::figures(&cluster.client, &job).await?;
-    assert_eq!(figures.restored, 2, "{figures:?}");
+    assert_eq!(figures.restored, at_start.restored + 2, "{figures:?}");
     let history = cluster.client.exceptions(&job).await?.exception_history;
     assert_eq!(history.entries.len(), 1, "only the death is a failure: {:#?}", history.entries);
     query.is_exact(&cluster).await

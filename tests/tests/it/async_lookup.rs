@@ -13,6 +13,7 @@ use millrace_client::api::JobDetails;
 use millrace_tests::checkpoints::{self, Savepoint};
 use millrace_tests::cluster::{Cluster, Run};
 use millrace_tests::expected::committed_rows;
+use millrace_tests::jobs::all_tasks_started;
 use millrace_tests::processes::Processes;
 use tokio::sync::watch;
 
@@ -224,6 +225,7 @@ async fn what_was_asked_and_not_answered_is_in_a_savepoint() -> Result<()> {
         let id = cluster.run(&bundle, run).await?;
         let full = if partitioning == "forward" { 20 } else { 60 };
         service.wait_for(|asked| asked.waiting == full).await?;
+        cluster.wait_for(&id, all_tasks_started).await?;
         let request = checkpoints::stop(&cluster.client, &id, savepoints.to_str().context("a path")?).await?;
         cluster.wait_finished(&id).await?;
         let savepoint = match checkpoints::ended(&cluster.client, &id, &request).await? {
@@ -260,6 +262,7 @@ async fn a_drain_waits_for_the_last_answers() -> Result<()> {
         let run = Run { parallelism, options: vec![("execution.checkpointing.interval", "1 h")], ..Run::default() };
         let id = cluster.run(&job.bundle(folder.path(), &service)?, run).await?;
         service.wait_for(|asked| asked.waiting == 20 * parallelism as usize).await?;
+        cluster.wait_for(&id, all_tasks_started).await?;
         let request = checkpoints::drain(&cluster.client, &id, savepoints.to_str().context("a path")?).await?;
         service.answers.send_replace(OPEN);
         cluster.wait_finished(&id).await?;
@@ -294,6 +297,7 @@ async fn a_silent_service_holds_up_the_source() -> Result<()> {
     };
     let lookup = &cluster.wait_for(&id, held_up).await?.vertices[1].metrics;
     assert!(lookup.accumulated_backpressured_time == 0, "{lookup:?}");
+    service.wait_for(|asked| asked.waiting >= 5).await?;
     assert_eq!(service.waiting(), 5);
     service.answers.send_replace(OPEN);
     service.wait_for(|asked| asked.times.len() > 50).await.context("it goes on")?;

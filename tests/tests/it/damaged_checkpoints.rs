@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use millrace_client::api::JobDetails;
 use millrace_tests::checkpoints;
 use millrace_tests::processes::Processes;
 use millrace_tests::query::Query;
@@ -47,6 +48,17 @@ fn flip_a_bit(path: &Path) -> Result<()> {
     Ok(fs::write(path, bytes)?)
 }
 
+/// Waits until the job has read more records: a checkpoint writes no files for unchanged state.
+async fn wait_for_new_state(cluster: &Processes, job: &str) -> Result<()> {
+    let read = |details: &JobDetails| details.vertices.iter().map(|vertex| vertex.metrics.read_records).sum::<u64>();
+    // The next heartbeat of each of the two TaskManagers may report only records from before this call.
+    for _ in 0..3 {
+        let before = read(&cluster.client.job(job).await?);
+        cluster.wait_for(job, |details| read(details) > before).await?;
+    }
+    Ok(())
+}
+
 /// Damages files that only the newest checkpoint has, restarts the job, and checks that it falls back to the one
 /// before.
 async fn falls_back(damage: impl Fn(&Path) -> Result<()>, of_metadata: bool) -> Result<()> {
@@ -60,6 +72,7 @@ async fn falls_back(damage: impl Fn(&Path) -> Result<()>, of_metadata: bool) -> 
     checkpoints::take(&cluster, &job).await?;
     let good = checkpoints::take(&cluster, &job).await?;
     let before = files(&directory)?;
+    wait_for_new_state(&cluster, &job).await?;
     let newest = checkpoints::take(&cluster, &job).await?;
     assert!(newest > good);
     let added: Vec<PathBuf> = files(&directory)?.difference(&before).cloned().collect();

@@ -67,6 +67,8 @@ async fn events_follow_what_a_job_does_through_every_member_and_end_with_the_lea
     assert_eq!(overview["jobs-running"], 0);
     let has_one = |data: &Value| data["taskmanagers"].as_array().map(Vec::len) == Some(1);
     events.wait_for("taskmanagers", has_one).await?;
+    // These waits may have skipped events that are only sent again on a change. A new stream starts with all of them.
+    events = Events::listen(&address, "/events").await?;
     assert_eq!(events.wait_for("members", |_| true).await?["members"].as_array().map(Vec::len), Some(3));
     assert_eq!(events.wait_for("jobs", |_| true).await?["jobs"].as_array().map(Vec::len), Some(0));
 

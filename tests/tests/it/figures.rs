@@ -80,8 +80,8 @@ async fn figures_follow_a_job_that_is_held_up() -> Result<()> {
     let is_high = |answer: &Value| answer["backpressureLevel"] == "high";
     let held_up = until(&cluster, &format!("{source}/backpressure"), is_high).await?;
     let is_busy = |answer: &Value| {
-        let mut subtasks = answer["subtasks"].as_array().into_iter().flatten();
-        subtasks.all(|task| task["busyRatio"].as_f64() > Some(0.7))
+        // A subtask is missing if its TaskManager has not answered in time.
+        (0..2_usize).all(|subtask| answer["subtasks"][subtask]["busyRatio"].as_f64() > Some(0.7))
     };
     let working = until(&cluster, &format!("{sink}/backpressure"), is_busy).await?;
     assert_eq!(working["backpressureLevel"], "ok", "{working:#}");
@@ -94,9 +94,12 @@ async fn figures_follow_a_job_that_is_held_up() -> Result<()> {
     let read = format!("{sink}/subtasks/metrics?get={names}");
     let first = until(&cluster, &read, |answer| statistic(answer, "numBuffersInRemote", "sum") > 0.0).await?;
     let at_first = statistic(&first, "numRecordsIn", "sum");
-    let later = until(&cluster, &read, |answer| statistic(answer, "numRecordsIn", "sum") > at_first).await?;
-    assert!(statistic(&later, "numBuffersInLocal", "sum") > 0.0, "{later:#}");
-    assert!(statistic(&later, "breaks.numRecordsIn", "sum") >= at_first, "{later:#}");
+    let has_read_more = |answer: &Value| {
+        statistic(answer, "numRecordsIn", "sum") > at_first
+            && statistic(answer, "numBuffersInLocal", "sum") > 0.0
+            && statistic(answer, "breaks.numRecordsIn", "sum") >= at_first
+    };
+    let later = until(&cluster, &read, has_read_more).await?;
     assert!(statistic(&later, "sandbox.linearMemory", "min") > 60_000.0, "{later:#}");
     assert!(statistic(&later, "sandbox.cpuTimeMsPerSecond", "sum") > 20.0, "{later:#}");
     let components = ["sandbox.cacheHits", "sandbox.cacheMisses"].map(|name| statistic(&later, name, "sum"));

@@ -181,7 +181,13 @@ async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()>
     query.still_runs(&jobs).await?;
     alone.terminate()?;
 
-    let mut cluster = Processes::start_group(folder.path(), 1, 2, 2, &OPTIONS).await?;
+    // The resumed job may take slots at any time, so the test cannot wait for all slots to be free.
+    let mut cluster = Processes::start_group(folder.path(), 1, 0, 2, &OPTIONS).await?;
+    (0..2).try_for_each(|_| cluster.add_task_manager())?;
+    wait::until("both TaskManagers to register", async || {
+        Ok((cluster.client.overview().await?.taskmanagers == 2).then_some(()))
+    })
+    .await?;
     let first = &cluster.job_managers[0];
     let addresses = NewAddresses { rpc: first.rpc.clone(), rest: first.rest.clone() };
     cluster.client.readdress_member(1, &addresses).await?;

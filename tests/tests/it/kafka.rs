@@ -140,8 +140,8 @@ async fn each_record_counts_once_whatever_dies() -> Result<()> {
     cluster.wait_finished(&writing).await?;
     let caught_up = async || Ok((broker.lag("bids", "nexmark").await? == 0).then_some(()));
     wait::until("the query to read all", caught_up).await?;
-    let request = checkpoints::drain(&cluster.client, &reading, &folder.path().join("last").to_string_lossy()).await?;
-    checkpoints::ended(&cluster.client, &reading, &request).await?;
+    // The job may still be recovering from the last fault.
+    checkpoints::drain_at_last(&cluster, &reading, &folder.path().join("last")).await?;
     expected.compare(broker.committed("rows")?)?;
     assert!(broker.open_transactions().await?.is_empty(), "nothing holds readers up");
     Ok(())

@@ -66,7 +66,11 @@ fn damage_all(task_managers: &Path) -> Result<usize> {
         let Ok(copies) = std::fs::read_dir(own?.path().join("local-state")) else { continue };
         for copy in copies {
             let path = copy?.path();
-            let mut bytes = std::fs::read(&path)?;
+            let mut bytes = match std::fs::read(&path) {
+                // The TaskManager may still be deleting the copies of the previous checkpoint.
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => continue,
+                bytes => bytes?,
+            };
             let middle = bytes.len() / 2;
             *bytes.get_mut(middle).context("an empty copy")? ^= 1;
             std::fs::write(&path, bytes)?;

@@ -53,7 +53,9 @@ async fn start(folder: &Path, further: &[&str]) -> Result<(Workers, Processes)> 
 async fn start_group(folder: &Path) -> Result<(Workers, Processes)> {
     let job_managers = Workers::job_managers(folder);
     let place = format!("resourcemanager.process.dir={}", folder.join("taskmanagers").display());
-    let arguments: Vec<&str> = NATIVE.into_iter().chain(["-D", &place]).collect();
+    // Even on a busy machine, a new leader must adopt all tasks.
+    let further = ["-D", &place, "-D", "heartbeat.timeout=10 s", "-D", "jobmanager.adoption.timeout=20 s"];
+    let arguments: Vec<&str> = NATIVE.into_iter().chain(further).collect();
     Ok((job_managers, Processes::start_group(folder, 3, 0, 2, &arguments).await?))
 }
 

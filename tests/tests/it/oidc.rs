@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use millrace_client::{Client, ClientError, ClientOptions, Token};
 use millrace_tests::cluster::Cluster;
+use millrace_tests::ports::free_port;
 use millrace_tests::process::Process;
 use millrace_tests::{repository, wait};
 use millrace_types::Role;
@@ -40,7 +41,8 @@ fn client(cluster: &Cluster, token: String) -> Result<Client> {
 #[tokio::test]
 async fn tokens_of_a_provider_count_by_audience_and_claims() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (provider, issuer) = start(folder.path(), "provider", "0").await?;
+    let port = free_port()?.to_string();
+    let (provider, issuer) = start(folder.path(), "provider", &port).await?;
     let admin = "0123456789abcdef0123456789abcdef";
     let issued_by = format!("security.oidc.issuer={issuer}");
     let chosen = format!("security.authentication.admin-token={admin}");
@@ -87,8 +89,7 @@ async fn tokens_of_a_provider_count_by_audience_and_claims() -> Result<()> {
 
     // The provider restarts with new keys.
     drop(provider);
-    let port = issuer.rsplit_once(':').context("a port")?.1;
-    let (_provider, issuer) = start(folder.path(), "provider-again", port).await?;
+    let (_provider, issuer) = start(folder.path(), "provider-again", &port).await?;
     let renewed = client(&cluster, token(&issuer, "etl", "https://millrace/ES256").await?)?;
     wait::until("the new keys", async || Ok(renewed.session().await.ok())).await?;
     assert!(refused(valid).await?.is_status(401), "the old key is gone");

@@ -38,6 +38,8 @@ async fn jobs_that_span_processes_give_the_expected_rows() -> Result<()> {
             let output = folder.path().join(format!("{name}-{parallelism}-{discard_seed:?}"));
             let args = vec!["--input", input.to_str().unwrap(), "--output", output.to_str().unwrap()];
             let run = Run { args, parallelism, discard_seed, ..Run::default() };
+            // Placement depends on the free slots, and the previous job's slots are freed asynchronously.
+            cluster.wait_for_slots(3, 6).await?;
             let job = cluster.run(&repository::bundle(name)?, run).await?;
             let details = cluster.wait_finished(&job).await?;
             let used: BTreeSet<_> = task_managers(&cluster, &job, &details).await?;
@@ -203,7 +205,7 @@ async fn a_task_manager_that_was_stopped_counts_as_lost_and_comes_back_under_a_n
 #[tokio::test]
 async fn a_restarted_job_manager_adopts_the_tasks_that_outlived_it() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut cluster = Processes::start(folder.path(), 2, 2, &ALL_FILES).await?;
+    let mut cluster = Processes::start(folder.path(), 2, 2, &crate::group::OPTIONS).await?;
     let run = Run { args: vec!["unbounded"], parallelism: 4, ..Run::default() };
     let job = cluster.run(&repository::bundle("faulty")?, run).await?;
     let started = cluster.wait_running(&job).await?.start_time;
@@ -244,8 +246,11 @@ async fn a_job_that_lost_a_task_with_its_job_manager_begins_again() -> Result<()
     let run = Run { args: vec!["unbounded"], parallelism: 4, ..Run::default() };
     let job = cluster.run(&repository::bundle("faulty")?, run).await?;
     cluster.wait_running(&job).await?;
-    cluster.kill_task_manager(cluster.running(&job).await?)?;
-    cluster.restart_job_manager().await?;
+    let victim = cluster.running(&job).await?;
+    // The JobManager dies first: if it noticed the loss, it would fail the job, which has no restart strategy.
+    cluster.job_manager().kill()?;
+    cluster.kill_task_manager(victim)?;
+    cluster.start_job_manager(0, &[])?;
     cluster.wait_for_slots(2, 0).await?;
     cluster.wait_running(&job).await?;
     let attempts = cluster.attempts(&job).await?;

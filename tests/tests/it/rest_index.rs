@@ -86,7 +86,7 @@ pub(crate) fn recording(name: &str, ids: &BTreeMap<String, String>) -> Result<Op
     }
 }
 
-pub(crate) fn with_ids(text: &str, ids: &BTreeMap<String, String>) -> String {
+fn with_ids(text: &str, ids: &BTreeMap<String, String>) -> String {
     ids.iter().fold(text.to_owned(), |text, (recorded, own)| text.replace(recorded, own))
 }
 
@@ -134,6 +134,18 @@ impl<C: Deref<Target = Jobs>> Session<C> {
         Ok((answer.status().as_u16(), kind.to_owned(), answer.text().await?))
     }
 
+    /// Returns a recorded path with this session's ids. Looks up the newest checkpoint for each request, because a
+    /// checkpoint leaves the history of a running job within seconds.
+    pub(crate) async fn path(&self, recorded: &Recorded) -> Result<String> {
+        let path = with_ids(&recorded.path, &self.ids);
+        if !path.contains(CHECKPOINT) {
+            return Ok(path);
+        }
+        let job = self.ids.get(JOB).context("a job")?;
+        let newest = checkpoints::figures(&self.cluster.client, job).await?.latest.context("a checkpoint")?;
+        Ok(path.replace(CHECKPOINT, &format!("/details/{newest}")))
+    }
+
     /// Returns the body that this session sends in place of the recorded one.
     fn body(&self, recorded: &Recorded) -> Option<String> {
         let body = match recorded.name.as_str() {
@@ -166,9 +178,7 @@ impl<C: Deref<Target = Jobs>> Session<C> {
         match name {
             "jobs" => {
                 let details = self.cluster.wait_running(&first).await?;
-                let figures = checkpoints::wait_for(&self.cluster, &first, |figures| figures.completed >= 1).await?;
-                let newest = figures.latest.context("a checkpoint")?;
-                self.ids.insert(CHECKPOINT.to_owned(), format!("/details/{newest}"));
+                checkpoints::wait_for(&self.cluster, &first, |figures| figures.completed >= 1).await?;
                 self.ids.insert(SOURCE.to_owned(), details.vertices[0].id.clone());
                 self.ids.insert(SINK.to_owned(), details.vertices[1].id.clone());
             }
@@ -228,7 +238,7 @@ impl<C: Deref<Target = Jobs>> Session<C> {
             self.ids.insert(JAR.to_owned(), id);
             return Ok(());
         }
-        let mut path = with_ids(&recorded.path, &self.ids);
+        let mut path = self.path(recorded).await?;
         if name == "jars-plan-get" {
             let folder = Path::new(&self.savepoints).with_file_name("rows");
             path = path.split('?').next().unwrap_or_default().to_owned();

@@ -10,14 +10,14 @@ use std::ops::Deref;
 use anyhow::{Context, Result, ensure};
 use millrace_client::api::JobDetails;
 use millrace_tests::checkpoints;
-use millrace_tests::jobs::{Jobs, Run};
+use millrace_tests::jobs::{Jobs, Run, all_tasks};
 use millrace_tests::processes::Processes;
 use millrace_tests::{repository, wait};
 use millrace_types::{ExecutionState, JobStatus};
 use reqwest::Method;
 use serde_json::Value;
 
-use crate::rest_index::{CHECKPOINT, JOB, RESTORED, Recorded, SINK, SOURCE, Session, index, recording, with_ids};
+use crate::rest_index::{CHECKPOINT, JOB, RESTORED, Recorded, SINK, SOURCE, Session, index, recording};
 use crate::rest_shapes::compare;
 
 /// Answers, by the names of their recordings.
@@ -66,8 +66,9 @@ pub(crate) async fn in_every_state<C: Deref<Target = Jobs>>(
         ("restart-strategy.fixed-delay.delay", "1 h"),
     ];
     let restarting = cluster.run(&bundle, run("panic-at-1000", &later)).await?;
+    // A vertex is FAILED as soon as one subtask is, even during the first restart. So each task is checked.
     let rests = |details: &JobDetails| {
-        details.state == JobStatus::Restarting && details.vertices.iter().all(|vertex| vertex.status.is_terminal())
+        details.state == JobStatus::Restarting && all_tasks(details, ExecutionState::is_terminal)
     };
     cluster.wait_for(&restarting, rests).await?;
     // Its second vertex causes backpressure: barriers wait for a while, and then overtake records.
@@ -143,9 +144,6 @@ async fn walk_job<C: Deref<Target = Jobs>>(
     session.ids.insert(SOURCE.to_owned(), details.vertices[0].id.clone());
     session.ids.insert(SINK.to_owned(), details.vertices.last().context("a vertex")?.id.clone());
     let newest = checkpoints::figures(&session.cluster.client, job).await?.latest;
-    if let Some(newest) = newest {
-        session.ids.insert(CHECKPOINT.to_owned(), format!("/details/{newest}"));
-    }
     let mut answers = BTreeMap::new();
     let of_job = |recorded: &&Recorded| {
         // A new leader does not know yet which attempts run.
@@ -155,7 +153,7 @@ async fn walk_job<C: Deref<Target = Jobs>>(
             || (recorded.path.contains(CHECKPOINT) && newest.is_some())
     };
     for recorded in index.iter().filter(of_job) {
-        let path = with_ids(&recorded.path, &session.ids);
+        let path = session.path(recorded).await?;
         let (code, _, text) = session.ask(&Method::GET, &path, None).await?;
         ensure!(code == 200, "{path}: {code}: {text}");
         let answer: Value = serde_json::from_str(&text)?;

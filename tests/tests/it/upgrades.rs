@@ -228,10 +228,11 @@ async fn a_job_that_was_rescaled_keeps_its_parallelism_through_an_upgrade_by_res
     reqwest::Client::new().put(path).json(&wanted).send().await?.error_for_status()?;
     let narrow = |details: &JobDetails| details.state == JobStatus::Running && parallelism(details) == [1, 1];
     cluster.wait_for(&job.id, narrow).await?;
+    cluster.wait_running(&job.id).await?;
     let replaced = answer(&job.upgrade(&cluster, 3)?)?;
     ensure!(replaced["way"] == "savepoint-and-restart", "{replaced}");
     job.id = replaced["jobid"].as_str().context("no job")?.to_owned();
-    let details = cluster.client.job(&job.id).await?;
+    let details = cluster.wait_running(&job.id).await?;
     ensure!(parallelism(&details) == [1, 1], "{details:?}");
     job.wait_for_rows_of(3).await?;
     ensure!(job.stop(&cluster).await?.keys().eq(&[1, 3]));

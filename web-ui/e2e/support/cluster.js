@@ -175,7 +175,10 @@ export class Cluster {
     return until(`all tasks of job ${job} run`, async () => {
       const details = await this.get(`/jobs/${job}`);
       if (TERMINAL.has(details.state)) throw new Error(`job ${job} is ${details.state} and should run`);
-      return details.state === "RUNNING" && details.vertices.every(({ status }) => status === "RUNNING") ? details : undefined;
+      // A vertex is RUNNING while some of its subtasks are still being deployed.
+      const runs = ({ status, tasks, parallelism }) =>
+        status === "RUNNING" && tasks.RUNNING + tasks.FINISHED === parallelism;
+      return details.state === "RUNNING" && details.vertices.every(runs) ? details : undefined;
     });
   }
 
