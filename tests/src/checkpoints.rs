@@ -99,7 +99,7 @@ pub async fn stop(client: &Client, job: &str, folder: &str) -> Result<String> {
     stop_with(client, job, folder, false).await
 }
 
-/// The same, but ends the sources first.
+/// Like [`stop`], but ends the sources first.
 pub async fn drain(client: &Client, job: &str, folder: &str) -> Result<String> {
     stop_with(client, job, folder, true).await
 }
@@ -140,7 +140,7 @@ async fn stop_until_finished(jobs: &Jobs, job: &str, folder: &Path, drain: bool)
     bail!("job {job} could not be stopped with a savepoint in {STOPS_MAX} attempts: {outcome:?}")
 }
 
-/// Returns the savepoint in a folder that was created for it.
+/// Returns the location of the only savepoint in a folder.
 pub fn savepoint_in(folder: &Path) -> Result<String> {
     for entry in std::fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let path = entry?.path();
@@ -170,7 +170,7 @@ pub async fn outcome(client: &Client, job: &str, request: &str) -> Result<Savepo
     }
 }
 
-/// Waits for the final state of a savepoint request: it is available after the end of the job.
+/// Waits for the outcome of a savepoint request. The outcome stays available after the job has ended.
 pub async fn ended(client: &Client, job: &str, request: &str) -> Result<Savepoint> {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -234,7 +234,7 @@ async fn pause_ms(client: &Client, job: &str, id: u64) -> Result<u64> {
     Ok(longest)
 }
 
-/// Returns the unchanged answer of a path of the REST API.
+/// Sends a GET request to the REST API and returns the JSON of the answer.
 pub async fn get(client: &Client, path: &str) -> Result<Value> {
     let (status, text) = client.raw(Method::GET, path, None).await?;
     ensure!(status.is_success(), "{path} is answered by {status}: {text}");

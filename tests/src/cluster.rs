@@ -32,7 +32,7 @@ impl Cluster {
         Self::start_in(folder, arguments, Vec::new())
     }
 
-    /// The same, with additional environment variables.
+    /// Like [`Self::start`], with additional environment variables.
     pub fn start_in(folder: &Path, arguments: &[&str], environment: Vec<(String, String)>) -> Result<Self> {
         let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
         let (process, jobs) = spawn(folder, &arguments, &environment)?;

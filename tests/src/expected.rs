@@ -1,6 +1,6 @@
 //! Compares the results of nexmark's queries, record for record, with those of `tests/expected/nexmark.py`.
 //!
-//! Of running counts, every value must occur exactly once.
+//! For a running count, every value up to the final one must occur exactly once.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! Parsers of untrusted bytes, as functions that accept any bytes: cargo-fuzz searches them (`just fuzz`), and a seeded
 //! test in each test run feeds them damaged samples.
 //!
-//! Each function panics if a parser breaks its contract: it must be able to write again what it has accepted.
+//! Each function panics if a parser breaks its contract: every accepted value can be encoded again.
 
 use bytes::{Bytes, BytesMut};
 use millrace_storage::{BundleLimits, Manifest, read_bundle};

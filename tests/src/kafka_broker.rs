@@ -64,7 +64,7 @@ impl KafkaBroker {
         let read = |name: &str| std::fs::read_to_string(rest.join(name));
         std::fs::write(&keystore, read("tls.key")? + &read("tls.crt")?)?;
 
-        // Records have the times of their events, and Kafka would delete those of the examples at once as too old.
+        // Retention is unlimited: records carry their event times, and Kafka would delete the examples' as too old.
         let port = free_port()?;
         let secured_port = free_port()?;
         let controller = free_port()?;

@@ -15,7 +15,7 @@ const PORTS: Range<u16> = 12_000..32_000;
 
 /// Returns a port of this machine that is free and that this process has not chosen before.
 pub fn free_port() -> Result<u16> {
-    /// Number of ports tried, from a start that other processes are unlikely to share.
+    /// Number of ports tried so far. The first port depends on the process id, so that processes rarely collide.
     static TRIED: AtomicU16 = AtomicU16::new(0);
     let count = PORTS.end - PORTS.start;
     let begin = u32::from(count) * (std::process::id() % 199) / 199;

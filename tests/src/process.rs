@@ -40,7 +40,7 @@ impl Process {
         Self::start_in(folder, name, arguments, &[])
     }
 
-    /// The same, with additional environment variables.
+    /// Like [`Self::start`], with additional environment variables.
     pub fn start_in(folder: &Path, name: &str, arguments: &[String], environment: &[(String, String)]) -> Result<Self> {
         let mut process = Self::launch_in(folder, name, &repository::millrace()?, arguments, environment)?;
         let deadline = Instant::now() + PATIENCE;

@@ -103,7 +103,7 @@ impl Processes {
         Self::start_with(Access::default(), folder, task_managers, slots, arguments).await
     }
 
-    /// The same, with or without certificates and tokens.
+    /// Like [`Self::start`], with the given security settings.
     pub async fn start_with(
         access: Access,
         folder: &Path,
@@ -119,7 +119,7 @@ impl Processes {
         Self::around(access, folder, vec![job_manager], arguments)?.with_task_managers(task_managers, slots).await
     }
 
-    /// The same, with a group of this many JobManagers.
+    /// Like [`Self::start`], with a group of this many JobManagers.
     pub async fn start_group(
         folder: &Path,
         job_managers: usize,
@@ -130,7 +130,7 @@ impl Processes {
         Self::start_group_with(Access::default(), folder, job_managers, task_managers, slots, arguments).await
     }
 
-    /// The same, with or without certificates and tokens.
+    /// Like [`Self::start_group`], with the given security settings.
     pub async fn start_group_with(
         access: Access,
         folder: &Path,
@@ -143,7 +143,7 @@ impl Processes {
         let addresses: Vec<(String, String)> = addresses.collect::<Result<_>>()?;
         let reached = addresses.iter().map(|(_, rpc)| rpc.clone()).collect::<Vec<_>>();
         let group = Self::group(access, folder, &addresses, &reached, arguments)?;
-        // A majority may elect the leader before the last member has started, which answers 503 until it knows of it.
+        // A majority may elect the leader before the last member starts. That member answers 503 until it is told.
         for member in &group.job_managers {
             let client = group.access.jobs(&member.rest)?.client;
             wait::until("each JobManager to reach the leader", async || Ok(client.overview().await.ok())).await?;

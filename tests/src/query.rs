@@ -67,7 +67,7 @@ impl Query {
 
     /// Waits for this many more checkpoints.
     pub async fn wait_for_checkpoints(&self, jobs: &Jobs, more: u64) -> Result<()> {
-        // The first checkpoint may be another leader's, which this one does not count.
+        // Compares ids, because a new leader's counts leave out the checkpoints of its predecessor.
         let before = checkpoints::wait_for(jobs, &self.job, |figures| figures.latest.is_some()).await?;
         let until = before.latest.unwrap_or_default() + more;
         checkpoints::wait_for(jobs, &self.job, |figures| figures.latest.is_some_and(|id| id >= until)).await?;
@@ -79,7 +79,7 @@ impl Query {
         jobs.attempts(&self.job).await
     }
 
-    /// Checks that it has not ended, so that the test's faults did hit a running job.
+    /// Checks that the job has not ended, which proves that the test's faults hit a running job.
     pub async fn still_runs(&self, jobs: &Jobs) -> Result<()> {
         let state = jobs.client.job(&self.job).await?.state;
         ensure!(!state.is_terminal(), "the job is {state}, and its input has no end");
@@ -95,7 +95,7 @@ impl Query {
         Ok(records)
     }
 
-    /// The same, and compares all committed rows.
+    /// Calls [`Self::finish`], and compares all committed rows with the expected ones.
     pub async fn is_exact(mut self, jobs: &Jobs) -> Result<()> {
         let records = self.finish(jobs).await?;
         Expected::of(self.query, records, EVENTS_PER_SECOND)?.compare(committed_rows(&self.output())?)?;

@@ -177,7 +177,7 @@ impl Job {
                 Moment::After(ms) => began.elapsed() >= Duration::from_millis(ms),
                 Moment::Completed(more) => self.figures().await?.latest.unwrap_or_default() >= before + more,
                 Moment::InProgress => self.figures().await?.in_progress > 0,
-                // If no JobManager answers, one is restarting itself.
+                // No answer means that the JobManager is restarting, which counts too.
                 Moment::Restarting => began.elapsed() >= RESTART_NOTICED_MAX || !self.all_run().await.unwrap_or(false),
             };
             if reached {
@@ -234,7 +234,7 @@ impl Job {
                 let leader = self.cluster.leader().await?;
                 let process = &self.cluster.job_managers[leader];
                 process.freeze()?;
-                // Sends it no requests meanwhile: it would accept them and not answer.
+                // No requests are sent meanwhile: the frozen leader would accept them and not answer.
                 tokio::time::sleep(Duration::from_millis(ms)).await;
                 process.thaw()?;
             }
@@ -251,8 +251,8 @@ impl Job {
         self.cluster.add_task_manager()
     }
 
-    /// Replaces all TaskManagers, since it is unknown which of them will get tasks. Those that outlive the first stay
-    /// armed, and are replaced when they die.
+    /// Replaces all TaskManagers, since it is unknown which of them will get tasks. After the first crash the others
+    /// keep their crash point, and are replaced when they die.
     async fn crash_task_manager(&mut self, at: CrashAt) -> Result<()> {
         while !self.cluster.task_managers.is_empty() {
             self.cluster.kill_task_manager(0)?;
@@ -288,7 +288,7 @@ impl Job {
         Ok(records)
     }
 
-    /// Stops the job with a savepoint, while a TaskManager is killed, and returns the savepoint's location.
+    /// Stops the job with a savepoint and returns the savepoint's location. Kills `victim` during the first attempt.
     async fn stop(&mut self, mut victim: Option<usize>) -> Result<String> {
         for _ in 0..STOPS_MAX {
             self.savepoints += 1;
@@ -344,7 +344,7 @@ impl Job {
     }
 
     /// Ends faults whose time is over, and replaces processes that have died by themselves. Returns the number of
-    /// those.
+    /// replaced processes.
     fn relieve(&mut self) -> Result<usize> {
         let dead = self.cluster.replace_dead_task_managers()? + self.cluster.replace_dead_job_managers()?;
         self.end_harms()?;
@@ -352,7 +352,7 @@ impl Job {
     }
 
     /// Checks that no output that was ever visible was taken back. Without checkpoints nothing is visible before the
-    /// end, and an end that fails takes it back.
+    /// job's final commit, and a failure during that commit takes the output back.
     pub fn check_output(&self) -> Result<()> {
         if self.plan.interval_ms.is_some() { self.output.check() } else { Ok(()) }
     }

@@ -24,7 +24,7 @@ const HEAVY: u64 = 5;
 /// One seed in this many has certificates, tokens and a second tenant.
 const SECURED_EACH: u64 = 4;
 
-/// Latest pass of its crash point at which a process dies.
+/// Maximum number of times that a process reaches its crash point until it dies.
 const PASSES_MAX: u32 = 6;
 
 /// Size of a round.

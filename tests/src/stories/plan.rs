@@ -27,8 +27,7 @@ pub struct Story {
     pub steps: Vec<Step>,
 }
 
-/// Input of a source: the last part lasts until the story is over; the others have a fixed number of rows, or last as
-/// long.
+/// Input of a source. The last split lasts until the story is over. The other splits may have a fixed number of rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Input {
     /// Number of splits.

@@ -198,7 +198,7 @@ impl Stage {
         Ok(arguments)
     }
 
-    /// Waits until more rows have arrived: of each part, if none of them has an end.
+    /// Waits for more rows: from every split if all are endless, otherwise from at least one.
     async fn watch(&mut self) -> Result<()> {
         let before = self.ledger.counts()?;
         let parts = if self.input.rows.is_none() { self.input.parts } else { 1 };

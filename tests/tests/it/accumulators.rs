@@ -95,7 +95,7 @@ async fn accumulators_are_seen_while_a_job_runs_and_stay_with_it() -> Result<()>
     assert_eq!((&attempt["subtask"], &attempt["attempt"]), (&json!(1), &json!(0)));
     assert_eq!(values(&attempt["user-accumulators"])?.len(), 2, "{attempt}");
 
-    // They belong to the job, not to the process, and survive its restart.
+    // Accumulators are stored with the job, so they survive a restart of the JobManager.
     cluster.restart_job_manager().await?;
     cluster.wait_for_slots(2, 2).await?;
     assert_eq!(get(&cluster, &of_job).await?["user-task-accumulators"], ended["user-task-accumulators"]);

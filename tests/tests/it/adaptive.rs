@@ -9,7 +9,7 @@ use millrace_tests::query::Query;
 use millrace_tests::repository;
 use millrace_types::{ExecutionState, JobStatus};
 
-/// One restart is allowed: the death of a TaskManager counts as one, using new slots does not.
+/// Allows one restart. The death of a TaskManager uses it up; scaling up does not count.
 const OPTIONS: [(&str, &str); 7] = [
     ("jobmanager.scheduler", "adaptive"),
     ("jobmanager.adaptive-scheduler.submission.resource-stabilization-timeout", "300 ms"),

@@ -1,4 +1,4 @@
-//! `millrace application`: one application, one JobManager, one end.
+//! `millrace application`: a JobManager that runs one application and exits when the application ends.
 
 use std::path::Path;
 

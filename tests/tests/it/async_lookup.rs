@@ -254,7 +254,7 @@ async fn a_drain_waits_for_the_last_answers() -> Result<()> {
     let cluster = Cluster::start(folder.path(), &["--slots", "3", "--http-origin", &service.origin])?;
     let savepoints = folder.path().join("savepoints");
     let options = "capacity = 20, timeout-ms = 600000";
-    // In the source's own task, and after an exchange, where the source has ended while requests are pending.
+    // The lookup runs chained to the source, and then after an exchange, where requests outlive the source.
     for (partitioning, parallelism) in [("forward", 1), ("rebalance", 2)] {
         service.answers.send_replace(SHUT);
         let output = folder.path().join(partitioning);

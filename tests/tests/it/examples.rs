@@ -13,7 +13,7 @@ async fn gives_the_expected_rows(name: &str, program: &str, inputs: &[PathBuf]) 
     gives_the_expected_rows_with(name, program, inputs, &[]).await
 }
 
-/// The same, with additional arguments for the run.
+/// Like `gives_the_expected_rows`, with additional arguments for the run.
 async fn gives_the_expected_rows_with(name: &str, program: &str, inputs: &[PathBuf], more: &[&str]) -> Result<()> {
     let program = repository::root().join("tests/expected").join(program);
     let expected = rows::sorted_output(&program, &inputs.iter().map(PathBuf::as_path).collect::<Vec<_>>())?;

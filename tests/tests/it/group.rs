@@ -167,7 +167,7 @@ async fn a_group_of_one_grows_to_three_and_a_dead_member_is_replaced() -> Result
     query.is_exact(&cluster).await
 }
 
-/// `millrace standalone` runs a group of one with the same code: its folder becomes the first member's.
+/// `millrace standalone` is a group of one JobManager, so a larger group's first member can start on its data folder.
 #[tokio::test]
 async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -241,7 +241,7 @@ async fn rows_are_those_of_rust_though_a_task_manager_dies() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let examples = examples(folder.path())?;
     let mut cluster = Processes::start(folder.path(), 0, 20, &["--file-root", "/"]).await?;
-    // It crashes during the second round, the only one with checkpoints. By then it has compiled everything.
+    // The TaskManager crashes in the second round, the only one with checkpoints. By then it has compiled everything.
     cluster.add_task_manager_with(&["--crash-at", "acknowledged:16"])?;
     let jobs = start(&cluster, &examples, 1, &[]).await?;
     are_exact(&cluster, &examples, 1, &jobs).await?;

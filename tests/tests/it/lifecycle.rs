@@ -35,7 +35,7 @@ async fn slots_are_taken_and_given_back_and_a_job_without_slots_waits() -> Resul
     assert!(ended.end_time >= ended.start_time && ended.duration >= 0);
     // The first job's released slots let the second one start by itself.
     cluster.wait_for(&second, |details| details.state == JobStatus::Running).await?;
-    // The second job may have been allocated a slot before the other one was free.
+    // The second job may start before both slots of the first job are free.
     cluster.wait_for_slots(1, 1).await?;
     let overview = cluster.client.overview().await?;
     assert_eq!((overview.jobs_running, overview.jobs_cancelled), (1, 1));

@@ -119,7 +119,7 @@ async fn tasks_that_come_back_are_restored_from_their_copies_unless_these_are_da
         all.values().any(|(local, _)| *local > 1_000_000) && all.values().any(|(_, remote)| *remote > 1_000_000)
     })
     .await?;
-    // The one with the state used its copy alone, and the spare had no copy.
+    // The surviving TaskManager restored only from its copy, and the spare only from the checkpoint folder.
     ensure!(first.values().all(|(local, remote)| *local == 0 || *remote == 0), "{first:?}");
 
     cluster.wait_running(&job).await?;

@@ -104,7 +104,7 @@ async fn a_restarted_job_manager_goes_on_with_the_task_managers_that_it_had() ->
     cluster.wait_for_slots(2, 0).await?;
     cluster.wait_running(&job).await?;
     assert_eq!(workers.processes()?, before);
-    // It starts one more for the next job, but none for a job that would not fit anyway.
+    // The JobManager starts a TaskManager for the second job, but none for the third, which exceeds the slot limit.
     let second = cluster.run(&bundle, unbounded(2)).await?;
     cluster.wait_running(&second).await?;
     let third = cluster.run(&bundle, unbounded(1)).await?;
@@ -128,7 +128,7 @@ async fn a_frozen_task_manager_is_replaced_and_killed() -> Result<()> {
     let two = workers.wait_for(|now| now.len() == 2).await?;
     assert!(two.contains_key(&frozen));
     cluster.wait_running(&job).await?;
-    // It does not receive the request to stop, so it is killed.
+    // The frozen TaskManager cannot react to the request to stop, so the JobManager kills it.
     workers.wait_for(|now| !now.contains_key(&frozen)).await?;
     assert_eq!(cluster.client.status(&job).await?.status, JobStatus::Running);
     Ok(())

@@ -56,7 +56,7 @@ impl InS3 {
         ] {
             options.extend(["-D".to_owned(), format!("{key}={}", server.prefix(prefix))]);
         }
-        // Keeps little state in the description, because the test is about files.
+        // Inlines little state in the checkpoint's metadata, because the test is about state files.
         options.extend(["-D", "execution.checkpointing.data-inline-threshold=100 b"].map(str::to_owned));
         options.extend(["--file-root".to_owned(), folder.display().to_string()]);
         let options: Vec<&str> = options.iter().map(String::as_str).collect();

@@ -43,7 +43,7 @@ async fn next_leader(cluster: &Processes, cut_off: usize) -> Result<usize> {
     let old = client_of(cluster, cut_off, PATIENCE)?;
     wait::until("another one to lead", async || {
         for other in (0..3).filter(|other| *other != cut_off) {
-            // It may forward the request to the member that is cut off, in vain.
+            // This member may forward the request to the old leader, so the timeout is short.
             let other = client_of(cluster, other, Duration::from_secs(2))?;
             if let Ok(group) = other.members().await
                 && let Some(leader) = group.leader

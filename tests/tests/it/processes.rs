@@ -234,7 +234,7 @@ async fn tasks_of_a_job_that_ended_while_nobody_could_tell_them_are_stopped() ->
     cluster.restart_job_manager().await?;
     cluster.client.cancel(&job).await?;
     cluster.wait_for(&job, |details| details.state == JobStatus::Canceled).await?;
-    // It reports its slot, and the task in it, to the new leader.
+    // The resumed TaskManager reports its slot and its task to the new leader.
     cluster.task_managers[1].thaw()?;
     cluster.wait_for_slots(2, 2).await
 }

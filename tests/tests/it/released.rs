@@ -20,7 +20,7 @@ const PLACE: &str = "/tmp/millrace-released";
 const QUERIES: [(&str, u64); 2] = [("q5", 2_000_000), ("q7", 6_000_000)];
 const EVENTS_PER_SECOND: u64 = 10_000;
 
-/// Number of numbers that the jobs of `tally` count.
+/// Number of records that the jobs of `tally` count.
 const TALLIED: u64 = 4_000;
 const TALLIED_BY_THE_KILLED: u64 = 6_000;
 

@@ -94,7 +94,7 @@ pub(crate) struct Session<C> {
     pub cluster: C,
     http: reqwest::Client,
     savepoints: String,
-    /// By recorded id.
+    /// This session's ids, by the recorded ids that they replace.
     pub ids: BTreeMap<String, String>,
     savepoint: Option<String>,
     pub wrong: Vec<String>,

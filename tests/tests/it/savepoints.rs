@@ -106,7 +106,7 @@ async fn a_job_goes_on_at_another_parallelism_with_nothing_lost_and_nothing_doub
     Ok(())
 }
 
-/// Only its owner deletes a savepoint, and it refers to no files outside of its folder.
+/// A savepoint refers to no files outside of its folder, and jobs that start from it do not delete it.
 #[tokio::test]
 async fn a_savepoint_can_be_moved_and_begun_with_more_than_once() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -257,7 +257,7 @@ async fn a_retained_checkpoint_is_left_alone_or_claimed() -> Result<()> {
     }
     Expected::of(case.query, records, EVENTS_PER_SECOND)?.compare(committed_rows(&output)?)?;
     wait_until("what was claimed is deleted", || !Path::new(&newest).exists()).await?;
-    // It shared files with the claimed checkpoint.
+    // The older checkpoint shared files with the claimed one, and must still be usable.
     let last = case.run(&cluster, (1, Length::UpTo(records)), &["-s", &older], &folder.path().join("older"))?;
     cluster.wait_finished(&last).await?;
     Ok(())

@@ -105,7 +105,7 @@ async fn json_lines_are_read_and_what_is_no_json_is_named() -> Result<()> {
     Ok(())
 }
 
-/// An error that a restart cannot fix does not cause one.
+/// The job does not restart after an error that a restart cannot fix.
 #[tokio::test]
 async fn a_column_that_a_file_does_not_have_fails_the_job_at_once() -> Result<()> {
     let folder = tempfile::tempdir()?;

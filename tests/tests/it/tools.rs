@@ -66,7 +66,7 @@ async fn a_new_project_tests_builds_and_runs_at_once() -> Result<()> {
     Ok(())
 }
 
-/// Other requests have a short timeout.
+/// The client's request timeout does not apply to uploads.
 #[tokio::test]
 async fn an_upload_may_take_as_long_as_compiling_does() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -92,7 +92,7 @@ async fn it_shows_a_job_and_leaves_the_terminal_as_it_was() -> Result<()> {
     let rate = row.split_whitespace().nth(4).map(|rate| rate.replace(',', "").parse::<u64>());
     ensure!(matches!(rate, Some(Ok(1..))), "{row}");
 
-    // It ends by a key, by a signal, and if the cluster is missing at its start.
+    // `top` exits on a key press, on a signal, and if it cannot reach the cluster when it starts.
     let mut by_key = Terminal::run(&format!("{top}; echo ended:$?; stty -a; echo over"))?;
     by_key.wait_for(id)?;
     by_key.press("q")?;

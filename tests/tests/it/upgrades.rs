@@ -49,7 +49,7 @@ impl Job {
         Self::start_in(cluster, name, &cluster.folder().join("checkpoints").to_string_lossy()).await
     }
 
-    /// The same, with checkpoints in that folder.
+    /// Like `start`, with checkpoints in the given folder.
     pub(crate) async fn start_in(cluster: &Processes, name: &str, checkpoints: &str) -> Result<Self> {
         let output = cluster.folder().join(name);
         let directory = format!("execution.checkpointing.dir={checkpoints}");
