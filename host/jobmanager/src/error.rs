@@ -7,7 +7,7 @@ use millrace_types::{Failure, FailureKind};
 /// Why the Dispatcher refused or failed a request. REST maps each variant to a status code.
 #[derive(Debug, thiserror::Error)]
 pub enum DispatcherError {
-    /// It does not exist, or belongs to another tenant.
+    /// The resource does not exist, or belongs to another tenant.
     #[error("{0}")]
     NotFound(String),
     /// The request is wrong; the text says how to correct it.
@@ -25,7 +25,7 @@ pub enum DispatcherError {
     /// The request conflicts with the current state.
     #[error("{0}")]
     Conflict(String),
-    /// It cannot be done now; a later attempt may succeed.
+    /// The request cannot be served now; a retry may succeed.
     #[error("{0}")]
     Unavailable(String),
     /// Another JobManager leads, or none at the moment. Nothing was done.

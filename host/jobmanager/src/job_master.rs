@@ -131,7 +131,7 @@ impl JobMaster {
         let job = self.spec.job;
         let tenant = self.spec.tenant.clone();
         match command {
-            // These take long, and no later command depends on them: they run beside the outbox.
+            // These commands are slow, and no later command depends on them, so they run in the background.
             Command::EnumerateSplits { node, parallelism, enumeration, seen } => {
                 let spec = self.spec.clone();
                 let splits = self.splits.clone();
@@ -208,7 +208,7 @@ impl JobMaster {
         }
     }
 
-    /// Runs IO beside the outbox, and sends its outcome to the inbox.
+    /// Runs IO in the background, without blocking the outbox, and sends the outcome to the inbox.
     fn beside(&self, io: impl Future<Output = Input> + Send + 'static) {
         let inbox = self.inbox.clone();
         tokio::spawn(async move {

@@ -70,8 +70,8 @@ pub struct JobManagerOptions {
     pub driver: Option<Arc<dyn ResourceDriver>>,
     /// Restarts JobManagers of this machine that have died; `None`: other tools have to.
     pub supervisor: Option<Arc<MemberSupervisor>>,
-    /// How long a new leader waits for reports of tasks that survived the previous one, in milliseconds; `None`: there
-    /// are none, since TaskManagers end with their leader.
+    /// How long a new leader waits for reports of tasks that survived the previous leader, in milliseconds. `None` if
+    /// no tasks survive, because TaskManagers end with their leader.
     pub adoption_timeout_ms: Option<u64>,
     /// Options of flame graphs: Flink's `rest.flamegraph.*`.
     pub flame_graphs: FlameOptions,

@@ -7,8 +7,8 @@
 //! Invariants:
 //! - Whether a child of this process has ended is read from the child itself: for a moment after its start, the table
 //!   shows it without arguments, so that it matches no worker.
-//! - A process is signalled through a handle of its own (pidfd), which is opened and then checked: never another
-//!   process that has received the same number since.
+//! - The driver signals a process through a pidfd, which it first opens and then checks. So a signal never reaches
+//!   another process that has reused the PID.
 //! - Each process has its own process group: signals from a terminal reach only the JobManager.
 //! - No process is ended because a JobManager ends, unless the options say so.
 

@@ -10,8 +10,8 @@ use tokio::sync::mpsc;
 
 use crate::clock;
 
-/// Maximum number of commands that wait to be executed. More mean that a receiver has been stuck for long: the shell
-/// then accepts no input until some have left.
+/// Maximum number of commands that wait to be executed. A full outbox means that a receiver is stuck. The shell then
+/// accepts no input until the outbox has room.
 const OUTBOX_MAX: usize = 65_536;
 
 /// A core, and the execution of its commands.

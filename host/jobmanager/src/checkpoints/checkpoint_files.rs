@@ -29,8 +29,8 @@ pub(crate) struct Description {
     pub(crate) checkpoint: CompletedCheckpoint,
 }
 
-/// The inputs that growing sources have listed, by operator uid. They are appended to the description, whose format has
-/// no room for them: files of earlier releases end there.
+/// The inputs that growing sources have listed, by operator uid. The description's format has no field for these
+/// inputs, so they follow it in the file. Files of earlier releases end after the description.
 type SeenInput = BTreeMap<String, Bytes>;
 
 impl Description {
@@ -88,8 +88,8 @@ pub(crate) async fn write(
     Ok(Written { folder: folder.to_string(), bytes, checksum })
 }
 
-/// Checks that the JobManager sees the files that tasks have written. In S3 it does: tasks write to the bucket that is
-/// read here.
+/// Checks that the JobManager sees the files that tasks have written. S3 needs no check, since the tasks and the
+/// JobManager use the same bucket.
 async fn find_files(folder: &StorageLocation, checkpoint: &CompletedCheckpoint) -> Result<(), Failure> {
     let StorageLocation::Local(folder) = folder else { return Ok(()) };
     let files: BTreeSet<PathBuf> = checkpoint.files().map(|file| folder.join(file)).collect();
@@ -159,8 +159,8 @@ pub(crate) async fn list_shared(
     Ok(all.into_iter().map(String::into_boxed_str).collect())
 }
 
-/// Deletes the folders of checkpoints up to `upto` that no pointer leads to: a JobManager died before it wrote the
-/// pointer.
+/// Deletes the folders of checkpoints up to `upto` that have no pointer. A JobManager leaves such a folder if it dies
+/// before it writes the pointer.
 pub(crate) async fn delete_unreferenced(
     storage: &StorageAccess,
     job_folder: &StorageLocation,
@@ -217,8 +217,8 @@ pub(crate) async fn delete_foreign(
 /// Returns the files that the other checkpoints in a job's folder refer to.
 ///
 /// # Errors
-/// If a description cannot be read: its files are then unknown. The fault may be temporary; if the description is
-/// damaged, the files are all that is left to rescue its state from.
+/// If a description cannot be read, since the files of that checkpoint are then unknown. The fault may be temporary. If
+/// the description is damaged, the state can only be rescued from those files.
 async fn needed_beside(job_folder: &CheckpointStore, without: &StorageLocation) -> Result<BTreeSet<String>, Failure> {
     let mut needed = BTreeSet::new();
     for name in job_folder.folders().await.map_err(of_store)? {

@@ -67,8 +67,8 @@ pub(crate) async fn start_from(
     }))
 }
 
-/// Returns a job's own readable checkpoints, the newest last. Skips unreadable ones, so that the job falls back to an
-/// earlier one, and then also returns a failure that reports this.
+/// Returns a job's own readable checkpoints, the newest last. Skips unreadable checkpoints, so that the job falls back
+/// to an earlier one. In that case, also returns a failure that reports the fallback.
 ///
 /// # Errors
 /// If the job has checkpoints and none is readable: starting afresh would silently lose its state. Also if one cannot
@@ -83,7 +83,7 @@ pub(crate) async fn retained(
     for pointer in &record.checkpoints {
         match checkpoint_files::read_pointer(storage, job, pointer).await {
             Ok(stored) => found.push(stored),
-            // This checkpoint may be intact. Others may already have seen output that came after an earlier one.
+            // Do not fall back: this checkpoint may be intact, and consumers may already have seen its output.
             Err(failure) if failure.kind != FailureKind::StateUnreadable => return Err(failure),
             Err(failure) => {
                 tracing::error!(%job, checkpoint = %pointer.id, %failure, "a retained checkpoint cannot be restored");

@@ -1,7 +1,7 @@
 //! Finds out which jobs need a savepoint or checkpoint before it is deleted, at a client's request or because the job
 //! that claimed it no longer needs it.
 //!
-//! Invariant: nothing is deleted that an unfinished job may be restored from, or that a job is being submitted with.
+//! Invariant: a folder is not deleted while an unfinished job may restore from it, or while a submission uses it.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -125,8 +125,8 @@ impl FolderUsers {
         Ok(held)
     }
 
-    /// Refuses a run that claims its savepoint or checkpoint if another job needs that. `job` is the run's own id if it
-    /// chose one: it may have been submitted before.
+    /// Refuses a run that claims a savepoint or checkpoint that another job needs. `job` is the id that the run chose,
+    /// if any. The check skips that job, since the run may be a repeated submission.
     ///
     /// # Errors
     /// [`DispatcherError::Conflict`].
@@ -167,8 +167,8 @@ impl FolderUsers {
         Ok(())
     }
 
-    /// Returns whether an unfinished job may be restored from this folder, or writes its checkpoints beside it: those
-    /// may share files with it, also while tasks are still writing them.
+    /// Returns whether an unfinished job may be restored from this folder, or writes its checkpoints into the same
+    /// parent folder. Such checkpoints may share files with this one, even before they are complete.
     async fn needs(&self, (tenant, record): (&TenantId, &JobRecord), folder: &StorageLocation) -> bool {
         for pointer in &record.checkpoints {
             let own = StorageLocation::parse(&pointer.folder).ok().filter(|own| own.name() == folder.name());
@@ -197,7 +197,7 @@ impl FolderUsers {
     }
 }
 
-/// Resolves links, so that a folder with several names has one.
+/// Resolves symbolic links, so that all paths to a folder compare equal.
 async fn canonical(folder: &StorageLocation) -> StorageLocation {
     match folder {
         StorageLocation::Local(path) => match tokio::fs::canonicalize(path).await {

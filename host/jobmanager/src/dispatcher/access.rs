@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Only the response that creates a token contains it. The cluster stores its SHA-256.
-//! - No token allows more, or lasts longer, than the one with which it was made.
+//! - A new token never has more rights or a later expiry than its creator's token.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,12 +24,12 @@ const FIRST_TOKEN: &str = "first admin";
 /// An authenticated user of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Principal {
-    /// The tenant that they act for.
+    /// The tenant that the user acts for.
     pub tenant: TenantId,
     pub role: Role,
-    /// The token that they presented; `None` if this cluster requires none.
+    /// The token that the user presented; `None` if this cluster requires none.
     pub token: Option<TokenId>,
-    /// Their subject at the identity provider, if they logged in through one.
+    /// The user's subject at the identity provider, if the login used one.
     pub subject: Option<String>,
     /// When the token expires, if it does.
     pub expires_at: Option<Timestamp>,

@@ -53,7 +53,7 @@ impl TenantDispatcher {
         if let Err(error) = entered.await {
             let abandon = Command::AbandonUpload { tenant: self.tenant.clone(), upload };
             if let Err(abandoned) = services.records.write(abandon).await {
-                // The next leader abandons it.
+                // The next leader abandons the upload.
                 tracing::warn!(error = %abandoned, "a failed upload could not be abandoned");
             }
             return Err(error);

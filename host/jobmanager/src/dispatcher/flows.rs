@@ -38,8 +38,8 @@ pub struct VertexFlow {
     pub bytes_in_per_second: f64,
     /// Bytes written per second.
     pub bytes_out_per_second: f64,
-    /// The lowest watermark of its subtasks, in milliseconds since 1970: of their input, or for sources of their
-    /// output; `None` before the first one.
+    /// The lowest input watermark of the subtasks, in milliseconds since 1970. Sources use their output watermark.
+    /// `None` before the first watermark.
     pub watermark: Option<EventTime>,
 }
 
@@ -76,7 +76,7 @@ impl TenantDispatcher {
         let mut flow = JobFlow { at: figures.at, vertices: BTreeMap::new() };
         for (at, (vertex, tasks)) in view.graph.vertices.iter().zip(&view.vertices).enumerate() {
             let inputs = view.graph.edges.iter().filter(|edge| edge.target_vertex == at);
-            // One for each gate of the vertex's tasks, in their order.
+            // The producer of each input gate, in gate order.
             let producers: Vec<VertexId> = inputs.map(|edge| view.graph.vertices[edge.source_vertex].id).collect();
             let records_in_per_second_from = producers.iter().map(|producer| (*producer, 0.0)).collect();
             let mut of_vertex = VertexFlow { records_in_per_second_from, ..VertexFlow::default() };
@@ -103,8 +103,8 @@ impl TenantDispatcher {
 }
 
 impl VertexFlow {
-    /// Adds the higher of both totals: a report may be older than the task's own metrics, and a task that has ended has
-    /// none.
+    /// Adds the reported total or the live total, whichever is higher. A report may lag the live metrics, and a task
+    /// that has ended has no live metrics.
     fn add_totals(&mut self, reported: &TaskFigures, detail: Option<&TaskDetail>) {
         let newer = |reported: u64, counter| detail.map_or(reported, |now| now.counts.total(counter).max(reported));
         self.records_in += newer(reported.records_in, TaskCounter::RecordsIn);

@@ -106,7 +106,7 @@ impl TenantDispatcher {
                 if ended || services.unready.because(job).is_some() || services.registry.get(job).is_some() {
                     return Ok(job);
                 }
-                // The job may have been stored without this leader learning of it: then nobody runs it yet.
+                // The earlier write may have succeeded without this leader's knowledge. Then the job is not started.
             }
             Err(MetadataError::OutcomeUnknown(reason)) => {
                 if services.records.barrier().await?.job(&self.tenant, job).is_none() {
@@ -202,7 +202,7 @@ impl TenantDispatcher {
             failure: None,
         };
         if let Err(error) = self.services.records.write(command).await {
-            // The job may have ended meanwhile, which is as good.
+            // The job may have ended meanwhile, which counts as success.
             let ended = self.job(job).is_ok_and(|info| info.record.status.is_terminal());
             return if ended { Ok(()) } else { Err(error.into()) };
         }
@@ -287,7 +287,7 @@ fn no_such_job(job: JobId) -> DispatcherError {
 }
 
 impl RunRequest {
-    /// Limits the size of what is recorded of a run.
+    /// Limits the size of the run's arguments and options, which the metadata log records.
     pub(crate) fn check_size(&self) -> Result<(), DispatcherError> {
         let bytes: usize = self.args.iter().map(String::len).sum();
         if self.args.len() > ARGS_MAX || bytes > ARGS_BYTES_MAX {

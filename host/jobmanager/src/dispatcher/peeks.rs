@@ -56,7 +56,7 @@ impl TenantDispatcher {
             vertex,
             target_uid,
             target_port: edge.target_port,
-            // One more shows whether there are more.
+            // One extra record shows whether the limit cut off the sample.
             records_max: limit + 1,
             wait_ms: PEEK_WAIT_MS_MAX,
         });

@@ -1,12 +1,12 @@
 //! Upgrades that need a restart: stops the job with a savepoint, and starts another one from it.
 //!
 //! Invariants:
-//! - The job is stopped only once the new bundle has been planned and opened on trial, all tasks have confirmed that
-//!   their state fits it, and its graph has a place for all state of a fresh checkpoint.
+//! - The job is stopped only after three checks. The new bundle was planned and opened on trial. All tasks have
+//!   confirmed that their state fits the new code. The new graph can take all state of a fresh checkpoint.
 //! - Once the job is stopped, every outcome names the savepoint.
 //!
-//! No later leader continues this. If the leader dies between the stop and the new job's entry into the metadata log,
-//! the old job has FINISHED, and its user has to start from its savepoint.
+//! A new leader does not resume a replacement. If the leader dies after the stop but before it records the new job, the
+//! old job stays FINISHED. The user then has to start a job from the savepoint.
 
 use std::time::Duration;
 

@@ -19,7 +19,7 @@ use crate::job_master::inbox::MasterInput;
 pub struct SavepointRequest {
     /// Parent folder; by default the run's or the cluster's folder of savepoints.
     pub target: Option<String>,
-    /// The id for later requests of the outcome; a random one unless stated.
+    /// The trigger id with which the client polls the outcome; random by default.
     pub trigger: Option<TriggerId>,
     /// Whether the job stops afterwards, and whether its sources are drained before.
     pub stop: Option<StopMode>,
@@ -38,8 +38,8 @@ impl TenantDispatcher {
         self.ask(job, Kind::Savepoint, request.trigger, input).await
     }
 
-    /// Returns a new folder for a savepoint of a job, below the folder of the request, else of the run, else of the
-    /// cluster.
+    /// Returns a new folder for a savepoint of a job. The parent folder comes from the request, the run's options or
+    /// the cluster's options, in that order.
     pub(crate) async fn savepoint_folder(
         &self,
         job: &JobInfo,

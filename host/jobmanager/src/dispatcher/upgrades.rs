@@ -37,7 +37,7 @@ pub struct UpgradeRequest {
     pub may_restart: bool,
     /// Parent folder of that savepoint; by default the run's or the cluster's folder of savepoints.
     pub target: Option<String>,
-    /// The id for later requests of the outcome; a random one unless stated.
+    /// The trigger id with which the client polls the outcome; random by default.
     pub trigger: Option<TriggerId>,
 }
 
@@ -52,7 +52,7 @@ impl TenantDispatcher {
         let run = RunRequest {
             args: request.args.clone().unwrap_or_else(|| submission.args.clone()),
             parallelism: Some(request.parallelism.unwrap_or(submission.default_parallelism)),
-            // A parallelism that is stated now overrides those stated for vertices before.
+            // A parallelism in this request replaces the earlier per-vertex overrides.
             options: if request.parallelism.is_some() { with_overrides(options, None) } else { options },
             ..RunRequest::default()
         };
@@ -62,7 +62,7 @@ impl TenantDispatcher {
             let input = order.asked(allow_non_restored_state);
             return self.ask(job, Kind::Upgrade, request.trigger, input).await;
         }
-        // Reports at once what would prevent the savepoint or the next start.
+        // Fails early if the savepoint or the new job would be refused.
         self.check_state()?;
         self.savepoint_folder(&info, request.target.as_deref()).await?;
         let run = match required_parallelism(&info, &order.code.graph) {
@@ -117,7 +117,8 @@ impl TenantDispatcher {
         self.outcome(Some(job), trigger, Kind::Upgrade)
     }
 
-    /// Returns a reason for a restart if a guest source lists other splits than before: running readers keep theirs.
+    /// Returns a reason for a restart if a guest source now lists different splits. Running readers keep their old
+    /// splits.
     async fn other_splits(
         &self,
         record: &JobRecord,
@@ -157,8 +158,8 @@ impl TenantDispatcher {
     }
 }
 
-/// Returns the numbers of subtasks that the user required for a running job's vertices, applied to another graph:
-/// vertices match if they begin with the same operator. `None` if the user required none since the submission.
+/// Maps the per-vertex parallelism that the user required for a running job onto another graph. Two vertices match if
+/// they begin with the same operator. `None` if the user has set no requirements since the submission.
 fn required_parallelism(job: &JobInfo, graph: &JobGraph) -> Option<BTreeMap<VertexId, u32>> {
     fn head(vertex: &JobVertex) -> Option<&str> {
         vertex.nodes.first().map(|(_, node)| node.uid.as_str())

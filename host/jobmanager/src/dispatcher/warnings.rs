@@ -19,7 +19,7 @@ impl TenantDispatcher {
         let graph = postcard::from_bytes(&submission.stream_graph)
             .map_err(|error| DispatcherError::Internal(format!("the graph of job {job} cannot be read: {error}")))?;
         let mut warnings = of(&graph, checkpoints.interval_ms.is_some());
-        // The job runs: a bundle that cannot be read for now must not look like a failure to its user.
+        // Ignores a bundle that is temporarily unreadable: the job runs, and an error would suggest that it failed.
         let manifest = self.manifest(&submission.bundle).await.ok();
         let asked = manifest.map(|manifest| self.asked_capabilities(&manifest.capabilities)).unwrap_or_default();
         warnings.extend(asked.into_iter().filter(|asked| !asked.is_granted).map(|asked| {

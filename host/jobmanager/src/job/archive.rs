@@ -1,7 +1,7 @@
 //! Encodes ended jobs for the metadata log.
 //!
-//! An archive is the job's view, followed by data for which the view's own format has no place. So this version reads
-//! archives of earlier ones, and they read its archives.
+//! An archive is the job's view, followed by extra data that the view's format has no field for. This layout keeps
+//! archives compatible with earlier versions in both directions.
 
 use std::sync::Arc;
 

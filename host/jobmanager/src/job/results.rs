@@ -4,12 +4,13 @@
 //! that lost a response repeats its request and misses nothing. The buffer holds at most `bytes_max` plus the rows that
 //! sinks have under way; sinks receive acknowledgements, which let them continue, only while there is room.
 //!
-//! A sink that restarts sends its rows again from the first one, so those of its earlier attempts are void. If no
-//! client has read any of them, they are dropped unnoticed. Otherwise the client receives an error once, since rows
-//! cannot be taken back: it reads from position 0 again or gives up, as in Flink, where reading the results of a job
-//! without checkpoints fails when the job restarts. Sinks that have not restarted do not send their rows again. A sink
-//! that resumes from a checkpoint does not repeat rows from before it: they stay, and those after the checkpoint may
-//! arrive twice.
+//! A sink that restarts from the beginning sends all its rows again, so the rows of its earlier attempts are void. If
+//! no client has read a void row, the buffer drops them silently. Otherwise the client receives one error, since rows
+//! cannot be taken back. The client then reads from position 0 again or gives up. Flink also fails the read when a job
+//! without checkpoints restarts.
+//!
+//! Sinks that have not restarted do not send their rows again. If a sink resumes from a checkpoint, its rows from
+//! before the checkpoint stay and are not repeated. Its later rows may arrive twice.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -131,8 +132,8 @@ impl Results {
         }
     }
 
-    /// Adds rows of a sink. Drops those of earlier attempts and those that arrived before. A gap means that the sink
-    /// breaks the protocol: its rows are dropped too, so that they are never acknowledged.
+    /// Adds rows of a sink. Drops duplicates and rows of earlier attempts. Rows after a gap violate the protocol, so
+    /// they are dropped too and never acknowledged.
     pub(crate) fn arrived(&self, collected: CollectedRows) {
         let mut state = self.lock();
         let vertex = collected.attempt.vertex;
@@ -180,7 +181,7 @@ impl Results {
     /// Returns the rows from a position on; waits for the first one until the end of the results or the deadline.
     pub(crate) async fn fetch(&self, from: u64, deadline: tokio::time::Instant) -> Result<ResultRows, ResultsError> {
         loop {
-            // Registered before the look, so that a change in between is not missed.
+            // Registers for notifications before checking the buffer, so that no change is missed.
             let changed = self.changed.notified();
             let found = self.look(from)?;
             if !found.rows.is_empty() || found.end {

@@ -91,10 +91,10 @@ pub struct RunSettings {
 /// Who owns the savepoint that a job started from: Flink's claim mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ClaimMode {
-    /// Its previous owner: the job never deletes it.
+    /// The previous owner keeps the savepoint: the job never deletes it.
     #[default]
     NoClaim,
-    /// The job, which deletes it once it has a checkpoint of its own.
+    /// The job owns the savepoint, and deletes it after the job's first checkpoint.
     Claim,
 }
 

@@ -13,12 +13,12 @@ pub(crate) struct UnreadyJobs {
 }
 
 impl UnreadyJobs {
-    /// Returns why a job is not ready, if it is one of these.
+    /// Returns why a job is not ready; `None` if the job is not in this list.
     pub(crate) fn because(&self, job: JobId) -> Option<Failure> {
         self.because.borrow().get(&job).cloned()
     }
 
-    /// Waits until a job is not among these.
+    /// Waits until a job has left this list.
     pub(crate) async fn wait_for(&self, job: JobId) {
         // This cannot fail: `self` holds the sender.
         let _ = self.because.subscribe().wait_for(|unready| !unready.contains_key(&job)).await;

@@ -38,7 +38,7 @@ pub(crate) fn root_failure(view: &JobView) -> Option<Failure> {
     view.exceptions.entries.first().map(|entry| entry.failure.clone())
 }
 
-/// Adds a failure from before this JobMaster's start, or from its start, after the job's other failures.
+/// Appends a failure that occurred before or during this JobMaster's start to the job's exception history.
 pub(crate) fn note_earlier(view: &mut JobView, failure: &Failure) {
     if view.exceptions.entries.iter().any(|known| known.failure == *failure) {
         return;

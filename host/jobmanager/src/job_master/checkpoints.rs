@@ -1,7 +1,7 @@
 //! Executes the commands of the coordinator of a job's checkpoints.
 //!
 //! Invariants: a checkpoint's files are written before its pointer. If the outcome of a pointer's write is unknown, the
-//! core asks for it, and the answer comes from a decision made after that write.
+//! core asks whether the pointer is stored. The answer comes from a decision that the log made after that write.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -87,7 +87,7 @@ impl JobMaster {
         }
     }
 
-    /// Writes a description beside the outbox.
+    /// Writes a description in the background, without blocking the outbox.
     fn store(&self, checkpoint: Arc<CompletedCheckpoint>) {
         let store = self.checkpoints.clone();
         let spec = self.spec.clone();
@@ -114,7 +114,7 @@ impl JobMaster {
         let location = described.written.folder.as_str().into();
         self.described.insert(checkpoint, described);
         while self.described.len() > DESCRIBED_MAX {
-            // The oldest one has its pointer, was given up, or is a savepoint, which has no pointer.
+            // The oldest entry is not needed: its pointer is written, or it was aborted, or it is a savepoint.
             self.described.pop_first();
         }
         Input::CheckpointStored { checkpoint, result: Ok(location) }
@@ -144,8 +144,8 @@ async fn write(storage: &StorageAccess, spec: &JobSpec, description: &Descriptio
     checkpoint_files::write(storage, &job_folder(spec)?, description).await
 }
 
-/// Lists the job's files, and cleans up after leaders that died while they described a checkpoint: this leader assigns
-/// higher ids, and no pointer to an earlier checkpoint can be written any more.
+/// Lists the job's files. First deletes checkpoints that earlier leaders left without a pointer. This is safe because
+/// this leader assigns higher ids, and nobody can write a pointer to an earlier checkpoint any more.
 async fn list_files(storage: &StorageAccess, records: &Records, spec: &JobSpec) -> Result<Vec<Box<str>>, Failure> {
     let folder = job_folder(spec)?;
     let state = records.state();
@@ -248,8 +248,8 @@ async fn reserve(records: Records, spec: Arc<JobSpec>, write: WriteId, upto: u64
     }
 }
 
-/// Deletes the files that only this checkpoint uses. The one that the job claimed at its start is another job's: its
-/// shared files are deleted too.
+/// Deletes the files that only this checkpoint uses. If the job claimed the checkpoint from another job at its start,
+/// also deletes the checkpoint's shared files.
 async fn delete(
     store: &CheckpointStore,
     spec: &JobSpec,
@@ -261,7 +261,7 @@ async fn delete(
     let start = spec.start_from.as_ref().map(|start| &start.from);
     match start.filter(|from| from.checkpoint.id == checkpoint && *location == *from.location) {
         Some(from) => {
-            // Another job may have been submitted with it since this one was.
+            // Another job may have been submitted with the same checkpoint in the meantime.
             let unused = store.folders.hold_unused(&spec.tenant, &folder, Some(spec.job)).await;
             // In that case the claimed checkpoint is left to the other job.
             let _held = unused.map_err(|error| Failure::new(FailureKind::Checkpoint, error.to_string()))?;

@@ -54,8 +54,8 @@ pub(crate) struct PendingUpgrade {
 }
 
 impl PendingUpgrade {
-    /// Returns the request to the job: to run the code from a barrier on, or if that needs a restart, only to check
-    /// that its state fits.
+    /// Returns the request that switches the job to the new code at a barrier. If the upgrade needs a restart, the
+    /// request only checks that the job's state fits the new code.
     pub(crate) fn asked(self, allow_non_restored_state: bool) -> impl FnOnce(RequestId) -> MasterInput {
         move |request| {
             let code = self.code.clone();

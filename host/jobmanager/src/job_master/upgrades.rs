@@ -1,5 +1,4 @@
-//! Ends upgrades of a JobMaster's job: keeps the new code until the metadata log has it, and continues with it from
-//! then on.
+//! Completes the upgrades of a job. The JobMaster uses the new code only after the metadata log has recorded it.
 
 use std::sync::Arc;
 

@@ -60,7 +60,7 @@ impl JobManager {
         Self { member, leading }
     }
 
-    /// Returns a channel with the current leader, as far as this process has acted on the change.
+    /// Returns a channel with the current leader. It is updated once this process has handled a change of leader.
     pub fn lead(&self) -> watch::Receiver<Lead> {
         self.member.lead.subscribe()
     }
@@ -83,8 +83,8 @@ impl JobManager {
         }
     }
 
-    /// Makes this process's own TaskManager reachable, which registers by itself. It belongs to the leader in this
-    /// process, and to no other one of the group.
+    /// Makes this process's own TaskManager reachable. The TaskManager registers by itself, and only with the leader in
+    /// this process.
     pub fn connect(&self, id: TaskManagerId, gateway: Arc<dyn TaskManagerGateway>) {
         self.member.local.send_modify(|local| {
             *local = Some((id.clone(), gateway.clone()));
@@ -95,8 +95,8 @@ impl JobManager {
         });
     }
 
-    /// Returns the channel for messages of this process's own TaskManager. They wait while this process does not lead,
-    /// and until the TaskManager can be reached ([`Self::connect`]), since the JobManager answers them with requests.
+    /// Returns the channel for messages from this process's own TaskManager. Messages wait until this process leads.
+    /// They also wait for [`Self::connect`], since the JobManager answers them with requests to the TaskManager.
     pub fn inbox(&self) -> mpsc::Sender<ToJobManager> {
         let (inbox, mut messages) = mpsc::channel(INBOX_MAX);
         let mut lead = self.lead();

@@ -14,7 +14,7 @@ use crate::options::JobManagerOptions;
 use crate::resources::gateway::TaskManagerGateway;
 use crate::services::Services;
 
-/// The current leader, as far as a process has acted on the change.
+/// The current leader, as of the last change that this process has handled.
 #[derive(Clone)]
 pub enum Lead {
     /// This process.

@@ -1,4 +1,4 @@
-//! Tenures: what runs while this process leads, and stops before another one leads.
+//! Starts and ends tenures. A tenure is the period in which this process leads; it ends before another process leads.
 //!
 //! The elected member of the metadata group leads. A tenure begins an epoch, resumes the unfinished jobs
 //! (`recovery.rs`), and cleans up after the previous leader. TaskManagers have kept their tasks running; they report to
@@ -8,10 +8,9 @@
 //!
 //! Invariants:
 //! - All work of a leader runs on the runtime of its tenure, and ends with that runtime.
-//! - A tenure has one epoch. Its writes are refused once a later epoch has begun; its messages to TaskManagers wait
-//!   while its lease is not valid (`gateway.rs`), which is before a successor can be elected.
-//! - A lease that is lost for a moment suspends a tenure. It ends the tenure only if it stays away and another member
-//!   can lead.
+//! - A tenure has one epoch. Its writes are refused once a later epoch has begun. Its messages to TaskManagers wait
+//!   while its lease is invalid (`gateway.rs`). The lease expires before a successor can be elected.
+//! - Losing the lease suspends a tenure. The tenure ends only if the lease does not return and another member can lead.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +59,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 struct Term {
     tenure: Tenure,
     runtime: Option<Runtime>,
-    /// The result of the tenure's start, until it is there.
+    /// Receives the result of the tenure's start; `None` afterwards.
     beginning: Option<oneshot::Receiver<Result<Arc<Services>, DispatcherError>>>,
     services: Option<Arc<Services>>,
 }
@@ -86,9 +85,9 @@ pub(crate) async fn run(member: Arc<Member>) {
             Leadership::NoLeader => end(&member, None, Lead::Nowhere),
         }
         let wait = if suspended { SUSPENSION_MAX } else { RETRY_DELAY };
-        // The timer runs only while a leader waits for its lease or for another attempt to begin. A leader that is
-        // alone and whose disk stalls waits without a limit: nobody can lead in its place, and a TaskManager of its own
-        // process would know no other tenure.
+        // The timer runs only while a leader waits for its lease or for a retry of its start. If the disk of a sole
+        // member stalls, the member waits without a limit. No other member can take over, and a TaskManager in the same
+        // process could not follow a new tenure.
         let replaceable = suspended && !is_alone(&member.metadata.status());
         let waits = replaceable || (term.is_none() && matches!(leadership.current(), Leadership::Leader { .. }));
         tokio::select! {

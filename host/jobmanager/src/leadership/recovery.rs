@@ -1,4 +1,4 @@
-//! What a new leader does first: completes what an earlier one left undone.
+//! Recovery at the start of a tenure: the new leader completes the unfinished work of earlier leaders.
 //!
 //! Invariant: a job does not fail because its bundle, its checkpoints or the savepoint that it started from cannot be
 //! read for a while. Such a job waits for its JobMaster ([`unready`]).
@@ -25,8 +25,8 @@ pub(crate) use resuming::Resumer;
 use resuming::{KnownComponents, RESUMED_AT_ONCE, resume};
 use unready::UnreadyJob;
 
-/// How long a new leader waits until its jobs are ready before it begins without the others. Shorter than TaskManagers
-/// wait for a leader (`taskmanager.leader-loss.timeout`) before they stop all tasks.
+/// How long a new leader waits for its jobs to become ready before it starts anyway. This is shorter than
+/// `taskmanager.leader-loss.timeout`, after which TaskManagers without a leader stop all tasks.
 const READY_WITHIN: Duration = Duration::from_secs(15);
 
 /// Deletes what an earlier leader left behind. Runs in the background, since it takes long if storage does not answer.
@@ -42,8 +42,8 @@ pub(crate) fn clean_up(options: Arc<JobManagerOptions>, records: Records, bundle
     });
 }
 
-/// Deletes the checkpoints of finished and cancelled jobs that retain none. Keeps those of failed jobs, also if a crash
-/// came between the job's end and their deletion: they may be all that is left of its state.
+/// Deletes the checkpoints of finished and cancelled jobs that retain none. Keeps the checkpoints of failed jobs, even
+/// if only a crash prevented their deletion: they may be the last copy of the state.
 async fn delete_leftovers(options: &JobManagerOptions, records: &Records) {
     let state = records.state();
     for tenant in state.tenants() {
@@ -65,9 +65,8 @@ async fn delete_leftovers(options: &JobManagerOptions, records: &Records) {
 
 /// Resumes every unfinished job, from its newest checkpoint if it has any.
 ///
-/// When this returns, all of them have their JobMasters, except those whose storage does not answer: messages about a
-/// job without a JobMaster are treated as those of stray tasks. Clients wait for this, so many jobs are resumed at
-/// once.
+/// When this returns, every job whose storage answers has a JobMaster. That matters because the tasks of a job without
+/// a JobMaster count as stray tasks. Clients wait meanwhile, so many jobs are resumed concurrently.
 pub(crate) async fn resume_jobs(resumer: Resumer, list: UnreadyJobs) {
     let state = resumer.records.state();
     let known = Arc::new(KnownComponents::default());

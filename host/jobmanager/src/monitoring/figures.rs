@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use crate::clock;
 use crate::resources::gateway::Gateways;
 
-/// How long metrics are fresh: until then, no others are requested.
+/// How long cached metrics are used before new ones are requested.
 const FRESH: Duration = Duration::from_millis(400);
 
 /// How long a TaskManager may take to answer.
@@ -100,8 +100,8 @@ impl FigureStore {
             let asking = Asking(self.clone());
             tokio::spawn(async move {
                 let figures = Arc::new(store.ask().await);
-                // The next request is allowed before this update is published: a caller that finds a request under way
-                // waits for an update that is still to come.
+                // Clears the flag before publishing. Otherwise a caller could see a request under way and wait for an
+                // update that was already published.
                 drop(asking);
                 store.0.current.send_replace(figures);
             });

@@ -6,7 +6,7 @@
 //! Invariants:
 //! - A member is restarted only if it belongs to the group, is unreachable, and its note has been there without a lock
 //!   for [`DEAD_FOR`]. A process that ends on request removes its note first.
-//! - Two processes are never the same member: the first one locks the file of its metadata, and the second one ends.
+//! - Two processes never act as the same member: the first locks the member's metadata file, and the second exits.
 //! - A leader starts a member that keeps dying at most [`STARTS_MAX`] times, with pauses in between.
 
 use std::collections::BTreeMap;
@@ -80,7 +80,7 @@ impl Launch {
 #[derive(Debug)]
 pub struct MemberNote {
     path: PathBuf,
-    /// The lock ends with the process, however that ends.
+    /// The system releases the lock when the process ends for any reason.
     _locked: File,
 }
 
@@ -139,8 +139,8 @@ impl MemberSupervisor {
         self.folder.join(format!("{member}.log"))
     }
 
-    /// Returns how a member was started whose process has died; `None` if it lives, ended on request, or was never
-    /// here.
+    /// Returns how a dead member was started. `None` if the member is alive, ended on request, or never ran on this
+    /// machine.
     fn left_by(&self, member: MemberId) -> io::Result<Option<Launch>> {
         let mut file = match File::open(self.note_of(member)) {
             Ok(file) => file,
@@ -298,7 +298,7 @@ mod tests {
         assert!(supervisor.left_by(2).is_err());
     }
 
-    /// A member that stays dead is started at these seconds.
+    /// `due` lists the seconds at which a member that stays dead is restarted.
     #[test]
     fn a_member_that_keeps_dying_is_started_a_few_times_at_growing_intervals() {
         let begin = Instant::now();

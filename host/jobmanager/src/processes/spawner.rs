@@ -1,5 +1,5 @@
-//! The thread that starts processes. It lives as long as the driver: if a child has to end with its parent, the kernel
-//! ends it with the thread that started it.
+//! The thread that starts processes. It lives as long as the driver, because the kernel sends a child its parent-death
+//! signal when the thread that started the child ends.
 
 use std::io;
 use std::os::unix::process::CommandExt;

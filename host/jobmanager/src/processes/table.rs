@@ -32,10 +32,10 @@ pub(crate) fn workers(root: &Path) -> io::Result<BTreeMap<WorkerId, Pid>> {
     Ok(found)
 }
 
-/// Returns a handle on a worker's process, if the process number still belongs to it.
+/// Returns a pidfd for a worker's process, if the PID still belongs to the worker.
 pub(crate) fn handle(pid: Pid, worker: &WorkerId, root: &Path) -> Option<OwnedFd> {
     let handle = pidfd_open(pid, PidfdFlags::empty()).ok()?;
-    // Checked after opening: another process may have received the number before.
+    // Checks after opening, since another process may have reused the PID.
     (worker_of(pid, root).as_ref() == Some(worker)).then_some(handle)
 }
 

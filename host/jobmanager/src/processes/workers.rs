@@ -160,8 +160,8 @@ mod tests {
 
     use super::*;
 
-    /// The process table shows a program without arguments for a moment after its start: this one never has a worker's
-    /// arguments.
+    /// The process table briefly shows a new process without arguments. To simulate that, this test's child never has a
+    /// worker's arguments.
     #[test]
     fn a_child_is_there_until_it_ends_whatever_the_table_shows() {
         let place = tempfile::tempdir().unwrap();

@@ -152,7 +152,8 @@ impl Driven for Shell {
 }
 
 impl Shell {
-    /// There is a driver: the core gives no orders before the driver has listed its workers.
+    /// Sends an order to the driver. A driver exists, since the core gives orders only after one has listed its
+    /// workers.
     fn order(&self, order: Order) -> Option<BoxFuture<'static, Option<Input>>> {
         let orders = self.orders.get()?.clone();
         Some(Box::pin(async move {

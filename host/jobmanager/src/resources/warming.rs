@@ -1,10 +1,10 @@
 //! Lets all TaskManagers compile the components of running jobs, so that each can take over for another without delay.
 //!
 //! Invariants:
-//! - A TaskManager is told of a component once, after the job's first deployment or the upgrade that brought it: those
-//!   that run the job compile it for their tasks anyway, and the others meanwhile.
-//! - Nothing waits for this: a TaskManager that accepts no message in time is told later, or compiles what its task
-//!   needs.
+//! - Each TaskManager is told of a component once, after the job's first deployment or after an upgrade. TaskManagers
+//!   that run the job compile the component anyway; the others compile it at the same time.
+//! - Nothing waits for these messages. A TaskManager that does not accept one in time is told later, or compiles the
+//!   component when a task needs it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -146,7 +146,7 @@ async fn spec_of(
             return Err(Failure::new(FailureKind::Storage, reason));
         }
         Err(error) if restored.is_empty() => return Err(unreadable(error)),
-        // A job with checkpoints of its own needs the one that it started from only if none of its own can be restored.
+        // The job needs its initial savepoint only if none of its own checkpoints can be restored.
         Err(error) => {
             tracing::info!(job = %submission.id, %error, "the savepoint that the job started from cannot be read");
             None

@@ -16,7 +16,7 @@ use super::resuming::{KnownComponents, RESUMED_AT_ONCE, Resumer, end, resume};
 use crate::job::unready_jobs::UnreadyJobs;
 use crate::records::Records;
 
-/// The first and the longest pause between attempts to resume all of them. The pause doubles each time.
+/// The first and the longest pause between attempts to resume the unready jobs. The pause doubles each time.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 

@@ -26,7 +26,7 @@ pub(crate) enum Attribute {
 
 /// Returns the id of a job's span.
 fn span_id(job: JobId, of: &str, number: u64) -> u64 {
-    // Zero would mean that there is none.
+    // An id of zero means "no span".
     xxh3_64(format!("{job} {of} {number}").as_bytes()).max(1)
 }
 
@@ -36,14 +36,14 @@ pub(crate) struct Observer {
     job: JobId,
     status: JobStatus,
     since: Timestamp,
-    /// All checkpoints up to this one have been reported, and of later ones those in `reported`.
+    /// All checkpoints up to this id have been reported. `reported` lists the later ones that have been reported too.
     reported_upto: Option<CheckpointId>,
     reported: Vec<CheckpointId>,
     ended: bool,
 }
 
 impl Observer {
-    /// Starts from a job's current view: what has ended already is not reported.
+    /// Starts from a job's current view. Spans that have already ended are not reported.
     pub(crate) fn new(view: &JobView) -> Self {
         let mut observer = Self {
             job: view.job,
