@@ -1,5 +1,5 @@
-//! What `sdk/wit` generates. The interfaces of the larger world serve both: a component without a builder lacks the
-//! `program` export and nothing else.
+//! Bindings generated from `sdk/wit`. The `application` world also covers components without a builder, which lack only
+//! the `program` export.
 #![allow(clippy::pedantic, reason = "generated")]
 
 wasmtime::component::bindgen!({
@@ -12,7 +12,7 @@ wasmtime::component::bindgen!({
     exports: { default: async },
 });
 
-/// What interpreters import besides: no world of the contract has it.
+/// An extra interface that interpreters import. It belongs to no world of the contract.
 pub mod files {
     wasmtime::component::bindgen!({
         path: "../../sdk/wit",

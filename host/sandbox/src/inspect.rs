@@ -60,7 +60,7 @@ pub fn inspect_component(bytes: &[u8], limits: &InspectLimits) -> Result<Compone
     })
 }
 
-/// Returns the features that the engine compiles: the finished ones of plain WebAssembly.
+/// Returns the features that the engine compiles. Experimental extensions of core WebAssembly are left out.
 fn features() -> WasmFeatures {
     WasmFeatures::WASM2
         | WasmFeatures::COMPONENT_MODEL
@@ -100,8 +100,8 @@ struct Names {
     exports: Vec<String>,
 }
 
-/// Returns the imports and exports of the outermost component. Those of inner components and modules need no check:
-/// only the outermost one's can satisfy them.
+/// Returns the imports and exports of the outermost component. Inner components and modules need no check, since they
+/// reach the host only through the outermost component.
 fn top_level_names(bytes: &[u8]) -> Result<Names, BinaryReaderError> {
     let mut names = Names { imports: Vec::new(), exports: Vec::new() };
     let mut depth = 0usize;

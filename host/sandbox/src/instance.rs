@@ -76,7 +76,7 @@ pub struct StateDescriptor {
     pub expires: bool,
 }
 
-/// What a source has to read next.
+/// Whether a split has more records to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PollStatus {
     /// There is more to read at once.
@@ -269,7 +269,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         self.end(outcome)
     }
 
-    /// Lets the operators emit what should not wait for a flush.
+    /// Announces a flush. The operators emit any output that should not wait for it.
     ///
     /// # Errors
     /// See [`OperatorInstance::process`].

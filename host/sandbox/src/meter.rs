@@ -7,9 +7,9 @@
 //! - A call that a WASI function blocks (a sleep, a poll) is ended when its limit of blocked time is reached, measured
 //!   by the wall clock: nobody can sleep forever.
 //!
-//! Reading a thread's processor time costs a microsecond on some machines, as much as a whole small call. So the wall
-//! clock is used until a call's first slice is over, which is at most a slice or two after its start, and the thread's
-//! own clock from then on.
+//! Reading a thread's CPU clock costs a microsecond on some machines, as much as a whole small call. So the meter uses
+//! the wall clock until a call's first slice ends, which takes at most two slice lengths. After that it uses the CPU
+//! clock.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};

@@ -27,7 +27,7 @@ pub struct CompileLimits {
     pub wall_time_max: Duration,
     /// The compiled code, in bytes.
     pub artifact_bytes_max: u64,
-    /// Number of concurrent compilers; further components wait. One more may run for a tenant that has none.
+    /// Number of concurrent compilers; further components wait. A tenant with no running compiler may use one extra.
     pub children_max: usize,
 }
 

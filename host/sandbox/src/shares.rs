@@ -2,10 +2,9 @@
 //! processors.
 //!
 //! Invariants:
-//! - Of the waiting tenants, the one that has run the least relative to its weight is next, with its call that has
-//!   waited longest.
+//! - The waiting tenant that has run the least relative to its weight is next. Its longest-waiting call runs.
 //! - An idle tenant accumulates only little credit.
-//! - A place that is assigned but not taken goes to the next call.
+//! - A place is a permit to use a processor. If a call does not take its assigned place, the next call gets it.
 //! - While only one tenant has instances, nobody waits here, and a call costs one read of a number.
 
 mod places;
@@ -70,7 +69,7 @@ impl Shares {
     /// Registers an instance of a tenant until the returned member is dropped.
     ///
     /// # Errors
-    /// A text that says why the tenant may have no more.
+    /// If the tenant may have no more instances. The text says why.
     pub(crate) fn join(self: &Arc<Self>, tenant: &TenantId, limits: &SandboxLimits) -> Result<Member, String> {
         let memory =
             self.change_members(|places| places.join(tenant, limits.processor_weight, limits.tenant_instances_max))?;
@@ -147,7 +146,8 @@ impl Claim<'_> {
         Poll::Ready(())
     }
 
-    /// Charges the call for a poll. If it would continue at once, it keeps its processor, unless others have run less.
+    /// Charges the call for a poll. A call that is ready to continue keeps its processor if its tenant has run less
+    /// than all waiting tenants.
     pub(crate) fn end(&mut self, ran_ns: u64, would_go_on: bool) {
         if self.stand != Stand::Holds {
             return;
@@ -207,7 +207,7 @@ mod tests {
         }
         drop(second);
         holds.end(1_000, false);
-        // It gets the place, and is dropped before it notices.
+        // The first call gets the place, but is dropped before it is polled again.
         drop(first);
         assert!(third.poll_begin(&mut context).is_ready());
         assert!(holds.poll_begin(&mut context).is_pending(), "there is one place");

@@ -92,8 +92,8 @@ fn run(shared: &Shared, engine: &EngineWeak, slice: Duration, shares: &Shares) {
     }
 }
 
-/// Sleeps until a call begins. The flag is set before the calls are counted again, and a call is counted before it
-/// reads the flag, so that one of the two always sees the other.
+/// Sleeps until a call begins. This thread sets the flag and then reads the call count. A call increments the count and
+/// then reads the flag. So at least one side sees the other's write.
 fn park(shared: &Shared) {
     shared.parked.store(true, Ordering::SeqCst);
     while shared.running_calls.load(Ordering::SeqCst) == 0 && !shared.stop.load(Ordering::SeqCst) {

@@ -1,9 +1,9 @@
 //! Assigns turns at a slow resource that tenants share: the tenant with the fewest turns is next.
 //!
 //! Invariants:
-//! - Besides the normal places there are [`KEPT`] more for tenants that have none, so that nobody waits only because of
-//!   another tenant's work.
-//! - A turn whose waiter is gone goes to the next one.
+//! - [`KEPT`] extra places are reserved for tenants without a turn, so that no tenant waits only because of another
+//!   tenant's work.
+//! - If a waiter is gone, its turn goes to the next waiter.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -61,8 +61,8 @@ impl Turns {
     /// Assigns the free turns.
     fn give(&self) {
         loop {
-            // The lock is released before the turn is sent: a turn that nobody takes is dropped, and assigns the next
-            // one itself.
+            // Releases the lock before sending the turn. If the waiter is gone, the turn is dropped, and its `drop`
+            // takes the lock to assign the next turn.
             let next = self.lock().next(self.places);
             let Some((tenant, sender)) = next else { return };
             let _ = sender.send(Turn { turns: self.clone(), tenant });

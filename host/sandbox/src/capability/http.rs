@@ -1,7 +1,7 @@
 //! `wasi:http`, outgoing.
 //!
-//! Imports that are not provided, such as incoming requests, are linked to functions that fail with their name. So
-//! guests run whose toolchain imports them without need.
+//! Imports that are not provided, such as incoming requests, are linked to stubs that fail with the import's name. So a
+//! guest still runs if its toolchain adds such imports without using them.
 
 use wasmtime::component::{Component, Linker};
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView, p2};
@@ -13,14 +13,14 @@ use crate::store::StoreData;
 /// The interfaces of `wasi:http` that are provided.
 const PROVIDED: [&str; 2] = ["wasi:http/types@", "wasi:http/outgoing-handler@"];
 
-/// Links functions that fail for a component's other imports of `wasi:http`.
+/// Links failing stubs for the `wasi:http` imports that are not provided.
 pub(crate) fn link_refusals(
     linker: &mut Linker<StoreData>,
     component: &Component,
     info: &ComponentInfo,
 ) -> wasmtime::Result<()> {
     let is_provided = |name: &str| PROVIDED.iter().any(|provided| name.starts_with(provided));
-    // Only if needed: it also replaces imports of a newer version than the linked one.
+    // Links stubs only if needed, since they also replace imports that are newer than the linked version.
     if info.imports.iter().any(|name| name.starts_with("wasi:http/") && !is_provided(name)) {
         linker.define_unknown_imports_as_traps(component)?;
     }

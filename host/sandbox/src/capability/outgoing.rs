@@ -112,7 +112,7 @@ struct Clients {
 }
 
 static CLIENTS: LazyLock<Result<Clients, String>> = LazyLock::new(|| {
-    // Fails if another part of the process has installed a provider; that is the same one.
+    // Fails harmlessly if another part of the process has already installed the same provider.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let client = || reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
     let public = client().dns_resolver(Arc::new(PublicNames)).build().map_err(|error| error.to_string())?;

@@ -1,9 +1,9 @@
 //! Rewrites the memory copies and fills in a component's modules, so that no guest can block a thread with one of them.
 //!
-//! wasmtime runs each `memory.copy` and `memory.fill`, whatever its length, as a call to the host, which cannot be
-//! interrupted: a fill of 16 MB delayed all others while the kernel provided the memory. The call also takes longer
-//! than most copies, which are a few bytes. So each module gets two functions that are called instead: they move short
-//! runs inline, and long ones piece by piece.
+//! wasmtime runs each `memory.copy` and `memory.fill` as a host call that cannot be interrupted, whatever its length. A
+//! fill of 16 MB delayed all other guests while the kernel provided the memory. Also, most copies are a few bytes and
+//! cost less than the call. So each module gets two replacement functions. They handle short byte ranges inline, and
+//! long ones piece by piece.
 //!
 //! Compilers move structs by copies of a constant length. wasmtime inlines these, but checks the bounds of both ends,
 //! which takes as many instructions as the copy. They become plain loads and stores, which guard pages check for free.
@@ -164,8 +164,7 @@ fn with_more(list: &[u8], items: &[&[u8]]) -> Parsed<Vec<u8>> {
     Ok(longer)
 }
 
-/// Returns a custom section. If it has the names of functions, those of the added ones are appended, since profiles
-/// show them.
+/// Returns a custom section. If it lists function names, appends the names of the added functions for profiles.
 fn with_names(section: &[u8], added: Added) -> Parsed<Vec<u8>> {
     let mut reader = BinaryReader::new(section, 0);
     if reader.read_string()? != "name" {

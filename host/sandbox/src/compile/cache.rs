@@ -143,7 +143,7 @@ impl Compiler {
                     // The sender is in `making`.
                     _ = awaited.wait_for(|awaited| *awaited) => None,
                 };
-                // A caller must not wait for a low-priority child: that one was killed, and another one takes over.
+                // If a caller began to wait, the low-priority child was killed. Compiles again at normal priority.
                 match made {
                     Some(outcome) => outcome,
                     None => make(CompileUrgency::Awaited).await.clone(),

@@ -13,10 +13,10 @@ use crate::engine::compile_engine;
 /// The stack of the thread that compiles: deeply nested code makes the compiler recurse deeply.
 const STACK_BYTES: usize = 64 * 1024 * 1024;
 
-/// The entry point of the hidden subcommand, to be called in a process of its own before that starts anything else.
-/// Compiles the component on standard input as the environment specifies. The caller exits with the returned code.
+/// The entry point of the hidden subcommand. Call it first thing in a dedicated process. It compiles the component on
+/// standard input as the environment specifies, and returns the exit code.
 ///
-/// It first limits the whole process, so do not call it in one that has other work to do.
+/// It sets resource limits for the whole process, so do not call it in a process with other work.
 #[must_use]
 pub fn compile_child_main() -> ExitCode {
     let thread = std::thread::Builder::new().name("compile".to_owned());

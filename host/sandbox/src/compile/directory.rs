@@ -1,7 +1,7 @@
 //! The private cache directory of this process.
 //!
-//! Each process creates a new one and locks a file in it. When it starts, it removes those of processes that have
-//! ended. Old contents are thus never read: a cache that outlived its process would have to be trusted.
+//! Each process creates its own directory and locks a file in it. At startup, it removes the directories of processes
+//! that have ended. It never reads their contents, since it cannot trust code that another process wrote.
 
 use std::fs::{DirBuilder, File, Permissions};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -24,8 +24,8 @@ pub(super) struct PrivateDirectory {
 impl PrivateDirectory {
     pub(super) fn new(cache_dir: &Path) -> std::io::Result<Self> {
         std::fs::create_dir_all(cache_dir)?;
-        // Held until this function returns, so that no other process takes a directory without a locked file for an
-        // abandoned one.
+        // Holds this lock until the function returns. Otherwise another process could see the new directory before its
+        // file is locked, and remove it as abandoned.
         let all = File::create(cache_dir.join(LOCK))?;
         flock(&all, FlockOperation::LockExclusive)?;
         remove_abandoned(cache_dir);

@@ -1,4 +1,4 @@
-//! Assigns the processors' places to tenants. Pure.
+//! Assigns places to tenants. A place is a permit to use one processor. Pure.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -23,7 +23,8 @@ pub(super) struct Places {
     instances_max: usize,
     taken: usize,
     waiters: u64,
-    /// Number of waiting calls of all tenants. Kept since there may be a thousand tenants, and mostly nobody waits.
+    /// Number of waiting calls of all tenants. It saves a scan of perhaps a thousand tenants when no call waits, which
+    /// is the usual case.
     waiting: usize,
     tenants: BTreeMap<TenantId, Tenant>,
     /// Charge of the tenant that was last selected from the waiting ones. New tenants start there.
@@ -53,10 +54,10 @@ impl Places {
         self.tenants.len()
     }
 
-    /// Adds an instance to a tenant and sets its weight. Returns the count of its instances' memory.
+    /// Adds an instance to a tenant and sets the tenant's weight. Returns the tenant's shared memory counter.
     ///
     /// # Errors
-    /// A text that says why the tenant may have no more.
+    /// If the tenant may have no more instances. The text says why.
     pub(super) fn join(&mut self, id: &TenantId, weight: u32, own_max: u32) -> Result<Arc<AtomicU64>, String> {
         let own = self.tenants.get(id).map_or(0, |tenant| tenant.instances);
         let all: usize = self.tenants.values().map(|tenant| tenant.instances).sum();
@@ -82,7 +83,7 @@ impl Places {
         Ok(Arc::clone(&tenant.memory))
     }
 
-    /// Removes an instance of a tenant, which neither has a place nor waits for one.
+    /// Removes an instance of a tenant. The instance must neither hold a place nor wait for one.
     pub(super) fn leave(&mut self, id: &TenantId) {
         if let Some(tenant) = self.tenants.get_mut(id) {
             tenant.instances -= 1;
@@ -92,8 +93,9 @@ impl Places {
         }
     }
 
-    /// Takes a place, or returns a waiter if there is none. A tenant that is behind is next, and is woken at once. An
-    /// extra place beyond the processors would not help it: it would queue in the runtime behind calls that were woken.
+    /// Takes a place, or returns a waiter if none is free. The tenant that has run the least gets the next free place
+    /// and is woken at once. An extra place would not help that tenant: its call would still wait in the runtime's
+    /// queue.
     pub(super) fn begin(&mut self, id: &TenantId) -> Option<Waiter> {
         let tenant = self.tenants.get_mut(id)?;
         if tenant.taken == 0 && tenant.waiting.is_empty() {
@@ -117,7 +119,7 @@ impl Places {
         }
     }
 
-    /// Returns whether a call may keep its place: no waiting tenant has run as little as its own.
+    /// Returns whether a call may keep its place, which it may if its tenant has run less than all waiting tenants.
     pub(super) fn may_go_on(&self, id: &TenantId) -> bool {
         if self.waiting == 0 {
             return true;

@@ -20,8 +20,8 @@ const ANYWHERE: MemArg = MemArg { offset: 0, align: 0, memory_index: 0 };
 /// An instruction that reads or writes memory.
 type Access = fn(MemArg) -> Instruction<'static>;
 
-/// Builds the function that copies. The runs may overlap: short ones are read completely before they are written, and
-/// long ones are copied from the end that makes this safe.
+/// Builds the copy function. Source and destination may overlap. A short copy reads all bytes before it writes any. A
+/// long copy runs forwards or backwards, whichever is safe.
 pub(super) fn copy() -> Function {
     let mut code = Function::new([]);
     if_longer(&mut code, 16, |code| {
@@ -100,7 +100,7 @@ fn if_longer(code: &mut Function, bytes: i32, then: impl FnOnce(&mut Function)) 
     code.instructions().end();
 }
 
-/// A place in a run.
+/// A position in a byte range (a run).
 #[derive(Debug, Clone, Copy)]
 enum Place {
     /// This many bytes after its start.
