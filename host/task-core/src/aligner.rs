@@ -18,8 +18,9 @@ use std::sync::Arc;
 
 use millrace_types::{Alignment, Barrier, CheckpointId, SnapshotKind, Timestamp};
 
-/// Maximum number of checkpoints that wait at the same time, which only those without alignment do, and of aborted
-/// checkpoints remembered before their barriers arrive. Beyond it the oldest is declined, or forgotten.
+/// Maximum number of checkpoints that wait at the same time; beyond it the oldest is declined. Several can wait only
+/// without alignment. The same limit applies to aborted checkpoints whose barriers have not arrived; beyond it the
+/// oldest is forgotten.
 pub const CHECKPOINTS_TRACKED_MAX: usize = 32;
 
 /// A command for the runner. Commands are executed in order.
@@ -34,8 +35,8 @@ pub enum AlignerCommand {
         barrier: Arc<Barrier>,
         /// Whether the barrier also overtakes pending output.
         unaligned: bool,
-        /// The channels whose barrier was not read yet. Their items ahead of it, or of their end, are part of the
-        /// snapshot. Empty unless `unaligned`.
+        /// The channels whose barrier was not read yet. The snapshot includes their items up to the barrier or the end
+        /// of the channel. Empty unless `unaligned`.
         in_flight: Vec<usize>,
     },
     /// Decline the checkpoint: a newer one came before it was complete.
@@ -50,7 +51,7 @@ pub enum AlignerCommand {
 #[derive(Debug)]
 struct Waiting {
     barrier: Arc<Barrier>,
-    /// By channel.
+    /// Whether the barrier has arrived, by channel.
     arrived: Vec<bool>,
 }
 
@@ -119,8 +120,8 @@ impl BarrierAligner {
         }
     }
 
-    /// Handles the announcement of a barrier that is still in a channel. Its timeout now applies; if it has overtaken
-    /// its producer's unsent output, it overtakes here as well.
+    /// Handles the announcement of a barrier that is still in a channel. The alignment timeout applies from now on. If
+    /// the barrier has overtaken its producer's unsent output, this task takes an unaligned snapshot at once.
     pub fn announced(
         &mut self,
         barrier: &Arc<Barrier>,
@@ -138,8 +139,8 @@ impl BarrierAligner {
         }
     }
 
-    /// Handles a barrier from the JobMaster, which arrives through no channel: there are none, or their producers have
-    /// finished. Their remaining items are read first.
+    /// Handles a barrier that comes directly from the JobMaster, because the task has no channels or all its producers
+    /// have finished. The task first reads the remaining items of its channels.
     pub fn triggered(&mut self, barrier: &Arc<Barrier>, now: Timestamp, out: &mut Vec<AlignerCommand>) {
         if self.begin(barrier, out) {
             self.settle(barrier.checkpoint, now, out);

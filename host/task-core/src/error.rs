@@ -12,21 +12,15 @@ pub enum ProgressError {
     #[error("there is no input gate {gate}: this task has {count}")]
     UnknownGate {
         gate: usize,
-        /// How many there are.
+        /// The task's number of gates.
         count: usize,
     },
     /// A node emitted a watermark or became idle, although the graph does not say that it generates watermarks.
     #[error("operator \"{uid}\" emitted a watermark, but the graph does not declare it as a watermark generator")]
-    NotGenerating {
-        /// The operator's uid.
-        uid: String,
-    },
+    NotGenerating { uid: String },
     /// The end of a source, for a node that is not a source.
     #[error("operator \"{uid}\" is not a source")]
-    NotASource {
-        /// The operator's uid.
-        uid: String,
-    },
+    NotASource { uid: String },
 }
 
 impl From<ProgressError> for Failure {
@@ -45,7 +39,6 @@ pub enum TimerError {
     /// Too many timers, or timers with too long keys.
     #[error("operator {node} set a timer that makes the timers of one task exceed {}", format_bytes(*max))]
     TooLarge {
-        /// The operator.
         node: NodeId,
         /// The limit, in bytes.
         max: u64,

@@ -84,7 +84,7 @@ impl Gates {
         self.aligner.next_deadline()
     }
 
-    /// Lets barriers overtake whose timeout has passed.
+    /// Switches checkpoints to unaligned when their alignment timeout has passed.
     ///
     /// # Errors
     /// If the body fails.

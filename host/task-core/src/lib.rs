@@ -1,7 +1,7 @@
 //! The core of one subtask: watermarks, the end of input, timers, barriers. Pure.
 //!
 //! Invariants:
-//! - A watermark never decreases, and none passes an operator before the timers that it makes due have fired.
+//! - A watermark never decreases. It passes an operator only after all timers up to that watermark have fired.
 //! - An operator finishes once: after the end of all its inputs and after its last watermark. What it emits while it
 //!   finishes still precedes the last watermark of downstream operators.
 //! - No clock and no IO: the runner passes events in and executes the resulting commands.

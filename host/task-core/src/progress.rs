@@ -13,9 +13,9 @@
 //! that have not ended are idle. One that generates watermarks is idle while it says so itself. Idle inputs hold no
 //! watermark back. The watermark that an input reached before it became idle still counts.
 //!
-//! An asynchronous operator, which waits for external results, receives watermarks like a guest. It forwards each once
-//! the runner reports that all rows before it were emitted: the last one when no row is left. Only then has it
-//! finished, and until then it is not idle.
+//! An asynchronous operator waits for external results. It receives watermarks like a guest, but forwards a watermark
+//! only after the runner reports that all earlier rows were emitted. So it forwards the last watermark when no row is
+//! left. Until then the operator is neither finished nor idle.
 
 use millrace_graph::JobVertex;
 use millrace_types::{EventTime, MAX_EVENT_TIME, NodeId};
@@ -48,30 +48,16 @@ pub enum Input {
         gate: usize,
     },
     /// An operator that generates watermarks had no records for its idle timeout.
-    NodeIdle {
-        /// The operator.
-        node: NodeId,
-    },
+    NodeIdle { node: NodeId },
     /// An operator that generates watermarks has records again. Emitting a watermark implies this.
-    NodeActive {
-        /// The operator.
-        node: NodeId,
-    },
+    NodeActive { node: NodeId },
     /// A source has read its last split.
-    SourceFinished {
-        /// The source.
-        node: NodeId,
-    },
+    SourceFinished { node: NodeId },
     /// A guest called `emit-watermark`, or an asynchronous operator emitted all rows before a watermark that it
     /// received. A watermark that does not exceed the last one has no effect.
-    Emitted {
-        /// The operator.
-        node: NodeId,
-        watermark: EventTime,
-    },
+    Emitted { node: NodeId, watermark: EventTime },
     /// An asynchronous operator has pending rows or watermarks, or no longer has any.
     Pending {
-        /// The operator.
         node: NodeId,
         /// Whether it has any.
         pending: bool,
@@ -95,10 +81,7 @@ pub enum Command {
         watermark: EventTime,
     },
     /// Call the operator's `finish`, or close the native operator. Its timers of both clocks are void afterwards.
-    Finish {
-        /// The operator.
-        node: NodeId,
-    },
+    Finish { node: NodeId },
     /// Send the watermark to all channels of all outputs of the operator, after everything that it emitted.
     ForwardWatermark {
         /// The operator; it has outputs outside the chain.
@@ -273,7 +256,7 @@ impl ChainProgress {
 }
 
 impl Operator {
-    /// Returns what the operator itself has to do before its watermark may be forwarded.
+    /// Returns the next command that the operator must execute before its watermark may be forwarded.
     fn serve(&mut self) -> Option<Command> {
         let node = self.id;
         let watermark = self.input_watermark();
@@ -283,7 +266,7 @@ impl Operator {
                 return Some(Command::FireTimers { node, upto: watermark });
             }
         }
-        // If another watermark arrived while the timers fired, more of them fired. One delivery covers both.
+        // Another watermark may have arrived while the timers fired. One delivery covers both watermarks.
         if self.fired > self.delivered {
             self.delivered = self.fired;
             self.pending |= self.asynchronous;
@@ -299,8 +282,8 @@ impl Operator {
         None
     }
 
-    /// Returns the new status if downstream operators have to learn it now: active before the output of its watermark,
-    /// idle after it.
+    /// Returns the new idle status if it must be forwarded now. "Active" precedes the output that a watermark causes;
+    /// "idle" follows that output.
     fn pass_status(&mut self) -> Option<bool> {
         let idle = self.is_idle();
         let has_more = self.pending || self.input_watermark() > self.delivered || self.has_watermark_to_pass();

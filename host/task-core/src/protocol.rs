@@ -4,8 +4,8 @@
 //! the code that ships. It is asynchronous because real operators are. It waits for nothing but its body.
 //!
 //! Invariants:
-//! - Prepared output is committed only when the JobMaster says so. A task whose sinks depend on that does not end
-//!   before it has happened for a snapshot taken after the end of its input.
+//! - A task commits prepared output only when the JobMaster says so. A task with such sinks ends only after it has
+//!   committed a snapshot taken after the end of its input.
 //! - After the barrier of a savepoint that stops the job, nothing is processed unless the savepoint is aborted.
 
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub trait TaskBody: Send {
     /// Prepares to run other code, or discards the preparations.
     fn upgrade(&mut self, order: &UpgradeOrder) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
-    /// Commits what was prepared up to a checkpoint, which makes it visible.
+    /// Commits the output that was prepared up to a checkpoint, which makes the output visible.
     fn commit(&mut self, completed: CheckpointId) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
     /// Stops processing: the savepoint after which the job stops is complete.
@@ -54,7 +54,7 @@ pub trait TaskBody: Send {
 
 /// A task that reads a source.
 pub trait SourceBody: TaskBody {
-    /// Ends the source as if all splits were read, unless they were.
+    /// Ends the source as if all splits were read. Does nothing if the source has already ended.
     fn drain(&mut self) -> impl Future<Output = Result<(), Self::Error>> + Send;
 }
 
@@ -69,7 +69,7 @@ pub struct TaskProtocol {
     stopping: Option<CheckpointId>,
     /// The task has stopped after a savepoint.
     has_stopped: bool,
-    /// Orders that arrived while the task stood still, for when it resumes.
+    /// Orders that arrived while the task was paused. The task executes them when it resumes.
     put_aside: Orders,
 }
 
@@ -85,7 +85,7 @@ impl TaskProtocol {
         self.stopping.is_some() && !self.has_stopped
     }
 
-    /// Executes orders while the task stands still. Returns the postponed orders once it resumes.
+    /// Executes orders while the task is paused. Returns the postponed orders once the task resumes.
     ///
     /// # Errors
     /// If the body fails.
@@ -146,8 +146,8 @@ impl TaskProtocol {
     pub async fn handle_orders_reading<B: SourceBody>(&mut self, orders: Orders, body: &mut B) -> Result<(), B::Error> {
         self.handle_orders(&orders, body).await?;
         for barrier in orders.triggers.into_values() {
-            // Checkpoints that arrive together with the order to end, and were triggered before it, see the source at
-            // its current position.
+            // Drains only at the stop savepoint, so that earlier checkpoints in the same orders see the source at its
+            // current position.
             if orders.drain && barrier.kind == (SnapshotKind::Savepoint { stop: true }) {
                 body.drain().await?;
             }

@@ -111,8 +111,8 @@ impl SplitWatermarks {
         }
     }
 
-    /// Notes that the operator emitted something for a split, which is therefore not idle. For an ended split this
-    /// counts only if there is no other.
+    /// Notes that the operator emitted something for a split, which is therefore not idle. Output for an ended split
+    /// counts only if no splits are left.
     pub fn note_activity(&mut self, split: Option<u32>, now_ms: u64) -> SplitProgress {
         let idle_timer = self.counting_from(now_ms);
         if self.splits.is_empty() {
@@ -123,8 +123,8 @@ impl SplitWatermarks {
         self.combine()
     }
 
-    /// Applies a watermark that the operator emitted for a split. One that does not exceed the split's last one has no
-    /// effect. One for an ended split counts only if there is no other.
+    /// Applies a watermark that the operator emitted for a split, if it exceeds the split's last watermark. A watermark
+    /// for an ended split counts only if no splits are left.
     pub fn emitted(&mut self, split: Option<u32>, watermark: EventTime) -> SplitProgress {
         if self.splits.is_empty() {
             let rises = watermark > self.watermark;

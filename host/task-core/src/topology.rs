@@ -43,7 +43,7 @@ pub(crate) struct Operator {
     pub(crate) targets: Vec<Target>,
     /// The combined watermark of its inputs. It never decreases.
     pub(crate) reached: EventTime,
-    /// It generates watermarks, and is idle by its own account.
+    /// The operator generates watermarks and has declared itself idle.
     pub(crate) generates_none: bool,
     /// Downstream operators were told that it is idle.
     pub(crate) known_idle: bool,

@@ -1,8 +1,8 @@
 //! The watermark of a gate: the minimum of its channels. Flink's `StatusWatermarkValve`.
 //!
 //! Invariants:
-//! - The gate's watermark never decreases: a channel that becomes active again with a lower watermark takes part only
-//!   once it has caught up, and holds nothing back before.
+//! - The gate's watermark never decreases. If a channel becomes active again with a lower watermark, the gate ignores
+//!   that watermark until the channel has caught up.
 //! - Idle channels hold nothing back; watermarks that they send before they are active again are outdated. A gate is
 //!   idle while all channels that have not ended are idle. Ended channels are ignored until all have ended.
 

@@ -17,7 +17,7 @@ use hashbrown::hash_table::Entry;
 use hashbrown::{DefaultHashBuilder, HashTable};
 use millrace_types::{EventTime, Timer, TimerClock, TimerUpdate, key_head};
 
-/// Number of unused slots that never causes a compaction.
+/// The queue is compacted when its deleted slots outnumber its timers by more than this.
 const UNUSED_MAX: usize = 4096;
 
 /// Approximate size of a timer's entries in the queue besides its key and namespace, in bytes.
