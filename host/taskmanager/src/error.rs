@@ -11,20 +11,10 @@ use millrace_network::control::ControlError;
 pub enum TaskManagerError {
     /// The folder for the tasks' logs cannot be created.
     #[error("the folder {} for the logs of tasks cannot be made: {source}; give another --data-dir", path.display())]
-    LogDirectory {
-        /// The folder.
-        path: PathBuf,
-        /// The system's error.
-        source: io::Error,
-    },
+    LogDirectory { path: PathBuf, source: io::Error },
     /// The folder for state on disk cannot be created.
     #[error("the folder {} for the state of tasks cannot be made: {source}; give another --data-dir", path.display())]
-    ScratchDirectory {
-        /// The folder.
-        path: PathBuf,
-        /// The system's error.
-        source: io::Error,
-    },
+    ScratchDirectory { path: PathBuf, source: io::Error },
     /// A thread cannot be started.
     #[error("a thread of the TaskManager cannot be started: {0}; allow the process more threads (ulimit -u)")]
     Thread(io::Error),

@@ -1,7 +1,7 @@
-//! Samples for a flame graph: looks at each task at an interval and counts what it is doing.
+//! Samples tasks for a flame graph: checks each task at an interval and counts its activities.
 //!
-//! A waiting task reports that itself. A working task's guest is asked, and answers at the end of its time slice. If it
-//! has not answered by the next look, the task was working in the host or waiting for a processor.
+//! A waiting task publishes its activity itself. For a busy task, the sampler asks the guest, which answers at the end
+//! of its time slice. No answer by the next sample means that the task ran host code or waited for a processor.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use tokio::time::MissedTickBehavior;
 use crate::metrics::TaskMetrics;
 use crate::time_account::Activity;
 
-/// Maximum number of looks of one request.
+/// Maximum number of samples of one request.
 const SAMPLES_MAX: u32 = 1_000;
 
-/// Allowed time between two looks, in milliseconds.
+/// Allowed time between two samples, in milliseconds.
 const DELAY_MS: std::ops::RangeInclusive<u64> = 1..=1_000;
 
 /// Maximum depth of a stack, in functions.
@@ -102,7 +102,7 @@ mod tests {
         AttemptId { job: JobId::from_bytes([1; 16]), vertex: VertexId::from_bytes([2; 16]), subtask, attempt: 0 }
     }
 
-    /// Each look counts once, for what the task did at that time.
+    /// Each sample counts once, for the task's activity at that time.
     #[tokio::test(start_paused = true)]
     async fn every_look_counts_once() {
         let tasks: Vec<_> = (0..3).map(|subtask| (attempt(subtask), Arc::new(TaskMetrics::new([])))).collect();

@@ -70,8 +70,8 @@ impl Gauges {
         }
     }
 
-    /// Returns the figures under the names that REST shows: Flink's where it has one, though there is no JVM and no
-    /// Netty.
+    /// Returns the metrics under their REST names. These are Flink's names where possible, even if they mention the JVM
+    /// or Netty.
     pub(crate) fn metrics(&self) -> BTreeMap<String, u64> {
         let figures = self.figures();
         let budget = self.exchange.budget();

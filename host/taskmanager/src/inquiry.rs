@@ -39,7 +39,7 @@ impl LiveTasks {
         self.0.read().unwrap_or_else(PoisonError::into_inner).values().for_each(|metrics| metrics.note_rates());
     }
 
-    /// Answers a question. A flame graph and a look at records take as long as the request says.
+    /// Answers a question. Sampling stacks or records takes as long as the request says.
     pub(crate) async fn answer(&self, question: Question) -> Answer {
         match question {
             Question::Figures => {

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Each round asks every JobManager, regardless of whom others name as leader: their information may be outdated.
-//! - A JobManager that another one names is asked once, and its own referral is not followed. This rules out cycles.
+//! - A referral from one JobManager to another is followed for one hop only. This rules out cycles.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub(crate) struct Connection {
 /// The JobManagers among which the leader is looked for.
 pub(crate) struct Leaders {
     remote: RemoteOptions,
-    /// Addresses to ask, in order. An asked one moves to the end, so that a lost leader is asked last.
+    /// Addresses to ask, in order. Each address moves to the end when it is asked, so that a lost leader is asked last.
     candidates: VecDeque<String>,
 }
 
@@ -80,9 +80,9 @@ impl Leaders {
         }
     }
 
-    /// Asks every JobManager once. Returns a connection to the leader, or why the last one asked is not the leader. The
-    /// outer error is one that the user has to fix: it concerns an address from the options, not one that a leader
-    /// named.
+    /// Asks every JobManager once. Returns a connection to the leader, or the error of the last JobManager asked. The
+    /// outer error means that the user has to fix the addresses in the options. Addresses learned from a leader never
+    /// cause it.
     async fn ask_all(
         &mut self,
         id: &TaskManagerId,

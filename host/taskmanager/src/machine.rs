@@ -1,5 +1,5 @@
-//! The memory that this process may use, which is the machine's, or less if a control group sets a limit, as containers
-//! and systemd units do. 0 if unknown. Also returns memory to the system.
+//! Finds out how much memory this process may use: the machine's memory, or a lower cgroup limit as set by containers
+//! and systemd units. Unknown values are 0. Also returns free memory to the system.
 
 use std::fs;
 use std::path::Path;
@@ -9,8 +9,8 @@ pub(crate) fn memory_bytes() -> (u64, u64) {
     memory_below(Path::new("/"))
 }
 
-/// Returns the upper limit of a task's state in memory, in bytes, which the options cannot exceed: the system would
-/// kill a process that uses more than there is, without an error message.
+/// Returns the hard limit of a task's state in memory, in bytes. Options cannot raise it, since the system kills a
+/// process that runs out of memory without an error message.
 pub(crate) fn state_bytes_max() -> u64 {
     match memory_bytes() {
         (0, _) => u64::MAX,
@@ -80,8 +80,8 @@ fn limits(root: &Path) -> Vec<(u64, u64)> {
             _ if controllers.split(',').any(|name| name == "memory") => V1,
             _ => continue,
         };
-        // The limits of parent groups apply as well. In a container the path may be the host's: then only the last one
-        // exists, which is the container's own.
+        // The limits of parent groups apply as well. In a container the path may be the host's. Then only the root
+        // group exists, which is the container's own.
         for group in Path::new(path.trim_start_matches('/')).ancestors() {
             found.extend(limit_of(&root.join(version.folder).join(group), &version));
         }

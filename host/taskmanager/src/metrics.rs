@@ -77,7 +77,7 @@ pub(crate) struct TaskMetrics {
     used: Mutex<(Duration, Usage)>,
     /// Requests stack samples from the task's guests.
     pub sampler: Sampler,
-    /// Active looks at the records that the task sends.
+    /// Active requests to sample the records that the task sends.
     pub peeks: Arc<Peeks>,
 }
 

@@ -1,4 +1,4 @@
-//! Copies records that tasks send, for users who inspect them.
+//! Copies records that tasks send, for users who inspect them. Each such request is called a look.
 //!
 //! Invariants:
 //! - Without a look, a task pays one relaxed read per batch. During one it copies a bounded number of records, each to

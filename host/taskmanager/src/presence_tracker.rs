@@ -1,5 +1,5 @@
-//! Builds the report that a new leader gets about tasks that outlived the old one, from the messages exchanged with the
-//! old one: everything a leader may need to know of a task was sent once. Pure.
+//! Builds the report for a new leader about the tasks that outlived the old leader. The messages exchanged with the old
+//! leader contain all the data for this report. Pure.
 //!
 //! Invariants:
 //! - Messages to the JobManager are recorded before they are sent, and messages from it before the task gets them. So a
@@ -123,7 +123,7 @@ impl PresenceTracker {
     }
 
     fn deployed(&mut self, task: &TaskDeployment) {
-        // A task without a granted slot is refused, and no freed slot would ever remove it from here.
+        // Skips a task without a granted slot: the TaskManager refuses it, and its entry would never be removed.
         if !self.slots.contains_key(&task.allocation) {
             return;
         }

@@ -35,7 +35,7 @@ const COMPONENT_BYTES_MAX: usize = 1024 * 1024 * 1024;
 /// Maximum wait between rounds in which no leader was found.
 const RETRY_MAX: Duration = Duration::from_secs(2);
 
-/// The same, while tasks are running without a leader.
+/// Maximum wait between rounds while tasks are running without a leader.
 const RETRY_ORPHANED_MAX: Duration = Duration::from_millis(100);
 
 /// Called with the handle each time the TaskManager registers under a new id.

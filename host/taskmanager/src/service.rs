@@ -38,8 +38,7 @@ const INBOUND_MAX: usize = 1024;
 /// Maximum number of unsent messages to the JobManager. Beyond it no incoming message is processed.
 const OUTBOX_MAX: usize = 64 * 1024;
 
-/// Time that a job has to request a slot again after a restart of this TaskManager, before its copies of state are
-/// deleted.
+/// How long a restarted TaskManager keeps a job's local state copies while it waits for the job to request a slot.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Maximum time for tasks to end when the TaskManager stops.

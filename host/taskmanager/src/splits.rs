@@ -1,8 +1,8 @@
 //! The splits of one source subtask: decides which to read next, when to request more, and when all are read. Pure.
 //!
 //! Invariants:
-//! - At most one request is pending. Splits that this subtask does not request go to others, so it requests more only
-//!   when it has nothing to read, or when it has read its splits for so long that they seem endless.
+//! - At most one request is pending. The subtask requests more splits only when it has nothing to read, or when its
+//!   splits seem endless. This leaves the remaining splits to other subtasks.
 //! - A split is read by one reader at a time, from the last returned offset on, until it is finished. An idle split, or
 //!   one whose turn is over, gives way to the others.
 //! - The reader of a growing source does not end. It keeps requesting, and gets an answer when there are new splits.
@@ -16,15 +16,15 @@ use millrace_protocol::{ReaderSnapshot, SplitId, SplitPosition};
 /// open, and a reopened compressed file is read from its beginning.
 const POLLS_PER_TURN_FILE: u32 = 1024;
 
-/// The same for other sources, which keep nothing open. Each turn costs a call of every operator that generates
-/// watermarks, while records that one split is ahead of the others wait in the state of downstream operators.
+/// Number of polls per turn for other sources, which keep nothing open. Each switch costs a call of every operator that
+/// generates watermarks. But long turns let a split run ahead, and its records then wait in downstream state.
 const POLLS_PER_TURN: u32 = 16;
 
 /// Minimum time between an empty answer and the next request, in milliseconds.
 pub(crate) const REQUEST_PAUSE_MS: u64 = 100;
 
-/// Time per held split, in milliseconds, after which the splits count as endless, and others are read beside them.
-/// Files always end.
+/// Reading time per held split, in milliseconds, after which the reader assumes endless splits and requests more. It
+/// does not apply to files, which always end.
 const SPLIT_WAIT_MS: u64 = 1_000;
 
 /// Maximum time that an idle split waits for its next read, in milliseconds.
@@ -159,8 +159,8 @@ impl SplitQueue {
         }
     }
 
-    /// Returns whether more splits may arrive that start at the same time as the held ones, as those of an endless
-    /// source do. This is soon known: when a split waits for records, or ends.
+    /// Returns whether more splits may arrive that start at the same time as the held splits, as with an endless
+    /// source. The reader soon finds out, when a split waits for records or ends.
     pub(crate) fn expects_more(&self, now_ms: u64) -> bool {
         let is_new = self.began_at_ms.is_none_or(|began_at_ms| now_ms < began_at_ms + SPLIT_WAIT_MS);
         match self.reading {

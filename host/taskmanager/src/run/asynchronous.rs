@@ -112,7 +112,7 @@ impl AsyncSegment {
         if rows.is_empty() { Ok(()) } else { self.outlet.emit(self.node, NATIVE_PORT, rows.finish_view()).await }
     }
 
-    /// Returns the operator's state at a barrier. All that it emitted has passed down the chain.
+    /// Returns the operator's state at a barrier. Its earlier output has already passed down the chain.
     pub(crate) fn snapshot(&self) -> Result<OperatorParts, TaskError> {
         let rows = self.requests.snapshot().map_err(|error| self.failed(error))?;
         if rows.is_empty() {

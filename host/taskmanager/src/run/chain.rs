@@ -122,15 +122,15 @@ impl Chain {
 
     /// Applies a change of the inputs' watermarks, idleness or ends.
     pub(crate) async fn apply(&mut self, input: Input) -> Result<(), TaskError> {
-        // An end must not overtake what was emitted before it.
+        // The end of an input must not overtake watermarks that were emitted earlier.
         self.note_watermarks(true)?;
         self.progress.apply(input).map_err(Failure::from)?;
         self.watermarks_changed = true;
         self.advance().await
     }
 
-    /// Processes what segments emitted for later ones, starting with the last segment. So each batch passes down the
-    /// whole chain before the next one, and little is queued.
+    /// Processes the batches queued between segments, starting with the last segment. So each batch passes down the
+    /// whole chain before the next one, and the queues stay short.
     async fn settle(&mut self) -> Result<(), TaskError> {
         'next: loop {
             for segment in self.segments.iter_mut().rev() {
@@ -144,7 +144,7 @@ impl Chain {
         }
     }
 
-    /// Reports the watermarks that operators emitted to the progress: those that are due, or all.
+    /// Reports emitted watermarks to [`ChainProgress`]. Unless `all` is set, reports only those that are due.
     fn note_watermarks(&mut self, all: bool) -> Result<(), TaskError> {
         for segment in &mut self.segments {
             let Some(outlet) = segment.outlet() else { continue };
@@ -238,7 +238,7 @@ impl Chain {
     ) -> Result<BTreeMap<String, OperatorParts>, TaskError> {
         self.note_watermarks(true)?;
         self.advance().await?;
-        // In topological order, so that downstream operators process what one of them emits before their own call.
+        // Goes in topological order, so that each operator processes upstream output before it is called itself.
         for at in 0..self.segments.len() {
             if let Segment::Guest(guest) = &mut self.segments[at] {
                 guest.pre_barrier().await?;
@@ -307,7 +307,7 @@ impl Chain {
         Ok(())
     }
 
-    /// Commits what was prepared for a completed checkpoint, which makes it visible.
+    /// Commits the output that was prepared for a completed checkpoint, which makes the output visible.
     pub(crate) async fn commit(
         &mut self,
         completed: CheckpointId,
@@ -389,8 +389,7 @@ impl Chain {
             && let Some(node) = self.timer_due(now_ms)
         {
             self.fire_chunk(node, TimerClock::ProcessingTime, now_ms).await?;
-            // Done before operators are asked for watermarks below: their answers do not show that they received
-            // records.
+            // Notes activity before the periodic watermarks below, which do not show that an operator received records.
             self.note_watermarks(false)?;
         }
         if self.has_room() {

@@ -18,7 +18,7 @@ const UNACKNOWLEDGED_MAX: usize = 8;
 struct Window {
     /// Number of rows sent.
     sent: u64,
-    /// For each message under way, the total of acknowledged rows that confirms it.
+    /// For each message in flight, the number of rows sent up to and including that message.
     under_way: VecDeque<u64>,
     acknowledged: watch::Receiver<u64>,
 }

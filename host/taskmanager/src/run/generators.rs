@@ -1,7 +1,7 @@
 //! The operators of a chain that generate watermarks, and the split whose records they see.
 //!
-//! The task of a source keeps a watermark for each split that its reader holds ([`SplitWatermarks`]). The input of
-//! other tasks counts as one split that never ends, and that is read while the task reads input.
+//! A source task keeps a watermark for each split that its reader holds ([`SplitWatermarks`]). Any other task treats
+//! its input as one endless split. That split counts as being read whenever the task reads input.
 
 use millrace_graph::StreamNode;
 use millrace_protocol::SplitId;
@@ -12,9 +12,8 @@ use tokio::time::{Duration, Instant};
 /// The one split of a task without a source.
 const WHOLE: u32 = 0;
 
-/// Stands for the splits that a source's reader has yet to get. As long as it is present, the watermarks wait:
-/// otherwise the records of these splits would be late, though they existed from the start. No real split has this
-/// number.
+/// A placeholder for the splits that a source's reader has yet to get. It holds back the watermarks. Otherwise the
+/// records of these splits would be late, though they existed from the start. No real split has this number.
 pub(crate) const EXPECTED_SPLITS: SplitId = SplitId(u32::MAX);
 
 /// The operators of a chain that generate watermarks.

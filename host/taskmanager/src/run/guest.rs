@@ -17,7 +17,7 @@ use crate::run::shared::{TaskError, TaskShared};
 /// When `GuestPlan::discard` is set, the instance is discarded after one in this many calls, on average.
 const DISCARD_ONE_IN: u32 = 3;
 
-/// What each instance of a segment is opened with.
+/// The settings for opening each instance of a segment.
 pub(crate) struct GuestPlan {
     pub sandbox: Sandbox,
     pub component: CompiledComponent,
@@ -112,7 +112,7 @@ impl GuestSegment {
         Ok(value)
     }
 
-    /// Makes the operators emit what should not wait for a flush.
+    /// Announces a flush. The operators emit any output that should not wait for it.
     pub(crate) async fn pre_barrier(&mut self) -> Result<(), TaskError> {
         let result = self.instance().pre_barrier().await;
         self.count(None);
@@ -204,8 +204,8 @@ impl GuestSegment {
         self.ended(node, result).await
     }
 
-    /// Fires timers of a node, whose watermark is now `watermark`. Without timers, asks a node with periodic watermarks
-    /// for one.
+    /// Fires timers of a node, whose watermark is now `watermark`. A call without timers asks the node for its periodic
+    /// watermark.
     pub(crate) async fn timers(
         &mut self,
         node: NodeId,

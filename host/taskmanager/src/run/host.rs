@@ -1,6 +1,6 @@
 //! The host functions for the operators of one guest segment: output, state, timers, log.
 //!
-//! Everything that must outlive an instance is here. A dropped instance returns it, and the next one gets it.
+//! The host holds all data that must outlive an instance, and passes from each instance to its replacement.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -147,7 +147,7 @@ impl Inputs {
                     }
                 }
             }
-            // Timers that a savepoint has as pending must not fire after it, if the job stops with it.
+            // Timers must not fire after a stop savepoint, which has recorded them as pending.
             let timer = task.operators.chain.next_deadline().filter(|_| !protocol.is_paused());
             if timer.is_some_and(|deadline| deadline <= Instant::now()) {
                 task.operators.chain.on_time().await?;
@@ -158,12 +158,12 @@ impl Inputs {
             if task.intake.unfinished.is_some() {
                 task.intake.end_capture(task.operators.snapshots).await?;
             }
-            // A task whose input never runs dry must not keep the thread from other tasks.
+            // Yields, so that a task with constant input does not starve other tasks on this thread.
             tokio::task::consume_budget().await;
         }
         end(chain, snapshots).await?;
-        // After a savepoint that stops the job, a producer may learn later than this task that it is complete, and end
-        // its channels only then.
+        // A producer ends its channels only when it learns that the stop savepoint is complete. It may learn that later
+        // than this task.
         self.discard().await
     }
 }

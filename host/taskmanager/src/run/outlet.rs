@@ -3,7 +3,7 @@
 //! Invariants:
 //! - A batch for a later segment of the chain is queued, and processed after the call that emitted it has returned. The
 //!   limit on what a call may emit bounds the queue.
-//! - A watermark may be reported later than it was emitted: it also holds for the rows that pass it.
+//! - A watermark may be reported later than it was emitted. It stays valid for the rows that overtake it.
 //! - `emit` accepts a batch for another task and returns once few enough batches are unsent. Waiting for that is
 //!   backpressure. The rest is sent with the next batches, or when the buffer timeout is over.
 
@@ -22,8 +22,8 @@ use crate::run::shared::{TaskError, TaskShared};
 use crate::run::snapshot::OvertakenRecords;
 use crate::time_account::Activity;
 
-/// Time that a watermark waits for a later one to replace it. Each watermark costs a call of every downstream operator,
-/// and operators emit one in each of their own calls.
+/// How long a watermark is held, so that a later one can replace it. Operators emit a watermark in every call, and
+/// forwarding it costs a call of every downstream operator.
 const WATERMARK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Port that native sources and operators emit to.

@@ -27,7 +27,8 @@ pub(crate) fn folder(restore: &TaskRestore, task: &TaskDeployment) -> String {
     restore.folder.clone().unwrap_or_else(|| task.settings.checkpoints.folder.clone())
 }
 
-/// Converts an error of reading a checkpoint. The job falls back to the previous checkpoint, unless the error may pass.
+/// Converts an error from reading a checkpoint. The job falls back to the previous checkpoint, unless the error may be
+/// temporary.
 fn unreadable(error: &CheckpointStoreError) -> Failure {
     let kind = if error.may_pass() { FailureKind::Checkpoint } else { FailureKind::StateUnreadable };
     let failure = Failure::new(kind, error.to_string());

@@ -153,8 +153,8 @@ impl NativeSink {
         Ok(())
     }
 
-    /// Prepares what was written. Returns everything that is not committed: what was prepared for an aborted checkpoint
-    /// belongs to the next one.
+    /// Prepares the written output for commit. Returns all uncommitted transactions, since those of an aborted
+    /// checkpoint belong to the next checkpoint.
     pub(crate) async fn prepare(&mut self, barrier: &Barrier) -> Result<Vec<Bytes>, TaskError> {
         if self.closed {
             return Ok(Vec::new());
@@ -167,7 +167,7 @@ impl NativeSink {
         Ok(prepared)
     }
 
-    /// Commits what was prepared for a completed checkpoint.
+    /// Commits the transactions that were prepared for a completed checkpoint.
     pub(crate) async fn commit(
         &mut self,
         completed: CheckpointId,

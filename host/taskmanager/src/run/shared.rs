@@ -108,8 +108,8 @@ pub(crate) fn wall_clock() -> Timestamp {
 
 static CLOCK: LazyLock<Mutex<SteadyClock>> = LazyLock::new(|| Mutex::new(SteadyClock::new(wall(), Instant::now())));
 
-/// Returns the time of day by a clock that never jumps. The JobManager's does not either, so that their times can be
-/// compared.
+/// Returns the time of day from a clock that never jumps. The JobManager uses the same kind of clock, so their times
+/// are comparable.
 pub(crate) fn steady_clock() -> Timestamp {
     let mut clock = CLOCK.lock().unwrap_or_else(PoisonError::into_inner);
     clock.read(wall(), Instant::now())

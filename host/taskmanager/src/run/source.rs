@@ -184,7 +184,7 @@ impl SourceDriver {
                 }
             }
             on_time(chain).await?;
-            // A task whose source never waits must not keep the thread from other tasks.
+            // Yields, so that a source that never waits does not starve other tasks on this thread.
             tokio::task::consume_budget().await;
         }
         end(chain, snapshots).await

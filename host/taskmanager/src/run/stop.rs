@@ -38,7 +38,7 @@ impl Stopper {
 }
 
 impl StopSignal {
-    /// Waits until the task has to stop. It also has to if its TaskManager is gone. Cancel-safe.
+    /// Waits until the task is told to stop or its TaskManager is gone. Cancel-safe.
     pub(crate) async fn stopped(&mut self) -> Stop {
         match self.0.wait_for(Option::is_some).await {
             Ok(reason) => reason.clone().unwrap_or(Stop::Cancel),

@@ -2,9 +2,8 @@
 //!
 //! Invariants:
 //! - A stop signal ends the task no matter what it is waiting for: its future is dropped, including a guest's call.
-//! - When the task's end is reported, nothing of it is left in this process: no instance, no unfinished output, and no
-//!   channel except those to other TaskManagers, which last until all data was received and both sides have closed
-//!   them.
+//! - A task's instances, unfinished output and channels are gone before its end is reported. Only channels to other
+//!   TaskManagers remain, until all data was received and both sides have closed them.
 //! - A task whose peer is gone leaves it to the peer to report the cause: it waits to be cancelled before it fails.
 
 use std::collections::BTreeMap;
@@ -89,7 +88,7 @@ pub(crate) async fn run_task(
                 // Output that cannot be removed in time is removed by the next attempt.
                 let _ = tokio::time::timeout(ABORT_TIMEOUT, body.chain.abort()).await;
             }
-            // Freeing much memory takes the kernel long, and other tasks would wait for this thread.
+            // Freeing a lot of memory is slow, and must not block the other tasks on this thread.
             tokio::task::block_in_place(|| drop(body));
             outcome
         }

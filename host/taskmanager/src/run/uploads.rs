@@ -232,8 +232,8 @@ impl Worker {
             // An operator missing from the snapshot was not opened: its restored state is still current.
             operators.entry(uid.clone()).or_default();
         }
-        // Without periodic checkpoints a seal is the complete state, and belongs to this savepoint alone. Otherwise the
-        // changes are kept, so that none is lost if anything below fails.
+        // Without periodic checkpoints, a savepoint's sealed segments hold the full state, and only it needs them.
+        // Otherwise the segments are kept, so that no change is lost if a step below fails.
         let tracked = self.settings.periodic || !savepoint;
         for (uid, parts) in operators.iter_mut().filter(|_| tracked) {
             let sealed = std::mem::take(&mut parts.sealed);

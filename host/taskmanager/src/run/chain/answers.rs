@@ -39,7 +39,7 @@ impl Chain {
         self.asynchronous().any(AsyncSegment::is_pending)
     }
 
-    /// Waits until there are results to [emit](Self::hand_on). Cancel-safe.
+    /// Waits until there are results to [emit](Self::forward_results). Cancel-safe.
     pub(crate) async fn answered(&mut self) {
         std::future::poll_fn(|cx| {
             // Polls all of them, so that each can wake the task.
@@ -66,8 +66,8 @@ impl Chain {
         self.advance().await
     }
 
-    /// Waits for the results of all rows before the last watermark, and emits them. Before that watermark has come
-    /// there is nothing to wait for.
+    /// Waits for the results of all rows before the final watermark, and emits them. Returns at once if the final
+    /// watermark has not arrived.
     pub(crate) async fn finish_answers(&mut self) -> Result<(), TaskError> {
         while self.awaits_last_answers() {
             self.answered().await;

@@ -1,5 +1,5 @@
-//! Connects the segments of the state with the files of checkpoints. Everything here blocks, and runs on threads that
-//! may.
+//! Writes state segments to checkpoint files and reads them back. All functions here block, so they run on blocking
+//! threads.
 
 use std::io;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Manages the copies of a task's state on this machine's disks.
 //!
-//! Invariant: only segment files are copied, and only those in the job's own checkpoint folder when they are written: a
-//! savepoint belongs to its user.
+//! Invariant: only segment files are copied. A new file is copied only if it is in the job's own checkpoint folder,
+//! since a savepoint belongs to its user.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
