@@ -1,4 +1,4 @@
-//! The time for records that have none.
+//! Supplies the current time for records without a timestamp.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -18,7 +18,7 @@ pub enum SplitOrder {
     Whole,
     /// In turns, as soon as a split does not seem to end.
     InTurns,
-    /// In turns and all from the beginning, so that no watermark passes the records of splits that were not started.
+    /// In turns, with all splits started at once. Otherwise a watermark could pass the records of an unstarted split.
     Together,
 }
 
@@ -53,16 +53,16 @@ pub trait SourceConnector: Send + Sync {
         SplitOrder::InTurns
     }
 
-    /// Checks that connectors may reach what the options name. Contacts no service.
+    /// Checks that connectors may access the paths and addresses in the options. Contacts no service.
     ///
     /// # Errors
-    /// If something is out of reach.
+    /// If a path or address is not allowed.
     async fn check(&self, reach: &Reach) -> Result<(), ConnectorError>;
 
-    /// Asks the service whether the source can be read, while the user who submits a job waits.
+    /// Asks the service whether the source can be read. Runs during job submission, while the user waits.
     ///
     /// # Errors
-    /// If the source cannot be read. Has to be known within seconds.
+    /// If the source cannot be read. The probe must return within seconds.
     async fn probe(&self, _reach: &Reach) -> Result<(), ConnectorError> {
         Ok(())
     }
@@ -105,7 +105,7 @@ pub trait SinkConnector: Send + Sync {
     /// As [`SourceConnector::check`].
     ///
     /// # Errors
-    /// If something is out of reach.
+    /// If a path or address is not allowed.
     async fn check(&self, _reach: &Reach) -> Result<(), ConnectorError> {
         Ok(())
     }
@@ -113,13 +113,13 @@ pub trait SinkConnector: Send + Sync {
     /// As [`SourceConnector::probe`].
     ///
     /// # Errors
-    /// If the sink cannot be written to. Has to be known within seconds.
+    /// If the sink cannot be written to. The probe must return within seconds.
     async fn probe(&self, _reach: &Reach) -> Result<(), ConnectorError> {
         Ok(())
     }
 
-    /// Creates a writer. Commits what the restored checkpoint had prepared, then removes what earlier attempts of the
-    /// subtask left beyond that checkpoint.
+    /// Creates a writer. Commits the prepared output of the restored checkpoint. Then removes the output that earlier
+    /// attempts of the subtask wrote after that checkpoint.
     ///
     /// # Errors
     /// If the output cannot be written.
@@ -137,13 +137,13 @@ pub trait OperatorConnector: Send + Sync {
     /// As [`SourceConnector::check`].
     ///
     /// # Errors
-    /// If something is out of reach.
+    /// If an address is not allowed.
     fn check(&self, reach: &Reach) -> Result<(), ConnectorError>;
 
     /// Prepares for requests, without sending any.
     ///
     /// # Errors
-    /// If the service is out of reach.
+    /// If the service's address is not allowed.
     fn open(self: Box<Self>, reach: &Reach) -> Result<AsyncOperator, ConnectorError>;
 }
 

@@ -1,8 +1,8 @@
 //! The list of all connectors, each in a module of its own.
 //!
-//! To add one, write a type for its options, whose doc comments are its manual, and a type with the parsed options that
-//! implements [`SourceConnector`], [`SinkConnector`] or [`OperatorConnector`]. List both here. Nothing else knows
-//! connectors by name.
+//! To add a connector, write two types and list both here. The first declares the options, and its doc comments become
+//! the manual. The second holds the parsed options and implements [`SourceConnector`], [`SinkConnector`] or
+//! [`OperatorConnector`]. No other code knows connectors by name.
 
 mod datagen;
 mod file;
@@ -24,11 +24,9 @@ pub const SOURCES: &[Entry<dyn SourceConnector>] = &[
     Entry::new::<kafka::SourceOptions>("kafka", |options| Ok(Box::new(kafka::KafkaSource::parse(options)?))),
 ];
 
-/// The operators.
 pub const OPERATORS: &[Entry<dyn OperatorConnector>] =
     &[Entry::new::<http::Options>("http-lookup", |options| Ok(Box::new(http::HttpLookupPlan::parse(options)?)))];
 
-/// The sinks.
 pub const SINKS: &[Entry<dyn SinkConnector>] = &[
     Entry::new::<rows::CollectOptions>("collect", |options| Ok(Box::new(rows::CollectOptions::parse(options)?))),
     Entry::new::<rows::DiscardOptions>("discard", |options| Ok(Box::new(rows::DiscardOptions::parse(options)?))),

@@ -1,4 +1,4 @@
-//! Errors of connectors, with their place and remedy.
+//! Errors of connectors, with their location and remedy.
 
 use std::io;
 use std::path::Path;
@@ -44,7 +44,7 @@ pub enum ConnectorError {
     /// The path is not suitable.
     #[error("the path \"{path}\" cannot be used: {reason}")]
     Path { path: String, reason: String },
-    /// The operating system refused.
+    /// An IO operation failed.
     #[error("cannot {action} \"{path}\": {source}")]
     Io {
         /// The failed action.
@@ -91,7 +91,7 @@ pub enum ConnectorError {
     /// A split or offset does not belong to this source.
     #[error("a split or offset of the native source \"{connector}\" cannot be read")]
     BadSplit { connector: &'static str },
-    /// The sink did not prepare what it should commit.
+    /// The sink cannot decode a committable.
     #[error("the native sink \"{connector}\" cannot read its pending commits")]
     BadCommittable { connector: &'static str },
     /// Prepared output no longer exists.
@@ -100,7 +100,7 @@ pub enum ConnectorError {
         /// The final path of the output.
         path: String,
     },
-    /// A sink was ended before checkpoints covered all that it wrote.
+    /// A sink was closed before checkpoints covered all of its output.
     #[error("the sink to \"{path}\" was closed before all of its output was committed")]
     Uncommitted {
         /// The folder.

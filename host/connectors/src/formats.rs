@@ -132,7 +132,7 @@ impl Decoder {
         matches!(self.format, ValueFormat::Raw)
     }
 
-    /// Returns what the application gets for a value, or why the value cannot be read.
+    /// Decodes a value into the application's payload, or returns why the value cannot be read.
     #[inline]
     pub fn decode<'a>(&'a mut self, value: &'a [u8]) -> Result<&'a [u8], String> {
         let text = match self.format {

@@ -1,4 +1,4 @@
-//! What the connectors of a process may reach.
+//! Access rules for the connectors of a process.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use millrace_types::{ConnectorGrants, TenantId};
 
 use crate::{ConnectorError, FileRoots, HttpOrigins, Secrets};
 
-/// What the connectors of a process may reach. Cheap to clone.
+/// The folders, services and secrets that the connectors of a process may access. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Reach {
     /// The folders of file connectors.
@@ -31,7 +31,7 @@ impl Reach {
         }
     }
 
-    /// Allows everything that an application names, for inspecting it where nothing is opened.
+    /// Allows everything. Used to inspect an application without opening its connectors.
     pub fn unrestricted() -> Self {
         Self {
             files: FileRoots::unrestricted(),
@@ -41,8 +41,8 @@ impl Reach {
         }
     }
 
-    /// Returns what a tenant's jobs may reach: what the tenant is granted, and for the default tenant also the origins
-    /// and brokers of the process.
+    /// Returns the access rules for a tenant's jobs. Each tenant gets its grants. The default tenant also gets the
+    /// origins and brokers of the process.
     ///
     /// # Errors
     /// If a granted origin is invalid.
@@ -59,8 +59,7 @@ impl Reach {
     }
 }
 
-/// The brokers through which Kafka connectors may reach a cluster, which names its other brokers itself. Cheap to
-/// clone.
+/// The bootstrap brokers that Kafka connectors may use. A cluster advertises its other brokers itself. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct KafkaBrokers(Option<Arc<BTreeSet<String>>>);
 
@@ -79,7 +78,7 @@ impl KafkaBrokers {
         Self(Some(Arc::new(brokers.into_iter().map(str::to_ascii_lowercase).collect())))
     }
 
-    /// Returns these brokers and further ones.
+    /// Returns a copy that also allows the brokers in `further`.
     fn with(&self, further: &[String]) -> Self {
         let Some(known) = &self.0 else { return self.clone() };
         Self::only(known.iter().chain(further).map(String::as_str))
@@ -88,7 +87,7 @@ impl KafkaBrokers {
     /// Checks that connectors may reach a broker.
     ///
     /// # Errors
-    /// If they may not.
+    /// If the broker is not allowed.
     pub fn check(&self, broker: &str) -> Result<(), ConnectorError> {
         let Some(allowed) = &self.0 else { return Ok(()) };
         if allowed.contains(&broker.to_ascii_lowercase()) {

@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - A path is judged by its target, after all symbolic links and `..`, never by its spelling.
-//! - It is checked again once it is open, by the path that the kernel reports: a link that was swapped in between is
-//!   refused.
+//! - After a file is opened, the path that the kernel reports for it is checked too. This catches a link that was
+//!   swapped after the first check.
 //! - Outside the roots, existing and missing paths give the same error.
 
 use std::fs::File;
@@ -40,13 +40,13 @@ impl FileRoots {
         Self(Roots::Only(Arc::from([])))
     }
 
-    /// Returns whether everything is allowed that the process's user may read and write.
+    /// Returns whether only the permissions of the process's user limit access.
     pub fn is_unrestricted(&self) -> bool {
         matches!(self.0, Roots::Unrestricted)
     }
 
-    /// Returns what a tenant's jobs may reach: everything for the default tenant, else the folder with the tenant's
-    /// name in each root.
+    /// Returns the roots for a tenant's jobs. The default tenant gets all roots. Any other tenant gets the subfolder
+    /// with its name in each root.
     #[must_use]
     pub fn of_tenant(&self, tenant: &TenantId) -> Self {
         match &self.0 {
@@ -172,7 +172,7 @@ impl FileRoots {
         let fd: OwnedFd = rustix::fs::open(path, flags | OFlags::CLOEXEC, mode)
             .map_err(|errno| ConnectorError::io(action, path)(errno.into()))?;
         let opened = Path::new("/proc/self/fd").join(fd.as_raw_fd().to_string()).read_link();
-        // Without /proc, the path itself is checked again, which still narrows the gap.
+        // Without /proc, checks the path itself again. This still narrows the race window.
         let opened = opened.or_else(|_| path.canonicalize()).map_err(ConnectorError::io(action, path))?;
         if self.covers(&opened) {
             return Ok(File::from(fd));

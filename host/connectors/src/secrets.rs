@@ -40,7 +40,7 @@ impl<'de> Deserialize<'de> for SecretName {
                 f.write_str("the name of a secret, as { secret = \"NAME\" }")
             }
 
-            // The value is not repeated, since it may be the password.
+            // The error omits the value, since it may be the password.
             fn visit_str<E: de::Error>(self, _: &str) -> Result<SecretName, E> {
                 Err(E::custom(
                     "a secret must not be written inline: write { secret = \"NAME\" } and store it under that name",

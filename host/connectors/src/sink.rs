@@ -5,8 +5,8 @@
 //! restored checkpoint carries its committables, and opening a sink commits them again, since the previous attempt may
 //! not have got that far. They are redistributed then, so a sink may get those of any subtask.
 //!
-//! A savepoint may be restored at any time, more than once, and by other jobs: what was prepared for it can be
-//! committed as long as it exists, even if the job has gone back to an earlier checkpoint.
+//! A savepoint may be restored at any time, more than once, and by other jobs. Output prepared for a savepoint can be
+//! committed as long as it exists, even after the job has rolled back to an earlier checkpoint.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ pub trait CollectSender: Send + Sync {
     async fn send(&self, rows: Vec<Vec<u8>>) -> Result<(), ConnectorError>;
 }
 
-/// What a sink gets from its task.
+/// The context that a task passes to its sink.
 #[derive(Clone)]
 pub struct SinkContext {
     pub job: JobId,
@@ -49,7 +49,7 @@ pub struct SinkContext {
     pub checkpointed: bool,
     /// The state to resume from; `None` to write from the beginning.
     pub restored: Option<RestoredSink>,
-    /// What the sink may reach.
+    /// The sink's access rules.
     pub reach: Reach,
     /// Points in a commit at which the process crashes on purpose.
     pub crash_points: CrashPoints,
@@ -67,7 +67,7 @@ pub struct RestoredSink {
     pub committables: Vec<Bytes>,
 }
 
-/// Takes rows out of the application.
+/// Writes the output rows of an application.
 #[async_trait]
 pub trait Sink: Send {
     /// Writes the rows of a batch. May keep the batch in memory until [`Sink::finish`].
@@ -76,8 +76,8 @@ pub trait Sink: Send {
     /// If the rows cannot be written. The task then aborts the sink.
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError>;
 
-    /// Returns whether the sink has to prepare for one more checkpoint after the end of input, and commit when that is
-    /// complete, before it finishes.
+    /// Returns whether the sink needs a final checkpoint after the end of input. Such a sink finishes only after it has
+    /// committed that checkpoint.
     fn transactional(&self) -> bool {
         false
     }

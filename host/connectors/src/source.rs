@@ -9,10 +9,10 @@ use millrace_wire::{BatchBuilder, BatchFlags};
 use crate::connector::Arrived;
 use crate::{ConnectorError, Reach, TaskLog};
 
-/// What a source gets from its task.
+/// The context that a task passes to its source.
 #[derive(Clone)]
 pub struct SourceContext {
-    /// What the source may reach.
+    /// The source's access rules.
     pub reach: Reach,
     pub log: Arc<dyn TaskLog>,
 }
@@ -48,14 +48,13 @@ pub trait SourceReader: Send {
         BatchFlags::default()
     }
 
-    /// Returns a notifier that signals new input in idle splits before their wait is over, or `None` if the reader has
-    /// none.
+    /// Returns the reader's notifier, if it has one. The notifier wakes the task early when an idle split gets input.
     fn arrived(&self) -> Option<Arrived> {
         None
     }
 
-    /// Reports a complete checkpoint that has these splits at these offsets, for services that track their readers'
-    /// progress. Nothing depends on it, and it must not wait.
+    /// Reports the split offsets of a completed checkpoint, for services that track their readers' progress.
+    /// Correctness does not depend on this call. It must not block.
     fn checkpointed(&mut self, _offsets: &[(Bytes, Bytes)]) {}
 
     /// Returns whether [`checkpointed`](Self::checkpointed) does anything.

@@ -1,8 +1,8 @@
-//! The order in which results are emitted. Pure.
+//! Decides the order in which results are emitted. Does no IO.
 //!
 //! Invariants:
-//! - A row leaves once, with its results. A watermark leaves after all rows before it, and before all rows after it.
-//! - Watermarks take no room: of several without a row between them, only the last one counts.
+//! - Each row's results are emitted once. A watermark is emitted after all earlier rows and before all later rows.
+//! - Watermarks use no capacity. Of consecutive watermarks, the queue keeps only the last.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroUsize;
@@ -20,7 +20,7 @@ pub enum ResultOrder {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(u64);
 
-/// What is emitted next.
+/// The next item to emit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ready<O> {
     /// The results of a row.
@@ -89,7 +89,7 @@ impl<I, O> AsyncQueue<I, O> {
         }
     }
 
-    /// Stores the results of a row. Ignores them if the row already has results, or has left.
+    /// Stores the results of a row. Ignores the call if the row already has results or has left the queue.
     pub fn complete(&mut self, id: RequestId, results: O) {
         for segment in &mut self.segments {
             if let Some((_, waiting)) = segment.rows.get_mut(&id) {
@@ -140,7 +140,7 @@ impl<I, O> AsyncQueue<I, O> {
         Some(Ready::Watermark(watermark))
     }
 
-    /// Returns the rows that have not left, in order.
+    /// Returns the rows that are still in the queue, in order.
     pub fn rows(&self) -> impl Iterator<Item = &I> {
         self.segments.iter().flat_map(|segment| segment.rows.values().map(|(row, _)| row))
     }

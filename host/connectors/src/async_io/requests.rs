@@ -53,12 +53,12 @@ pub struct AsyncSettings {
     pub timeout: Option<Duration>,
 }
 
-/// What is emitted next.
+/// The next event to emit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AsyncEvent {
     /// The results of a row.
     Results {
-        /// The row's time, which its results get.
+        /// The row's timestamp. The results inherit it.
         timestamp: Option<i64>,
         records: Vec<Bytes>,
     },
@@ -88,8 +88,8 @@ pub struct AsyncRequests {
 }
 
 impl AsyncRequests {
-    /// Starts with `restored`, this subtask's share of what [`AsyncRequests::snapshot`] returned. Makes no request
-    /// before the first call of another function, all of which must be called within a runtime.
+    /// Starts with `restored`, this subtask's share of an [`AsyncRequests::snapshot`]. Sends no request yet. All other
+    /// methods must be called within a Tokio runtime.
     ///
     /// # Errors
     /// [`ConnectorError::BadSnapshot`].
@@ -208,8 +208,8 @@ impl AsyncRequests {
         Ok(ready)
     }
 
-    /// Returns the rows whose results have not been emitted, in order, one element each: a list state, whose elements
-    /// may be redistributed.
+    /// Returns the rows whose results have not been emitted, in order. Each row is one element of a list state, so a
+    /// restore may redistribute the rows.
     ///
     /// # Errors
     /// [`ConnectorError::BadSnapshot`].

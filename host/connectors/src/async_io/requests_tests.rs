@@ -1,4 +1,4 @@
-//! Requests to a service that takes as long to answer as the rows say, on a paused clock.
+//! Tests requests to a mock service on a paused clock. Each row sets the delay of its response.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::Mutex;
@@ -141,7 +141,7 @@ async fn rows_whose_results_were_not_handed_on_are_asked_about_again_before_any_
     let snapshot = before.snapshot().unwrap();
     drop(before);
 
-    // Another parallelism may give a subtask more rows than it has room for.
+    // After rescaling, a subtask may restore more rows than its capacity.
     let service = Arc::<Service>::default();
     let function = Arc::clone(&service) as Arc<dyn AsyncFunction>;
     let mut again = AsyncRequests::new(function, settings(ResultOrder::Ordered, 2), &snapshot).unwrap();

@@ -26,7 +26,7 @@ use millrace_kafka::KafkaError;
 use crate::ConnectorError;
 
 impl From<KafkaError> for ConnectorError {
-    /// Adds what the user can do about the error.
+    /// Converts the error and adds a remedy.
     fn from(error: KafkaError) -> Self {
         let remedy = match root(&error) {
             fenced if fenced.is_fenced() => {
@@ -57,7 +57,7 @@ impl From<KafkaError> for ConnectorError {
     }
 }
 
-/// Returns the last error before a timeout, or any other error itself.
+/// For a timeout, returns the last error before it. Returns any other error unchanged.
 fn root(error: &KafkaError) -> &KafkaError {
     match error {
         KafkaError::Timeout { last: Some(last), .. } => root(last),

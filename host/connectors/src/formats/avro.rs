@@ -23,8 +23,8 @@ const DECIMAL_BYTES_MAX: usize = 16;
 /// Maximum number of digits after a decimal's point.
 const SCALE_MAX: usize = 1_000;
 
-/// Maximum number of items without bytes in a list, such as those of type `null`: a few bytes could stand for any
-/// number of them.
+/// Maximum number of zero-length items, such as `null`, in a list. Without a limit, a few bytes could expand to any
+/// number of items.
 const EMPTY_ITEMS_MAX: u64 = 1_000;
 
 /// The index of a type in its schema.
@@ -75,7 +75,7 @@ pub struct Schema {
 }
 
 impl Schema {
-    /// Parses a schema, which comes after those that it refers to.
+    /// Parses a schema and its dependencies. Each schema must come after the schemas that it refers to.
     pub fn parse<'a>(schemas: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         let mut schema = Self::default();
         for text in schemas {

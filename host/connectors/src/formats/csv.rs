@@ -3,7 +3,7 @@
 //! Invariants:
 //! - A record without quotes costs one search for delimiters and is not copied.
 //! - Inside quotes a line end is data. It is kept unchanged, and allowed only if the options say so.
-//! - An undoubled quote inside quotes is data if it can be nothing else. An ambiguous record is refused.
+//! - An undoubled quote inside quotes is data if no other reading is possible. An ambiguous record is refused.
 
 use memchr::{memchr, memchr_iter};
 use millrace_types::RECORD_BYTES_MAX;
@@ -60,7 +60,7 @@ impl<'a> CsvRecord<'a> {
 
 /// The result of parsing a line.
 pub enum Fed<'a> {
-    /// The end of a record, mostly a whole one.
+    /// The line completes a record. Most records have only one line.
     Record(CsvRecord<'a>),
     /// An empty line between records.
     Blank,
@@ -144,7 +144,7 @@ impl CsvParser {
                 rest = &rest[after..];
             }
             let end = memchr(self.delimiter, rest).unwrap_or(rest.len());
-            // The record is ambiguous: this quote may end a field, with the assumed end of the field inside quotes.
+            // The record is ambiguous: this quote, rather than the earlier one, may be the real end of the field.
             if self.stray && memchr(b'"', &rest[..end]).is_some() {
                 return Err(not_doubled(path, position));
             }
@@ -278,7 +278,7 @@ impl CsvTexts {
     }
 }
 
-/// Returns what is wrong, without the place in a file.
+/// Returns the reason of an error, without its file position.
 fn reason(error: ConnectorError) -> String {
     match error {
         ConnectorError::BadRecord { reason, .. } => reason,

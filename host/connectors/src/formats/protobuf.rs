@@ -44,8 +44,7 @@ pub struct Schema {
 }
 
 impl Schema {
-    /// Parses files, named as others import them; each comes after those that it imports. Values belong to the last
-    /// one.
+    /// Parses files, each under its import name. A file must come after its imports. The last file defines the values.
     pub fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, String> {
         let mut pool = DescriptorPool::global();
         let mut last = None;
@@ -105,8 +104,8 @@ impl Schema {
     }
 }
 
-/// Limits the output to the maximum length of a record. An empty message of two bytes is long in JSON, which has all of
-/// its fields.
+/// Limits the output to the maximum length of a record. Even an empty two-byte message can be long in JSON, because the
+/// JSON lists every field.
 struct Limited<'a>(&'a mut Vec<u8>);
 
 impl Write for Limited<'_> {

@@ -1,4 +1,4 @@
-//! Fetches the schemas that values refer to by number from a schema registry like Confluent's.
+//! Fetches schemas by id from a Confluent-compatible schema registry.
 
 use std::time::Duration;
 

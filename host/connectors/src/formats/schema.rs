@@ -34,7 +34,7 @@ pub enum Schema {
 }
 
 impl Schema {
-    /// Parses named schemas; each comes after those that it refers to. Values belong to the last one.
+    /// Parses named schemas. A schema must come after its dependencies. The last schema defines the values.
     pub fn parse<'a>(
         language: &Language,
         schemas: impl IntoIterator<Item = (&'a str, &'a str)>,

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Maximum pause that is made up for, in milliseconds.
+/// After a pause, a split catches up on at most this many milliseconds of rows.
 const BURST_MS: u64 = 1_000;
 
-/// Minimum wait, in milliseconds: shorter ones would cost more than the rows.
+/// Minimum wait, in milliseconds. A shorter wait would cost more than generating the rows.
 const WAIT_MS_MIN: u64 = 5;
 
 /// One of several equal parts of a rate.
@@ -19,7 +19,7 @@ pub struct Rate {
 
 /// Limits rows to a rate. Callers pass the time, in milliseconds since the start.
 ///
-/// `owed` is in thousandths of a row of all parts, so that nothing is lost by rounding.
+/// `owed` accrues at the rate of all parts together, in thousandths of a row. This unit avoids rounding errors.
 #[derive(Debug, Clone)]
 pub struct Limiter {
     rate: Rate,

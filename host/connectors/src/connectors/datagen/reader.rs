@@ -14,12 +14,12 @@ use crate::{ConnectorError, PollStatus, Polled, SourceReader};
 pub struct DatagenReader {
     row: Row,
     buffer: Vec<u8>,
-    /// Unfinished splits, by their encoded form; at most all splits of the source. All of them are kept, since splits
-    /// with a rate are read in turns, and each gets rows for the time since its own last turn.
+    /// Unfinished splits, by their encoded form; at most all splits of the source. They all stay open because
+    /// rate-limited splits are read in turns. Each split earns rows for the time since its own last turn.
     open: BTreeMap<Vec<u8>, OpenSplit>,
 }
 
-/// An open split. A resumed one starts with no rows owed: the downtime of the job is not made up for.
+/// An open split. A resumed split does not catch up on the rows that it missed while the job was down.
 struct OpenSplit {
     split: Split,
     limiter: Option<(Instant, Limiter)>,

@@ -1,5 +1,4 @@
-//! Detects files that are not text by their first bytes: an error that names the file type says more than one about
-//! UTF-8.
+//! Detects binary files by their first bytes. Naming the file type helps the user more than a UTF-8 error does.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The text of one file, decompressed and in UTF-8. Reads block.
+//! Reads the text of one file, decompressed and in UTF-8, with blocking IO.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
@@ -23,7 +23,7 @@ pub struct Input {
     codec: Codec,
     form: TextForm,
     file: File,
-    /// Decodes a file whose bytes are not the text itself.
+    /// The decoder, if the file is compressed or not in UTF-8.
     decoder: Option<Bytes>,
     /// Number of bytes of text read so far.
     position: u64,
@@ -71,7 +71,7 @@ impl Input {
         self.form
     }
 
-    /// Returns whether the file's bytes are the text itself. If not, one reader has to read it from the beginning.
+    /// Returns whether the file is uncompressed UTF-8. If not, one reader has to read it from the beginning.
     pub fn is_plain(&self) -> bool {
         self.codec == Codec::None && self.form.encoding.is_none()
     }
@@ -80,7 +80,7 @@ impl Input {
     fn decompressed(&self) -> io::Result<Bytes> {
         let mut file = self.file.try_clone()?;
         file.rewind()?;
-        // Ignores what is appended while the job runs: it belongs to another job, and may be incomplete.
+        // Ignores bytes appended while the job runs. They are not this job's input, and may be incomplete.
         Ok(self.codec.decompress(file.take(self.stamp.length)))
     }
 
@@ -102,7 +102,7 @@ impl Input {
         }
     }
 
-    /// Fails if no line begins where a reader resumes: a log that was emptied and has grown again is another text.
+    /// Fails unless a line begins at the resume position. This detects a log that was truncated and has grown again.
     pub fn check_line_begins(&self, position: u64) -> Result<(), ConnectorError> {
         if self.decoder.is_some() || position <= self.form.begin {
             return Ok(());
@@ -116,7 +116,7 @@ impl Input {
         Err(ConnectorError::Changed { path: self.path.clone(), detail })
     }
 
-    /// Moves to another position. Returns false for a decoded file, which has to be read up to there.
+    /// Seeks to `position`. Returns false if the file needs a decoder; the caller must then read up to `position`.
     pub fn seek(&mut self, position: u64) -> Result<bool, ConnectorError> {
         if self.decoder.is_some() {
             return Ok(false);

@@ -1,7 +1,7 @@
 //! Reads lines of a file without copying them.
 //!
 //! Invariants:
-//! - Bytes are searched for line ends and checked for UTF-8 once, however small the pieces are in which they are taken.
+//! - Each byte is scanned for line ends and validated as UTF-8 only once, even if the caller reads in small pieces.
 //! - Memory is limited to the longest allowed record and one chunk.
 
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::formats::{Line, LineEnd, too_long};
 /// How far to read beyond the end of a split, in bytes, since its last record ends there.
 const OVERHANG_BYTES: u64 = 8 * 1024;
 
-/// What [`LineReader::next`] found.
+/// The result of [`LineReader::next`].
 pub enum Next<'a> {
     Line(Line<'a>),
     /// No complete line is buffered: call [`LineReader::refill`] first.
@@ -32,7 +32,7 @@ pub enum Next<'a> {
 /// Reads lines of one file.
 pub struct LineReader {
     path: Arc<str>,
-    /// `None` while a blocking thread uses it, and for good if that call was abandoned.
+    /// `None` while a blocking thread uses the input. Stays `None` if that call is cancelled.
     input: Option<Input>,
     form: TextForm,
     /// The line end if no carriage return precedes it.

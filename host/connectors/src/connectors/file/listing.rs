@@ -27,7 +27,7 @@ const DEPTH_MAX: usize = 64;
 pub struct FoundFile {
     /// The canonical path.
     pub path: PathBuf,
-    /// The compression, by the name under which the file was found.
+    /// The compression implied by the name under which the file was found.
     pub named_codec: Codec,
     pub stamp: FileStamp,
 }
@@ -37,13 +37,13 @@ pub struct FoundFile {
 pub enum Need {
     /// Nothing: files come and go.
     Nothing,
-    /// Everything that a path names, unless it is a pattern.
+    /// Every path that is not a glob.
     Paths,
     /// At least one file for each path.
     Files,
 }
 
-/// Returns whether the path is a glob, if no file of that name exists.
+/// Returns whether the path looks like a glob. An existing file with this exact name takes precedence.
 fn is_glob(path: &str) -> bool {
     path.contains(['*', '?', '[', '{'])
 }

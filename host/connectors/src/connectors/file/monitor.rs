@@ -1,4 +1,4 @@
-//! Finds what is new since the last look in folders that grow, and in logs that are appended to and rotated.
+//! Scans for input that is new since the last scan: new files in folders, and new lines in logs, which may be rotated.
 //!
 //! A file is identified by its inode and its first bytes: a renamed log is recognized, and a new file with the inode of
 //! a deleted one is not confused with it. A file with another inode, such as a copy, is identified by its name and
@@ -31,7 +31,7 @@ use crate::{ConnectorError, FileRoots};
 /// Maximum number of first bytes that identify a file.
 const HEAD_BYTES: usize = 1024;
 
-/// What is stored of the files that were found.
+/// The stored form of the known files.
 #[derive(Serialize, Deserialize)]
 enum Stored {
     V1(Vec<Known>),
@@ -45,7 +45,7 @@ struct Known {
     name: u64,
     length: u64,
     modified_ns: i128,
-    /// The end of what was planned so far.
+    /// The position up to which splits have been planned.
     planned_to: u64,
     /// Number of first bytes that the checksum `head` covers.
     head_bytes: u16,
@@ -58,7 +58,7 @@ impl Known {
     }
 }
 
-/// Files of the last look that were not found again yet.
+/// Files from the previous scan that this scan has not found yet.
 #[derive(Default)]
 struct Before {
     files: Vec<Option<Known>>,
@@ -95,7 +95,7 @@ impl Before {
     }
 }
 
-/// A file that has changed since the last look, or is new.
+/// A file that is new or has changed since the last scan.
 struct Changed {
     found: FoundFile,
     file: File,
@@ -103,7 +103,7 @@ struct Changed {
     known: Option<Known>,
 }
 
-/// Returns the splits of what is new in these files since the last look, and the state for the next look.
+/// Returns splits for the data added to these files since the last scan, and the state for the next scan.
 pub fn look(
     files: Vec<FoundFile>,
     seen: Option<&[u8]>,

@@ -62,8 +62,8 @@ fn bad_committable() -> ConnectorError {
 /// Who commits a part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Committer {
-    /// An attempt, on request of the JobMaster. If the job went back to an earlier checkpoint meanwhile, the parts are
-    /// no longer its own.
+    /// A running attempt, at the JobMaster's request. It no longer owns the parts if the job has since rolled back to
+    /// an earlier checkpoint.
     Running,
     /// A new attempt that resumes from a checkpoint or savepoint.
     Restored,
@@ -93,14 +93,14 @@ pub fn commit_parts(
             gone.push(part.path());
             continue;
         }
-        // Includes parts that another attempt renamed: it may have died before the name was durable.
+        // Syncs even if another attempt renamed the part. That attempt may have died before it synced the folder.
         folders.insert(folder);
     }
     folders.iter().try_for_each(|folder| sync_folder(folder))?;
     Ok(gone)
 }
 
-/// Renames a part that waits for its commit. Returns whether there was one.
+/// Renames a part that waits for its commit. Returns whether the part existed.
 fn publish(folder: &Path, complete: &str, names: &PartNames) -> io::Result<bool> {
     for hidden in Hidden::ALL {
         if rename(folder, &hidden.name(complete), complete, names)? {
@@ -110,8 +110,8 @@ fn publish(folder: &Path, complete: &str, names: &PartNames) -> io::Result<bool>
     Ok(false)
 }
 
-/// Renames a part that was kept for savepoints. Returns whether there was one. Reads the folder for each part, since
-/// this only happens to jobs that start from an old savepoint.
+/// Renames a part that was kept for savepoints. Returns whether the part existed. Listing the folder for each part is
+/// acceptable, since only jobs that start from an old savepoint need this.
 fn publish_kept(folder: &Path, complete: &str, names: &PartNames) -> io::Result<bool> {
     for entry in folder.read_dir()? {
         let name = entry?.file_name();

@@ -12,8 +12,8 @@ use millrace_types::{CheckpointId, JobId, NodeId};
 /// The end of the name of an incomplete part, followed by the attempt's number.
 const IN_PROGRESS: &str = ".inprogress.";
 
-/// The end of a part's name while it waits for its commit. A part moves from the first to the second, and never back,
-/// so that a commit that searches in this order finds it.
+/// The suffix of a part that waits for its commit. A part can change from `Pending` to `Prepared`, but never back. A
+/// commit that searches in this order therefore always finds the part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Hidden {
     /// Only checkpoints refer to the part.
@@ -22,8 +22,8 @@ pub enum Hidden {
     Prepared,
 }
 
-/// The end of the hidden name of a part that only savepoints refer to: the job went back to an earlier point, and
-/// writes its rows again. The number of the attempt that went back precedes it.
+/// The suffix of a hidden part that only savepoints refer to. The job has rolled back, and writes the part's rows
+/// again. The number of the attempt that rolled back precedes the suffix.
 const KEPT: &str = ".kept";
 
 impl Hidden {
@@ -55,23 +55,23 @@ pub struct PartNames {
     attempt: u32,
 }
 
-/// What the name of a part says about it.
+/// The information encoded in a part's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Part {
     /// A part that an attempt was writing.
     InProgress { subtask: u32, attempt: u32 },
-    /// A part that was published at the end of a sink.
+    /// A part that was published when the sink finished.
     Ended { subtask: u32 },
     /// A part that was prepared for a checkpoint, or published with it.
     Covered { subtask: u32, checkpoint: u64, attempt: u32, hidden: Option<Hidden> },
 }
 
-/// What a new attempt does with a file of an earlier one.
+/// How a new attempt cleans up a file of an earlier attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Leftover {
-    /// Remove it, since nothing can refer to it.
+    /// Remove the file, since nothing can refer to it.
     Remove,
-    /// Rename it to this, since a savepoint may refer to it.
+    /// Give the file this hidden name, since a savepoint may refer to it.
     Hide(String),
 }
 
@@ -80,7 +80,7 @@ impl PartNames {
         Self { stem: format!("{prefix}-{job}-{node}-"), suffix: suffix.to_owned(), subtask, attempt }
     }
 
-    /// Returns the name of a part that becomes visible at the end of the sink.
+    /// Returns the name of a part that becomes visible when the sink finishes.
     pub fn ended(&self, number: u64) -> String {
         format!("{}{}-{number}{}", self.stem, self.subtask, self.suffix)
     }
@@ -95,7 +95,7 @@ impl PartNames {
         format!(".{}{IN_PROGRESS}{}", self.ended(number), self.attempt)
     }
 
-    /// Returns whether this sink in this job named a part.
+    /// Returns whether a part's name belongs to this sink in this job.
     pub fn is_own(&self, complete: &str) -> bool {
         complete.starts_with(&self.stem)
     }
@@ -105,8 +105,8 @@ impl PartNames {
         format!(".{complete}.{}{KEPT}", self.attempt)
     }
 
-    /// Returns the final name of a part with this hidden name, if this attempt may publish it. An outdated attempt may
-    /// not: a later attempt of its job went back, and writes the rows again.
+    /// Returns the final name of a hidden part, if this attempt may publish the part. An outdated attempt must not
+    /// publish it, because a later attempt of the job has rolled back and writes the rows again.
     pub fn kept_for<'name>(&self, hidden: &'name str) -> Option<&'name str> {
         let (complete, attempt) = hidden.strip_prefix('.')?.strip_suffix(KEPT)?.rsplit_once('.')?;
         let attempt: u32 = attempt.parse().ok()?;
@@ -144,9 +144,8 @@ impl PartNames {
         }
     }
 
-    /// Returns what a new attempt of this subtask has to do with a file, if it resumes from `restored`. This concerns
-    /// files of the subtask that the checkpoint does not cover. The first subtask also handles those of subtasks that
-    /// no longer exist.
+    /// Returns how a new attempt that resumes from `restored` must clean up a file. Each subtask cleans up its own
+    /// files that the checkpoint does not cover. The first subtask also cleans up for subtasks that no longer exist.
     ///
     /// An outdated attempt leaves the parts of later ones alone. Parts that the checkpoint covers stay, even if they
     /// wait for their commit: another subtask may have to commit them.

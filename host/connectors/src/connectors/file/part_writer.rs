@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - A part has a hidden name until it is published. By then it is completely on disk, and gets its name in one step.
-//! - A part is published when a checkpoint that covers it is complete; without checkpoints, when the sink ends, since
-//!   the attempt may run again until then.
+//! - A part is published when a checkpoint that covers it completes. Without checkpoints, it is published when the sink
+//!   finishes, since the task may restart until then.
 //! - A prepared part is left alone until it is published: only the JobMaster knows whether the checkpoint is complete.
 //!   The next attempt that resumes from an earlier checkpoint removes it, or hides it for good if a savepoint may refer
 //!   to it (decision 037).
@@ -49,14 +49,14 @@ pub struct PartWriter {
     written: Vec<u64>,
     /// Parts that are prepared but not committed.
     prepared: BTreeSet<PreparedPart>,
-    /// Numbers of the parts that an unsuccessful end has published.
+    /// Numbers of the parts that `finish` published before it failed.
     published: Vec<u64>,
     ended: bool,
 }
 
 impl PartWriter {
-    /// Creates the folder, commits what the restored checkpoint had prepared, and removes or hides what earlier
-    /// attempts left beyond it. Also returns the committed parts that no longer exist.
+    /// Creates the folder and commits the prepared parts of the restored checkpoint. Removes or hides the parts that
+    /// earlier attempts wrote after that checkpoint. Also returns the committed parts that no longer exist.
     pub fn open(
         roots: FileRoots,
         path: &str,
@@ -229,7 +229,7 @@ impl PartWriter {
 
 #[cfg(test)]
 impl PartWriter {
-    /// Replaces the file being written, such as by one on a full disk.
+    /// Replaces the file being written, for example to simulate a full disk.
     pub fn replace_file(&mut self, file: File) {
         self.current = self.current.take().map(|(_, length)| (file, length));
     }
@@ -241,7 +241,7 @@ impl Drop for PartWriter {
     }
 }
 
-/// Removes or hides what earlier attempts left beyond the restored checkpoint.
+/// Removes or hides the parts that earlier attempts wrote after the restored checkpoint.
 fn roll_back(folder: &Path, settings: &PartSettings, restored: Option<CheckpointId>) -> Result<(), ConnectorError> {
     let list = || ConnectorError::io("list the folder", folder);
     let mut any_hidden = false;

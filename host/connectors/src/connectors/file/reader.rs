@@ -15,7 +15,7 @@ use crate::{ConnectorError, FileRoots, PollStatus, Polled, SourceReader};
 /// Maximum offset up to which lines are counted for an error, in bytes. Beyond it, the error names only the byte.
 const COUNTED_BYTES_MAX: u64 = 8 * 1024 * 1024 * 1024;
 
-/// What the readers of all splits of a source share.
+/// Settings shared by all split readers of a source.
 pub struct Reading {
     pub options: Arc<FileSourceOptions>,
     pub roots: FileRoots,

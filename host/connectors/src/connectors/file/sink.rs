@@ -96,7 +96,7 @@ impl FileSink {
         F: FnOnce(&mut PartWriter) -> Result<T, ConnectorError> + Send + 'static,
     {
         let writer = Arc::clone(&self.writer);
-        // A writer that panicked can still abort; anything else fails on its files.
+        // After a panic, the writer can still abort. Any other call fails when it uses the files.
         blocking(move || work(&mut writer.lock().unwrap_or_else(PoisonError::into_inner))).await
     }
 
@@ -159,7 +159,7 @@ impl FileSink {
         self.flush().await.unwrap();
     }
 
-    /// Replaces the file being written, such as by one on a full disk.
+    /// Replaces the file being written, for example to simulate a full disk.
     pub fn replace_file(&self, file: std::fs::File) {
         self.writer.lock().unwrap().replace_file(file);
     }

@@ -69,8 +69,8 @@ impl SourceConnector for FileSourcePlan {
         self.options.monitor_interval.is_some()
     }
 
-    /// A reader keeps one file open at a time, and has to read a compressed one from the beginning each time it opens
-    /// it.
+    /// Switching splits is expensive. A reader keeps only one file open, and must reread a compressed file from the
+    /// beginning after reopening it.
     fn order(&self) -> SplitOrder {
         SplitOrder::Whole
     }

@@ -20,7 +20,7 @@ use crate::ConnectorError;
 /// Maximum number of splits of one source.
 const SPLITS_MAX: u64 = 1_000_000;
 
-/// Minimum size of splits that are made smaller to keep all readers busy, in bytes.
+/// Minimum size of a split, in bytes, when the planner shrinks splits to keep all readers busy.
 const SPLIT_BYTES_MIN: u64 = 1024 * 1024;
 
 /// Minimum number of splits per reader to aim for, so that others can take over the work of a slow one.
@@ -155,7 +155,7 @@ pub fn cut(
         }
         let path = file.path.into_os_string().into_vec();
         for number in 0..count {
-            // The splits get equal sizes, so that the last one is not a small rest.
+            // Makes the splits equal in size, to avoid a tiny last split.
             let bound = |number: u64| start + (u128::from(length) * u128::from(number) / u128::from(count)) as u64;
             splits.push(FileSplit {
                 path: path.clone(),
@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn splits_of_older_checkpoints_are_read() {
-        /// A split as `23854bc` wrote it.
+        /// A split in the format of commit `23854bc`.
         #[derive(Serialize)]
         struct Before(Vec<u8>, u64, u64, (u64, i128), bool);
 

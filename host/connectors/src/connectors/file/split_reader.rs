@@ -51,7 +51,7 @@ impl SplitReader {
     pub async fn open(split: &FileSplit, position: Option<u64>, reading: &Reading) -> Result<Self, ConnectorError> {
         let options = &reading.options;
         let mut lines = LineReader::open(split, reading).await?;
-        // A file whose encoding prevents splitting belongs to its first split: planning did not know the encoding.
+        // The planner did not know the encoding. If the encoding prevents splitting, the first split reads everything.
         let (start, end) = match lines.is_whole() {
             false => (split.start, split.end),
             true if split.start == 0 => (0, u64::MAX),

@@ -40,7 +40,7 @@ const RETRIES_MAX: u32 = 100;
 /// Default maximum length of a response's body, in bytes.
 const BODY_BYTES: u64 = 256 * 1024;
 
-/// Upper limit for that maximum, in bytes: as JSON, the body has to fit into a record.
+/// Highest body limit that a user can set, in bytes. The body has to fit into a record after JSON encoding.
 const BODY_BYTES_MAX: u64 = 2 * 1024 * 1024;
 
 /// Method of the requests.

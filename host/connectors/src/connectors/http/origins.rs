@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - An origin is scheme, host and port. Hosts are compared as written, not by the addresses to which they resolve.
-//! - A process that sends requests only allows origins that were named.
+//! - A process that sends requests allows only explicitly listed origins.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -77,7 +77,7 @@ impl HttpOrigins {
         Self(Origins::Only(Arc::default()))
     }
 
-    /// Allows everything that an application names, for inspecting it where no request is sent.
+    /// Allows all origins. Used to inspect an application without sending requests.
     pub fn unrestricted() -> Self {
         Self(Origins::Unrestricted)
     }
@@ -98,12 +98,12 @@ impl HttpOrigins {
         Ok(Self(Origins::Only(Arc::new(origins?))))
     }
 
-    /// Returns what tenants other than the default one may reach.
+    /// Returns the origins allowed for tenants other than the default tenant.
     pub(crate) fn for_others(&self) -> Self {
         if matches!(self.0, Origins::Unrestricted) { self.clone() } else { Self::none() }
     }
 
-    /// Returns these origins and further ones.
+    /// Returns a copy that also allows the origins in `further`.
     ///
     /// # Errors
     /// If a text is not an origin.

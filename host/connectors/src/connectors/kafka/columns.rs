@@ -1,4 +1,4 @@
-//! Records with several fields, which are the parts of a Kafka record.
+//! Converts between Kafka records and rows whose fields hold the key, value, headers and metadata.
 //!
 //! Headers are a nested list of fields, in which names and values alternate. Kafka distinguishes an empty key or value
 //! from a missing one. A list of fields does not, so `null` names the missing ones.

@@ -1,4 +1,4 @@
-//! Writes unreadable records to a topic of their own, with their origin.
+//! Writes unreadable records to a dead-letter topic, with their origin.
 
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ impl DeadLetters {
         }
     }
 
-    /// Waits until all records are stored. The source must not continue past them before that.
+    /// Waits until Kafka has stored all dead letters. Until then, the source must not advance past these records.
     pub async fn flush(&self) -> Result<(), ConnectorError> {
         self.producer.flush().await.map_err(ConnectorError::from)
     }

@@ -130,7 +130,7 @@ impl KafkaReader {
     /// Reads until the batch is full, the split ends, no fetched record is left, or a record needs special handling.
     /// Returns the next offset, and whether such a record comes next.
     ///
-    /// Not `async`, since it never waits: an `async` function keeps the variables that it needs after a wait in memory.
+    /// Not `async`: it never waits, and an `async` function would keep variables that live across an `await` in memory.
     fn read_plain(
         &mut self,
         split: &Split,

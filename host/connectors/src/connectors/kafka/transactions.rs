@@ -2,8 +2,8 @@
 //!
 //! A transaction covers what is written between two barriers. Its id is `PREFIX-SINK-JOB-SUBTASK-ATTEMPT-NUMBER`:
 //! attempts never share ids, so an abandoned one cannot disturb the next. Invariants:
-//! - An id is reused only after a later checkpoint than the one that it was committed for is complete. Until then, a
-//!   commit that is repeated after a crash finds the transaction unchanged.
+//! - An id committed for checkpoint N is reused only after a later checkpoint completes. Until then, a commit that is
+//!   repeated after a crash finds the transaction unchanged.
 //! - An id whose transaction a savepoint refers to is never reused.
 
 use std::collections::BTreeSet;
@@ -70,8 +70,8 @@ pub struct Transactions {
 }
 
 impl Transactions {
-    /// Commits what the restored checkpoint had prepared, and aborts other transactions that earlier attempts left
-    /// open: readers of committed records wait for the end of each open transaction.
+    /// Commits the prepared transactions of the restored checkpoint. Aborts all others that earlier attempts left open,
+    /// because an open transaction blocks `read_committed` consumers.
     pub async fn open(client: Client, options: SinkOptions, context: &SinkContext) -> Result<Self, ConnectorError> {
         let stated = options.transactional_id_prefix.clone();
         let of_sink = format!("{}-{}", stated.unwrap_or_else(|| format!("millrace-{}", context.job)), context.node);

@@ -156,8 +156,8 @@ impl KafkaWriter {
     }
 }
 
-/// Returns the time of a row. Rows that result from the end of all input have no time of their own, and brokers refuse
-/// times in the future.
+/// Returns the timestamp of a row. Rows emitted at the end of input have no real timestamp, and brokers reject
+/// timestamps in the future.
 fn time_of(row: &Row<'_>) -> Option<i64> {
     row.timestamp.filter(|at| (0..EventTime::MAX).contains(at))
 }

@@ -18,7 +18,7 @@ impl Schema {
     }
 
     fn write_type(&self, place: Place, value: &Value, out: &mut Vec<u8>, depth: usize) -> Result<(), String> {
-        // JSON is nested less deeply, but a field's default may itself lack fields that have defaults.
+        // The JSON input cannot nest this deeply, but default values can expand recursively.
         if depth > DEPTH_MAX {
             return Err(format!("its schema is nested more than {DEPTH_MAX} deep"));
         }
@@ -114,8 +114,7 @@ impl Schema {
         Ok(())
     }
 
-    /// Returns the first branch that a value fits. Text branches come before those of bytes, which are also text in
-    /// JSON.
+    /// Returns the first union branch that a value fits. Prefers `string` to `bytes`, since both are strings in JSON.
     fn branch(&self, branches: &[Place], value: &Value) -> Option<usize> {
         let is_binary = |place: Place| matches!(self.types[place], Type::Bytes | Type::Fixed(_) | Type::Decimal { .. });
         let first =

@@ -64,7 +64,7 @@ fn a_compressed_file_is_read_as_far_as_it_went() {
     };
     let case = Case::new("log.gz", &compressed(b"1\n2\n"), "").sized(1 << 16, 1);
     let more = compressed(b"3\n");
-    // Half of a member, as if its writer were not done yet.
+    // Appends half of a gzip member, as if its writer were not done yet.
     assert_eq!(read_around(&case, 0, || append(&case, &more[..more.len() / 2])).unwrap(), ["1", "2"]);
 }
 

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::{Case, FileSourcePlan, texts};
 use crate::FileRoots;
 
-/// A source that looks for new input, and its state since the last look.
+/// A source that monitors its paths, and its state after the last scan.
 struct Monitored {
     case: Case,
     seen: Option<Vec<u8>>,

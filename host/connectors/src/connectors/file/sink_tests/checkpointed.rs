@@ -83,15 +83,15 @@ async fn a_checkpoint_covers_what_those_before_it_prepared_in_vain() {
     let second = sink.prepare(CheckpointId(2), SnapshotKind::Checkpoint).await.unwrap();
     assert_eq!((first.len(), second.len()), (1, 2));
     sink.commit(&second).await.unwrap();
-    // The news that the first checkpoint is complete came late.
+    // The completion notification for the first checkpoint arrives late.
     sink.commit(&first).await.unwrap();
     assert_eq!(visible(temp.path()), ["a", "b"]);
 }
 
 #[tokio::test]
 async fn wherever_an_attempt_dies_each_row_of_the_checkpoint_is_there_once() {
-    // `done` of the three parts of checkpoint 2 were renamed when the attempt died: in `prepare`, which is then not
-    // acknowledged, or in `commit`.
+    // The attempt dies after it has renamed `done` of the three parts of checkpoint 2. It dies either in `prepare`,
+    // before it acknowledges the checkpoint, or in `commit`.
     for committing in [false, true] {
         for done in 0..=3 {
             let temp = tempfile::tempdir().unwrap();

@@ -47,7 +47,7 @@ struct Completed {
     rows: BTreeSet<u64>,
 }
 
-/// A suspended attempt, and what it still has to commit.
+/// A suspended attempt and its pending commits.
 struct Zombie {
     sink: FileSink,
     to_commit: Vec<Bytes>,
@@ -59,11 +59,11 @@ struct Model<'a> {
     zombies: Vec<Zombie>,
     /// Attempts that were suspended before they opened their sinks.
     unopened: Vec<SinkContext>,
-    /// What each subtask still has to commit.
+    /// The pending commits of each subtask.
     to_commit: Vec<Vec<Bytes>>,
     completed: Vec<Completed>,
     savepoints: Vec<Completed>,
-    /// All rows that the job has written, without those that it went back on.
+    /// All rows that the job has written and not rolled back.
     rows: BTreeSet<u64>,
     next_row: u64,
     next_checkpoint: u64,

@@ -1,4 +1,4 @@
-//! Output that was prepared for a savepoint, whatever happens to the job that took it.
+//! Tests that output prepared for a savepoint survives, whatever happens to the job that took the savepoint.
 
 use bytes::Bytes;
 use millrace_types::{CheckpointId, SnapshotKind};
@@ -106,7 +106,7 @@ async fn the_job_itself_publishes_its_rows_once() {
 #[tokio::test]
 async fn savepoints_of_the_released_format_are_kept_too() {
     let temp = tempfile::tempdir().unwrap();
-    // There all that was prepared had this name.
+    // In the released format, every prepared part had a name of this form.
     let complete = format!("part-{}-3-0-2-0-0", "07".repeat(16));
     fs::write(temp.path().join(format!(".{complete}.prepared")), "row\n").unwrap();
     let folder = temp.path().canonicalize().unwrap().display().to_string();
