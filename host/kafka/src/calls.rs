@@ -29,8 +29,8 @@ macro_rules! calls {
 }
 
 // Later versions of Fetch, Produce and OffsetCommit identify topics by id. Later versions of Produce,
-// AddPartitionsToTxn and EndTxn use the second transaction protocol, where each end of a transaction changes the
-// producer's epoch: a commit repeated after a crash could not be told from one that came too late.
+// AddPartitionsToTxn and EndTxn use the second transaction protocol, which bumps the producer's epoch after each
+// transaction. With that protocol, a commit repeated after a crash would look like a commit that came too late.
 calls! {
     SaslHandshake(SaslHandshakeRequest) -> SaslHandshakeResponse, 1 to 1;
     SaslAuthenticate(SaslAuthenticateRequest) -> SaslAuthenticateResponse, 0 to 2;

@@ -26,7 +26,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
-    /// The topic.
     pub topic: Arc<str>,
     /// The partition, from 0.
     pub partition: i32,
@@ -42,7 +41,7 @@ pub struct Topic {
     pub partitions: Vec<i32>,
 }
 
-/// What a coordinator manages.
+/// The group or transaction that a coordinator manages.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Coordinated {
     Group(String),
@@ -102,8 +101,7 @@ impl Client {
     /// Connects to the cluster through one of the brokers in the settings.
     ///
     /// # Errors
-    /// Fails at once for wrong settings or credentials, and after the patience of the settings if no broker can be
-    /// reached.
+    /// Fails at once for wrong settings or credentials. Fails after [`Settings::patience`] if no broker can be reached.
     pub async fn connect(settings: Settings) -> Result<Self, KafkaError> {
         if settings.bootstrap.is_empty() {
             return Err(KafkaError::Settings("no Kafka broker is named".to_owned()));
@@ -303,7 +301,7 @@ impl Client {
         Err(last.unwrap_or_else(|| KafkaError::Settings("no Kafka broker is named".to_owned())))
     }
 
-    /// Sends a request to one broker. `patience` is the time that the broker may wait on purpose.
+    /// Sends a request to one broker. `patience` is how long the broker may hold the request, as in a long poll.
     pub(crate) async fn call<C: Call>(
         &self,
         address: &str,
@@ -332,7 +330,7 @@ impl Client {
     }
 
     fn known(&self) -> std::sync::MutexGuard<'_, Known> {
-        // No panic can leave a change half done.
+        // Ignoring lock poisoning is safe: no panic can leave an update half done.
         self.0.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -31,9 +31,9 @@ const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// so that one can be read while the next one arrives.
 const SPARES_BYTES_MAX: usize = 34 * 1024 * 1024;
 
-/// Requests and responses of at least this length reuse buffers, since the system would have to clear new memory for
-/// each. A shorter response means that the reader has caught up, and frees the buffers. Response buffers are a multiple
-/// of this length.
+/// Requests and responses of at least this length reuse buffers, because the kernel would have to zero new memory. A
+/// shorter response means that the reader has caught up, so the connection frees the buffers. The size of a response
+/// buffer is a multiple of this length.
 const SPARE_BYTES: usize = 256 * 1024;
 
 /// Time limit for opening a connection.
@@ -59,7 +59,7 @@ pub(crate) struct Connection {
     is_busy: bool,
     /// Buffer of the last request, if it was long; the next request reuses it.
     frame: BytesMut,
-    /// Buffers of earlier responses. Their memory can be reused once all records in it are dropped.
+    /// Buffers of earlier responses. A buffer can be reused after all records in it are dropped.
     spares: VecDeque<Spare>,
 }
 
@@ -122,7 +122,7 @@ impl Connection {
         !self.is_busy
     }
 
-    /// Sends a request and waits for the response. `patience` is the time that the broker may wait on purpose.
+    /// Sends a request and waits for the response. `patience` is how long the broker may hold the request.
     pub(crate) async fn call<C: Call>(&mut self, request: &C, patience: Duration) -> Result<C::Response, KafkaError> {
         let version = self.version_of::<C>()?;
         self.exchange::<C, C::Response>(request, C::KEY, version, patience).await

@@ -27,7 +27,7 @@ pub const BUFFER_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Maximum bytes per partition in one fetch; Kafka's `max.partition.fetch.bytes`.
 const PARTITION_BYTES: i32 = 1024 * 1024;
 
-/// Buffered bytes from which on a partition is not fetched.
+/// Fetching pauses for a partition that has this many bytes buffered.
 const PARTITION_BYTES_MAX: usize = 2 * PARTITION_BYTES as usize;
 
 /// Maximum bytes of one fetch.
@@ -36,7 +36,7 @@ const FETCH_BYTES: i32 = 16 * 1024 * 1024;
 /// How long a broker waits for records before it returns an empty response.
 const WAIT: Duration = Duration::from_millis(500);
 
-/// The same wait, while the reader may soon want more of partitions that this fetch leaves out.
+/// Replaces [`WAIT`] when a fetch leaves out some partitions, since the reader may soon need more of their records.
 const SHORT_WAIT: Duration = Duration::from_millis(10);
 
 /// Pause after a failed fetch.
@@ -65,7 +65,7 @@ struct Reading {
     waiting: VecDeque<Fetched>,
     waiting_bytes: usize,
     failed: Option<KafkaError>,
-    /// Since when fetches from this partition have failed.
+    /// When fetches from this partition began to fail.
     failing_since: Option<Instant>,
 }
 
@@ -89,7 +89,7 @@ impl Fetcher {
     /// prefetch the partition.
     ///
     /// # Errors
-    /// [`KafkaError::Gone`] if the offset no longer exists, and any error that outlasts the client's patience.
+    /// [`KafkaError::Gone`] if the offset no longer exists, and any error that outlasts the client's retry time limit.
     pub fn take(&self, partition: &TopicPartition, offset: i64) -> Result<Option<Fetched>, KafkaError> {
         let mut partitions = self.shared.partitions();
         let reading = partitions.entry(partition.clone()).or_insert_with(|| {
@@ -131,7 +131,7 @@ type Wanted = BTreeMap<TopicPartition, i64>;
 
 impl Shared {
     fn partitions(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Reading>> {
-        // Each change is whole before anything can panic.
+        // Ignoring lock poisoning is safe: no panic can leave an update half done.
         self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -184,7 +184,7 @@ impl Shared {
         leaders
     }
 
-    /// Returns the partitions to fetch, and whether these are all.
+    /// Returns the partitions to fetch, and true if no partition is left out.
     fn wanted(&self) -> (Wanted, bool) {
         let partitions = self.partitions();
         let waiting: usize = partitions.values().map(|reading| reading.waiting_bytes).sum();
@@ -289,7 +289,7 @@ impl Shared {
     }
 
     /// Records a failed fetch of partitions. The reader gets the error if it is permanent or outlasts the client's
-    /// patience.
+    /// retry time limit.
     fn fail<'a>(&self, partitions: impl IntoIterator<Item = &'a TopicPartition>, error: &KafkaError) {
         let patience = self.client.settings().patience;
         for partition in partitions {

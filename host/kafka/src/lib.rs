@@ -1,9 +1,9 @@
 //! A client of Apache Kafka for Millrace's connectors.
 //!
-//! It reads partitions from offsets held in the job's checkpoints, and writes records in transactions that any process
-//! can commit if it knows their ids, such as a task that replaces a failed one. Ordinary Kafka clients offer neither.
-//! The messages come from the crate `kafka-protocol`; this crate reads and writes record batches itself, without a copy
-//! for each record (`docs/decisions/050-kafka-client.md`).
+//! The client reads partitions from offsets held in the job's checkpoints, and writes records in transactions. Any
+//! process that knows a transaction's ids can commit it, so a new task can commit for a failed task. Ordinary Kafka
+//! clients offer neither feature. The messages come from the crate `kafka-protocol`. This crate reads and writes record
+//! batches itself, without a copy for each record (`docs/decisions/050-kafka-client.md`).
 
 mod calls;
 mod client;

@@ -83,7 +83,7 @@ impl Client {
         };
         let unknown: Vec<_> = partitions.iter().filter(|partition| !found.contains_key(partition)).cloned().collect();
         if !unknown.is_empty() && place != Place::Latest {
-            // No record is as late as the timestamp.
+            // These partitions have no record at or after the timestamp.
             found.extend(Box::pin(self.offsets(&unknown, Place::Latest, isolation)).await?);
         }
         Ok(found)

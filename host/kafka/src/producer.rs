@@ -3,8 +3,8 @@
 //! One task sends batches, and waits until all leaders have stored them before it sends more. Records written meanwhile
 //! form the next batches, so batches grow with the load, and records wait for nothing else. Invariants:
 //! - A partition stores its records once and in the order in which they were written, however often they are sent.
-//! - Records that are written but not stored exceed [`ProducerSettings::buffer_bytes`] at most by what is written
-//!   between two calls of [`Producer::ready`].
+//! - Buffered records exceed [`ProducerSettings::buffer_bytes`] by at most the bytes written between two calls of
+//!   [`Producer::ready`].
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,20 +27,20 @@ use crate::offsets::{by_topic, topic_name};
 use crate::records::{BatchWriter, Compression, Stamp};
 use crate::transactions::Transaction;
 
-/// Size from which on a new batch is started, in bytes. Brokers accept 1 MiB by default.
+/// Size at which the producer starts a new batch, in bytes. Brokers accept 1 MiB by default.
 const BATCH_BYTES: usize = 512 * 1024;
 
 /// Extra room for the overhead of a batch's last record, in bytes.
 const BATCH_SLACK_BYTES: usize = 4 * 1024;
 
-/// Maximum number of spare batch buffers that an idle producer keeps. A busy one keeps as many as may wait at once,
-/// since the system would have to clear new memory.
+/// Maximum number of spare batch buffers that an idle producer keeps. A busy producer keeps enough for `buffer_bytes`,
+/// because the kernel would have to zero new memory.
 const IDLE_SPARES_MAX: usize = 1;
 
 /// Idle time after which a producer frees memory.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
 
-/// How long a small number of records waits for more; Kafka's `linger.ms`.
+/// How long the producer waits for more records before it sends a small batch; Kafka's `linger.ms`.
 const LINGER: Duration = Duration::from_millis(5);
 
 /// Pause before batches that a leader did not store are sent again.
@@ -307,7 +307,7 @@ impl Drop for Writer<'_> {
 
 impl Shared {
     fn outgoing(&self) -> MutexGuard<'_, Outgoing> {
-        // No panic can leave a change half done.
+        // Ignoring lock poisoning is safe: no panic can leave an update half done.
         self.outgoing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -420,7 +420,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Sends batches once, and removes those that were stored from the list. Returns why others were not.
+    /// Sends the batches once, and removes the stored batches from the list. Returns the error for the remaining ones.
     async fn send(&self, identity: &Identity, batches: &mut Vec<Sent>) -> Result<Option<KafkaError>, KafkaError> {
         let leaders = self
             .client

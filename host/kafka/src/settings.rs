@@ -42,9 +42,7 @@ pub enum Sasl {
 /// The hash function of SCRAM.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ScramHash {
-    /// SHA-256.
     Sha256,
-    /// SHA-512.
     Sha512,
 }
 
@@ -59,7 +57,7 @@ pub struct Tls {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// Addresses of some brokers, each `HOST:PORT`. They name the others.
+    /// Bootstrap brokers, each `HOST:PORT`. The client discovers the other brokers through them.
     pub bootstrap: Vec<String>,
     /// The name of this client in the brokers' logs and quotas.
     pub client_id: String,

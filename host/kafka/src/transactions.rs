@@ -118,7 +118,7 @@ impl Client {
     /// Commits a transaction, whichever process began it. Committing it again changes nothing.
     ///
     /// # Errors
-    /// If the coordinator does not respond, or refuses for another reason than that the transaction has ended.
+    /// If the coordinator does not respond or refuses the commit. A transaction that has already ended is not an error.
     pub async fn commit_transaction(&self, transaction: &Transaction) -> Result<Committed, KafkaError> {
         match self.end_transaction(transaction, true).await {
             Ok(()) => Ok(Committed::Yes),

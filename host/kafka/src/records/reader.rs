@@ -140,7 +140,7 @@ impl Fetched {
         Ok(Some(record))
     }
 
-    /// Returns the batch of the next record, and the next offset to update, or `None` at the end.
+    /// Returns the batch that holds the next record, and a reference to `next_offset`. Returns `None` at the end.
     #[inline]
     fn open_batch(&mut self) -> Result<Option<(&mut Batch, &mut i64)>, KafkaError> {
         while self.current.as_ref().is_none_or(|batch| batch.left == 0) {
@@ -155,9 +155,9 @@ impl Fetched {
         Ok(self.current.as_mut().map(|batch| (batch, &mut self.next_offset)))
     }
 
-    /// Passes records to `take` until it refuses one, which is then read again later. Returns whether all were read.
+    /// Passes records to `take` until it refuses one. That record stays unread. Returns whether all records were read.
     ///
-    /// Faster than [`Self::next_record`] for many records, since the state of the batch stays at hand.
+    /// Faster than [`Self::next_record`] for many records, since it looks up the batch's state only once per batch.
     ///
     /// # Errors
     /// As for [`Self::next_record`].
