@@ -12,7 +12,7 @@ use crate::error::{Refusal, show_key};
 /// Size of the length in front of the key, in bytes.
 const LEN_BYTES: usize = 4;
 
-/// Returns the key in a state key, or in the beginning of one; `None`: it is cut off.
+/// Returns the key part of a state key or of its prefix, or `None` if the key is truncated.
 #[inline]
 fn key_of(state_key: &[u8]) -> Option<&[u8]> {
     let (len, rest) = state_key.split_first_chunk::<LEN_BYTES>()?;
@@ -93,7 +93,7 @@ pub fn state_key(key: &[u8], sub_key: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Returns the key and the sub-key of a state key; `None`: it is cut off.
+/// Returns the key and the sub-key of a state key, or `None` if the state key is truncated.
 pub fn split_state_key(state_key: &[u8]) -> Option<(&[u8], &[u8])> {
     let key = key_of(state_key)?;
     Some((key, state_key.get(LEN_BYTES + key.len()..).unwrap_or_default()))

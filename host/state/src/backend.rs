@@ -25,7 +25,7 @@ use crate::store::table::{Growth, Table};
 enum Place {
     /// In the store's table with this number.
     Keyed(usize),
-    /// In place: states that are not keyed are small.
+    /// In a table of its own, since non-keyed states are small.
     Subtask(Box<Table>),
 }
 
@@ -67,7 +67,7 @@ pub struct KeyedBackend {
     options: BackendOptions,
     states: Vec<State>,
     store: Store,
-    /// Replaces a store in memory that has grown beyond this size, in bytes.
+    /// The scratch store to spill to, and the size in bytes above which the in-memory store spills.
     spill: Option<(Box<ScratchStore>, u64)>,
     total_bytes: u64,
     tracking: bool,
@@ -189,7 +189,7 @@ fn accept(found: &StateDescriptor, requested: &StateDescriptor) -> Result<(), St
     let uid = requested.uid.clone();
     let name = requested.name.clone();
     let [old, new] = [found, requested].map(|state| lasting_fingerprint(&state.fingerprint, state.expires));
-    // The elements of a list expire one by one, and only the guest can tell them apart.
+    // The elements of a list expire one by one, and only the guest knows their boundaries.
     let converts = found.kind == StateKind::Keyed && !old.ends_with(')');
     if found.kind != requested.kind || (found.expires != requested.expires && !converts) {
         let found = describe(found.kind, found.expires);

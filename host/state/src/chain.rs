@@ -12,9 +12,9 @@ use crate::merge::MERGE_SEGMENTS_MAX;
 /// A durable segment, and the caller's handle to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChainSegment<H> {
-    /// Finds its bytes.
+    /// Locates the segment's bytes.
     pub handle: H,
-    /// The key groups whose entries count.
+    /// Readers use only the entries of these key groups.
     pub key_groups: KeyGroupRange,
     /// Its length, in bytes.
     pub bytes: u64,
@@ -25,7 +25,7 @@ pub struct ChainSegment<H> {
 pub struct MergePolicy {
     /// Maximum number of segments after the base that are left unmerged.
     pub changes_max: usize,
-    /// Size up to which changes are not merged for being larger than the base, in bytes.
+    /// Changes that outgrow the base trigger a merge only if they also exceed this size, in bytes.
     pub small_bytes: u64,
 }
 
@@ -49,7 +49,7 @@ pub struct MergeTicket<H> {
 #[derive(Debug, Clone)]
 pub struct SegmentChain<H> {
     key_groups: KeyGroupRange,
-    /// Each with a number that is unique in the chain.
+    /// The segments, each with a number that is unique in the chain.
     segments: Vec<(u64, ChainSegment<H>)>,
     next_number: u64,
     merging: bool,
@@ -61,8 +61,8 @@ impl<H: Clone> SegmentChain<H> {
         Self { key_groups, segments: Vec::new(), next_number: 0, merging: false }
     }
 
-    /// Returns the chain that a restored subtask starts with: the segments of each earlier subtask that had some of its
-    /// key groups, in order. Only the key groups of this subtask still count in them.
+    /// Returns the initial chain of a restored subtask. It holds, in order, the segments of each earlier subtask that
+    /// owned some of `key_groups`. Each segment is restricted to `key_groups`.
     pub fn restored(key_groups: KeyGroupRange, earlier: impl IntoIterator<Item = Vec<ChainSegment<H>>>) -> Self {
         let mut chain = Self::new(key_groups);
         for mut segment in earlier.into_iter().flatten() {
@@ -88,7 +88,7 @@ impl<H: Clone> SegmentChain<H> {
         self.next_number += 1;
     }
 
-    /// Returns the segments in order: what a checkpoint refers to.
+    /// Returns the segments in order. A checkpoint refers to this list.
     pub fn segments(&self) -> impl ExactSizeIterator<Item = &ChainSegment<H>> {
         self.segments.iter().map(|(_, segment)| segment)
     }
@@ -109,7 +109,7 @@ impl<H: Clone> SegmentChain<H> {
         if !large && self.segments.len() - 1 <= policy.changes_max {
             return None;
         }
-        // Many changes that are small compared with the base are merged without it.
+        // If the changes are many but small compared with the base, the merge leaves out the base.
         let with_base = large || base.bytes <= policy.small_bytes || self.segments.len() < 3;
         let first = usize::from(!with_base);
         let chosen = self.segments.iter().skip(first).take(MERGE_SEGMENTS_MAX);

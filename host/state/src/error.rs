@@ -80,7 +80,7 @@ pub enum StateError {
         uid: String,
         cause: OperatorStateError,
     },
-    /// The scratch file fails.
+    /// An operation on the scratch file failed.
     #[error("{0}")]
     Scratch(Refusal),
     /// A call for one state was refused.
@@ -138,7 +138,7 @@ pub enum Refusal {
         /// The limit, in bytes.
         max: u32,
     },
-    /// The scratch file fails.
+    /// An operation on the scratch file failed.
     #[error("{call} the scratch file of the state failed: {cause}")]
     Scratch {
         /// The failed operation, such as "reading".

@@ -1,8 +1,8 @@
 //! Expiry: the rule by which entries may be dropped, and the sweep that drops them while the state is in use.
 //!
-//! Each call that changes state checks some more entries than it changed, taking turns among all expiring states:
-//! Flink's incremental cleanup. So expired entries are never much more than a third of the live ones, even if new keys
-//! keep coming that are never read again.
+//! Each call that changes state checks a few entries for each entry that it changed, like Flink's incremental cleanup.
+//! The checks rotate through all expiring states. So expired entries never number much more than a third of the live
+//! entries, even if new keys keep arriving and are never read again.
 //!
 //! A drop adds no change to the next segment. Either earlier segments end with the expired value of the entry, or the
 //! entry has changed since and is part of the next segment anyway, as deleted. Merging and restoring drop entries by
@@ -14,7 +14,7 @@ const LOOKED_AT_PER_CHANGE: usize = 4;
 /// Minimum number of entries checked by each call.
 const LOOKED_AT_MIN: usize = 16;
 
-/// Returns whether a value of an expiring state may be dropped. The value begins with the time from which on it may.
+/// Returns whether a value of an expiring state may be dropped. The value begins with its expiry time.
 pub(crate) fn has_expired(value: &[u8], now_ms: i64) -> bool {
     value.first_chunk().is_some_and(|time| i64::from_le_bytes(*time) <= now_ms)
 }
@@ -25,7 +25,7 @@ pub(crate) struct Sweep {
     now_ms: i64,
     /// Number of entries that may still be checked.
     left: usize,
-    /// Size of what was dropped from memory, in bytes as limits count them.
+    /// Bytes dropped from memory, including the overhead of each entry.
     pub(crate) freed_bytes: u64,
 }
 

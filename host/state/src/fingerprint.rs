@@ -14,7 +14,7 @@ pub fn fingerprint_accepts(old: &str, new: &str) -> bool {
     if old == new {
         return true;
     }
-    // A recursive type has its end in the middle of its values.
+    // In a recursive type, added fields would also appear in the middle of a value.
     if old.contains('^') || new.contains('^') {
         return false;
     }
@@ -26,7 +26,7 @@ pub fn fingerprint_accepts(old: &str, new: &str) -> bool {
     })
 }
 
-/// Returns whether a text consists of one or more optional fields, after other fields or `alone`.
+/// Returns whether `text` lists one or more optional fields. Unless `alone` is set, `text` must begin with a comma.
 fn is_fields(text: &str, alone: bool) -> bool {
     let Some(fields) = (if alone { Some(text) } else { text.strip_prefix(',') }) else { return false };
     let mut open = Vec::new();

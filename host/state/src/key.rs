@@ -1,13 +1,13 @@
-//! Keys of the tree. Short ones are stored in place, since following a pointer for each comparison would double the
-//! time of a look-up.
+//! Keys of the tree. Short keys are stored inline, since following a pointer for each comparison would double the time
+//! of a lookup.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
 
-/// Maximum length of a key that is stored in place, in bytes: with its length and the tag, it is as large as a vector.
+/// Maximum length of an inline key, in bytes. With its length and the enum tag, such a key has the size of a `Vec`.
 const SHORT_BYTES_MAX: usize = 22;
 
-/// The bytes of a key, ordered as bytes are.
+/// The bytes of a key, ordered lexicographically.
 #[derive(Debug, Clone)]
 pub(crate) enum Key {
     Short { len: u8, bytes: [u8; SHORT_BYTES_MAX] },

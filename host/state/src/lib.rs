@@ -17,13 +17,13 @@
 //! - A key is stored only in the subtask that its key group belongs to: a call with any other key is refused.
 //! - A state belongs to an operator by its uid and to a name within it, never to an instance of a guest: an operator
 //!   that is opened again finds its state. States that new code does not open stay and are part of snapshots.
-//! - What was sealed is in the segments that the seal returned, and never in those of another seal: a chain of all
-//!   segments is complete, even if the checkpoints that they were sealed for failed.
+//! - Each change appears only in the segments of the seal that took it. A chain of all segments is complete, even if
+//!   some of their checkpoints failed.
 //! - [`StateLimits`] limit what a guest can request and store. Neither a guest's requests nor the content of a file
 //!   cause a panic here.
 //!
-//! Both backends keep keys in order, since the guest contract promises scans by key group and state key: `hashmap`,
-//! named after Flink's, in memory; `redb` in a scratch file as soon as they take much memory.
+//! Both backends keep keys in order, since the guest contract promises scans by key group and state key. `hashmap`,
+//! named after Flink's backend, keeps them in memory. `redb` spills them to a scratch file when they take much memory.
 
 mod address;
 mod backend;

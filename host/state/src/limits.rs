@@ -7,11 +7,11 @@ pub struct StateLimits {
     /// Maximum length of a state key and its value together, in bytes, appended parts included: a longer entry could
     /// not be read back.
     pub entry_bytes_max: u32,
-    /// Maximum length of the answer to one `get` or `scan`, in bytes, unless a single entry is longer: the guest calls
-    /// again for the rest. It has an answer and the decoded entries in memory at the same time.
+    /// Maximum length of the answer to one `get` or `scan`, in bytes, unless a single entry is longer. The guest calls
+    /// again for the rest. The guest holds both the answer and its decoded entries in memory.
     pub answer_bytes_max: u32,
-    /// Maximum size of all state keys and values in memory, with [`StateLimits::ENTRY_BYTES`] each, in bytes: all
-    /// entries of the backend `hashmap`, and the states that are not keyed of both.
+    /// Maximum size of all state keys and values in memory, in bytes, including [`StateLimits::ENTRY_BYTES`] per entry.
+    /// This covers all entries of the `hashmap` backend, and the non-keyed states of both backends.
     pub total_bytes_max: u64,
     /// Maximum number of states of all operators.
     pub states_max: usize,

@@ -126,8 +126,8 @@ impl<S: SegmentSource> Merger<S> {
     }
 }
 
-/// Merges segments, the earliest first, into one; at most [`MERGE_SEGMENTS_MAX`]. Takes the memory of an index and a
-/// block for each.
+/// Merges up to [`MERGE_SEGMENTS_MAX`] segments, given oldest first, into one. Holds the index and one block of each
+/// segment in memory.
 pub fn merge<S: SegmentSource>(
     segments: Vec<SegmentInput<S>>,
     options: &MergeOptions,

@@ -1,4 +1,4 @@
-//! States that are not keyed, and how they are redistributed at another parallelism.
+//! Non-keyed states, and their redistribution on rescaling.
 //!
 //! # Layout
 //! Integers are little-endian: "MROS", `u32` version 1, `u32` number of states; for each `u32` length and bytes of the
@@ -29,25 +29,26 @@ pub struct OperatorStateError {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubtaskState {
-    /// Decides how it is redistributed at another parallelism.
+    /// Decides how the state is redistributed on rescaling.
     pub kind: StateKind,
-    /// Whether its values begin with the time from which on they may be dropped.
+    /// Whether each value begins with its expiry time.
     pub expires: bool,
-    /// Its values by sub-key: positions of lists, `u32` big-endian.
+    /// The values by sub-key. In a list, the sub-key is the element's index as a big-endian `u32`.
     pub entries: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
-/// The states of an operator's subtask that are not keyed, by name.
+/// The non-keyed states of an operator's subtask, by name.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OperatorState {
     pub states: BTreeMap<String, SubtaskState>,
 }
 
 impl OperatorState {
-    /// Returns the states of one new subtask. `earlier` has those of the earlier subtasks that had any, of `were` in
-    /// all. With the parallelism unchanged, each subtask keeps its lists and its copy of broadcast states, since
-    /// records for it may be in flight. Otherwise each gets a contiguous run of the elements, the first subtasks one
-    /// more, and all get the same copy. Unions go to all.
+    /// Returns the states of one new subtask. `were` is the old parallelism, and `earlier` holds the states of the old
+    /// subtasks that had any. If the parallelism is unchanged, each subtask keeps its lists and its copy of broadcast
+    /// states, since records for it may be in flight. Otherwise each list is split into contiguous ranges, and the
+    /// first subtasks get one extra element if the split is uneven. All subtasks then get the same broadcast copy.
+    /// Every subtask always gets all elements of a union state.
     pub fn redistribute(earlier: &BTreeMap<u32, Self>, were: u32, subtask: u32, parallelism: u32) -> Self {
         let mut states = BTreeMap::new();
         for (name, state) in earlier.values().flat_map(|operator| &operator.states) {

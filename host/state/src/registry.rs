@@ -18,7 +18,7 @@ pub struct StateDescriptor {
     /// Identifies the type of key and value.
     pub fingerprint: String,
     pub kind: StateKind,
-    /// Whether its values begin with the time from which on they may be dropped.
+    /// Whether each value begins with its expiry time.
     pub expires: bool,
 }
 

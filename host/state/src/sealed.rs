@@ -32,7 +32,7 @@ pub struct SealedOperator {
     pub segments: Vec<SealedSegment>,
     /// The fingerprints of all its states, by name.
     pub fingerprints: BTreeMap<String, String>,
-    /// Its states that are not keyed, complete: [`crate::OperatorState`] encoded. `None`: it has none.
+    /// A full copy of the non-keyed states, as an encoded [`crate::OperatorState`]. `None` if the operator has none.
     pub operator_state: Option<Bytes>,
 }
 
@@ -47,7 +47,7 @@ pub struct SealedSegment {
 }
 
 impl SealedSegment {
-    /// Returns whether it has all of the operator's keyed state and timers, rather than changes.
+    /// Returns whether the segment has all of the operator's keyed state and timers, rather than changes.
     pub fn is_base(&self) -> bool {
         self.stamp.base
     }
@@ -57,7 +57,7 @@ impl SealedSegment {
         self.key_groups
     }
 
-    /// Encodes it into chunks. This may take long: do not call it on a task's thread.
+    /// Encodes the segment into chunks. This may take long: do not call it on a task's thread.
     pub fn write(&self, sink: &mut SegmentSink<'_>) -> Result<SegmentSummary, SegmentError> {
         let mut sink = |chunk| sink(chunk);
         if let Body::Written { file, summary } = &self.body {
@@ -72,7 +72,7 @@ impl SealedSegment {
         writer.finish()
     }
 
-    /// Moves the segment from memory to an unnamed file on the disk of a folder.
+    /// Moves the segment from memory to an unnamed file in `folder`.
     pub(crate) fn cut(self, folder: &Path) -> Result<Self, SegmentError> {
         let failed = |error| SegmentFault::io("creating a scratch file", 0, &error).of("that is being written");
         let mut file = tempfile::tempfile_in(folder).map_err(failed)?;
@@ -88,7 +88,7 @@ impl SealedSegment {
         }
     }
 
-    /// Encodes it into memory.
+    /// Encodes the segment into memory.
     pub fn encode(&self) -> Result<(Bytes, SegmentSummary), SegmentError> {
         let mut bytes = BytesMut::new();
         let summary = self.write(&mut |chunk| {
@@ -114,7 +114,7 @@ impl LogMerges {
     }
 }
 
-/// Passes a file on chunk by chunk.
+/// Copies a file to `sink`, chunk by chunk.
 fn copy_file(file: &File, len: u64, sink: &mut SegmentSink<'_>) -> Result<(), SegmentError> {
     let mut offset = 0;
     while offset < len {

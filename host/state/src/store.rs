@@ -106,7 +106,7 @@ impl Store {
         }
     }
 
-    /// Returns how reads have changed the total since the last change, which is not counted yet.
+    /// Returns the size change that reads have caused since the last write. The total does not include it yet.
     pub(crate) fn owed(&self) -> Growth {
         match self {
             Self::Memory(tables) => tables.iter().map(Table::owed).fold(Growth::default(), Growth::and),
@@ -114,7 +114,7 @@ impl Store {
         }
     }
 
-    /// Freezes what changed since the last time, for [`Self::changes`].
+    /// Freezes the changes since the last freeze, for [`Self::changes`].
     pub(crate) fn freeze(&mut self) -> Result<Frozen, Refusal> {
         match self {
             Self::Memory(_) => Ok(Frozen(None)),
@@ -122,8 +122,7 @@ impl Store {
         }
     }
 
-    /// Takes the changes of some tables, whose positions in `tables` are the body's state numbers. `None`: there are
-    /// none.
+    /// Takes the changes of `tables`, if any. A table's index in `tables` becomes its state number in the body.
     pub(crate) fn changes(&mut self, frozen: &Frozen, tables: &[usize]) -> Option<Body> {
         match self {
             Self::Memory(all) => {
@@ -181,7 +180,8 @@ impl Store {
         }
     }
 
-    /// Drops expired entries among the next ones of a table; returns false if the sweep ended before the table.
+    /// Continues to drop expired entries of a table. Returns false if the sweep's budget ran out before the table's
+    /// end.
     pub(crate) fn sweep(&mut self, table: usize, sweep: &mut Sweep) -> Result<bool, Refusal> {
         match self {
             Self::Memory(tables) => Ok(tables.get_mut(table).is_none_or(|table| table.sweep(sweep))),
@@ -198,7 +198,7 @@ impl Store {
     }
 }
 
-/// Frozen changes, if they are not copied one by one.
+/// The frozen changes of a scratch store. Empty for an in-memory store, which copies its changes one by one.
 pub(crate) struct Frozen(Option<Arc<Buffer>>);
 
 /// Lists the entries of some tables, numbered by their positions.

@@ -13,7 +13,7 @@ fn encode(timer: &Timer, bytes: &mut Vec<u8>) {
     bytes.extend_from_slice(timer.namespace());
 }
 
-/// Decodes what [`encode`] wrote; `None`: it is something else.
+/// Decodes a timer written by [`encode`]. Returns `None` if the bytes are malformed.
 pub(crate) fn decode(bytes: &[u8]) -> Option<Timer> {
     let (clock, rest) = bytes.split_first()?;
     let clock = match clock {

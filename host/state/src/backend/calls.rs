@@ -1,4 +1,4 @@
-//! What guests call: get, scan, put.
+//! The state calls of guests: `get`, `scan` and `put`.
 
 use bytes::Bytes;
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView, read_changes, read_keys};
@@ -11,14 +11,15 @@ use crate::store::Store;
 use crate::store::table::ScanRange;
 
 impl KeyedBackend {
-    /// Reads the values of a batch of state keys: of the first keys, at least one, whose values fit into one answer.
+    /// Reads the values of a batch of state keys, in order. Stops when the answer is full, but reads at least one
+    /// value.
     pub fn get(&mut self, state: StateId, keys: &BatchView) -> Result<Bytes, StateError> {
         let (state, store, options) = self.opened(state)?;
         state.get(store, keys, &options.limits).map_err(|cause| state.blame(cause))
     }
 
-    /// Reads about `bytes_max` bytes of the entries whose state keys begin with `prefix` and come after `after`: at
-    /// least one entry if there is any, and otherwise no more than the limit on answers.
+    /// Reads about `bytes_max` bytes of the entries whose state keys begin with `prefix` and come after `after`. Always
+    /// returns the first such entry. Further entries must fit within the size limit for answers.
     pub fn scan(
         &mut self,
         state: StateId,

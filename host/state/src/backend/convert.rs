@@ -1,4 +1,4 @@
-//! Converts states that gain or lose their time to live: their values then begin with an expiry time, or no longer do.
+//! Converts states that gain or lose a time to live, by adding or removing the expiry time at the start of each value.
 
 use millrace_wire::Change;
 
@@ -10,8 +10,8 @@ use crate::store::table::ScanRange;
 /// Number of entries rewritten at once.
 const CONVERTED_AT_ONCE: usize = 1024;
 
-/// Expiry time of values that were written before their state had a time to live: they live until they are written
-/// again. Only the guest knows the time to live.
+/// Expiry time of values that were written before their state had a time to live. Only the guest knows the time to
+/// live, so these values cannot expire until the guest writes them again.
 const NO_END: [u8; 8] = i64::MAX.to_le_bytes();
 
 /// A key and its value.

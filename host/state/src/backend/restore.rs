@@ -1,4 +1,4 @@
-//! Restores what earlier subtasks sealed.
+//! Restores state from the snapshots of earlier subtasks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,9 +32,9 @@ impl From<SegmentError> for Stopped {
 }
 
 impl KeyedBackend {
-    /// Restores an operator's keyed state before any instance is opened, from the segments, in order, of each earlier
-    /// subtask that had some of the key groups. Skips entries of other key groups, and those that expire at
-    /// `expired_at` or earlier, in milliseconds since 1970. Returns the operator's timers, in order.
+    /// Restores an operator's keyed state. Call it before opening any instance. It reads, in order, the segments of
+    /// each earlier subtask that owned some of the key groups. Skips entries of other key groups, and entries that
+    /// expire at or before `expired_at`, in milliseconds since 1970. Returns the operator's timers, in order.
     ///
     /// If changes are tracked, these segments stay part of the state: [`crate::SegmentChain::restored`].
     pub fn restore<S: SegmentSource>(
@@ -98,7 +98,7 @@ impl KeyedBackend {
         })
     }
 
-    /// Restores an operator's states that are not keyed before any instance is opened.
+    /// Restores an operator's non-keyed states. Call it before opening any instance.
     pub fn restore_operator_state(
         &mut self,
         uid: &str,

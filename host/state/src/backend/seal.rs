@@ -17,8 +17,8 @@ use crate::store::{Frozen, Store};
 type Timers = BTreeMap<String, Vec<TimerUpdate>>;
 
 impl KeyedBackend {
-    /// Turns the tracking of changes on or off. With it, a seal costs time only for what has changed. Without periodic
-    /// checkpoints, leave it off. Turn it on before the first `open_segment`: later, the next seal has to be a base.
+    /// Turns change tracking on or off. With tracking, the cost of a seal depends only on the changes. Leave it off
+    /// without periodic checkpoints. If it is turned on after the first `open_segment`, the next seal has to be a base.
     pub fn set_tracking(&mut self, on: bool) {
         if on == self.tracking {
             return;
@@ -29,15 +29,15 @@ impl KeyedBackend {
         self.store.forget_changes();
     }
 
-    /// Returns whether the next [`Self::seal`] returns bases, since changes were not tracked. It then needs all timers
-    /// that are set rather than changes.
+    /// Returns whether the next [`Self::seal`] returns bases because changes were not tracked. That seal needs all
+    /// pending timers, not only the timer changes.
     pub fn base_due(&self) -> bool {
         self.base_due || !self.tracking
     }
 
-    /// Seals each operator that has states or timers: its changes since the last seal, or everything if
-    /// [`Self::base_due`]. `timers` are changes, or all timers that are set, accordingly. Sealing changes takes time
-    /// only for what has changed.
+    /// Seals each operator that has states or timers. Normally this seals only the changes since the last seal, in time
+    /// proportional to them, and `timers` holds the timer changes. If [`Self::base_due`], this seals all state, and
+    /// `timers` must hold all pending timers.
     pub fn seal(&mut self, timers: Timers) -> Result<Sealed, StateError> {
         if !self.base_due() {
             return self.seal_changes(timers);

@@ -5,11 +5,11 @@ use crate::error::StateError;
 use crate::expiry::Sweep;
 
 impl KeyedBackend {
-    /// Drops entries that have expired at `now_ms`, in milliseconds since 1970. Checks the next entries of the expiring
-    /// states: some more than the call before it changed. A drop adds no change to the next segment.
+    /// Drops entries that have expired at `now_ms`, in milliseconds since 1970. Resumes where the last sweep stopped,
+    /// and checks a few entries for each of the `changed` entries. A drop adds no change to the next segment.
     pub fn sweep(&mut self, now_ms: i64, changed: usize) -> Result<(), StateError> {
         let mut sweep = Sweep::after(changed, now_ms);
-        // Visits each state at most once, and the first one again for its beginning.
+        // Visits each state once. Visits the first state twice, since the sweep may have resumed in its middle.
         for _ in 0..=self.states.len() {
             if let Some(State { descriptor, place: Place::Keyed(table), .. }) = self.states.get(self.swept)
                 && descriptor.expires

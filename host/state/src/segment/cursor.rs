@@ -24,14 +24,14 @@ pub(crate) struct Cursor<S> {
     bytes: Bytes,
     /// The current entry's range in the block.
     entry: Range<usize>,
-    /// The first bytes of its key, which decide most comparisons.
+    /// The first bytes of the current key, which decide most comparisons.
     head: u128,
-    /// Number of entries after it in the block.
+    /// Number of entries after the current entry in the block.
     left: u32,
 }
 
 impl<S: SegmentSource> Cursor<S> {
-    /// Opens a segment before its first entry whose key group is in `key_groups` and in the input's own.
+    /// Opens a segment before its first entry. The cursor visits only key groups in both `key_groups` and the input.
     pub(crate) fn open(
         input: SegmentInput<S>,
         key_groups: KeyGroupRange,
@@ -118,7 +118,7 @@ impl<S: SegmentSource> Cursor<S> {
         SegmentFault::Malformed { part: "block", offset, reason }
     }
 
-    /// Returns where the current entry belongs; `None`: there is none.
+    /// Returns the section of the current entry, if there is a current entry.
     pub(crate) fn section(&self) -> Option<Section> {
         self.block.map(|block| block.section)
     }

@@ -51,7 +51,7 @@ impl<'a> Entry<'a> {
         self.bytes.get(KEY_AT..self.key_end).unwrap_or_default()
     }
 
-    /// Returns the value; `None`: it is a delete.
+    /// Returns the value, or `None` for a delete.
     #[inline(always)]
     pub(crate) fn value(self) -> Option<&'a [u8]> {
         self.bytes.get(self.key_end + LEN_BYTES..)

@@ -14,7 +14,7 @@ pub struct SegmentError {
 /// What is wrong with a segment. Offsets count from its first byte.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SegmentFault {
-    /// Its storage fails.
+    /// An IO operation failed.
     #[error("{call} at offset {offset} failed: {cause}")]
     Io {
         /// The failed operation, such as "reading".
@@ -22,7 +22,7 @@ pub enum SegmentFault {
         offset: u64,
         cause: String,
     },
-    /// It is shorter than its parts.
+    /// The segment is truncated.
     #[error("it is cut off: it has {len} bytes, and the {part} needs {needed}")]
     Truncated {
         part: &'static str,
@@ -31,21 +31,21 @@ pub enum SegmentFault {
         /// The length that it has, in bytes.
         len: u64,
     },
-    /// It is not a state segment.
+    /// The data is not a state segment.
     #[error("its {part} at offset {offset} has the wrong magic number")]
     Magic {
         part: &'static str,
         /// Offset of the part.
         offset: u64,
     },
-    /// Another version of Millrace wrote it.
+    /// Another version of Millrace wrote the segment.
     #[error("it has the version {found}, and this Millrace reads version {known}")]
     Version {
         found: u32,
         /// The version that this Millrace reads.
         known: u32,
     },
-    /// Its bytes are not those that were written.
+    /// A checksum does not match.
     #[error("the {part} at offset {offset} is damaged: its checksum is {found:016x} and should be {expected:016x}")]
     Checksum {
         part: &'static str,
@@ -55,7 +55,7 @@ pub enum SegmentFault {
         /// The checksum of the bytes that were read.
         found: u64,
     },
-    /// Its parts contradict each other.
+    /// The parts of the segment contradict each other.
     #[error("the {part} at offset {offset} is malformed: {reason}")]
     Malformed {
         part: &'static str,
@@ -63,10 +63,10 @@ pub enum SegmentFault {
         offset: u64,
         reason: &'static str,
     },
-    /// It belongs to an operator with another number of key groups.
+    /// The segment belongs to an operator with another number of key groups.
     #[error("it has {found} key groups, but the operator has {expected}")]
     MaxParallelism {
-        /// Its max parallelism.
+        /// The segment's max parallelism.
         found: u32,
         /// The operator's max parallelism.
         expected: u32,

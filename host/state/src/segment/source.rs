@@ -86,11 +86,11 @@ impl SegmentSource for FileSource {
     }
 }
 
-/// A segment, and which of its entries count.
+/// A segment, and the key groups to read from it.
 #[derive(Debug, Clone)]
 pub struct SegmentInput<S> {
     pub source: S,
-    /// Entries of other key groups are skipped: they belong to another subtask, whose later changes this one does not
-    /// know.
+    /// Readers skip the entries of other key groups. Another subtask owns those entries and may have changed them
+    /// since.
     pub key_groups: KeyGroupRange,
 }

@@ -15,10 +15,11 @@ pub type SegmentSink<'a> = dyn FnMut(Bytes) -> io::Result<()> + 'a;
 /// Name that errors show for a segment that is being written.
 const NAME: &str = "that is being written";
 
-/// Size from which on complete blocks are passed to the sink, in bytes.
+/// Size at which the writer passes complete blocks to the sink, in bytes.
 const FLUSH_BYTES: usize = 2 * BLOCK_BYTES;
 
-/// Room for one more block. The allocator reuses buffers of this size, while the system would have to clear larger ones.
+/// Leaves room for one more block. The allocator reuses buffers of this size; the kernel would have to zero larger
+/// ones.
 const CHUNK_CAPACITY_BYTES: usize = FLUSH_BYTES + BLOCK_BYTES + BLOCK_BYTES / 8;
 
 /// Size and checksum of a whole segment.
@@ -32,7 +33,7 @@ pub struct SegmentSummary {
     pub entries: u64,
 }
 
-/// What a segment's footer says besides its blocks.
+/// The contents of a segment's footer, except for the block index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stamp {
     pub(crate) max_parallelism: u32,

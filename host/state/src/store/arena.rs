@@ -31,7 +31,7 @@ impl Arena {
         self.len == 0
     }
 
-    /// Returns the size of its entries, as limits count it.
+    /// Returns the size of the entries, including their overhead.
     pub(crate) fn cost(&self) -> u64 {
         self.cost
     }
@@ -39,7 +39,7 @@ impl Arena {
 
 /// Immutable entries. Of several changes of one key, the last one counts.
 ///
-/// Readers sort them. That is mostly the thread that writes them to a segment, and not the task.
+/// The reader of a run sorts the entries. That reader is usually the thread that writes the segment, not the task.
 #[derive(Debug)]
 pub(crate) struct Run {
     entries: Arena,
@@ -79,7 +79,7 @@ impl Run {
         if self.is_sorted { changes } else { latest_by_key(&changes) }
     }
 
-    /// Returns the size of its entries, as limits count it.
+    /// Returns the size of the entries, including their overhead.
     pub(crate) fn cost(&self) -> u64 {
         self.entries.cost()
     }

@@ -12,7 +12,7 @@ use crate::store::scratch::Picture;
 
 /// The entries of a segment that is not written yet.
 pub(crate) enum Body {
-    /// By state number and key group, in order; and the merges that the backend has deferred.
+    /// Runs sorted by state number and key group, and the merges that the backend has deferred.
     Copied { sections: Vec<(Section, Arc<Run>)>, merges: Vec<Arc<LogMerge>> },
     /// Changes of some tables; a state's number is its position in `tables`.
     Buffered { buffer: Arc<Buffer>, tables: Vec<usize> },

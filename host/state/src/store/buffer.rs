@@ -12,7 +12,7 @@ pub(crate) const PLACE_BYTES: usize = 6;
 /// allocator's bookkeeping.
 const ENTRY_BYTES: usize = 100;
 
-/// Returns the place of an entry among those of all tables: ordered by table, key group and state key.
+/// Returns an entry's place: its sort key across all tables, made of table number, key group and state key.
 pub(crate) fn place(table: usize, group: u16, key: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(PLACE_BYTES + key.len());
     // There are at most some hundred tables.
@@ -66,7 +66,7 @@ impl Buffer {
         self.bytes += new_len;
     }
 
-    /// Appends to a value; returns false if there is none here.
+    /// Appends to a value. Returns false if the buffer has no value at `place`.
     pub(crate) fn append(&mut self, place: &[u8], bytes: &[u8]) -> bool {
         let Some(Some(value)) = self.entries.get_mut(place) else { return false };
         value.extend_from_slice(bytes);
@@ -74,7 +74,7 @@ impl Buffer {
         true
     }
 
-    /// Returns the entries from a place on whose places begin with `prefix`, in order.
+    /// Returns the entries whose places begin with `prefix`, in order, starting at the given bound.
     pub(crate) fn range<'a>(
         &'a self,
         from: Bound<&'a [u8]>,

@@ -17,8 +17,8 @@ pub(crate) struct ScratchFile {
 }
 
 impl ScratchFile {
-    /// Creates an empty file on the disk of a folder, which is created if it is missing. Also returns the file's
-    /// current length.
+    /// Creates an empty unnamed file in `folder`, and the folder if it is missing. Also returns a counter that tracks
+    /// the file's length.
     pub(crate) fn create(folder: &Path) -> io::Result<(Self, Arc<AtomicU64>)> {
         std::fs::create_dir_all(folder)?;
         let len = Arc::new(AtomicU64::new(0));

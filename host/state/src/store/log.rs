@@ -10,13 +10,13 @@ use std::sync::{Arc, OnceLock};
 
 use crate::store::arena::{Arena, Run};
 
-/// Runs are merged when those since the last merge are larger than its result by this factor.
+/// Runs are merged when the newer runs together exceed the last merge's result by this factor.
 const GROWTH_MAX: usize = 2;
 
-/// Number of runs of a slot above which even small ones are merged.
+/// A slot with more runs than this merges them, even if they are small.
 const RUNS_MAX: usize = 16;
 
-/// Runs that are to be merged into one, by any thread that has time.
+/// A pending merge of runs. Any thread may perform it.
 #[derive(Debug)]
 pub(crate) struct LogMerge {
     runs: Vec<Arc<Run>>,
@@ -24,7 +24,7 @@ pub(crate) struct LogMerge {
 }
 
 impl LogMerge {
-    /// Returns the merged runs. The first call merges them, which takes time for all of their entries.
+    /// Returns the merged run. The first call performs the merge, which processes all entries.
     pub(crate) fn merged(&self) -> &Arc<Run> {
         self.merged.get_or_init(|| Arc::new(Run::merged(&self.runs)))
     }
@@ -39,7 +39,7 @@ pub(crate) struct Log {
     last_bytes: usize,
     /// Changes of earlier seals.
     runs: Vec<Arc<Run>>,
-    /// Its result will replace the first runs.
+    /// The pending merge, whose result will replace the first runs.
     merge: Option<Arc<LogMerge>>,
     /// Whether the first run is the result of a merge, and so has no deletes.
     is_merged: bool,
@@ -83,8 +83,8 @@ impl Log {
         Some(merge)
     }
 
-    /// Replaces runs by their merge, if that is done. Returns the replaced runs whose keys may be in the tree, which
-    /// must forget them.
+    /// Replaces runs by their merged run, if the merge is done. Returns the replaced runs whose keys may be in the
+    /// tree. The caller must remove those keys from the tree.
     pub(crate) fn end_merge(&mut self) -> Vec<Arc<Run>> {
         let Some(merge) = &self.merge else { return Vec::new() };
         // Another thread may still be merging, but the log must not double meanwhile.
@@ -105,15 +105,15 @@ impl Log {
         replaced
     }
 
-    /// Removes all changes. Calls `change` with each, in an order in which they can be applied, and whether it was
-    /// sealed.
+    /// Removes all changes and passes each to `change`, in an order in which they can be applied. The last argument
+    /// says whether the change was sealed.
     pub(crate) fn drain(&mut self, mut change: impl FnMut(&[u8], Option<&[u8]>, bool)) {
         let Self { recent, runs, .. } = std::mem::take(self);
         runs.iter().flat_map(|run| run.sorted()).for_each(|entry| change(entry.key(), entry.value(), true));
         Run::new(recent).sorted().iter().for_each(|entry| change(entry.key(), entry.value(), false));
     }
 
-    /// Returns the size of its changes, as limits count it.
+    /// Returns the size of the changes, including their overhead.
     pub(crate) fn cost(&self) -> u64 {
         self.recent.cost() + self.runs.iter().map(|run| run.cost()).sum::<u64>()
     }

@@ -1,8 +1,8 @@
 //! Keyed entries in a scratch file, larger than memory.
 //!
-//! The store starts with the entries of a store in memory that became too large. Changes go to a buffer in memory. When
-//! it is full or sealed, it is frozen, and each of the following calls moves some of its entries to the file. Reads
-//! check the buffer, the frozen one, and the file.
+//! The store starts with the entries of an in-memory store that became too large. Changes go to a buffer in memory. The
+//! store freezes a full or sealed buffer, and each later call moves some frozen entries to the file. Reads check the
+//! active buffer, then the frozen buffer, then the file.
 //!
 //! Invariants:
 //! - While changes are tracked, the buffer has exactly those since the last freeze; the caller of a freeze writes them
@@ -38,11 +38,11 @@ const EXPIRED_MAX: usize = 512;
 /// Location and limits of a scratch file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScratchOptions {
-    /// Folder of the file, which has no name there: nothing is left of it when the process ends, even in a crash.
-    /// Segments that are cut before a checkpoint are there too.
+    /// Folder of the scratch file. The file is unnamed, so it disappears when the process ends, even in a crash. The
+    /// folder also holds segments that are cut before a checkpoint.
     pub folder: PathBuf,
-    /// Size of buffers and cache together, in bytes: less than some MiB makes it slow. A quarter is for changes since
-    /// the last seal: beyond it a segment is cut early.
+    /// Total size of buffers and cache, in bytes. The store is slow with less than a few MiB. If the changes since the
+    /// last seal exceed a quarter of this size, the backend cuts a segment early.
     pub memory_bytes: u64,
     /// Maximum length of the file, in bytes.
     pub disk_bytes_max: u64,
@@ -124,8 +124,8 @@ impl ScratchStore {
         place(table, group, key)
     }
 
-    /// Takes over all entries of tables in memory. The following calls move them to the file. Returns the size that
-    /// they had in memory, as limits count it.
+    /// Takes over all entries of in-memory tables. Later calls move them to the file. Returns their former size in
+    /// memory, including overhead.
     pub(crate) fn take_over(&mut self, tables: &mut [Table]) -> u64 {
         let mut entries = Buffer::default();
         let mut cost = 0;
@@ -202,8 +202,8 @@ impl ScratchStore {
         Ok(())
     }
 
-    /// Visits the current entries from a place on whose places begin with `prefix`; returns false if `visit` stopped
-    /// it.
+    /// Visits the current entries whose places begin with `prefix`, starting at the given bound. Returns false if
+    /// `visit` stopped the scan.
     fn visit(
         &self,
         from: Bound<&[u8]>,
@@ -292,8 +292,8 @@ impl ScratchStore {
         Ok(())
     }
 
-    /// Notes expired entries among the next ones of a table in the file; returns false if the sweep ended before the
-    /// table. Buffered changes reach the file soon enough.
+    /// Continues to collect the expired entries of a table in the file. Returns false if the sweep's budget ran out
+    /// before the table's end. Skips buffered changes, since they reach the file soon.
     pub(crate) fn sweep(&mut self, table: usize, sweep: &mut Sweep) -> Result<bool, Refusal> {
         let prefix = (table as u32).to_be_bytes();
         let mut last = self.swept.take();
@@ -341,7 +341,7 @@ impl ScratchStore {
         Ok(Arc::clone(self.picture()?))
     }
 
-    /// Moves some of the frozen entries to the file: more than the call changed, so that all are there in time.
+    /// Moves some frozen entries to the file. Moves more than `changed`, so that the frozen buffer drains in time.
     pub(crate) fn move_some(&mut self, changed: usize) -> Result<(), Refusal> {
         self.move_frozen(changed.saturating_mul(4).max(MOVED_MIN))
     }

@@ -22,7 +22,7 @@ use crate::segment::Entry;
 use crate::store::arena::{Arena, Run};
 use crate::store::log::{Log, LogMerge};
 
-/// Length up to which a list of changes is not searched for duplicates, which deletes cause.
+/// A list of changes is deduplicated only above this length. Deletes cause the duplicates.
 const CHANGES_UNSORTED_MAX: usize = 4096;
 
 #[derive(Debug)]
@@ -87,11 +87,11 @@ pub(crate) struct Table {
     is_logging: bool,
     /// Whether the state was read since the last seal.
     is_read: bool,
-    /// How merging and applying the logs changed the size since the last change.
+    /// The size change from merging and applying the logs since the last write.
     owed: Growth,
 }
 
-/// Sizes that a change removed and added, in bytes as limits count them.
+/// Bytes that a change removed and added, including the overhead of each entry.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Growth {
     pub(crate) before: u64,
@@ -156,7 +156,7 @@ impl Table {
         self.owed
     }
 
-    /// Visits all entries with their key groups, in order. Returns their size, as limits count it.
+    /// Visits all entries with their key groups, in order. Returns their size, including overhead.
     pub(crate) fn visit_all(&mut self, mut visit: impl FnMut(KeyGroup, &[u8], &[u8])) -> u64 {
         self.settle();
         let mut cost = 0;
@@ -265,8 +265,8 @@ impl Table {
         }
     }
 
-    /// Drops expired entries among the next ones; returns false if the sweep ended first, and the next one continues
-    /// there. A changed entry is on the list of its slot already, and any other need not be: [`crate::expiry`].
+    /// Continues to drop expired entries. Returns false if the budget ran out; the next sweep resumes at that point.
+    /// Drops need no tracking: changed entries are already on their slot's list. For the others, see [`crate::expiry`].
     pub(crate) fn sweep(&mut self, sweep: &mut Sweep) -> bool {
         self.settle_for_reading();
         let (first, mut after) = std::mem::take(&mut self.swept);
@@ -325,7 +325,7 @@ impl Table {
     }
 
     fn next_epoch(&mut self) {
-        // After four billion seals, an entry of the first one might be mistaken for one of the next.
+        // The epoch wraps after four billion seals. An entry from the first epoch might then look recently changed.
         self.epoch = self.epoch.wrapping_add(1).max(1);
     }
 
@@ -342,7 +342,7 @@ impl Table {
     }
 }
 
-/// Returns the changes since the last seal from the log of a slot, which keeps them. Adds the merge that the log needs.
+/// Returns a slot's logged changes since the last seal. The log keeps them. Adds a merge to `merges` if one is due.
 fn seal_log(slot: &mut Slot, owed: &mut Growth, merges: &mut Vec<Arc<LogMerge>>) -> Option<Arc<Run>> {
     let Slot { entries, log, .. } = slot;
     owed.before += log.cost();
@@ -375,7 +375,7 @@ fn set(slot: &mut Slot, key: &[u8], bytes: &[u8], epoch: u32, tracked: bool) -> 
     };
     let before = StateLimits::cost(key, value.bytes.len());
     value.bytes.clear();
-    // A value that has become shorter must not keep the memory of its greatest length.
+    // Frees excess capacity after a value has shrunk.
     value.bytes.shrink_to(2 * bytes.len());
     value.bytes.extend_from_slice(bytes);
     if tracked && value.epoch != epoch {

@@ -49,7 +49,7 @@ pub fn descriptor(name: &str, fingerprint: &str) -> StateDescriptor {
     }
 }
 
-/// Generates few state keys of few letters, so that they collide and are prefixes of each other. Some are long.
+/// Generates state keys from a small alphabet, so that they collide and are prefixes of each other. Some are long.
 pub fn any_state_key() -> impl Strategy<Value = Vec<u8>> {
     let key = prop_oneof![9 => vec(0u8..3, 0..3), 1 => vec(0u8..2, 17..20)];
     (key, vec(0u8..3, 0..3)).prop_map(|(key, sub)| state_key(&key, &sub))
@@ -59,12 +59,12 @@ pub fn rows() -> impl Strategy<Value = Vec<Row>> {
     vec((any_state_key(), 0u8..4, vec(any::<u8>(), 0..6)), 0..8)
 }
 
-/// Generates rows that set and delete single entries, as guests write them that cache all of their state.
+/// Generates rows that set and delete single entries, like the writes of a guest that caches all of its state.
 pub fn plain_rows() -> impl Strategy<Value = Vec<Row>> {
     vec((any_state_key(), 0u8..2, vec(any::<u8>(), 0..6)), 0..8)
 }
 
-/// Returns the size of the entries of some states, as limits count it.
+/// Returns the size of the entries of some states, including overhead.
 pub fn cost<'a>(models: impl IntoIterator<Item = &'a Model>) -> u64 {
     let entries = models.into_iter().flatten();
     entries.map(|((_, key), value)| (key.len() + value.len()) as u64 + StateLimits::ENTRY_BYTES).sum()

@@ -1,4 +1,4 @@
-//! Segments that were damaged on their way.
+//! Tests corrupted segments.
 
 use std::collections::BTreeMap;
 

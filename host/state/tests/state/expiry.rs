@@ -1,4 +1,4 @@
-//! Expired entries leave state that is in use, and come back from no snapshot.
+//! Tests that sweeps drop expired entries from live state, and that no snapshot brings them back.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ enum Step {
     Seal,
     /// Merges all segments, or those after the first one.
     Merge(bool),
-    /// Loses what was not sealed.
+    /// Loses the unsealed changes.
     Fail,
 }
 
@@ -106,7 +106,7 @@ impl World {
         scan_all(&mut self.backend, self.id).into_iter().map(|((_, key), value)| (key, expiry(value))).collect()
     }
 
-    /// Checks that all live entries are there, and of expired ones at most their last value.
+    /// Checks that all live entries exist. An expired entry must be absent or have its last value.
     fn check(&mut self, model: &Model) {
         let found = self.found();
         for (key, at) in &found {
@@ -171,7 +171,7 @@ fn keys_that_are_ever_new_take_the_room_of_those_that_live() {
     const NEW: u64 = 50;
     const LIFE_MS: i64 = 20;
     let live = NEW * LIFE_MS as u64;
-    // Half of it is for expired entries that were not checked yet.
+    // Half of the limit is for expired entries that were not swept yet.
     let limits = StateLimits { total_bytes_max: 2 * live * (20 + StateLimits::ENTRY_BYTES), ..StateLimits::default() };
     for storage in storages() {
         let mut world = World::new(storage, limits.clone(), Vec::new(), 0);

@@ -1,4 +1,4 @@
-//! States that are not keyed, at other parallelisms.
+//! Tests the rescaling of non-keyed states.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What the backend refuses, and the messages.
+//! Tests the calls that the backend refuses, and their error messages.
 
 use millrace_state::{KeyedBackend, Refusal, StateDescriptor, StateError, StateId, StateLimits, state_key};
 use millrace_types::{
@@ -89,7 +89,7 @@ fn batches_of_other_shapes_are_refused() {
     let plain = BatchBuilder::new(BatchFlags::default()).finish_view();
     assert!(matches!(cause(backend.get(id, &plain).unwrap_err()), Refusal::Batch(_)));
     assert!(matches!(cause(backend.put(id, &plain).unwrap_err()), Refusal::Batch(_)));
-    // Changes are not keys, and keys are not changes.
+    // `get` refuses a batch of changes, and `put` refuses a batch of keys.
     let change = changes(&[(b"k", Change::Delete)]);
     assert!(matches!(cause(backend.get(id, &change).unwrap_err()), Refusal::Batch(_)));
     assert!(matches!(cause(backend.put(id, &keys(&[b"k"])).unwrap_err()), Refusal::Batch(_)));
@@ -106,7 +106,7 @@ fn entries_answers_and_all_state_have_limits() {
 
     // 16 for the header, 14 for each value.
     assert_eq!(backend.get(id, &keys(&[b"k", b"l"])).unwrap().len(), 44);
-    // What does not fit is left to the next call.
+    // Values that do not fit are left for the next call.
     assert_eq!(backend.get(id, &keys(&[b"k", b"l", b"k"])).unwrap().len(), 44);
     let scanned = BatchView::parse(backend.scan(id, &[], None, u32::MAX).unwrap()).unwrap();
     assert_eq!((scanned.len(), scanned.byte_len()), (1, 38));

@@ -76,7 +76,7 @@ fn merges_drop_what_has_expired() {
         let later = vec![11i64.to_le_bytes().to_vec()];
         assert_eq!(left(vec![merged(&segments, Some(10), true)]), later);
         assert_eq!(left(vec![merged(&segments, None, true)]).len(), 3);
-        // What lies before the merged changes must not come back.
+        // Values from before the merged changes must not reappear.
         let changes = merged(&segments[1..], Some(10), false);
         assert_eq!(left(vec![segments[1].clone(), changes]), later);
     }
@@ -178,7 +178,7 @@ fn a_merge_replaces_what_it_was_made_of_and_nothing_else() {
     assert_eq!((ticket.segments.len(), ticket.base), (4, true));
     assert!(!chain.end_merge(&ticket, None));
     assert_eq!(handles(&chain), [0, 77, 5, 6]);
-    // A base makes a merge of what came before void.
+    // A new base invalidates a running merge of earlier segments.
     let ticket = chain.begin_merge(&policy).unwrap();
     chain.push(8, 50, true);
     assert!(!chain.end_merge(&ticket, Some((78, 1))));

@@ -25,7 +25,7 @@ enum Step {
     Seal,
     BeginMerge,
     EndMerge(bool),
-    /// Loses what was not sealed.
+    /// Loses the unsealed changes.
     Fail,
     Rescale(u32),
     /// Turns tracking off, writes these rows, and turns it on again.
@@ -163,7 +163,7 @@ fn encoded(sealed: Sealed) -> Vec<(Bytes, bool)> {
         .collect()
 }
 
-/// Starts subtasks from what earlier ones sealed.
+/// Starts subtasks from the segments of earlier subtasks.
 fn start(storage: &Storage, parallelism: u32, earlier: &[SegmentChain<Bytes>], expected: &World) -> Vec<Subtask> {
     let (mut subtasks, timers): (Vec<_>, Vec<_>) =
         (0..parallelism).map(|subtask| Subtask::new(storage, subtask, parallelism, earlier)).unzip();
@@ -237,7 +237,7 @@ fn run(storage: &Storage, steps: Vec<(Step, bool)>) {
                 subtasks.iter_mut().for_each(|subtask| subtask.backend.set_tracking(true));
             }
         }
-        // State that is not read is stored in another way.
+        // Unread state stays in the logs, so it takes a different code path.
         if is_looked_at {
             check(storage, &mut subtasks, &now);
         }

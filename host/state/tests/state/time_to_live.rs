@@ -13,7 +13,7 @@ use crate::common::{MAX_PARALLELISM, backend_in, changes_batch, descriptor, scan
 
 const ALL: KeyGroupRange = KeyGroupRange { start: 0, end: MAX_PARALLELISM as u16 - 1 };
 
-/// More than are rewritten at once.
+/// More keys than a conversion rewrites in one step.
 const KEYS: u64 = 3000;
 
 fn declared(shape: &str, expires: bool) -> StateDescriptor {
