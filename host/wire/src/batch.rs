@@ -21,7 +21,7 @@ pub struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    /// Decodes a row of a checked batch. For any other bytes it returns some row, and never panics.
+    /// Decodes a row of a checked batch. For any other bytes it returns an arbitrary row, and never panics.
     #[inline]
     fn decode(bytes: &'a [u8], flags: BatchFlags) -> Self {
         let mut rest = bytes;

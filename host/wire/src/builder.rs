@@ -7,7 +7,7 @@ use millrace_types::BATCH_BYTES;
 use crate::batch::BatchView;
 use crate::flags::{BatchFlags, HEADER_BYTES, MAGIC};
 
-/// Maximum memory that a builder reserves for its next batch: the target size of batches, and some more.
+/// Maximum memory that a builder reserves for its next batch: twice the target size of a batch.
 const RESERVE_BYTES_MAX: usize = 2 * BATCH_BYTES as usize;
 
 /// Maximum length of a row that is copied as a block of fixed size, in bytes.
@@ -20,7 +20,7 @@ const SHORT_ROW_BYTES: usize = 48;
 #[derive(Debug)]
 pub struct BatchBuilder {
     flags: BatchFlags,
-    /// Space for the header, and the rows; without memory as long as there is no row.
+    /// Space for the header, followed by the rows. Not allocated until the first row arrives.
     buffer: Vec<u8>,
     ends: Vec<u32>,
     reserve_bytes: usize,
@@ -124,7 +124,7 @@ impl BatchBuilder {
         self.ends.extend(batch.row_ends().map(|end| end.wrapping_add(moved)));
     }
 
-    /// Returns the batch and empties the builder. Without rows it returns a batch without rows.
+    /// Returns the batch and empties the builder. An empty builder returns a valid batch with no rows.
     pub fn finish(&mut self) -> Bytes {
         self.finish_view().into_bytes()
     }

@@ -11,7 +11,7 @@ pub enum BatchError {
         /// The batch's length, in bytes.
         len: usize,
     },
-    /// It does not begin like a batch of this version.
+    /// The batch does not begin with the magic bytes of this version.
     #[error("the batch begins with {found:02x?} at offset 0 instead of \"MRB1\"")]
     Magic {
         /// The first four bytes.
@@ -37,7 +37,7 @@ pub enum BatchError {
         /// The offset of the index that the header states.
         index: u32,
     },
-    /// A row ends before it begins, or after the rows.
+    /// A row ends before it begins, or beyond the row data.
     #[error("row {row} begins at offset {start} and ends, by the row index, at {end}; the rows end at {rows_end}")]
     RowEnd {
         row: usize,
@@ -70,7 +70,7 @@ pub enum BatchError {
         /// The number of bytes in the row for key and payload.
         room: u32,
     },
-    /// Rows lie after the last row of the index.
+    /// There are extra bytes between the last row and the index.
     #[error("the last row ends at offset {end} and the row index begins at {index}")]
     LastRow {
         /// Where the last row ends.

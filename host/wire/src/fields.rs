@@ -14,7 +14,7 @@ pub enum FieldsError {
     Table {
         /// The payload's length, in bytes.
         len: usize,
-        /// The number of fields that it states; 0 if not even that is there.
+        /// The number of fields that the record declares; 0 if that number is truncated too.
         fields: u32,
     },
     /// A field ends before it begins, or after the record.

@@ -1,4 +1,4 @@
-//! The frames of the data plane, which two TaskManagers exchange over one connection. Pure.
+//! Encodes and decodes the data plane's frames, which two TaskManagers exchange over one connection. Does no IO.
 //!
 //! Invariants:
 //! - A header is checked completely, including the length for its kind, before memory is reserved for the body.
@@ -20,13 +20,13 @@
 //! | kind | name | who sends it | body |
 //! | --- | --- | --- | --- |
 //! | 1 | open | producer | job (16 bytes), edge, source subtask, source attempt, target subtask, target attempt (u32 each) |
-//! | 2 | batch | producer | a batch, at most [`BATCH_FRAME_BYTES_MAX`]; EXCLUSIVE: sent under the exclusive right |
+//! | 2 | batch | producer | a batch, at most [`BATCH_FRAME_BYTES_MAX`]; EXCLUSIVE: uses the exclusive credit |
 //! | 3 | watermark | producer | milliseconds since 1970 (i64) |
 //! | 4 | end | producer | nothing |
 //! | 5 | gone | either | nothing |
 //! | 6 | opened | consumer | nothing |
 //! | 7 | refused | consumer | why, as UTF-8, at most [`REASON_BYTES_MAX`] |
-//! | 8 | credit | consumer | items, bytes, barriers (u32 each); EXCLUSIVE: the exclusive right too |
+//! | 8 | credit | consumer | items, bytes, barriers (u32 each); EXCLUSIVE: the exclusive credit too |
 //! | 9 | barrier | producer | see below, at most [`BARRIER_FRAME_BYTES_MAX`] |
 //! | 10 | status | producer | 1 if the channel is idle from here on, 0 if it is active (1 byte) |
 //!
@@ -47,9 +47,8 @@
 //! one final frame for a handle: the producer `end` or `gone`, the consumer `refused` or `gone`. So each side knows
 //! when it may forget a handle, and any other frame for one is an error.
 //!
-//! A batch, a watermark, a status or a barrier uses one granted item, except that a barrier that has overtaken uses a
-//! granted barrier instead. A batch also uses as many granted bytes as its body has, or, at any length, the exclusive
-//! right.
+//! A batch, a watermark, a status or a barrier uses one granted item. An overtaking barrier uses a granted barrier
+//! instead. A batch also uses either granted bytes for its body, or the exclusive credit, which covers any length.
 
 use std::sync::Arc;
 
@@ -70,7 +69,7 @@ pub use header::{FrameHeader, FrameKind, Side};
 /// The length of a frame's header, in bytes.
 pub const FRAME_HEADER_BYTES: usize = 12;
 
-/// The maximum length of a batch in a frame, in bytes: the longest record, and what may have been joined with it.
+/// The maximum length of a batch in a frame, in bytes: the longest record, plus room for the rows batched with it.
 pub const BATCH_FRAME_BYTES_MAX: u32 = RECORD_BYTES_MAX + 1024 * 1024;
 
 /// The maximum length of a reason for a refusal, in bytes.
@@ -121,7 +120,7 @@ impl ChannelName {
 pub enum Frame {
     /// The producer opens the channel.
     Open {
-        /// The handle that it gives the channel.
+        /// The handle that the producer assigns to the channel.
         handle: u32,
         channel: ChannelName,
     },
@@ -129,7 +128,7 @@ pub enum Frame {
     Batch {
         /// The channel.
         handle: u32,
-        /// Whether it uses the exclusive right instead of granted bytes.
+        /// Whether the batch uses the exclusive credit instead of granted bytes.
         exclusive: bool,
         /// The encoded batch; not checked here.
         batch: Bytes,
@@ -146,7 +145,7 @@ pub enum Frame {
         /// The channel.
         handle: u32,
     },
-    /// This end is gone. Its final frame.
+    /// The sender's end of the channel is gone. This is the sender's final frame.
     Gone {
         /// The channel.
         handle: u32,
@@ -173,14 +172,14 @@ pub enum Frame {
         bytes: u32,
         /// Number of additional barriers that overtake.
         barriers: u32,
-        /// Whether the exclusive right is granted too.
+        /// Whether the exclusive credit is granted too.
         exclusive: bool,
     },
     /// Separates the records of a checkpoint from those after it.
     Barrier {
         /// The channel.
         handle: u32,
-        /// Whether it has overtaken the producer's unsent output.
+        /// Whether the barrier has overtaken the producer's unsent output.
         overtaking: bool,
         /// The barrier; its folder is no longer than `SAVEPOINT_FOLDER_BYTES_MAX`.
         barrier: Arc<Barrier>,
@@ -189,17 +188,17 @@ pub enum Frame {
     Status {
         /// The channel.
         handle: u32,
-        /// Whether it is idle from here on.
+        /// Whether the channel is idle from here on.
         idle: bool,
     },
 }
 
 impl Frame {
-    /// Returns the frame of a checked header and a body of the length that the header states. The batch of a `batch` is
-    /// the body itself, without a copy.
+    /// Builds a frame from a checked header and its body. The body must have the length that the header states. A
+    /// `batch` frame keeps the body without copying it.
     ///
     /// # Errors
-    /// If the body has another length, a text is not UTF-8, or a number has no meaning.
+    /// If the body has the wrong length, a text is not UTF-8, or a field has an invalid value.
     pub fn from_parts(header: FrameHeader, body: Bytes) -> Result<Self, FrameError> {
         let FrameHeader { kind, exclusive, len, handle } = header;
         let wrong_length = FrameError::Length { kind, len: u32::try_from(body.len()).unwrap_or(u32::MAX) };
@@ -241,7 +240,7 @@ impl Frame {
     /// needed.
     ///
     /// # Errors
-    /// If further bytes could not make it a frame.
+    /// If the bytes are not the beginning of a valid frame.
     pub fn decode(mut bytes: Bytes) -> Result<Option<(Self, Bytes)>, FrameError> {
         let Some(head) = bytes.first_chunk() else {
             return Ok(None);
@@ -255,7 +254,7 @@ impl Frame {
         Ok(Some((Self::from_parts(header, body)?, bytes)))
     }
 
-    /// Writes the frame without the batch of a `batch`, which the caller has to write directly after it.
+    /// Writes the frame, except for the body of a `batch` frame. The caller must write that body next.
     pub fn encode_head(&self, out: &mut impl BufMut) {
         let put = |out: &mut _, kind, exclusive, len, handle| FrameHeader { kind, exclusive, len, handle }.put(out);
         match self {

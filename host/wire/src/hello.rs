@@ -1,4 +1,4 @@
-//! The handshake of the data plane. Pure.
+//! Encodes and decodes the handshake of the data plane. Does no IO.
 //!
 //! The producer's TaskManager sends a [`Hello`]:
 //!
@@ -56,7 +56,7 @@ pub enum HelloError {
          the same release on both"
     )]
     Version {
-        /// The other's version.
+        /// The peer's version.
         found: u16,
     },
     /// An invalid length, status or text.

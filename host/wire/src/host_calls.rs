@@ -1,4 +1,4 @@
-//! The rows of the batches that the functions of the `host` interface for state and timers exchange.
+//! Row formats for the state and timer functions of the `host` interface.
 //!
 //! Every `read_…` function checks the batch's flags first, then each row when it is read.
 
@@ -16,7 +16,7 @@ pub enum Change<'a> {
     Set(&'a [u8]),
     /// Appends these bytes to the value; an absent one counts as empty.
     Append(&'a [u8]),
-    /// Deletes all entries of the key whose sub-keys begin with this one.
+    /// Deletes all entries of the key whose sub-keys begin with this row's sub-key.
     DeletePrefix,
 }
 

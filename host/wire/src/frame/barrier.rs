@@ -12,8 +12,8 @@ pub(crate) const FIXED_BYTES: u32 = 28;
 /// The maximum length of a barrier's body, in bytes.
 pub const BARRIER_FRAME_BYTES_MAX: u32 = FIXED_BYTES + SAVEPOINT_FOLDER_BYTES_MAX as u32;
 
-/// Returns the folder as it is written. The creator of a barrier has checked its length; it is truncated here so that
-/// the frame is valid in any case.
+/// Returns the folder to encode. The barrier's creator has already checked the length. Truncating the folder here keeps
+/// the frame valid even without that check.
 fn folder(barrier: &Barrier) -> &str {
     bounded_text(barrier.folder.as_deref().unwrap_or_default(), SAVEPOINT_FOLDER_BYTES_MAX)
 }

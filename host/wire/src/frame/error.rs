@@ -11,12 +11,12 @@ pub enum FrameError {
         /// The first byte.
         kind: u8,
     },
-    /// A flag that does not exist, or not for this kind, or nonzero bytes that should be zero.
+    /// A flag is unknown or not allowed for this kind, or the reserved bytes are not zero.
     #[error("a frame of the kind {kind:?} has the flags {flags:#04x} and {zeros:#06x} in fields that must be zero")]
     UnknownFlags {
         kind: FrameKind,
         flags: u8,
-        /// What should be zero.
+        /// The reserved bytes, which must be zero.
         zeros: u16,
     },
     /// A length that the kind does not allow.
@@ -29,7 +29,7 @@ pub enum FrameError {
     /// A reason or a folder is not UTF-8.
     #[error("the reason of a refusal, or the folder of a barrier, is not UTF-8")]
     Text,
-    /// A number in the body that has no meaning.
+    /// A field in the body has an invalid value.
     #[error("the body of a frame of the kind {kind:?} has an invalid value")]
     Value { kind: FrameKind },
 }
