@@ -126,7 +126,7 @@ impl Fixture {
     }
 }
 
-/// Returns a batch of one bid that q2 does not watch, with this much text.
+/// Returns a batch of one bid that q2 filters out, with `bytes` bytes of text.
 fn one_bid(bytes: usize) -> Vec<u8> {
     let channel = Text::default();
     let url = Text::default();

@@ -1,4 +1,4 @@
-/* Maps generated numbers to their endings, and counts these. */
+/* Counts generated numbers by their last three digits. */
 #include <millrace.h>
 #include <stdlib.h>
 

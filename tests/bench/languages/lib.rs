@@ -1,4 +1,4 @@
-//! Maps generated numbers to their endings, and counts these.
+//! Counts generated numbers by their last three digits.
 
 use millrace::prelude::*;
 

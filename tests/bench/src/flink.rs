@@ -1,7 +1,7 @@
 //! The throughput of Apache Flink with exactly-once checkpoints each second.
 //!
-//! The job is endless. After its code is compiled, the records that leave its source in some seconds are divided by the
-//! processor time of the TaskManager.
+//! The job is unbounded. After a JIT warm-up, the benchmark counts the records that the source emits in a few seconds,
+//! and divides the count by the TaskManager's processor time.
 
 pub mod session;
 
@@ -35,7 +35,7 @@ const GENERATED: &str = "Source__input.numRecordsOut";
 
 /// Returns the million records per second of processor time for a query of `Nexmark.java`.
 pub async fn rate(folder: &Path, jar: &Path, query: &str, parallelism: u32) -> Result<f64> {
-    // Starts a new TaskManager for each job: its compiled code is optimized for the job that it has run.
+    // Starts a new TaskManager for each job, because the JIT optimizes code for the jobs that have already run.
     let mut flink = Session::start(&folder.join(format!("flink-{query}-{parallelism}")), "").await?;
     let run = Run { args: vec![query], parallelism, options: OPTIONS.to_vec(), ..Run::default() };
     let rate = measure(&flink, jar, run).await;

@@ -24,8 +24,8 @@ const KILLS: usize = 5;
 /// Duration of the measurement of decisions.
 const COMMITS_TIME: Duration = Duration::from_secs(3);
 
-/// Number of jobs in one group; one in `ASKED` of them is queried, since querying all would be half of the load;
-/// duration of the measurement.
+/// The group runs `JOBS` jobs, and the measurement lasts for `WATCHED`. It queries only one in `ASKED` jobs, since
+/// querying all would cause half of the load.
 const JOBS: usize = 1_000;
 const ASKED: usize = 20;
 const WATCHED: Duration = Duration::from_secs(10);
@@ -39,7 +39,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 pub struct Measured {
     /// From `kill -9` of the leader to the first answer of the next one, in milliseconds: the median and the longest.
     pub new_leader_ms: (u64, u64),
-    /// From then until the new leader has adopted a running job, none of whose tasks restarted.
+    /// From that first answer until the new leader has adopted a running job without restarting its tasks.
     pub adoption_ms: (u64, u64),
     /// From `kill -9` of the leader and of the job's TaskManager to the first record processed again.
     pub resume_ms: u64,

@@ -50,7 +50,7 @@ struct Work<'a> {
 }
 
 impl Work<'_> {
-    /// Runs in a cluster of its own, whose memory no other run has grown.
+    /// Runs the job in a fresh cluster, so that earlier runs do not affect the memory measurement.
     async fn run(self, folder: &Path) -> Result<Measured> {
         let folder = tempfile::tempdir_in(folder)?;
         let slots = PARALLELISM_MAX.to_string();

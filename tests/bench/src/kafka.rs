@@ -124,8 +124,7 @@ impl Flink {
         Ok(Self { session, jar })
     }
 
-    /// Returns the processor time that the process with the tasks uses for all records, after a first run to compile
-    /// its code.
+    /// Returns the TaskManager's processor time for all records, after a first run to warm up the JIT.
     async fn cpu_seconds(&self, broker: &KafkaBroker, copies: Option<&str>, options: &[(&str, &str)]) -> Result<f64> {
         self.session.thaw()?;
         let address = broker.address();

@@ -1,7 +1,7 @@
 //! Latency of records from the source to the end of the graph, through an exchange.
 //!
-//! A record's latency counts from the time at which the rate requires it, not from when the source emits it: so a
-//! source that falls behind is visible.
+//! Latency is measured from a record's scheduled time, not from when the source emits it. So the result includes any
+//! lag of the source.
 
 use std::fmt;
 use std::path::Path;
@@ -45,7 +45,7 @@ pub async fn measure(cluster: &Standalone, bundle: &str, rate: u64, folder: &Pat
     of(&Jobs { client: cluster.client.clone() }, bundle, rate, folder).await
 }
 
-/// The same, as any tenant.
+/// Like [`measure`], but for any tenant.
 pub async fn of(jobs: &Jobs, bundle: &str, rate: u64, folder: &Path) -> Result<Latency> {
     let output = folder.join("latencies");
     // Samples of an earlier job would distort the start of the warm-up.

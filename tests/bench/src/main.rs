@@ -42,7 +42,7 @@ fn main() -> Result<()> {
     runtime.block_on(measure(&wanted))
 }
 
-/// Measures the recovery from a dead TaskManager; can be named like a query.
+/// Measures the recovery from a dead TaskManager. Select it by name on the command line, like a query.
 const RECOVERY: &str = "recovery";
 
 /// Measures the cost of a checkpoint by the size of its changes.

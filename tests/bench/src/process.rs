@@ -33,7 +33,7 @@ impl Standalone {
         Self::start_with(folder, &[])
     }
 
-    /// The same, with additional arguments.
+    /// Like [`Self::start`], with additional arguments.
     pub fn start_with(folder: &Path, arguments: &[&str]) -> Result<Self> {
         let began = Instant::now();
         // The binary was built with this program.
@@ -134,7 +134,7 @@ pub fn cpu_seconds_of(process: u32) -> Result<f64> {
 
 impl Drop for Standalone {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }

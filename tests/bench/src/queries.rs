@@ -77,8 +77,8 @@ pub fn median_by_ratio(mut pairs: Vec<(f64, f64)>) -> Result<(f64, f64)> {
     pairs.get(pairs.len() / 2).copied().context("nothing was measured")
 }
 
-/// Returns the arguments of a query whose subtasks stay together in event time. Otherwise the size of its state would
-/// depend on which thread happens to be faster.
+/// Returns query arguments that keep the subtasks aligned in event time. Without alignment, the state size would depend
+/// on which thread happens to be faster.
 pub fn aligned_arguments(query: &str, records: u64, parallelism: u32) -> Vec<String> {
     let mut arguments = ["--query", query, "--events", &records.to_string()].map(str::to_owned).to_vec();
     arguments.extend((parallelism > 1).then(|| "--aligned".to_owned()));

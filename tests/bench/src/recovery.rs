@@ -1,10 +1,9 @@
 //! Time from `kill -9` of a TaskManager to the first record processed again, with a spare TaskManager and default
 //! settings.
 //!
-//! The rows show it: each sample contains the time at which its record was due, and its latency. Records that were
-//! processed before the kill but not committed are processed again, so the earliest processing time after the kill
-//! belongs to the first record. A spare is ready when it has compiled the job's component, which it starts to do when
-//! the job starts.
+//! The benchmark reads this time from the output. Each sample holds its record's scheduled time and latency. The job
+//! reprocesses uncommitted records, so the earliest processing time after the kill marks the recovery. The spare starts
+//! to compile the job's component when the job starts, and is ready after that compilation.
 
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -28,7 +27,7 @@ pub async fn measure(folder: &Path) -> Result<u64> {
     median(folder, "recovery", 1).await
 }
 
-/// The same, with the leader of three JobManagers killed together with the TaskManager.
+/// Like [`measure`], but also kills the leader of three JobManagers together with the TaskManager.
 pub async fn measure_with_leader(folder: &Path) -> Result<u64> {
     median(folder, "resume", 3).await
 }

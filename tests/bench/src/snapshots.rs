@@ -93,8 +93,8 @@ fn timed<T>(sum: &mut f64, act: impl FnOnce() -> T) -> T {
 fn batch(from: u32, round: u32) -> BatchView {
     let mut batch = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true });
     for at in from..from + BATCH_ROWS {
-        // Spreads the keys, as randomly changed keys are. The factor and the number of keys have no common divisor, so all
-        // keys occur.
+        // Scatters the keys to imitate random updates. The factor and the number of keys are coprime, so all keys
+        // occur.
         let key = u64::from(at) * 2_654_435_761 % KEYS;
         let mut value = [0; VALUE_BYTES];
         value[..4].copy_from_slice(&round.to_le_bytes());

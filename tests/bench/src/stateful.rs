@@ -119,7 +119,7 @@ const KEYS_CHANGING: u64 = 10_000;
 /// Records per second: slow enough for slow machines, and for several checkpoints after all keys exist.
 const RECORDS_PER_S: u64 = 1_000_000;
 
-/// Records after the first one of each key: some seconds' worth.
+/// Number of records after all keys exist: enough for a few seconds.
 const RECORDS_CHANGING: u64 = 8 * RECORDS_PER_S;
 
 /// Checkpoint sizes for a state of this many keys, of which a constant number changes.

@@ -94,7 +94,7 @@ impl Tenant {
     }
 }
 
-/// Measures on its own process.
+/// Measures the shares in a fresh standalone process.
 pub async fn shares(folder: &Path) -> Result<Shares> {
     let cluster = Standalone::start_with(&folder.join("tenants"), &["--slots", "32"])?;
     let light = Tenant::add(&cluster, "light").await?;

@@ -1,5 +1,5 @@
-//! Apache Flink itself, as `scripts/setup` fetches it: the job in a JAR, and a cluster of a JobManager and a
-//! TaskManager to run it. All ports are local to this machine, and all files are in a folder of the caller's.
+//! Runs the Apache Flink that `scripts/setup` fetches. Packs a job into a JAR, and starts a JobManager and a
+//! TaskManager. All ports are local to this machine, and all files are in the caller's folder.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

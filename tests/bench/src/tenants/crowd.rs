@@ -63,7 +63,7 @@ async fn upload(admin: &Client, number: usize, bundle: &Path) -> Result<(String,
     Ok((client.upload(bundle).await?, client))
 }
 
-/// Measures on its own process.
+/// Runs the measurement in a fresh standalone process.
 pub async fn measure(folder: &Path) -> Result<Measured> {
     let slots = TENANTS.to_string();
     let options = ["--slots", &slots, "-D", "taskmanager.sandbox.max-instances=1100"];

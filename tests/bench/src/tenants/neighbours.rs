@@ -23,12 +23,12 @@ const SPINNING: u32 = 32;
 #[derive(Debug, Serialize)]
 pub struct Measured {
     quiet_p99_ms: i64,
-    /// 99th percentile beside each fault, in milliseconds.
+    /// 99th percentile of the latency during each of the neighbour's faults, in milliseconds.
     beside: Vec<(&'static str, i64)>,
     spinning_p99_ms: i64,
 }
 
-/// Measures on its own process, and prints each result at once.
+/// Runs the measurement in a fresh standalone process, and prints each result at once.
 pub async fn measure(folder: &Path) -> Result<Measured> {
     let root = folder.to_string_lossy();
     let cluster = Standalone::start_with(&folder.join("neighbours"), &["--slots", "48", "--file-root", &root])?;
