@@ -1,7 +1,7 @@
 //! Accumulators: figures that an operator reports to users, merged over its subtasks.
 //!
-//! Additions during a call are gathered in memory and reported once, when the call ends. So an addition is as cheap as
-//! one to a plain variable, and discarding an instance loses none.
+//! The instance collects additions in memory and reports them once, at the end of each call. Adding is therefore as
+//! cheap as adding to a plain variable, and discarding an instance loses nothing.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -31,7 +31,7 @@ pub enum Accumulated {
 }
 
 impl Accumulated {
-    /// Merges both, as a host merges the additions that it gets.
+    /// Merges two values in the same way as the host.
     #[cfg(not(target_arch = "wasm32"))]
     pub(crate) fn merged(self, later: Self) -> Self {
         match (self, later) {
@@ -48,7 +48,7 @@ impl Accumulated {
 mod kind {
     use super::Accumulated;
 
-    /// Creation and emptying of an accumulator.
+    /// Creates and resets an accumulator.
     pub trait Kind: Clone + 'static {
         /// The value without additions.
         const NOTHING: Accumulated;
@@ -62,7 +62,7 @@ mod kind {
 /// [`AverageAccumulator`].
 pub trait Accumulator: kind::Kind {}
 
-/// Declares a kind: what it keeps, its value without additions, and the conversion to what the host gets.
+/// Declares an accumulator kind: its value type, its initial value, and its conversion to [`Accumulated`].
 macro_rules! accumulator {
     ($(#[$doc:meta])* $name:ident($value:ty) = $nothing:expr, $told:expr) => {
         $(#[$doc])*
@@ -165,7 +165,7 @@ struct Known {
     accumulator: Box<dyn Any>,
     take: Box<dyn Fn() -> Accumulated>,
     nothing: Accumulated,
-    /// Whether the host does not know it yet.
+    /// Whether the accumulator has yet to be reported to the host.
     is_new: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The arguments of a run: what follows `--` on the command line.
+//! The arguments of a run, given after `--` on the command line.
 //!
 //! An argument is `--name value` or `--name=value`; a name alone is a switch. [`Args::finish`], called after the
 //! builder, rejects the arguments that were never read.

@@ -1,18 +1,18 @@
 //! Records that are passed between two fused operators, a few at a time.
 //!
-//! Operators of a segment are connected by virtual calls. A call for each record costs more than many functions do, so
-//! records are passed on in chunks, and each operator processes a chunk in a loop of its own. Invariants: nothing stays
-//! in a chunk between two calls of the host; the records of a chunk all have timestamps, or none has.
+//! Virtual calls connect the operators of a segment. A call per record would cost more than many user functions. So
+//! operators pass records on in chunks, and each runs its own loop over a chunk. Invariants: chunks are empty between
+//! host calls; either all records of a chunk have timestamps, or none does.
 
 use std::mem::needs_drop;
 
 use crate::batch::NO_TIMESTAMP;
 
-/// Approximate size of a chunk's records: a part of the nearest cache.
+/// Approximate size of a chunk's records: a fraction of the L1 cache.
 const CHUNK_BYTES: usize = 8192;
 /// Assumed minimum size of a record that may own heap memory, such as a `String`, in bytes.
 const OWNER_BYTES: usize = 64;
-/// Minimum number of records that makes the call cheap.
+/// Minimum number of records needed to amortize the virtual call.
 const RECORDS_MIN: usize = 32;
 /// Maximum number of records: more make the call no cheaper.
 const RECORDS_MAX: usize = 256;
@@ -52,7 +52,7 @@ impl<T> Chunk<T> {
         !self.times.is_empty()
     }
 
-    /// Adds a record. It has to have a timestamp if the others have.
+    /// Adds a record. It must have a timestamp if the other records do.
     #[inline(always)]
     pub fn push(&mut self, value: T, at: i64) {
         if at != NO_TIMESTAMP {
@@ -84,7 +84,7 @@ impl<T> Chunk<T> {
         records + 1 == Self::CAPACITY || times != records
     }
 
-    /// Removes the last record, whose timestamp is `at`, if it alone has a timestamp, or it alone has none.
+    /// Removes the last record if it is the only one with a timestamp, or the only one without. `at` is its timestamp.
     pub fn take_misfit(&mut self, at: i64) -> Option<T> {
         if !self.is_timed() || self.times.len() == self.values.len() {
             return None;
@@ -200,7 +200,7 @@ impl<T> Chunk<T> {
     }
 }
 
-/// Folds eight timestamps per turn of the loop: the engine's check for an interruption costs more than one comparison.
+/// Folds eight timestamps per iteration, because the engine's interruption check costs more than one comparison.
 #[inline(always)]
 fn fold_times(times: &[i64], start: i64, pick: impl Fn(i64, i64) -> i64 + Copy) -> i64 {
     let (groups, rest) = times.as_chunks::<8>();

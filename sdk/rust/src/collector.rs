@@ -44,7 +44,7 @@ impl<T> Collector<T> {
         }
     }
 
-    /// Passes the chunk on after a record with this timestamp has ended it.
+    /// Passes the chunk on when the last record has filled it or does not fit. `at` is that record's timestamp.
     #[cold]
     #[inline(never)]
     fn begin_chunk(&mut self, at: i64) {

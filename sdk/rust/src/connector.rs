@@ -1,4 +1,4 @@
-//! Connectors: those of the host, by name, and sources that the application implements.
+//! The host's connectors, and sources that the application implements.
 
 mod change;
 mod datagen;

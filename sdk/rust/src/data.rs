@@ -40,7 +40,7 @@ pub trait Data: Clone + 'static {
     /// Reads a value and advances the reader past it.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError>;
 
-    /// Adds the type to a fingerprint, by which state of another type is rejected.
+    /// Adds the type to a fingerprint, which is used to reject state of a different type.
     fn describe(fingerprint: &mut Fingerprint);
 
     /// Appends the bytes of many values. A method of the trait so that byte strings are copied at once.
@@ -54,7 +54,7 @@ pub trait Data: Clone + 'static {
     /// Reads `count` values. The reader has checked that the input is long enough for them.
     #[doc(hidden)]
     fn decode_many(input: &mut Reader<'_>, count: usize) -> Result<Vec<Self>, DecodeError> {
-        // A decoded value may be larger than its bytes, so these limit the reservation, too.
+        // A value may be larger in memory than encoded, so also cap the allocation at the input size.
         let mut values = Vec::with_capacity(count.min(input.remaining() / size_of::<Self>().max(1) + 1));
         for _ in 0..count {
             values.push(Self::decode(input)?);
@@ -66,26 +66,26 @@ pub trait Data: Clone + 'static {
     #[doc(hidden)]
     const FROM_PACKED: bool = false;
 
-    /// Returns the value with these bytes, for types that are cheaper to make from a few words than to read. The first
-    /// byte is the lowest of the first word, the highest byte of the last word is their number, and the rest is zero.
+    /// Builds a value from its packed encoding, for types where that is cheaper than decoding. The words are
+    /// little-endian. Their last byte holds the length, and unused bytes are zero.
     #[doc(hidden)]
     #[inline(always)]
     fn from_packed(_packed: &[u64; 3]) -> Option<Self> {
         None
     }
 
-    /// Number of bytes that a short value needs room for. 0: no value of this type is written as a short one.
+    /// Buffer space needed for a short value, in bytes. 0 if the type has no fast path for short values.
     #[doc(hidden)]
     const SHORT_BYTES: usize = 0;
 
-    /// Writes the value's bytes if it is short. Returns whether it is; if not, the written bytes are ignored.
+    /// Encodes the value if it is short. Otherwise returns `false`, and the caller ignores any bytes written.
     #[doc(hidden)]
     #[inline(always)]
     fn encode_short(&self, _room: &mut Room<'_>) -> bool {
         false
     }
 
-    /// Does the same with the number of these bytes in front, which takes four bytes.
+    /// Like [`Self::encode_short`], with a four-byte length prefix.
     #[doc(hidden)]
     #[inline(always)]
     fn encode_short_counted(&self, room: &mut Room<'_>) -> bool {
@@ -108,7 +108,7 @@ pub trait Data: Clone + 'static {
     }
 }
 
-/// Returns the [`Data::SHORT_BYTES`] of a value that consists of others.
+/// Returns the [`Data::SHORT_BYTES`] of a composite type.
 #[doc(hidden)]
 pub const fn short_bytes(parts: &[usize]) -> usize {
     let mut sum = 0;

@@ -122,7 +122,7 @@ impl Data for Fields {
     }
 
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        // The format ends with its row, but here the record is cut out by its own table.
+        // More data may follow the record here, so compute the record's length from its offset table.
         let mut ahead = input.clone();
         let count = u32::from_le_bytes(ahead.array()?) as usize;
         let table = ahead.take(count.saturating_mul(4))?;

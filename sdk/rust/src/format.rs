@@ -149,7 +149,7 @@ impl<T: std::fmt::Display> Encode<T> for Shown {
     }
 }
 
-/// A record that is its own raw form.
+/// A record that is sent as plain bytes, without encoding.
 pub trait RawRecord: Sized {
     /// Returns the record's bytes.
     fn as_raw(&self) -> &[u8];

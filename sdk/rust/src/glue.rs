@@ -1,4 +1,4 @@
-//! The component's side of the ABI: exports call the instance, imports are the host.
+//! The component's side of the ABI: exports call the instance, and imports call the host.
 //!
 //! A component has one program and, once it is opened, one instance. The host calls one function at a time, so both are
 //! in a cell that is borrowed during a call.
@@ -14,7 +14,7 @@ mod imports;
 #[rustfmt::skip]
 pub mod bindings;
 
-/// The code that `scripts/bindings` writes into the file of this name.
+/// The code that `scripts/bindings` writes to `glue/bindings.rs`.
 #[cfg(feature = "generate-bindings")]
 #[allow(unsafe_code, missing_docs, clippy::all, reason = "generated code of the component ABI")]
 pub mod bindings {

@@ -5,9 +5,9 @@
 pub enum Partitioning {
     /// Subtask i to subtask i.
     Forward,
-    /// To all targets in turn.
+    /// Round-robin over all targets.
     Rebalance,
-    /// In turn within the group of targets that is local to the producer.
+    /// Round-robin over the group of targets that is local to the producer.
     Rescale,
     /// By the key group of the record's key.
     Hash,
@@ -60,7 +60,7 @@ pub struct GuestCode {
 /// A connector that is part of the host.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct NativeConnector {
-    /// Its name.
+    /// The connector's name.
     pub connector: String,
     /// Its options, as a JSON object.
     pub options: String,
@@ -94,7 +94,7 @@ pub struct Node {
     pub parallelism: Option<u32>,
     /// The number of key groups; `None`: derived.
     pub max_parallelism: Option<u32>,
-    /// `None`: the inputs' group if they agree.
+    /// The slot sharing group. With `None`, the node inherits its inputs' group if they all have the same one.
     pub slot_sharing_group: Option<String>,
     /// Whether it may be chained with its neighbours.
     pub chaining: Chaining,
@@ -104,7 +104,7 @@ pub struct Node {
     pub periodic_watermarks: bool,
     /// Time without a watermark after which it is idle, in milliseconds; `None`: never.
     pub idle_timeout_ms: Option<u64>,
-    /// The alignment of its source with others; `None`: it does not wait.
+    /// Watermark alignment for the node's source; `None` disables it.
     pub alignment: Option<WatermarkAlignment>,
 }
 

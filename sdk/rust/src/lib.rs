@@ -80,7 +80,7 @@ pub use stream::{
 };
 pub use text::Text;
 
-/// Functions that get many records at once, through which the functions of other languages are called.
+/// Functions that get many records at once. They are used to call functions written in other languages.
 #[doc(hidden)]
 pub mod bulk {
     pub use crate::operator::bulk::Records;

@@ -1,5 +1,5 @@
-//! Operators that a component offers to others. Each is a part of a pipeline from one stream to one stream, with a
-//! graph of its own: in the graph that uses it, it is a single node.
+//! Operators that a component offers to other components. Each is a subgraph with one input stream and one output
+//! stream. It appears as a single node in the graph that uses it.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -70,7 +70,7 @@ impl Offered {
         finish(&definition)
     }
 
-    /// Runs the operator as a node of another graph. Its states come after `first_state` others.
+    /// Runs the operator as a node of another graph. Its state ids start at `first_state`.
     pub fn open(
         self,
         node: u32,
@@ -122,7 +122,7 @@ pub(crate) struct OfferedInstance {
 }
 
 impl OfferedInstance {
-    /// Returns the states, as those of the node.
+    /// Returns the states of the inner operators, attributed to the outer node.
     pub fn states(&self) -> impl Iterator<Item = StateDescriptor> + '_ {
         self.instance.states().iter().map(|state| StateDescriptor { node: self.node, ..state.clone() })
     }
@@ -148,7 +148,7 @@ impl OfferedInstance {
     }
 }
 
-/// The host, as seen by operators that are one node to it.
+/// A wrapper around the host that makes the inner operators appear as one node.
 struct AsNode {
     host: Rc<dyn Host>,
     node: u32,

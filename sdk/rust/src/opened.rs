@@ -14,7 +14,7 @@ use crate::runtime::{Instance, OpenContext, Polled, StateDescriptor};
 pub struct Operator<'a> {
     /// Its node in the graph that it belongs to.
     pub node: u32,
-    /// Set if that graph is another component's: the name of the offered operator, empty for the only one.
+    /// The offered operator's name, if the graph is another component's. An empty name selects the only operator.
     pub offered: Option<&'a str>,
     /// Its watermark so far.
     pub watermark: i64,
@@ -79,7 +79,7 @@ impl Opened {
         self.own.poll(node, split, offset, bytes_max)
     }
 
-    /// Switches a node to a split of the source, from which its next records come. `watermark` is the split's so far.
+    /// Tells a node which source split its next records come from. `watermark` is that split's current watermark.
     pub fn turn(&mut self, node: u32, split: u32, watermark: i64) -> Result<()> {
         self.own.turn(node, split, watermark)
     }

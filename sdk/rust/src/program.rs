@@ -13,7 +13,7 @@ use crate::host::Host;
 use crate::offered::Offered;
 use crate::runtime::{Instance, OpenContext};
 
-/// Maximum number of nodes in a graph: far more than a person can survey.
+/// Maximum number of nodes in a graph, far more than a practical job needs.
 const NODES_MAX: usize = 10_000;
 
 /// A built application: its graph and the code of its nodes.

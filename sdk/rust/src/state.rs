@@ -1,10 +1,11 @@
 //! Keyed state: a bounded write-back cache of the host's values.
 //!
-//! Values stay decoded in linear memory while they are hot. The keys of all rows are known before a batch is processed,
-//! and missing values are read in one `get` per state. `flush` writes changed values to the host, which also happens
-//! earlier if there are many; only values that the host has are ever evicted. Invariants: a cell that is dirty is in
-//! its table's list of dirty cells and its key is not evicted; a table that is *complete* has a cell for every key of
-//! which the host has a value.
+//! Hot values stay decoded in linear memory. The cache sees all keys of a batch in advance, and reads missing values in
+//! one `get` per state. It writes changed values to the host on `flush`, or earlier if there are many. It evicts only
+//! values that the host has.
+//!
+//! Invariants: a dirty cell is in its table's dirty list, and its key is not evicted. A *complete* table has a cell for
+//! every key with a value in the host.
 
 pub(crate) mod backing;
 pub(crate) mod broadcast;

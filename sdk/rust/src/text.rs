@@ -32,30 +32,29 @@ use crate::format::RawRecord;
 /// assert_eq!(word.to_uppercase(), "RIVER");
 /// assert_eq!(word.clone(), word);
 /// ```
-// Plain words, not an enum of two forms: an engine keeps words in registers from where a text is made to where it goes.
-// An enum is moved in pieces of other sizes than it was written in, and reading at once what was just written in pieces
-// is slow.
+// This uses plain words rather than a short/long enum, because engines keep words in registers. An enum is written and
+// moved in pieces of different sizes, and such loads are slow right after the stores.
 #[repr(C)]
 pub struct Text {
-    /// Short: the first bytes, in an order of words that makes them the text in memory. Long: the address and number of
-    /// the shared bytes.
+    /// Short text: the first bytes, laid out so that they form the string in memory. Long text: the address and length
+    /// of the shared bytes.
     front: [u64; 2],
-    /// Short: the last bytes, their number and [`SHORT`]. Long: [`SHARED`] or [`LEAKED`].
+    /// Short text: the last bytes, the length and [`SHORT`]. Long text: [`SHARED`] or [`LEAKED`].
     last: NonZeroU64,
-    /// The share that a long text has in its bytes.
+    /// A long text owns a counted reference to its bytes.
     shared: PhantomData<Rc<[u8]>>,
 }
 
-/// Bit that is set in the last word of every short text; the number of its bytes never uses it.
+/// Marks a short text in its last word. The length never uses this bit.
 const SHORT: NonZeroU64 = match NonZeroU64::new(1 << 63) {
     Some(bit) => bit,
     None => NonZeroU64::MIN,
 };
 
-/// Number of zeros after the bytes of a long text: this many bytes are read at once, from the start of any word in it.
+/// Zero padding after a long text, in bytes. It allows a read of this size from the start of any word in the text.
 const SPARE_BYTES: usize = WORDS_BYTES_MAX + 1;
 
-/// The last word of a long text whose copies are counted.
+/// The last word of a reference-counted long text.
 const SHARED: NonZeroU64 = NonZeroU64::MIN;
 
 /// The last word of a long text that is never freed.
@@ -93,21 +92,21 @@ impl Text {
             Some(bytes) => {
                 let (own, spare) = bytes.split_at_mut(text.len());
                 #[expect(unsafe_code, reason = "bytes that are written once are not cleared before")]
-                // SAFETY: all of them are written.
+                // SAFETY: the two writes initialize all bytes.
                 unsafe {
                     own.as_mut_ptr().cast::<u8>().copy_from_nonoverlapping(text.as_ptr(), text.len());
                     spare.as_mut_ptr().cast::<u8>().write_bytes(0, spare.len());
                     shared.assume_init()
                 }
             }
-            // Nobody else knows of them.
+            // Never reached, because a new `Rc` has no other owner.
             None => Rc::from([text.as_bytes(), &[0; SPARE_BYTES]].concat()),
         });
         shared.cast::<u8>().expose_provenance()
     }
 
-    /// Returns the same text with bytes that are never freed. Its copies are not counted, so making and dropping one
-    /// does not touch the bytes. For texts that always exist and are emitted again and again.
+    /// Leaks the text's bytes, so that cloning and dropping it need no reference counting. Use it for long-lived texts
+    /// that are emitted repeatedly.
     ///
     /// ```
     /// use millrace::Text;
@@ -119,13 +118,13 @@ impl Text {
     pub fn leak(self) -> Self {
         let last = if self.is_short() { self.last } else { LEAKED };
         let leaked = Self { front: self.front, last, shared: PhantomData };
-        // Its share in the bytes is never released.
+        // Never release this reference.
         std::mem::forget(self);
         leaked
     }
 
-    /// Returns the allocation of a long text as `Rc::into_raw` gave it: its bytes and the spare ones. Functions that are
-    /// not inlined take this: a reference or an array would force the whole record around the text into memory.
+    /// Returns a long text's `Rc::into_raw` pointer, which covers the padding too. Pass it to functions that are not
+    /// inlined: a reference or an array would force the whole enclosing record into memory.
     #[inline(always)]
     fn shared(&self) -> *const [u8] {
         let bytes = std::ptr::with_exposed_provenance::<u8>(self.front[0] as usize);
@@ -173,13 +172,13 @@ impl Text {
         if self.is_short() {
             let count = packed_count(&self.packed());
             #[expect(unsafe_code, reason = "the text was checked when it came in")]
-            // SAFETY: at most 23 of the 24 bytes count, and these are those of a `str`, or all below 128.
+            // SAFETY: the length is at most 23 of the 24 bytes. The bytes came from a `str` or are ASCII.
             unsafe {
                 std::str::from_utf8_unchecked(std::slice::from_raw_parts(std::ptr::from_ref(self).cast(), count))
             }
         } else {
             #[expect(unsafe_code, reason = "see the type: a long text is an address and a number")]
-            // SAFETY: this text owns a share of the bytes, of which this many are a `str`.
+            // SAFETY: this text keeps the allocation alive, and the bytes up to its length are UTF-8.
             unsafe {
                 let bytes = std::ptr::with_exposed_provenance(self.front[0] as usize);
                 std::str::from_utf8_unchecked(std::slice::from_raw_parts(bytes, self.front[1] as usize))
@@ -187,8 +186,7 @@ impl Text {
         }
     }
 
-    /// Returns the words of the text, separated by ASCII white space: those of [`str::split_ascii_whitespace`], as
-    /// texts of their own, and found faster.
+    /// Splits the text at ASCII white space. Like [`str::split_ascii_whitespace`], but faster, and yields owned texts.
     ///
     /// ```
     /// use millrace::Text;
@@ -201,11 +199,10 @@ impl Text {
         words::Words::new(self)
     }
 
-    /// Creates a text after checking its bytes. `packed` holds them if they are few.
+    /// Creates a text after validating its bytes. `packed` holds the same bytes if the text is short.
     #[inline(always)]
     fn checked(bytes: &[u8], packed: Option<Words>) -> Result<Self, DecodeError> {
-        // No function call returns this result directly: it would be returned through memory, and the short text with
-        // it.
+        // Do not return the call's result directly. That would force the short text through memory, too.
         let text = match packed {
             Some(words) if is_packed_ascii(&words) => Self::short(words),
             _ => Self::checked_whole(bytes)?,
@@ -213,7 +210,7 @@ impl Text {
         Ok(text)
     }
 
-    // Rarely used code is in functions of its own, so that the loops into which the rest is inlined stay small.
+    // Cold code is in separate functions, so that the inlined hot loops stay small.
     #[cold]
     #[inline(never)]
     fn checked_whole(bytes: &[u8]) -> Result<Self, DecodeError> {
@@ -285,7 +282,7 @@ impl Data for Text {
         Self::checked(input.take(length)?, packed)
     }
 
-    /// Three words, and one more for the number of bytes in front of them.
+    /// Three words, plus one for the length prefix.
     const SHORT_BYTES: usize = 32;
 
     #[inline(always)]
@@ -353,7 +350,7 @@ impl Borrow<str> for Text {
 
 impl PartialEq for Text {
     fn eq(&self, other: &Self) -> bool {
-        // A long text differs from each short one in the number of its bytes.
+        // A long text and a short text always differ in length.
         if self.is_short() && other.is_short() { self.packed() == other.packed() } else { **self == **other }
     }
 }

@@ -1,14 +1,14 @@
 //! Appending short byte strings.
 //!
-//! A copy of a length that is not known in advance is an instruction of its own in Wasm, which engines run by calling a
-//! function: for the few bytes of a usual field the call costs several times the copy. So short strings are copied in
-//! words, the last two of which may overlap.
+//! In Wasm, a variable-length copy is a `memory.copy` instruction, which engines implement as a function call. For a
+//! typical field, the call costs several times as much as the copy. So this module copies short strings word by word.
+//! The last two words may overlap.
 
 use std::mem::MaybeUninit;
 
 use super::vector::Vector;
 
-/// Maximum length that is copied in words, in bytes. Longer strings are left to the instruction.
+/// Maximum length that is copied word by word, in bytes. Longer strings use `memory.copy`.
 const WORDWISE_BYTES_MAX: usize = 512;
 
 /// Returns the eight bytes at an offset.
@@ -20,7 +20,7 @@ fn word(bytes: &[u8], offset: usize) -> u64 {
     }
 }
 
-/// Returns up to eight bytes as a word: the first one is the lowest, and missing ones are zero.
+/// Returns up to eight bytes as a little-endian word, padded with zeros.
 #[inline(always)]
 pub(crate) fn short_word(bytes: &[u8]) -> u64 {
     let count = bytes.len();
@@ -45,7 +45,7 @@ pub(crate) fn append(out: &mut Vec<u8>, bytes: &[u8]) {
     out.reserve(bytes.len());
     let end = out.len() + bytes.len();
     #[expect(unsafe_code, reason = "safe code asks for room at every word, which costs more than the words")]
-    // SAFETY: there is room up to `end`, and everything in front of it has been written.
+    // SAFETY: the capacity is at least `end`, and all bytes before `end` are initialized.
     unsafe {
         copy(bytes, out.as_mut_ptr().add(out.len()));
         out.set_len(end);
@@ -69,7 +69,7 @@ unsafe fn copy(bytes: &[u8], to: *mut u8) -> bool {
             word
         }};
     }
-    // SAFETY: every word lies within the `count` bytes of both.
+    // SAFETY: every word lies within the first `count` bytes of both source and destination.
     unsafe {
         match count {
             33.. => {
@@ -106,8 +106,8 @@ pub(crate) fn text(bytes: &[u8]) -> Option<String> {
 /// Maximum number of bytes that fit into [`Words`].
 pub(crate) const WORDS_BYTES_MAX: usize = 23;
 
-/// A few bytes in three words: the first byte is the lowest, the very last byte is their number, and unused ones are
-/// zero. They are built and moved in words, because bytes that were written in overlapping pieces are slow to read.
+/// A short byte string in three little-endian words. The last byte holds the length, and unused bytes are zero. It is
+/// built and moved as whole words, because loads after overlapping stores are slow.
 pub(crate) type Words = [u64; 3];
 
 /// Packs bytes, if they are few enough.
@@ -125,7 +125,7 @@ pub(crate) fn pack(bytes: &[u8]) -> Option<Words> {
     }
 }
 
-/// Returns whether packed bytes are all below 128. Their number always is.
+/// Returns whether all packed bytes are ASCII. The length byte is always below 128, so it needs no mask.
 #[inline(always)]
 pub(crate) fn is_packed_ascii(words: &Words) -> bool {
     (words[0] | words[1] | words[2]) & 0x8080_8080_8080_8080 == 0
@@ -137,7 +137,7 @@ pub(crate) fn packed_count(words: &Words) -> usize {
     (words[2] >> 56) as usize
 }
 
-/// The bits of the words that are used, for each number of bytes.
+/// For each length, a mask of the bits in use.
 const FRONTS: [Words; WORDS_BYTES_MAX + 1] = {
     let mut fronts = [[0; 3]; WORDS_BYTES_MAX + 1];
     let mut count = 1;
@@ -149,9 +149,8 @@ const FRONTS: [Words; WORDS_BYTES_MAX + 1] = {
     fronts
 };
 
-/// Packs the first `count` of some bytes, if they are few enough. The bytes after them are read too, if there are
-/// enough, and masked out: the lengths of texts are unpredictable, and a mispredicted branch costs more than all of
-/// this.
+/// Packs the first `count` bytes, if they fit. Reads whole words where possible and masks out the excess bytes. Text
+/// lengths are unpredictable, and a mispredicted branch costs more than this whole function.
 #[inline(always)]
 pub(crate) fn pack_front(bytes: &[u8], count: usize) -> Option<Words> {
     let front = FRONTS.get(count)?;
@@ -164,13 +163,13 @@ pub(crate) fn pack_front(bytes: &[u8], count: usize) -> Option<Words> {
         }
         None => return None,
     };
-    // Both branches read the words from memory: if one of them wrote its result there, the other's would go there, too,
-    // and be read back at once.
+    // Both branches yield a reference to the input. If one branch returned packed words through memory, the other would
+    // also have to store its words and reload them at once.
     let part = |index: usize| word(chunk, 8 * index) & front[index];
     Some([part(0), part(1), part(2) | (count as u64) << 56])
 }
 
-/// Returns the bytes in a padded chunk, if too few follow them.
+/// Pads the bytes with zeros. Used when the input is too short to read a whole chunk.
 #[cold]
 #[inline(never)]
 fn last_chunk(bytes: &[u8]) -> [u8; WORDS_BYTES_MAX + 1] {
@@ -180,8 +179,7 @@ fn last_chunk(bytes: &[u8]) -> [u8; WORDS_BYTES_MAX + 1] {
     chunk
 }
 
-/// Appends the number of packed bytes and the bytes themselves. All words are copied, which needs no branches, and then
-/// truncated.
+/// Appends the length and then the packed bytes. To avoid branches, copies all words and then truncates the buffer.
 #[inline(always)]
 pub(crate) fn append_packed(out: &mut Vec<u8>, words: &Words) {
     let [first, second, last] = *words;
@@ -191,8 +189,8 @@ pub(crate) fn append_packed(out: &mut Vec<u8>, words: &Words) {
     out.truncate(end);
 }
 
-/// Room at the end of a buffer for one row of short parts. It is reserved once for many rows, so that writing a row
-/// does not check the buffer.
+/// Spare buffer capacity for one short row. The writer reserves capacity for many rows at once, so it need not check
+/// the buffer for each row.
 #[derive(Debug)]
 pub struct Room<'a> {
     bytes: &'a mut [MaybeUninit<u8>],
@@ -225,7 +223,7 @@ impl<'a> Room<'a> {
         true
     }
 
-    /// Writes the output of `write` after its length, which takes four bytes.
+    /// Writes the output of `write` with a four-byte length prefix.
     #[inline(always)]
     pub fn put_counted(&mut self, write: impl FnOnce(&mut Self) -> bool) -> bool {
         let count_at = self.used;
@@ -248,7 +246,7 @@ pub(crate) fn put_packed(room: &mut Room<'_>, words: &Words) -> bool {
     room.put([count as u8], 1) && room.put(bytes_of::<3, 24>(*words), count)
 }
 
-/// Writes the output of [`put_packed`] after its length.
+/// Like [`put_packed`], with an additional four-byte length prefix.
 #[inline(always)]
 pub(crate) fn put_packed_counted(room: &mut Room<'_>, words: &Words) -> bool {
     room.put((packed_count(words) as u32 + 1).to_le_bytes(), 4) && put_packed(room, words)
@@ -264,7 +262,7 @@ fn bytes_of<const WORDS: usize, const BYTES: usize>(words: [u64; WORDS]) -> [u8;
     bytes
 }
 
-/// Appends bytes after their length, which takes four bytes.
+/// Appends bytes with a four-byte length prefix.
 #[inline(always)]
 pub(crate) fn append_counted(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     let count_at = out.len();

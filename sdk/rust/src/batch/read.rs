@@ -26,7 +26,7 @@ pub enum BatchError {
         /// The length of the batch.
         bytes: usize,
     },
-    /// The end of a row lies in front of its start or after the rows.
+    /// A row ends before its start, or past the end of the row data.
     RowEnd {
         /// The row, from 0.
         row: u32,
@@ -105,7 +105,7 @@ pub struct BatchReader<'a> {
 fn u32_at(bytes: &[u8], offset: usize) -> u32 {
     match bytes.get(offset..).and_then(<[u8]>::first_chunk) {
         Some(chunk) => u32::from_le_bytes(*chunk),
-        // Callers have checked the bounds; a row without an end would be rejected.
+        // Callers have checked the bounds. As a row end, this fallback would be rejected.
         None => u32::MAX,
     }
 }
@@ -130,7 +130,7 @@ impl<'a> BatchReader<'a> {
         Ok(batch)
     }
 
-    /// Reads a batch from the host, which has checked the rows. Reading a row that is malformed nevertheless panics.
+    /// Reads a batch whose rows the host has already checked. Reading a malformed row panics.
     pub(crate) fn checked(bytes: &'a [u8]) -> Result<Self, BatchError> {
         if bytes.len() < HEADER_BYTES {
             return Err(BatchError::Truncated { bytes: bytes.len() });
@@ -242,8 +242,7 @@ pub struct Rows<'a> {
 }
 
 impl<'a> Rows<'a> {
-    /// Skips `count` rows of a keyed batch and returns their keys: the length of each, and all bytes from its first one
-    /// on.
+    /// Skips `count` rows of a keyed batch. Returns each key's length, and the rest of the batch starting at that key.
     ///
     /// # Panics
     /// Panics if there are fewer rows.

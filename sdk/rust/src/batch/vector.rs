@@ -19,7 +19,7 @@ impl Vector {
     #[inline(always)]
     pub fn load(bytes: &[u8; Self::BYTES]) -> Self {
         #[expect(unsafe_code, reason = "Wasm has no safe load of a vector")]
-        // SAFETY: the sizes are equal, and any bits are a vector.
+        // SAFETY: the sizes are equal, and every bit pattern is a valid vector.
         unsafe {
             bytes.as_ptr().cast::<Self>().read_unaligned()
         }
@@ -38,10 +38,10 @@ impl Vector {
         u8x16_bitmask(self.0) == 0
     }
 
-    /// Returns a bit for each byte that is ASCII white space. The lowest one is the first byte's.
+    /// Returns a bit mask of the bytes that are ASCII white space. Bit 0 stands for the first byte.
     #[inline(always)]
     pub fn white_space(self) -> u16 {
-        // A byte below 16 selects its entry of the table, and any other a zero.
+        // A byte below 16 selects its table entry. All other bytes yield zero.
         let table = std::array::from_fn(|byte| if (byte as u8).is_ascii_whitespace() { 0xff } else { 0 });
         let controls = u8x16_swizzle(Self::load(&table).0, self.0);
         u8x16_bitmask(v128_or(controls, u8x16_eq(self.0, u8x16_splat(b' '))))
@@ -60,7 +60,7 @@ impl Vector {
         self.0 & u128::from_ne_bytes([0x80; Self::BYTES]) == 0
     }
 
-    /// Returns a bit for each byte that is ASCII white space. The lowest one is the first byte's.
+    /// Returns a bit mask of the bytes that are ASCII white space. Bit 0 stands for the first byte.
     #[inline(always)]
     pub fn white_space(self) -> u16 {
         let flags = u128::from_le_bytes(self.0.to_le_bytes().map(|byte| u8::from(byte.is_ascii_whitespace())));

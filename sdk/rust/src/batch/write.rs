@@ -107,8 +107,8 @@ impl BatchWriter {
         self.ends.push((self.bytes.len() as u32).to_le_bytes());
     }
 
-    /// Writes a row of at most `room` bytes for each record, until `write` finds one that is not short. Returns that
-    /// record and those after it.
+    /// Writes a row of at most `room` bytes for each record. Stops at the first record that `write` rejects as not
+    /// short, and returns the unwritten records.
     #[inline(always)]
     pub(crate) fn short_rows<V, I: ExactSizeIterator<Item = V>>(
         &mut self,
@@ -137,7 +137,7 @@ impl BatchWriter {
             rows += 1;
         }
         #[expect(unsafe_code, reason = "as in `append`: rows ask for room together")]
-        // SAFETY: the bytes that `Room` counts as used were written, and an end for each row.
+        // SAFETY: the bytes that `Room` counts as used are initialized, and so is each row's end offset.
         unsafe {
             self.bytes.set_len(end);
             self.ends.set_len(rows);

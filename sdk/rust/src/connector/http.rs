@@ -16,7 +16,7 @@ use crate::stream::{IntoOperator, Stream};
 pub struct HttpAnswer<T> {
     /// The record.
     pub input: T,
-    /// The HTTP status, such as 200 or 404: no status fails the application.
+    /// The HTTP status, such as 200 or 404. An error status does not fail the application.
     pub status: u16,
     /// The body, as text.
     pub body: String,
@@ -55,8 +55,9 @@ pub struct HttpAnswer<T> {
 /// assert_eq!(run_pipeline(build, &options).unwrap().lines("names").unwrap(), ["1: Ann"]);
 /// ```
 ///
-/// A request without an answer in time fails the application, which restarts from its last checkpoint and repeats the
-/// requests that had no answer then. So each record has one answer, but a service may be asked more than once.
+/// A request that times out fails the application. The application restarts from its last checkpoint and repeats the
+/// requests that were pending at that checkpoint. Each record gets one answer, but the service may see duplicate
+/// requests.
 #[must_use]
 pub struct HttpLookup<E> {
     operator: NativeOperator<E>,
@@ -157,7 +158,7 @@ mod tests {
         id: u32,
     }
 
-    /// Tests all three formats, with keys after them, while instances are discarded.
+    /// Tests all three formats with a downstream `key_by`, while instances are discarded.
     #[test]
     fn records_come_back_with_their_answers() {
         let build = |env: &Environment, _: &Args| {

@@ -63,8 +63,8 @@ impl KafkaSource {
         Self::of(brokers, topics).option("format", "avro-confluent").option("schema-registry", registry)
     }
 
-    /// Does the same for Protobuf. Fields have the names of the schema; times are text such as `2026-01-31T08:00:00Z`,
-    /// and bytes are base64.
+    /// Like [`avro`](Self::avro), for Protobuf. Fields are named as in the schema. Times are text such as
+    /// `2026-01-31T08:00:00Z`, and bytes are base64.
     pub fn protobuf<T: Data + DeserializeOwned>(
         brokers: impl Into<String>,
         topics: impl IntoIterator<Item: Into<String>>,
@@ -117,14 +117,14 @@ impl KafkaSink {
         Self::of(brokers).option("topic", topic.into())
     }
 
-    /// Writes each record as an Avro value, as Confluent's deserializers read it. `registry` is the address of the
-    /// schema registry, `http://HOST:PORT`, which has the topic's schema: the newest one of the subject `TOPIC-value`.
+    /// Writes each record as an Avro value for Confluent's deserializers. `registry` is the address of the schema
+    /// registry, `http://HOST:PORT`. The sink uses the latest schema of the subject `TOPIC-value`.
     pub fn avro(brokers: impl Into<String>, topic: impl Into<String>, registry: impl Into<String>) -> NativeSink<Json> {
         let registry = json!({ "url": registry.into() });
         Self::json(brokers, topic).option("format", "avro-confluent").option("schema-registry", registry)
     }
 
-    /// Does the same for Protobuf, with the schema's first message.
+    /// Like [`avro`](Self::avro), for Protobuf. Uses the schema's first message.
     pub fn protobuf(
         brokers: impl Into<String>,
         topic: impl Into<String>,
@@ -306,7 +306,7 @@ pub struct KafkaTopic {
 }
 
 impl KafkaTopic {
-    /// Parses such an address; `None` if the text is something else.
+    /// Parses `kafka://HOST:PORT/TOPIC`. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         let (brokers, topic) = text.strip_prefix("kafka://")?.split_once('/')?;
         let is_name = !brokers.is_empty() && !topic.is_empty() && !topic.contains('/');

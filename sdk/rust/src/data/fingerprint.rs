@@ -16,7 +16,7 @@ impl Fingerprint {
 
     /// Describes a generic type by its name and its parts.
     ///
-    /// The last part has to be at the end of the bytes: [`sequence`](Self::sequence) is for types where it may not be.
+    /// The last part must come at the end of the encoding. Otherwise use [`sequence`](Self::sequence).
     pub fn generic(&mut self, name: &str, parts: &[fn(&mut Self)]) {
         self.composite(name, '<', parts);
     }
@@ -39,7 +39,7 @@ impl Fingerprint {
         self.text.push(if open == '(' { ')' } else { '>' });
     }
 
-    /// Describes a type that may contain itself: within itself, it appears as its name and `^`.
+    /// Describes a type that may be recursive. A recursive reference appears as the type's name and `^`.
     pub fn named<T: 'static>(&mut self, name: &str, describe: impl FnOnce(&mut Self)) {
         self.text.push_str(name);
         let id = std::any::TypeId::of::<T>();

@@ -21,7 +21,7 @@ pub enum DecodeError {
         /// The number of extra bytes.
         bytes: usize,
     },
-    /// A length or a number is not in its one valid form.
+    /// A length or a number is not in its canonical form.
     BadLength,
     /// A byte string is not UTF-8.
     BadUtf8,
@@ -61,9 +61,9 @@ impl std::error::Error for DecodeError {}
 #[derive(Debug, Clone)]
 pub struct Reader<'a> {
     bytes: &'a [u8],
-    /// The first bytes and all memory after them that may be read, beyond the end of the value.
+    /// The whole input, followed by any readable memory past its end.
     whole: &'a [u8],
-    /// Number of bytes at the start.
+    /// The original length of the input, in bytes.
     count: usize,
     depth: u16,
 }
@@ -82,8 +82,7 @@ impl<'a> Reader<'a> {
         Self { bytes, whole, count, depth: 0 }
     }
 
-    /// Returns the remaining bytes and all that may be read after them, to read whole words of which only the start is
-    /// needed.
+    /// Returns the remaining input and any readable memory after it, so that callers can load whole words.
     #[inline(always)]
     pub(crate) fn front(&self) -> &'a [u8] {
         self.whole.get(self.count.wrapping_sub(self.bytes.len())..).unwrap_or(self.bytes)
@@ -132,7 +131,7 @@ impl<'a> Reader<'a> {
         if first < 0x80 {
             return Ok(usize::from(first));
         }
-        // By value: a reader whose address is passed on has to be in memory wherever it is used.
+        // Pass the bytes by value. Passing the reader's address would keep it out of registers everywhere.
         let (length, bytes) = Self::long_length(self.bytes, first)?;
         self.bytes = bytes;
         Ok(length)
@@ -143,7 +142,7 @@ impl<'a> Reader<'a> {
     fn long_length(bytes: &'a [u8], first: u8) -> Result<(usize, &'a [u8]), DecodeError> {
         let mut rest = Self::new(bytes);
         let mut value = u64::from(first & 0x7f);
-        // Five bytes hold 35 bits: lengths fit 32 bits everywhere, because a batch does.
+        // Five bytes hold 35 bits. That is enough, because even a batch's length fits in 32 bits.
         for shift in [7, 14, 21, 28] {
             let [byte] = rest.array::<1>()?;
             value |= u64::from(byte & 0x7f) << shift;

@@ -1,4 +1,4 @@
-//! Tuples of up to twelve.
+//! Tuples of up to twelve elements.
 
 use super::{Data, DecodeError, Fingerprint, Reader, Room, short_bytes};
 

@@ -1,9 +1,8 @@
-//! The allocator of guests: lists of free blocks by size, in front of the standard library's allocator.
+//! The guest allocator: a free list per size class, on top of the standard library's allocator.
 //!
-//! Operators allocate and free many small blocks, most of them for a single record. A block of a class is taken from
-//! the front of its list and put back there: a few instructions, where a general allocator spends tens of nanoseconds
-//! looking for neighbours. Invariants: a block's class follows from its layout alone; memory of a class stays with it.
-//! There is one thread.
+//! Operators allocate and free many small blocks, most of them for a single record. Pushing or popping a free list
+//! takes a few instructions, while a general allocator spends tens of nanoseconds looking for neighbouring blocks.
+//! Invariants: the layout alone determines a block's class; a class never releases its memory; there is one thread.
 #![allow(unsafe_code, reason = "an allocator hands out memory")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -36,25 +35,25 @@ unsafe impl Sync for GuestAllocator {}
 /// Returns the class of a layout, if it has one.
 #[inline]
 fn class_of(layout: Layout) -> Option<usize> {
-    // A layout without bytes is never requested.
+    // Callers never request a zero-sized layout.
     let last_byte = layout.size().wrapping_sub(1);
     let is_small = last_byte < CLASS_BYTES_MAX && layout.align() <= STEP_BYTES;
     is_small.then_some(last_byte / STEP_BYTES)
 }
 
 impl GuestAllocator {
-    /// Allocates memory for a class, returns one of its blocks, and lists the others.
-    /// Layouts without a class come here too, so that the usual allocation stays a few instructions.
+    /// Allocates memory for a class, returns one block, and puts the rest on the free list. Also handles layouts
+    /// without a class, so that the fast path stays short.
     #[cold]
     #[inline(never)]
     unsafe fn refill(&self, layout: Layout) -> *mut u8 {
         let Some(class) = class_of(layout) else {
-            // SAFETY: the caller's layout.
+            // SAFETY: the caller guarantees a valid layout.
             return unsafe { System.alloc(layout) };
         };
         let block_bytes = (class + 1) * STEP_BYTES;
         let Ok(layout) = Layout::from_size_align(REFILL_BYTES, STEP_BYTES) else { return ptr::null_mut() };
-        // SAFETY: the layout has bytes. Blocks lie within the allocated memory, and one thread uses the list.
+        // SAFETY: the size is not zero. Blocks lie within the allocated memory, and one thread uses the list.
         unsafe {
             let memory = System.alloc(layout);
             if memory.is_null() {
@@ -75,16 +74,15 @@ impl GuestAllocator {
 #[cold]
 #[inline(never)]
 unsafe fn free_large(memory: *mut u8, layout: Layout) {
-    // SAFETY: the caller's block and layout.
+    // SAFETY: the caller guarantees that the block was allocated with this layout.
     unsafe { System.dealloc(memory, layout) }
 }
 
-// SAFETY: a block has one owner until it is freed; it is as large as its class, which is no smaller than its layout,
-// and aligned as every class is.
+// SAFETY: a block has one owner until it is freed. Its class has at least the size and alignment of its layout.
 unsafe impl GlobalAlloc for GuestAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: one thread uses the list, and what is listed are free blocks.
+        // SAFETY: one thread uses the list, and the list holds only free blocks.
         unsafe {
             if let Some(list) = class_of(layout).map(|class| &mut (*self.free.get())[class])
                 && let Some(block) = *list
@@ -99,7 +97,7 @@ unsafe impl GlobalAlloc for GuestAllocator {
     #[inline]
     unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
         let Some(class) = class_of(layout) else {
-            // SAFETY: it came from there, with this layout.
+            // SAFETY: the system allocator allocated this block with this layout.
             return unsafe { free_large(memory, layout) };
         };
         // SAFETY: one thread uses the list, and the block is free from here on.

@@ -119,7 +119,7 @@ impl<B: Builder> operator::Guest for Exports<B> {
     }
 
     fn finish(_node: u32) -> Result<(), String> {
-        // The watermark of the end of all time has already released everything.
+        // The final watermark has already made the operators emit everything.
         Ok(())
     }
 }

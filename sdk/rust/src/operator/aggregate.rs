@@ -24,8 +24,7 @@ pub trait AggregateFunction<T>: 'static {
     /// Adds a record to an accumulator.
     fn add(&self, accumulator: &mut Self::Accumulator, value: T);
 
-    /// Merges another accumulator into this one: of an earlier pane of the same window, or of a window merged into this
-    /// one.
+    /// Merges `other` into `accumulator`. `other` comes from another pane of the same window, or from a merged window.
     fn merge(&self, accumulator: &mut Self::Accumulator, other: Self::Accumulator);
 
     /// Returns the result of an accumulator.

@@ -34,7 +34,7 @@ pub trait BroadcastProcessFunction<T, B>: 'static {
     fn process_broadcast(&self, states: &Self::States, value: B, ctx: &mut ProcessContext<Self::Output>) -> Result<()>;
 }
 
-/// The same with state and timers for each key: Flink's `KeyedBroadcastProcessFunction`.
+/// A [`BroadcastProcessFunction`] with keyed state and timers: Flink's `KeyedBroadcastProcessFunction`.
 ///
 /// ```
 /// use millrace::prelude::*;

@@ -1,8 +1,8 @@
 //! Pairs of records whose timestamps are close: Flink's `IntervalJoinOperator`.
 //!
-//! A record of the first stream at time t pairs with those of the second from t + lower to t + upper. Each record is
-//! kept until the watermark has passed the time of its last partner, by one timer for each record and time. As in
-//! Flink, a record at the watermark is not late.
+//! A record of the first stream at time t pairs with records of the second from t + lower to t + upper. A timer drops
+//! each record after the watermark has passed its latest possible partner. As in Flink, a record at the watermark is
+//! not late.
 
 use crate::collector::OutputTag;
 use crate::data::Data;
@@ -25,7 +25,7 @@ impl Bounds {
         Self { lower_ms: self.upper_ms.saturating_neg(), upper_ms: self.lower_ms.saturating_neg() }
     }
 
-    /// Returns the time of a record's last partner.
+    /// Returns the last time at which a record is needed for a match.
     fn last_use(self, at: i64) -> i64 {
         at.saturating_add(self.upper_ms.max(0))
     }
@@ -59,8 +59,8 @@ fn add<T: Data>(buffer: &ValueState<Buffer<T>>, at: i64, value: T) {
     });
 }
 
-/// Drops the records that can have no more partners. Returns whether others follow a moment later: earlier versions
-/// buffered them under a timer at their last use.
+/// Drops the records that can no longer match. Returns whether more records expire in the next millisecond. Those may
+/// need a new timer, because earlier versions set their timers one millisecond sooner.
 fn drop_old<T: Data>(buffer: &ValueState<Buffer<T>>, bounds: Bounds, timestamp: i64) -> bool {
     let is_old = |at: i64| bounds.dropped_at(at) <= timestamp;
     let (has_old, has_next) = buffer.with(|buffer| {
@@ -93,7 +93,7 @@ fn on_time<K: Data, U: Data>(ctx: &KeyedContext<K, U>, passed: Option<&Passed>) 
     Ok((!is_late).then_some(at))
 }
 
-/// The buffers of both sides, and how far time had advanced if late records have an output.
+/// The buffers of both sides. A join with a late output also tracks its event-time progress.
 type Buffers<A, B> = (ValueState<Buffer<A>>, ValueState<Buffer<B>>, Option<Passed>);
 
 impl<K, A, B, U, F> KeyedCoProcessFunction<K, A, B> for JoinIntervalsTo<A, B, U, F>
@@ -190,7 +190,7 @@ mod tests {
             for (one, other) in (-9..9).flat_map(|one| (-9..9).map(move |other| (one, other))) {
                 assert_eq!(bounds.holds(one, other), bounds.mirrored().holds(other, one));
                 if bounds.holds(one, other) {
-                    // Whichever comes second, the first is still buffered.
+                    // In either arrival order, the earlier record is still buffered.
                     assert!(bounds.last_use(one) >= other && bounds.mirrored().last_use(other) >= one);
                 }
             }

@@ -90,8 +90,8 @@ fn read<V: Data>(batch: &BatchReader<'_>, row: usize, is_own_key: bool) -> Resul
     Ok(if is_own_key { row.decode_key()? } else { row.decode_payload()? })
 }
 
-/// The same for the loop whose records are mostly made from the words of their keys: inlined, the code that reads them
-/// would slow it down.
+/// Like [`read`], but never inlined. It is the fallback of the loop that builds records from packed keys, and inlining
+/// it would slow that loop down.
 #[inline(never)]
 fn read_apart<V: Data>(batch: &BatchReader<'_>, row: usize, is_own_key: bool) -> Result<V> {
     read(batch, row, is_own_key)

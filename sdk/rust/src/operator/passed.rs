@@ -1,15 +1,15 @@
-//! The progress of time in an operator that joins, kept for restores.
+//! A join's event-time progress, kept in state so that it survives a restore.
 //!
-//! The watermark is not part of the state, and starts anew after a restore. A record that was late before would then
-//! find no partners, and would be in no result and in no late output. So joins with a late output keep the time of
-//! their latest timer.
+//! The watermark is not part of the state, so a restore resets it. A late record would then seem on time, although its
+//! partners are gone. It would reach neither the results nor the late output. To prevent this, joins with a late output
+//! store the time of the latest timer that has fired.
 
 use std::cell::Cell;
 
 use crate::error::Result;
 use crate::state::{OperatorListState, States};
 
-/// The time of the latest timer that has fired, in any subtask before the last restore.
+/// The time of the latest timer that has fired. After a restore, it starts at the maximum over all subtasks.
 pub(crate) struct Passed {
     times: OperatorListState<i64>,
     until: Cell<Option<i64>>,

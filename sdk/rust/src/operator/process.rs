@@ -60,7 +60,7 @@ impl<U: Data> ProcessContext<U> {
         self.host.log(level, message);
     }
 
-    /// Switches to a record with this timestamp, which emitted records get, too.
+    /// Sets the timestamp of the current record. Emitted records inherit it.
     #[doc(hidden)]
     pub fn turn_to(&mut self, timestamp_ms: Option<i64>) {
         self.output.at = timestamp_ms.unwrap_or(NO_TIMESTAMP);

@@ -53,7 +53,7 @@ pub(crate) struct Filter<F, T> {
     pub function: F,
     pub label: Label,
     pub output: BoxReceiver<T>,
-    /// The records kept of a chunk that others read too. Empty between two chunks.
+    /// Copies of the records that pass the filter, when the input chunk is shared. Empty between chunks.
     pub kept: Chunk<T>,
 }
 

@@ -1,9 +1,8 @@
 //! Timestamps and watermarks.
 //!
-//! The operator calls `emit_watermark` once in every call with records, whether the watermark rose or not: the host
-//! takes its silence for idleness. Custom generators are also called while there are no records. After a source each
-//! split has its own generator, because the records of one split say nothing about the others. The host combines their
-//! watermarks.
+//! The operator calls `emit_watermark` once in every call with records, even if the watermark has not advanced.
+//! Otherwise the host would consider the operator idle. Custom generators also run while there are no records. Each
+//! source split has its own generator, because splits advance independently. The host combines their watermarks.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -29,8 +28,8 @@ type NewGenerator<T> = Box<dyn Fn() -> Box<dyn WatermarkGenerator<T>>>;
 
 /// Generates watermarks from records and their timestamps: Flink's `WatermarkGenerator`.
 ///
-/// An instance creates one for each split of the source in front. A generator's memory is only a hint, because a new
-/// instance creates new ones. The watermark itself lasts, and never goes back.
+/// An instance creates a generator for each split of the upstream source. A generator's fields are lost when the
+/// instance is replaced, so treat them as hints. The watermark itself survives, and never goes back.
 pub trait WatermarkGenerator<T>: 'static {
     /// Called for each record. May emit a watermark, which is sent after the records of this batch.
     fn on_event(&mut self, event: &T, timestamp_ms: i64, output: &mut WatermarkOutput);
@@ -183,8 +182,8 @@ impl<T: 'static> WatermarkStrategy<T> {
         self
     }
 
-    /// Makes the source in front pause splits whose watermarks are more than `max_drift` ahead of the lowest one of the
-    /// group. Sources report theirs, and learn the group's, every `update_interval`.
+    /// Makes the upstream source pause splits whose watermarks are more than `max_drift` ahead of the group's lowest.
+    /// Every `update_interval`, sources report their watermarks and receive the group's.
     #[must_use]
     pub fn with_watermark_alignment(
         mut self,
@@ -210,7 +209,7 @@ enum Running<T> {
 
 /// The generator and watermark of one split.
 struct OfSplit<T> {
-    /// `None`: the records come from no source of this task.
+    /// `None` if the records do not come from a source in this task.
     split: Option<u32>,
     running: Running<T>,
     /// The watermark to send after the records of this call. Earlier ones are lost with the instance, but the host

@@ -1,8 +1,8 @@
 //! Windows: Flink's `WindowOperator`.
 //!
-//! There are three ways to the same results. Windows of event time on a grid share panes (`panes`) if they reduce or
-//! aggregate, or if they keep all records and do not overlap, so that each is one pane. Windows that end with the
-//! stream need only a value and a timer for each key (`aggregate`). All others use `general`.
+//! Three implementations give the same results. `panes` handles tumbling and sliding event-time windows that reduce or
+//! aggregate. It also handles those that keep all records, if they do not overlap. `aggregate` handles windows that end
+//! with the stream, which need only a value and a timer per key. `general` handles the rest.
 
 pub(crate) mod assigner;
 pub(crate) mod contents;
@@ -45,8 +45,7 @@ pub(crate) struct Lateness<T> {
     pub allowed_ms: i64,
     /// The output for records whose windows are gone.
     pub late: Option<LateOutput<T>>,
-    /// For windows that join: how far time had advanced before a restore. A late record's partners may be gone since
-    /// then.
+    /// For window joins: the event-time progress before a restore. The partners of older records may already be gone.
     pub passed: Option<Passed>,
 }
 

@@ -25,15 +25,15 @@ use crate::state::backing::Backing;
 use crate::state::registry::Declared;
 use crate::state::store::KeyedStore;
 
-/// An operator that the host calls for more than its records.
+/// The calls that an operator receives besides records: timers, watermarks and flushes.
 pub(crate) trait Control {
-    /// Fires due timers, the earliest that the host has. The watermark that makes them due was set before.
+    /// Fires the host's earliest due timers. The watermark that made them due is already set.
     fn timers(&mut self, clock: Clock, due: &BatchReader<'_>) -> Result<()>;
     /// Advances the watermark, after the host has delivered the timers that are due.
     fn watermark(&mut self, timestamp: i64) -> Result<()>;
     /// Sets the watermark without any further effect.
     fn set_watermark(&mut self, _watermark: i64) {}
-    /// Switches to a split of the source, from which the next records come. `watermark` is the split's so far.
+    /// Sets the source split that the next records come from. `watermark` is that split's current watermark.
     fn turn(&mut self, _split: u32, _watermark: i64) {}
     /// Ends a call: sends timers and brings caches back within their limits.
     fn end_call(&mut self);

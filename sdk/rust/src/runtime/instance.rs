@@ -38,14 +38,14 @@ pub struct StateDescriptor {
     pub fingerprint: String,
     /// The owner of the state.
     pub kind: StateKind,
-    /// Whether its values begin with the time from which on the host may drop them.
+    /// Whether each value begins with an expiry time, at which the host may drop the value.
     pub expires: bool,
 }
 
 /// The owner of a state, which determines how it is restored at another parallelism.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum StateKind {
-    /// Each key has its own.
+    /// Each key has its own state.
     #[default]
     Keyed,
     /// Each subtask has a list, whose elements are redistributed among the new subtasks.
@@ -124,7 +124,7 @@ impl Instance {
 
     /// Sends all output of the call, and brings the caches back within their limits.
     fn end_call(&mut self) -> Result<()> {
-        // From the first operator to the last, so that the output of one does not stay in another.
+        // Go in topological order, so that no records remain held in a downstream operator.
         for control in &self.controls {
             control.borrow_mut().emit_held()?;
         }
@@ -165,7 +165,7 @@ impl Instance {
         Ok(())
     }
 
-    /// Switches a node to a split of the source, from which its next records come. `watermark` is the split's so far.
+    /// Tells a node which source split its next records come from. `watermark` is that split's current watermark.
     pub fn turn(&mut self, node: u32, split: u32, watermark: i64) -> Result<()> {
         if let Some(control) = self.control(node)? {
             control.borrow_mut().turn(split, watermark);
@@ -182,7 +182,7 @@ impl Instance {
         Ok(())
     }
 
-    /// Fires timers of a node that are due. `watermark` is the node's, which made those of event time due.
+    /// Fires a node's due timers. `watermark` is the node's watermark, which made the event-time timers due.
     pub fn timers(&mut self, node: u32, clock: Clock, watermark: i64, due: &[u8]) -> Result<()> {
         let due = BatchReader::checked(due)?;
         let control = self.control(node)?;

@@ -166,16 +166,16 @@ impl At for () {
     }
 }
 
-/// Converts records to rows. A trait, not a closure: code that several loops call for each record has to be marked for
-/// inlining into each.
+/// Converts records to rows. This is a trait rather than a closure so that its methods can be marked for inlining into
+/// the several loops that call them.
 pub(crate) trait WriteRow<T>: 'static {
-    /// Room that a short row needs after the timestamp, in bytes. 0: no row is written as a short one.
+    /// Buffer space that a short row needs after the timestamp, in bytes. 0 disables the fast path for short rows.
     const SHORT_BYTES: usize;
 
     /// Writes the part of the row after the timestamp.
     fn write(&self, value: &T, writer: &mut BatchWriter) -> Result<()>;
 
-    /// Does the same if the row is short. Returns whether it is.
+    /// Like [`Self::write`], for short rows. Returns `false` if the row is not short.
     fn write_short(&self, value: &T, room: &mut Room<'_>) -> bool;
 }
 
@@ -214,7 +214,7 @@ impl<T: Data> WriteRow<T> for OwnKeys {
     }
 }
 
-/// Writes records after the keys that a function selects from them.
+/// Writes each record's key, selected by a function, and then the record.
 pub(crate) struct SelectKeys<F>(pub F);
 
 impl<T: Data, K: Data, F: Fn(&T) -> K + 'static> WriteRow<T> for SelectKeys<F> {

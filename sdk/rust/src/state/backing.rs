@@ -1,7 +1,7 @@
 //! The parts that all states of an operator share: the host, the bytes of the keys, and the batches between them.
 //!
-//! A *state key* names an entry to the host: the key, which decides where the entry lives, and a sub-key. It is only
-//! built here, when a batch for the host is written.
+//! A *state key* identifies an entry in the host. It consists of the record's key, which determines the key group, and
+//! a sub-key. Only this module builds state keys, when it writes a batch for the host.
 
 use std::cell::{Cell, RefCell, RefMut};
 use std::rc::Rc;
@@ -32,7 +32,7 @@ pub(crate) struct Backing {
     pub host: Rc<dyn Host>,
     keys: RefCell<Vec<KeyBytes>>,
     batch: RefCell<BatchWriter>,
-    /// The time of this call, once it was read.
+    /// The wall clock, cached for the current call.
     now_ms: Cell<Option<i64>>,
 }
 
@@ -131,8 +131,8 @@ impl Backing {
         Ok(())
     }
 
-    /// Reads the entries whose state keys begin with `prefix`, about `bytes_max` of them at a time, until `take`, which
-    /// gets the answers one by one, returns false. Returns whether all were read.
+    /// Reads the entries whose state keys begin with `prefix`, in pages of about `bytes_max` bytes. Passes each page to
+    /// `take`, and stops when `take` returns `false`. Returns whether all entries were read.
     pub fn scan(
         &self,
         state: u32,

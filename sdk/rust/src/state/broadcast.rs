@@ -1,7 +1,7 @@
 //! Maps that every subtask has: Flink's broadcast state.
 //!
-//! The whole map is in memory after its first use. Invariant: keys whose entries differ from the host's are among the
-//! dirty ones.
+//! The whole map is in memory after its first use. Invariant: a key is marked dirty if its entry differs from the
+//! host's.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +15,8 @@ use crate::error::{Error, Result};
 
 /// A map that every subtask has: Flink's `BroadcastState`.
 ///
-/// It is the same in all subtasks if all change it alike. So in operators with broadcast records only these may change
-/// it, because they reach all subtasks. Entries are ordered by their keys' bytes.
+/// All subtasks must make the same changes to keep their copies equal. So an operator with a broadcast input may change
+/// the map only while it handles a broadcast record. Entries are ordered by their keys' bytes.
 pub struct BroadcastState<K, V> {
     pub(crate) table: Rc<RefCell<BroadcastTable<K, V>>>,
     pub(crate) is_writable: Rc<Cell<bool>>,

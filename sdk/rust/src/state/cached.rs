@@ -19,9 +19,9 @@ pub(crate) trait CachedState {
     fn dirty_weight(&self) -> usize;
     /// Returns whether a slot has changes that were not written to the host.
     fn is_dirty(&self, slot: u32) -> bool;
-    /// Marks the state as complete: entries that are not here are absent from the host, too.
+    /// Marks the state as complete: the cache holds every entry that the host has.
     fn set_complete(&mut self);
-    /// Returns whether entries that are not here are absent from the host, too.
+    /// Returns whether the cache holds every entry that the host has.
     fn is_complete(&self) -> bool;
     /// Adds an entry read from the host, unless there is a newer one.
     fn fill(&mut self, slot: u32, sub_key: &[u8], value: &[u8]) -> Result<()>;
@@ -42,15 +42,14 @@ pub(crate) trait CachedState {
     fn forget_all(&mut self, slots: &[u32]) {
         slots.iter().for_each(|slot| self.forget(*slot));
     }
-    /// At the end of a call, frees entries that are neither here nor in the host, and adds slots that may have become
-    /// vacant.
+    /// At the end of a call, frees entries that have no value in the cache or the host. Adds slots that may have become
+    /// vacant to `vacated`.
     fn settle(&mut self, vacated: &mut Vec<u32>);
-    /// Returns the number of steps in one turn of this state's own clock; 0 if it has none.
+    /// Returns the number of steps in one sweep of this state's eviction clock; 0 if it has none.
     fn clock_steps(&self) -> usize {
         0
     }
-    /// Advances the hand of this state's own clock by a step, and evicts the entry there if it is clean and was not
-    /// used.
+    /// Advances this state's eviction clock by one entry. Evicts that entry if it is clean and was not recently used.
     fn evict_step(&mut self) {}
 }
 

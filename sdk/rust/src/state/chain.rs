@@ -57,7 +57,7 @@ impl Chain {
     }
 }
 
-/// Returns the entry after one in the list of this link.
+/// Returns the next entry in the link's list.
 pub(crate) fn next(link: Link) -> Option<u32> {
     (link.next != NONE).then_some(link.next)
 }

@@ -1,4 +1,4 @@
-//! Key bytes as words, and a fast hash of them, only for tables in this instance's memory: the host assigns key groups.
+//! Keys packed into words, and a fast hash for in-memory tables. The host assigns key groups with its own hash.
 
 use std::hash::{Hash, Hasher};
 
@@ -19,7 +19,7 @@ impl Packed {
         Self::front(key.len(), key)
     }
 
-    /// Packs a key of `length` bytes that is followed by others, which makes packing cheaper.
+    /// Packs the first `length` bytes as a key. Readable bytes after the key make packing cheaper.
     #[inline(always)]
     pub fn front(length: usize, from_key_on: &[u8]) -> Self {
         Self(match pack_front(from_key_on, length) {
@@ -69,11 +69,11 @@ impl Packed {
         self.hash_of(0)
     }
 
-    /// Returns the hash of the key in one of many tables that may all have it.
+    /// Hashes the key together with a table number, because many tables may contain the same key.
     #[inline]
     pub fn hash_of(self, table: u32) -> u64 {
         let [a, b, c] = self.0;
-        // The three products do not wait for each other.
+        // The three multiplications are independent, so the processor can overlap them.
         let hash = (a ^ u64::from(table).wrapping_mul(MULTIPLIER)).wrapping_mul(MULTIPLIER)
             ^ b.wrapping_mul(0xBF58_476D_1CE4_E5B9).rotate_left(21)
             ^ c.wrapping_mul(0x94D0_49BB_1331_11EB).rotate_left(42);

@@ -1,13 +1,13 @@
 //! Finds the slot of a key by its hash: open addressing with linear probing.
 //!
-//! With many keys a look-up waits for memory. So an entry is one word, which rules out most other keys without reading
-//! them, and the first entries of many hashes can be read before any of them is needed.
+//! With many keys, cache misses dominate look-ups. So an entry is a single word, with enough of the hash to rule out
+//! most other keys without reading them. Callers can also prefetch the home buckets of many hashes.
 
 /// A word: the upper half of the hash, and the slot plus one; 0 is no entry.
 type Entry = u64;
 
 const EMPTY: Entry = 0;
-/// Minimum number of places.
+/// Minimum number of buckets.
 const PLACES_MIN: usize = 16;
 
 #[inline]
@@ -20,7 +20,7 @@ fn slot_of(entry: Entry) -> u32 {
     (entry as u32).wrapping_sub(1)
 }
 
-/// Slots by hash. The number of places is a power of two, and at most half of them are taken.
+/// Maps hashes to slots. The number of buckets is a power of two, and at most half of them are in use.
 pub(crate) struct Index {
     places: Vec<Entry>,
     taken: usize,
@@ -31,7 +31,7 @@ impl Index {
         Self { places: vec![EMPTY; PLACES_MIN], taken: 0 }
     }
 
-    /// Returns the first place of a hash, or of an entry: entries can move without a look at their keys.
+    /// Returns the home bucket of a hash or an entry. Moving an entry therefore does not need its key.
     #[inline]
     fn place_of(&self, hash: u64) -> usize {
         (hash >> 32) as usize & (self.places.len() - 1)
@@ -41,7 +41,7 @@ impl Index {
         (place + 1) & (self.places.len() - 1)
     }
 
-    /// Returns the slot in the first place of a hash, which may be another key's; `u32::MAX` if there is none.
+    /// Returns the slot in a hash's home bucket, which may be another key's; `u32::MAX` if the bucket is empty.
     #[inline]
     pub fn first(&self, hash: u64) -> u32 {
         slot_of(self.places[self.place_of(hash)])
@@ -116,7 +116,7 @@ impl Index {
 mod tests {
     use super::*;
 
-    /// Returns hashes of which many collide, in the first place and altogether.
+    /// Returns hashes that often share a home bucket or are equal.
     fn hash_of(slot: u32) -> u64 {
         u64::from(slot % 7) << 40 | u64::from(slot % 5) << 32
     }

@@ -1,8 +1,8 @@
 //! The cached keys of an operator. Each has a slot, which all of the operator's states share.
 //!
-//! Key look-ups are the most frequent work of a keyed operator, and with many keys they wait for memory. So a look-up
-//! touches little of it: an entry of the index, and the key as a few words. The keys of a batch are looked up in steps,
-//! many keys a step, so that the processor waits for many of them at once.
+//! Key look-ups are the most frequent work of a keyed operator, and with many keys, cache misses dominate their cost.
+//! So a look-up reads only an index entry and the packed key. Each step of a look-up runs for many keys at once, so
+//! that their cache misses overlap.
 
 use std::hint::black_box;
 use std::rc::Rc;
@@ -42,8 +42,8 @@ pub(crate) struct KeyTable<K> {
     index: Index,
     /// Stores the keys' bytes, by slot.
     backing: Rc<Backing>,
-    /// By slot: the keys as words, whether they were used since the clock's hand passed, and the keys (`None`: the slot
-    /// is free).
+    /// These three vectors are indexed by slot: the packed key, the eviction clock's reference bit, and the decoded key
+    /// (`None` for a free slot).
     packed: Vec<Packed>,
     is_used: Vec<bool>,
     keys: Vec<Option<K>>,
@@ -87,9 +87,9 @@ impl<K: Data> KeyTable<K> {
         Ok(count > 0)
     }
 
-    /// Finds the slots of the short keys that are in the first place of their hash. Returns a bit for each other key.
-    // A function of its own without calls, like `pack_keys`: otherwise the loops' values do not stay in registers. The
-    // first loop has no branches, so the processor loads the data of many keys at once.
+    /// Finds the slots of short keys that are in their home bucket. Returns a bit mask of the keys not found.
+    // Like `pack_keys`, this is a separate leaf function so that the loop variables stay in registers. The first loop
+    // has no branches, so the processor loads the data of many keys at once.
     #[inline(never)]
     fn look_up(&mut self, slots: &mut [u32]) -> u64 {
         for (slot, wanted) in slots.iter_mut().zip(&*self.wanted) {
@@ -114,7 +114,7 @@ impl<K: Data> KeyTable<K> {
         self.slot_of(|| key, packed, packed.hash())
     }
 
-    /// Does the same for a packed key. Its bytes are needed only if it is long or new.
+    /// Like [`Self::slot`], for a packed key. Needs the key's bytes only if the key is long or new.
     #[inline(always)]
     fn slot_of<'a>(&mut self, key: impl Fn() -> &'a [u8], packed: Packed, hash: u64) -> Result<u32, DecodeError> {
         let is_key = |slot: u32| {
@@ -192,8 +192,7 @@ impl<K: Data> KeyTable<K> {
         self.free.push(slot);
     }
 
-    /// Advances the clock's hand to the next slot. Returns the slot if it has a key that was not used since the last
-    /// time.
+    /// Advances the eviction clock to the next slot. Returns the slot if its key was not used since the last sweep.
     pub fn advance_hand(&mut self) -> Option<u32> {
         let slot = self.hand;
         self.hand = if slot + 1 < self.keys.len() { slot + 1 } else { 0 };

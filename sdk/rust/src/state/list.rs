@@ -19,7 +19,7 @@ pub struct ListState<T> {
     pub(crate) slot: CurrentSlot,
 }
 
-/// Lists whose elements stay, or expire one by one.
+/// Lists with or without a per-element TTL.
 pub(crate) enum Lists<T> {
     Lasting(Rc<RefCell<ListTable<T>>>),
     Expiring(Rc<RefCell<ValueTable<TimedList<T>>>>, Ttl),

@@ -1,7 +1,7 @@
 //! The cached lists of one state, by slot.
 //!
-//! The host stores the elements back to back, so that new ones can be appended to a list that is not cached. A list is
-//! *known* if its elements are; added elements that were not written yet are also kept as bytes.
+//! The host stores the elements back to back, so appending does not need the list in the cache. A list is *known* if
+//! the cache has its elements. Appended elements are also kept as bytes until they are written.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -30,7 +30,7 @@ struct Cell<T> {
     change: Change,
     /// Whether the host may have a list.
     is_stored: bool,
-    /// Size of the elements if they are known, as far as the host has or gets them, in bytes.
+    /// Approximate size of the known elements, excluding those in `added`, in bytes.
     known_bytes: usize,
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct ListTable<T> {
     backing: Rc<Backing>,
     cells: Vec<Cell<T>>,
     is_complete: bool,
-    /// The dirty slots, the longest dirty ones first.
+    /// The dirty slots, in the order in which they became dirty.
     dirty: VecDeque<u32>,
     vacated: Vec<u32>,
     weight: usize,

@@ -18,13 +18,13 @@ pub struct MapState<K, V> {
     pub(crate) slot: CurrentSlot,
 }
 
-/// Entries that stay, or expire one by one.
+/// Entries with or without a per-entry TTL.
 pub(crate) enum Entries<K, V> {
     Lasting(Rc<RefCell<NamespacedTable<K, V>>>),
     Expiring(Rc<RefCell<NamespacedTable<K, Timed<V>>>>, Ttl),
 }
 
-/// Calls a function with an entry's value, if it may still be seen, and renews or drops the entry by its age.
+/// Calls a function with an entry's value if it is still visible. Renews or drops the entry as its TTL requires.
 fn look<K: Data, V: Data, R>(
     table: &mut NamespacedTable<K, Timed<V>>,
     ttl: &Ttl,

@@ -1,4 +1,4 @@
-//! The cached entries of a state that has many for each key, such as the entries of a map or the windows of a key.
+//! The cache of a state with many entries per key, such as map entries or windows.
 //!
 //! An entry is addressed by (slot of the key, sub-key), found by one hash look-up, and keeps its number until the call
 //! ends. An operator does this for a batch:
@@ -11,9 +11,8 @@
 //! An entry that was not wanted in advance is read alone by [`entry`](NamespacedTable::entry), and one whose old value
 //! does not matter is [`set`](NamespacedTable::set) without being read. A value of `None` is a deleted or absent entry.
 //!
-//! Invariants, besides those of [`CachedState`]: an entry that is dirty is in the list of dirty entries; a key that is
-//! *whole* has all entries here that the host has of it; the deletion of a whole key is written before any other change
-//! of that key.
+//! Invariants, besides those of [`CachedState`]: a dirty entry is in the dirty list. If a key is *whole*, all its
+//! entries in the host are cached. The deletion of all of a key's entries is written before its other changes.
 
 mod clock;
 mod iterate;
@@ -50,7 +49,7 @@ struct Entry<V> {
     is_dirty: bool,
     /// Whether the host may have a value.
     is_stored: bool,
-    /// Whether it was used since the clock's hand passed.
+    /// Whether the entry was used since the eviction clock's last sweep.
     is_used: bool,
     /// The sub-key's bytes, if it is long.
     bytes: Vec<u8>,
@@ -76,7 +75,7 @@ impl<V> Entry<V> {
 struct Head {
     entries: Chain,
     dirty: u32,
-    /// Whether every entry that the host has of the key is here.
+    /// Whether all of the key's entries in the host are cached.
     is_whole: bool,
     /// Whether all entries of the key in the host still have to be deleted.
     is_cleared: bool,
@@ -86,8 +85,8 @@ impl Head {
     const EMPTY: Self = Self { entries: Chain::EMPTY, dirty: 0, is_whole: false, is_cleared: false };
 }
 
-/// The cache of a state with many entries for each key. `N` distinguishes them: its bytes are the sub-key, so it should
-/// be small (up to 23 bytes it is compared as words), and its encoding decides the order of iteration.
+/// The cache of a state with many entries per key. The encoded namespace `N` is an entry's sub-key, and determines the
+/// iteration order. Keep it small: sub-keys of up to 23 bytes are compared as words.
 pub(crate) struct NamespacedTable<N, V> {
     id: u32,
     name: String,
@@ -101,7 +100,7 @@ pub(crate) struct NamespacedTable<N, V> {
     /// Slots whose entries all have to be deleted.
     cleared: Vec<u32>,
     missing: Vec<u32>,
-    /// Entries that may be neither here nor in the host.
+    /// Entries that may have no value in either the cache or the host.
     vacated: Vec<u32>,
     weight: usize,
     dirty_weight: usize,
@@ -472,7 +471,7 @@ impl<N: Data, V: Data> CachedState for NamespacedTable<N, V> {
                 continue;
             }
             let slot = found.slot;
-            // Its absence is known without the entry, too; otherwise the clock decides.
+            // Drop the empty entry if a miss already implies absence. Otherwise leave it to eviction.
             if self.is_complete || self.heads[slot as usize].is_whole {
                 self.drop_entry(entry);
                 if self.heads[slot as usize].entries.is_empty() {

@@ -67,7 +67,7 @@ pub(crate) struct OperatorListTable<T> {
     name: String,
     backing: Rc<Backing>,
     elements: Option<Vec<T>>,
-    /// Number of elements that the host has, and how many of these, from the first on, are the same here.
+    /// `stored` counts the elements in the host. `same` counts the leading elements that match the cached list.
     stored: usize,
     same: usize,
 }

@@ -77,7 +77,7 @@ impl States {
         self.single(name, "value")
     }
 
-    /// Declares the same state without a time to live, for an operator that works with slots itself.
+    /// Declares a value state without a TTL, for an operator that works with slots directly.
     pub(crate) fn value_table<V: Data>(&mut self, name: &str) -> Result<Rc<RefCell<ValueTable<V>>>> {
         match self.value(name)?.values {
             Values::Lasting(table) => Ok(table),
@@ -137,7 +137,8 @@ impl States {
         self.subtask_list(name, "union-list", StateKind::Union)
     }
 
-    /// Declares a map that every subtask has, the same in all if all change it alike. The whole map is kept in memory.
+    /// Declares a map that every subtask keeps in memory as a whole. The copies stay equal if all subtasks make the
+    /// same changes.
     pub fn broadcast<K: Data, V: Data>(&mut self, name: &str) -> Result<BroadcastState<K, V>> {
         let id = self.unkeyed(name, "broadcast", &[K::describe, V::describe], StateKind::Broadcast)?;
         let table = Rc::new(RefCell::new(BroadcastTable::new(id, name, Rc::clone(&self.backing))));
@@ -199,8 +200,8 @@ impl States {
         Some(Ttl { config, backing: Rc::clone(&self.backing) })
     }
 
-    /// Registers a keyed state and returns its id. After `(` nothing may be added to the last of the types: its end is
-    /// not the end of the bytes.
+    /// Registers a keyed state and returns its id. If `open` is `(`, the last type cannot gain fields later, because
+    /// more bytes may follow it in the encoding.
     fn keyed(
         &mut self,
         name: &str,

@@ -26,7 +26,7 @@ pub(crate) struct KeyedStore<K> {
     current: Rc<Cell<u32>>,
     budget_bytes: usize,
     is_loaded: bool,
-    /// The slots of the current batch's rows, as far as their keys were looked up.
+    /// The slots of the current batch's rows that have been looked up so far.
     rows: Vec<u32>,
     /// The first row whose key was not looked up.
     ahead: Place,
@@ -35,7 +35,7 @@ pub(crate) struct KeyedStore<K> {
 }
 
 impl<K: Data> KeyedStore<K> {
-    /// Creates a cache of `budget_bytes` for the declared states; states of the subtask need memory besides.
+    /// Creates a cache of `budget_bytes` for the declared states. Operator state does not count towards the budget.
     pub fn new(states: States, budget_bytes: usize) -> Self {
         Self {
             keys: KeyTable::new(Rc::clone(&states.backing)),
@@ -101,8 +101,8 @@ impl<K: Data> KeyedStore<K> {
         Ok(slot)
     }
 
-    /// Returns the slots of the batch's rows from the first one on, as far as their keys were looked up: at least up to
-    /// `row`, which has to exist. Call `give_back` afterwards.
+    /// Takes the slots of the rows looked up so far. They cover at least the rows up to `row`, which must exist. Call
+    /// `give_back` afterwards.
     #[inline]
     pub fn take_slots(&mut self, batch: &BatchReader<'_>, row: usize) -> Result<Vec<u32>> {
         if row >= self.rows.len() {
@@ -111,13 +111,13 @@ impl<K: Data> KeyedStore<K> {
         Ok(std::mem::take(&mut self.rows))
     }
 
-    /// Takes back what [`Self::take_slots`] gave.
+    /// Puts back the slots from [`Self::take_slots`].
     #[inline]
     pub fn give_back(&mut self, slots: Vec<u32>) {
         self.rows = slots;
     }
 
-    /// Returns a record that is the current key itself, if that is cheaper than reading it.
+    /// Builds a record that is its own key from the packed key, if that is cheaper than decoding the row.
     #[inline(always)]
     pub fn own_key<V: Data>(&self, slot: u32) -> Option<V> {
         let packed = self.keys.packed(slot);
@@ -264,7 +264,7 @@ impl<K: Data> KeyedStore<K> {
     /// Evicts clean keys and entries, the least recently used first, until the cache weighs at most `target`.
     fn evict(&mut self, target: usize) -> bool {
         let own_clocks = self.tables.iter().map(|table| table.borrow().clock_steps()).max().unwrap_or(0);
-        // The first turn clears the marks of use, so the second one can evict everything clean.
+        // The first sweep clears the reference bits, so the second can evict everything that is clean.
         for _ in 0..2 * self.keys.capacity().max(own_clocks) {
             if self.weight() <= target {
                 return true;

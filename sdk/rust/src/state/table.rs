@@ -9,7 +9,7 @@ use super::cached::CachedState;
 use crate::data::Data;
 use crate::error::{Error, Result};
 
-/// Approximate size of a changed value in a `put`, besides its own bytes, its key's and its sub-key's.
+/// Approximate overhead of one change in a `put`, excluding the key, sub-key and value, in bytes.
 pub(crate) const CHANGE_BYTES: usize = 20;
 
 struct Cell<V> {
@@ -37,7 +37,7 @@ pub(crate) struct ValueTable<V> {
     backing: Rc<Backing>,
     cells: Vec<Cell<V>>,
     is_complete: bool,
-    /// The dirty slots, the longest dirty ones first.
+    /// The dirty slots, in the order in which they became dirty.
     dirty: VecDeque<u32>,
     missing: Vec<u32>,
     /// Slots that may have become vacant.
@@ -62,13 +62,13 @@ impl<V: Data> ValueTable<V> {
         }
     }
 
-    /// Returns the value of a slot that was wanted.
+    /// Returns a slot's value. The slot must have been passed to `want`.
     #[inline]
     pub fn value(&self, slot: u32) -> &Option<V> {
         &self.cells[slot as usize].value
     }
 
-    /// Returns the value of a slot that was wanted, to change it.
+    /// Returns a slot's value for modification. The slot must have been passed to `want`.
     #[inline]
     pub fn value_mut(&mut self, slot: u32) -> &mut Option<V> {
         let cell = &self.cells[slot as usize];
@@ -79,7 +79,7 @@ impl<V: Data> ValueTable<V> {
         &mut self.cells[slot as usize].value
     }
 
-    /// Does the same if the value has changed since it was last written, so that there is nothing to track.
+    /// Returns a slot's value for modification only if it is already dirty, which needs no bookkeeping.
     #[inline(always)]
     pub fn changed_value_mut(&mut self, slot: u32) -> Option<&mut Option<V>> {
         self.cells.get_mut(slot as usize).filter(|cell| cell.is_dirty).map(|cell| &mut cell.value)

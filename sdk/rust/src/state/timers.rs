@@ -8,8 +8,8 @@ use crate::host::Clock;
 /// The owner of a timer within its key, as bytes: a window, for example. Empty for the timers of functions.
 pub(crate) type Namespace = Vec<u8>;
 
-/// Maximum number of timers that fire in one call besides those that the host delivered: timers that each set the next
-/// one may form a long chain.
+/// Maximum number of timers that are both set and fired in one call. Timers that set further timers could otherwise
+/// form a long chain.
 const CHAINED_MAX: usize = 4096;
 
 /// A timer: timestamp, slot and namespace.
@@ -40,11 +40,11 @@ impl PendingTimers {
         self.changes.insert((timestamp, slot, namespace), is_set);
     }
 
-    /// Returns what fires when a due timer has its turn. Earlier timers that were set during this call come first. If
-    /// this call deleted the due timer, it does not fire; if it was set again, it fires only this once.
+    /// Returns the timer to fire next, given a due timer from the host. Earlier timers set during this call come first.
+    /// If this call deleted the due timer, it does not fire. If this call set it again, it still fires only once.
     ///
-    /// The host delivers its earliest timers first, and forgets those that it delivers. So it need not hear of changes
-    /// to a due timer, or to those before it.
+    /// The host delivers timers in order and removes them on delivery. So changes to the due timer or to earlier timers
+    /// need not be sent to the host.
     #[inline]
     pub fn next(&mut self, timestamp: i64, slot: u32, namespace: &[u8]) -> Next {
         if self.changes.is_empty() { Next::Due } else { self.next_of_changes(timestamp, slot, namespace) }
@@ -53,7 +53,7 @@ impl PendingTimers {
     fn next_of_changes(&mut self, timestamp: i64, slot: u32, namespace: &[u8]) -> Next {
         while let Some(first) = self.changes.first_entry().filter(|first| first.key().0 < timestamp) {
             if *first.get() && self.chained >= CHAINED_MAX {
-                // The host gets both, and delivers them again in their order.
+                // Send both timers to the host, which will deliver them in order.
                 self.changes.entry((timestamp, slot, namespace.to_vec())).or_insert(true);
                 return Next::Nothing;
             }

@@ -1,8 +1,7 @@
 //! State that expires: Flink's `StateTtlConfig`.
 //!
-//! A value is stored with its expiry time, from which on the host may drop it. The host need not do so, so values are
-//! also checked here when they are read. Time is the wall clock, the same for a whole call. Lists and maps expire
-//! element by element.
+//! A value is stored with its expiry time. The host may drop expired values but does not have to, so reads also check
+//! the expiry. Expiry uses the wall clock, read once per call. Lists and maps expire element by element.
 
 use std::rc::Rc;
 
@@ -25,14 +24,14 @@ pub enum StateVisibility {
     /// Never.
     #[default]
     NeverReturnExpired,
-    /// Once more, if they were not removed yet; reading removes them.
+    /// An expired value can be read once more if it still exists. That read removes it.
     ReturnExpiredIfNotCleanedUp,
 }
 
 /// The time to live of a state's values: Flink's `StateTtlConfig`.
 ///
-/// A state may gain or lose its time to live between two versions of an application, except for lists. Values from
-/// before it was gained do not expire until they are written again.
+/// A new version of an application may add or remove a state's TTL, except for lists. Values written without a TTL do
+/// not expire until they are written again.
 ///
 /// ```
 /// use millrace::prelude::*;
@@ -147,8 +146,8 @@ impl<V: Data> Data for Timed<V> {
     }
 }
 
-/// A list whose elements expire one by one. It begins with the expiry time of the last one, from which on the host may
-/// drop the whole list.
+/// A list whose elements expire individually. Its encoding starts with the last element's expiry time, at which the
+/// host may drop the whole list.
 #[derive(Debug, Clone)]
 pub(crate) struct TimedList<T>(pub Vec<Timed<T>>);
 

@@ -32,7 +32,7 @@ pub struct ValueState<V> {
     pub(crate) slot: CurrentSlot,
 }
 
-/// Values that stay, or expire.
+/// Values with or without a TTL.
 pub(crate) enum Values<V> {
     Lasting(Rc<RefCell<ValueTable<V>>>),
     Expiring(Rc<RefCell<ValueTable<Timed<V>>>>, Ttl),

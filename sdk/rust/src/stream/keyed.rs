@@ -80,7 +80,7 @@ impl<K: Data, T: Data> KeyedStream<K, T> {
         self.operator("keyed-process", "KeyedProcess", function)
     }
 
-    /// Reduces the records of each key to one, and emits it after every record.
+    /// Reduces the records of each key, and emits the running result after every record.
     pub fn reduce(&self, function: impl Fn(T, T) -> T + 'static) -> Stream<T> {
         self.operator("keyed-reduce", "Keyed Reduce", Reduce(function))
     }

@@ -10,7 +10,7 @@ impl<T: Data> Stream<T> {
         self.change("uid()", |node| node.uid = Some(uid.into()))
     }
 
-    /// Sets the operator's name that users see.
+    /// Sets the operator's display name.
     pub fn name(&self, name: impl Into<String>) -> Self {
         self.change("name()", |node| node.name = name.into())
     }
@@ -48,12 +48,12 @@ impl<T: Data> Stream<T> {
         stream
     }
 
-    /// Sends records to all subtasks of the next operator in turn.
+    /// Sends records round-robin to all subtasks of the next operator.
     pub fn rebalance(&self) -> Self {
         self.partitioned(Partitioning::Rebalance)
     }
 
-    /// Sends records in turn to those subtasks of the next operator that are local to the sender.
+    /// Sends records round-robin to the next operator's subtasks that are local to the sender.
     pub fn rescale(&self) -> Self {
         self.partitioned(Partitioning::Rescale)
     }

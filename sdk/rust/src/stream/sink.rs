@@ -14,7 +14,7 @@ pub trait IntoSink<T> {
     fn add_to(self, stream: &Stream<T>, name: &str) -> SinkHandle;
 }
 
-/// A sink that was added, for its settings.
+/// A handle for configuring a sink after it was added.
 pub struct SinkHandle {
     definition: Rc<RefCell<Definition>>,
     node: u32,
@@ -42,7 +42,7 @@ impl SinkHandle {
         self.change(|node| node.uid = Some(uid.into()))
     }
 
-    /// Sets the sink's name that users see.
+    /// Sets the sink's display name.
     pub fn name(self, name: impl Into<String>) -> Self {
         self.change(|node| node.name = name.into())
     }

@@ -130,7 +130,7 @@ pub struct PairedWindows<M, K, A, B, W, R> {
     second: KeyedStream<K, B>,
     assigner: W,
     trigger: R,
-    /// Whether no trigger was given: there may be a faster way to the same results.
+    /// Whether the default trigger is used, which may allow a fast path.
     has_default_trigger: bool,
     allowed_ms: i64,
     late_first: Option<OutputTag<A>>,
@@ -184,7 +184,7 @@ where
         self
     }
 
-    /// `joins`: records without a partner are in no result.
+    /// Adds the window operator. `joins` means that unmatched records produce no result.
     fn operator<U: Data>(
         self,
         (kind_name, name): (&'static str, &str),

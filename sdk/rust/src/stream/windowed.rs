@@ -56,7 +56,7 @@ pub struct WindowedStream<K, T, A, R> {
     keyed: KeyedStream<K, T>,
     assigner: A,
     trigger: R,
-    /// Whether no trigger was given: there may be a faster way to the same results.
+    /// Whether the default trigger is used, which may allow a fast path.
     has_default_trigger: bool,
     lateness: Lateness<T>,
 }
@@ -222,8 +222,8 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
         self.general_with(contents, |_| Ok((emit, None)))
     }
 
-    /// `open` declares the states of a window function. It returns the function that emits a window's result, and the
-    /// one that clears the window's state when the window is forgotten.
+    /// `open` declares a window function's states and returns two functions. The first emits a window's result. The
+    /// second clears the window's state at clean-up.
     fn general_with<U: Data, C: Contents<T>, E>(
         self,
         contents: C,
@@ -277,8 +277,8 @@ pub struct AllWindowedStream<T, A, R> {
 }
 
 impl<T: Data> Stream<T> {
-    /// Reduces the records that a batch has of a window to one, before
-    /// `window_all(windows).reduce(function)`, so that fewer records are sent. The function has to be associative.
+    /// Pre-reduces each batch to one record per window, so that fewer records are sent. Use it before
+    /// `window_all(windows).reduce(function)`. The function has to be associative.
     ///
     /// ```
     /// use std::time::Duration;
@@ -303,11 +303,11 @@ impl<T: Data> Stream<T> {
         ))
     }
 
-    /// Reduces the records that a batch has of a key and window to one or a few, before `key_by`: Flink's local-global
-    /// aggregation. It pays if keys repeat within some thousand records, and it relieves the subtask of a hot key.
+    /// Pre-reduces each batch to one or a few records per key and window: Flink's local-global aggregation. Use it
+    /// before `key_by`. It helps if keys repeat within a few thousand records, and takes load off a hot key's subtask.
     ///
     /// The function has to be associative, and must keep the key. A result has the latest timestamp of its records, so
-    /// the borders of later windows must be borders of `windows`, too.
+    /// every boundary of a downstream window must also be a boundary of `windows`.
     ///
     /// ```
     /// use std::time::Duration;

@@ -73,8 +73,8 @@ impl<T: Data> Stream<T> {
         }
     }
 
-    /// Returns the same records as an output of this component, which can give them keys and any format. Adds an
-    /// operator after outputs of others.
+    /// Returns the records as an output of this component, so that they can get keys and any format. Adds an identity
+    /// operator if they come from the host or another component.
     fn own(&self, upstream: &Upstream<T>) -> Upstream<T> {
         if matches!(upstream.origin, Origin::Own) {
             return upstream.clone();

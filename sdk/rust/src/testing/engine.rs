@@ -62,7 +62,7 @@ pub(super) struct Engine {
     /// The watermarks that nodes have received, and those that they have sent.
     told: BTreeMap<Place, i64>,
     sent: BTreeMap<Place, i64>,
-    /// The watermarks for each split, of operators that generate them after a source.
+    /// The per-split watermarks of each operator that generates watermarks for a source.
     splits: BTreeMap<Place, SplitWatermarks>,
     sinks: BTreeMap<u32, Vec<SinkRow>>,
     random: Option<Random>,

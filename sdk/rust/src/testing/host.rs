@@ -10,7 +10,7 @@ use crate::batch::{BatchReader, BatchWriter};
 use crate::host::{Addition, Clock, Host, Level};
 use crate::runtime::{StateDescriptor, StateKind};
 
-/// Size after which an answer to `get` ends, in bytes: small, so that some answers do.
+/// Size limit of an answer to `get`, in bytes. It is small so that tests cover partial answers.
 const ANSWER_BYTES: usize = 4096;
 
 /// The output of an instance, in order.

@@ -33,7 +33,7 @@ fn chains(graph: &StreamGraph, edge: &Edge) -> bool {
 }
 
 impl Layout {
-    /// Creates segments like Flink's chains, or, with random numbers, any that the contract allows.
+    /// Creates segments like Flink's chains. With `random`, picks any segments that the contract allows.
     pub fn new(graph: &StreamGraph, random: Option<&mut Random>) -> Self {
         let mut leader: Vec<u32> = (0..graph.nodes.len() as u32).collect();
         let find = |leader: &[u32], mut node: u32| {

@@ -44,7 +44,7 @@ impl<I: Data, O: Data> OperatorHarness<I, O> {
         Self::with_cache(8 << 20, operators)
     }
 
-    /// Does the same with a limit on the state cache, in bytes.
+    /// Like [`new`](Self::new), with a limit on the state cache, in bytes.
     pub fn with_cache(state_cache_bytes: u32, operators: impl Fn(Stream<I>) -> Stream<O> + 'static) -> Result<Self> {
         let build = Rc::new(move || {
             let builder = |env: &crate::Environment, _: &crate::Args| {
@@ -95,7 +95,7 @@ impl<I: Data, O: Data> OperatorHarness<I, O> {
         self.engine.turn((self.source, 0), split)
     }
 
-    /// Ends a split, which then holds no watermark back any more.
+    /// Ends a split, so that it no longer holds back the watermark.
     pub fn end_split(&mut self, split: u32) -> Result<()> {
         self.engine.end_split((self.source, 0), split)
     }

@@ -99,8 +99,8 @@ impl PipelineOptions {
         self
     }
 
-    /// Replaces the service that an operator asks by a function that returns the status and body of the answer for each
-    /// record. `operator` is the operator's name. Records in other formats than text are passed as JSON.
+    /// Mocks the service of the lookup operator named `operator`. The function returns a status and a body for each
+    /// record. Records that are not text are passed as JSON.
     #[must_use]
     pub fn service(mut self, operator: &str, answer: impl Fn(&str) -> (u16, String) + 'static) -> Self {
         self.stand_ins.services.insert(operator.to_owned(), Rc::new(answer));

@@ -1,4 +1,4 @@
-//! The splits that a subtask of a source reads, and the watermarks of the operators after it for each.
+//! The splits that a source subtask reads, and the per-split watermarks of its downstream operators.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ impl SplitWatermarks {
         splits
     }
 
-    /// Records a watermark that the operator emits. Returns the operator's own one: the lowest of its splits, except at
+    /// Records an emitted watermark. Returns the operator's combined watermark: the minimum over its splits, except at
     /// the end of all input.
     pub fn emitted(&mut self, timestamp: i64) -> i64 {
         if let Some(watermark) = self.splits.get_mut(&self.current) {

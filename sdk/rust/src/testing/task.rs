@@ -11,7 +11,7 @@ use crate::host::{Clock, Host};
 use crate::program::Program;
 use crate::runtime::{Instance, OpenContext, Polled, StateDescriptor};
 
-/// Number of timers that are delivered at once: small, so that chunks have borders.
+/// Number of timers delivered at once. It is small so that tests cross chunk boundaries.
 const TIMER_CHUNK: usize = 3;
 
 /// Builds the program again, as every instance does.
@@ -25,7 +25,7 @@ pub(super) struct Task {
     descriptors: Vec<StateDescriptor>,
     /// The nodes' watermarks, which a new instance receives.
     watermarks: BTreeMap<u32, i64>,
-    /// The current split of each node, with its watermark at the switch, which a new instance receives, too.
+    /// Each node's current split, and that split's watermark when it was selected. A new instance receives both.
     turns: BTreeMap<u32, (u32, i64)>,
 }
 

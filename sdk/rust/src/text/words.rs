@@ -1,7 +1,7 @@
 //! The words of a text.
 //!
-//! The white space of 64 bytes is found at once and kept as bits, so that a word costs a few instructions, independent
-//! of its length: the end of a loop over its bytes would be unpredictable for the processor.
+//! The iterator builds a white-space bit mask for 64 bytes at a time. A word then costs a few instructions, whatever
+//! its length. A loop over the word's bytes would end in an unpredictable branch.
 
 use super::Text;
 use crate::batch::{Vector, pack_front, short_word};
@@ -78,7 +78,7 @@ impl Iterator for Words<'_> {
             self.letters &= u64::MAX << end;
             self.block + end as usize
         };
-        // The bytes between the white space of a text are text, too.
+        // Splitting UTF-8 at ASCII white space yields valid UTF-8.
         Some(match pack_front(self.bytes.get(start..)?, end - start) {
             Some(words) => Text::short(words),
             None => Text::long(self.text.get(start..end)?),
@@ -86,8 +86,8 @@ impl Iterator for Words<'_> {
     }
 }
 
-/// Returns which of the first 64 bytes of a text are white space or missing. `readable` are its `length` bytes, and
-/// those after them that may be read.
+/// Returns a bit mask of the first 64 bytes that marks white space and positions past the end. `readable` holds the
+/// text's `length` bytes, followed by any readable padding.
 #[inline(never)]
 fn spaces(readable: &[u8], length: usize) -> u64 {
     let part = |at: usize| {

@@ -1,4 +1,4 @@
-//! Accumulators: what they come to, whatever becomes of instances, and what is refused.
+//! Tests accumulators: their totals when instances are discarded, and the errors for invalid use.
 
 use std::time::Duration;
 
@@ -95,7 +95,7 @@ fn windows_and_closures_have_them_too() {
     assert_eq!(harness.accumulated("halves"), Some(Accumulated::DoubleCounter(7.0)));
 }
 
-/// What comes of an operator that asks for these when it is opened.
+/// Opens an operator that declares the named accumulators and then calls `more`.
 fn opened<A: Accumulator>(names: Vec<String>, more: fn(&mut States) -> Result<()>) -> Result<Option<Accumulated>> {
     struct Names<A>(Vec<String>, fn(&mut States) -> Result<()>, std::marker::PhantomData<A>);
 

@@ -34,7 +34,7 @@ fn survives<T: Data + PartialEq + Debug>(value: &T) {
     let bytes = value.to_bytes();
     assert!(bytes.len() >= T::MIN_BYTES);
     assert_eq!(&T::from_bytes(&bytes).unwrap(), value);
-    // No prefix and no extension of an encoding is one.
+    // A truncated or extended encoding is invalid.
     for end in 0..bytes.len() {
         assert!(T::from_bytes(&bytes[..end]).is_err());
     }

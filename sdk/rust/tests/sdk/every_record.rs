@@ -1,5 +1,5 @@
-//! No record vanishes: whatever comes late, and wherever instances are lost or the job goes on from a savepoint, each record is in
-//! a result or among the late ones, and in neither twice.
+//! Tests that no record is lost, despite late records, discarded instances and restores. Each record appears in a
+//! result or in the late output, and in neither twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,12 +8,12 @@ use millrace::prelude::*;
 use millrace::testing::OperatorHarness;
 use proptest::prelude::*;
 
-/// A key, and the numbers of records: one, or those that were reduced.
+/// A key, and the numbers of the records that were reduced to this item.
 type Item = (u8, Vec<u32>);
 
 #[derive(Clone, Debug, PartialEq, Data)]
 struct Row {
-    /// The window, or twice the end of time for what has none.
+    /// The window's bounds. Both are `i64::MAX` for a row without a window.
     start: i64,
     end: i64,
     numbers: Vec<u32>,
@@ -31,14 +31,14 @@ enum Windows {
 enum Operator {
     Reduce,
     List,
-    /// The default trigger, said aloud: then windows share no panes.
+    /// Sets the default trigger explicitly, which disables pane sharing.
     WithTrigger,
     Purging,
     All,
     /// Windows of the wall clock.
     WallClock,
     CoGroup,
-    /// Keeps records until their time has come.
+    /// Holds each record until its timer fires.
     Timers,
 }
 
@@ -47,10 +47,10 @@ enum Command {
     /// Key and time, relative to the watermark.
     Records(Vec<(u8, i64)>),
     Watermark(i64),
-    /// The wall clock goes on.
+    /// Advances the wall clock.
     Clock(i64),
     Discard,
-    /// Goes on from a savepoint, with a watermark that lags so much.
+    /// Restores from a savepoint and sets the watermark back by this much.
     Restore(i64),
 }
 
@@ -141,7 +141,7 @@ where
     with_late(&rows, &tags)
 }
 
-/// Hands each record on when the watermark has come to its time.
+/// Emits each record when the watermark reaches its timestamp.
 struct Delay;
 
 impl KeyedProcessFunction<u8, Item> for Delay {
@@ -204,7 +204,7 @@ fn harness(operator: Operator, windows: Windows, lateness_ms: u64, cache: u32) -
     OperatorHarness::with_cache(cache, build).unwrap()
 }
 
-/// Carries commands out until the end of all input. Returns the key and time of each record, by their numbers, and what came out.
+/// Runs the commands and ends the input. Returns each record's key and time, by record number, and the output.
 fn play<O: Data>(harness: &mut OperatorHarness<Item, O>, commands: Vec<Command>) -> (Vec<(u8, i64)>, Vec<O>) {
     let mut records = Vec::new();
     let mut now = 0;
@@ -258,7 +258,7 @@ proptest! {
         let (records, rows) = play(&mut harness, commands);
         prop_assert_eq!(harness.kept().unwrap(), (0, 0), "nothing is left");
         let mut late = BTreeSet::new();
-        // In which results each record is, by their windows.
+        // For each record, the windows whose results contain it.
         let mut found: BTreeMap<u32, Vec<(i64, i64)>> = BTreeMap::new();
         for row in &rows {
             let distinct: BTreeSet<_> = row.numbers.iter().collect();
@@ -271,7 +271,7 @@ proptest! {
                 }
             }
         }
-        // With an allowed lateness a window fires again with all that it has.
+        // With allowed lateness, a window fires again with all its records.
         let fires_once = lateness == 0 || matches!(operator, Operator::Purging | Operator::WallClock | Operator::Timers);
         for (number, record) in (0..).zip(&records) {
             let windows = found.remove(&number).unwrap_or_default();
@@ -319,7 +319,7 @@ proptest! {
         })
         .unwrap();
         let (records, rows) = play(&mut harness, commands);
-        // But for how far time had come.
+        // Only the entry for the join's event-time progress may remain.
         let (state, timers) = harness.kept().unwrap();
         prop_assert!(state <= 1 && timers == 0, "{} entries and {} timers are left", state, timers);
         let (late, joined): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.is_late);

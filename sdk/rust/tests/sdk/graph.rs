@@ -1,4 +1,4 @@
-//! The graphs that builders give.
+//! Tests the graphs that builders produce.
 
 use millrace::Program;
 use millrace::graph::{Chaining, Format, Partitioning, StreamGraph};

@@ -27,7 +27,7 @@ fn harness(is_keyed: bool) -> OperatorHarness<Listed, Listed> {
     .unwrap()
 }
 
-/// If the subtask becomes idle, no watermark comes, and the window ends without it.
+/// An idle subtask gets no watermark, so the window would fire downstream without any records still held.
 #[test]
 fn results_leave_without_waiting_for_a_watermark() {
     for is_keyed in [false, true] {

@@ -1,4 +1,4 @@
-//! Tests of the SDK from outside, in one program.
+//! Integration tests of the SDK, in one binary.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
 
 mod accumulators;

@@ -32,7 +32,7 @@ fn fallible_closures_fail_with_the_operators_name() {
     let error = parse.push("seven".into()).unwrap_err().to_string();
     assert_eq!(error, "operator 'parse': invalid digit found in string");
 
-    // What fails downstream is blamed on the one that failed, and ends the call.
+    // A downstream error names the operator that failed, and ends the call.
     let mut chain = harness(|numbers: Stream<u32>| {
         numbers
             .flat_map(|n, out: &mut Collector<u32>| (0..n).for_each(|i| out.collect(i)))
@@ -156,7 +156,7 @@ fn watermarks_follow_the_timestamps() {
     }
     harness.discard_instance().unwrap();
     harness.push(150).unwrap();
-    // Watermarks from upstream do not count, save for the end.
+    // Upstream watermarks are ignored, except for the final one.
     harness.watermark(10_000).unwrap();
     harness.push(0).unwrap();
     harness.watermark(i64::MAX).unwrap();
@@ -178,7 +178,7 @@ impl KeyedProcessFunction<String, (String, i64, i64)> for Timers {
         states.value("cancels")
     }
 
-    /// (key, set this timer; if it fires, delete that one).
+    /// A record is (key, timer to set, timer to delete when the first fires).
     fn process(
         &self,
         cancels: &ValueState<i64>,
@@ -207,7 +207,7 @@ impl KeyedProcessFunction<String, (String, i64, i64)> for Timers {
         ctx.collect(text);
         if let Some(cancel) = cancels.take() {
             ctx.delete_event_time_timer(cancel);
-            // Sets one that is already due: it comes before all that are later.
+            // Set a timer that is already due. It fires before all later timers.
             ctx.register_event_time_timer(timestamp - 1);
         }
         Ok(())
@@ -257,7 +257,7 @@ fn a_state_is_declared_once() {
 
 #[test]
 fn keyed_streams_may_be_joined() {
-    /// Emits both sides once they are there.
+    /// Emits a pair when both sides have arrived.
     struct Join;
 
     impl KeyedCoProcessFunction<u32, (u32, String), (u32, i64)> for Join {

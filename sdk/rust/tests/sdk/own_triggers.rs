@@ -5,7 +5,7 @@ use millrace::testing::OperatorHarness;
 
 use crate::windows::{Pair, SECOND, add, is_empty, outputs, pair, reduced, sum};
 
-/// A trigger of a user's own: fires at every record that is a multiple of ten.
+/// A custom trigger that fires on every record that is a multiple of ten.
 struct Tens;
 
 impl<W: Window> Trigger<Pair, W> for Tens {

@@ -1,4 +1,4 @@
-//! Whole applications: every way in which the host may cut and disturb them gives the same rows.
+//! Tests that applications produce the same rows however the host segments them or discards their instances.
 
 use millrace::prelude::*;
 use millrace::testing::{PipelineOptions, run_pipeline};
@@ -30,7 +30,7 @@ impl Source for Numbers {
     }
 }
 
-/// Diamonds, unions, side outputs, several keys, a sink on the way.
+/// Builds a graph with diamonds, unions, side outputs, several keys and an intermediate sink.
 fn build(env: &Environment, args: &Args) -> Result<()> {
     let numbers = env.from_source(Numbers(args.get_or("count", 100)?), "numbers");
     let big = OutputTag::<u64>::new("big");

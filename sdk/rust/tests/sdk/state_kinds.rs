@@ -1,5 +1,5 @@
-//! One operator with every kind of state, against a plain model: whatever is flushed, evicted, discarded and expired in
-//! between, the operator sees what it would see if all state had stayed in its memory.
+//! Tests every kind of state against a simple model. Despite flushes, evictions, discarded instances and expiry, the
+//! operator must see the same state as the in-memory model.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use proptest::prelude::*;
 /// How long the expiring states live, in milliseconds.
 const TTL_MS: i64 = 50;
 
-/// What a record does.
+/// The state operation that a record triggers.
 #[derive(Clone, Debug, Data)]
 enum Action {
     ListAdd(u8),
@@ -52,7 +52,7 @@ impl Action {
 
 /// (key, action).
 type Record = (u16, Action);
-/// (key, what was seen).
+/// (key, observed state).
 type Seen = (u16, String);
 
 struct Longest;
@@ -95,7 +95,7 @@ struct Handles {
     rules: BroadcastState<u8, u32>,
 }
 
-/// Short keys of maps and long ones.
+/// Returns a short or a long map key.
 fn map_key(n: u8) -> Vec<u8> {
     vec![n; if n.is_multiple_of(3) { 30 } else { 2 }]
 }
@@ -205,14 +205,14 @@ impl KeyedBroadcastProcessFunction<u16, Record, Record> for Actor {
     }
 }
 
-/// What a key has, plainly.
+/// The model of one key's state.
 #[derive(Default)]
 struct OfKey {
     list: Vec<u8>,
     map: BTreeMap<Vec<u8>, u32>,
     reduced: Option<u32>,
     aggregated: Option<(u32, u64)>,
-    /// With the times when they expire.
+    /// Expiring values are stored with their expiry times.
     expiring: Option<(u32, i64)>,
     expiring_list: Vec<(u8, i64)>,
     expiring_map: BTreeMap<Vec<u8>, (u32, i64)>,
@@ -227,7 +227,7 @@ struct Model {
     now_ms: i64,
 }
 
-/// The order of a map's entries: that of the bytes of their keys, in which the length comes first.
+/// Sorts a map's entries by encoded key. The encoding starts with the key's length.
 fn in_order<V: Clone>(map: &BTreeMap<Vec<u8>, V>) -> Vec<(Vec<u8>, V)> {
     let mut entries: Vec<(Vec<u8>, V)> = map.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
     entries.sort_by_key(|(key, _)| key.to_bytes());

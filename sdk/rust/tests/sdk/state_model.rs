@@ -1,5 +1,5 @@
-//! The state cache against a model: whatever is flushed, evicted, discarded and fired in between, an operator sees the
-//! state of its key as if it had never left.
+//! Tests the state cache against a model. Despite flushes, evictions, discarded instances and timers, the operator must
+//! see the same state as the in-memory model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ enum Action {
     TakeNumber,
     SetTimer(i64),
     DeleteTimer(i64),
-    /// Only looks.
+    /// Only reads the state.
     Look,
 }
 
@@ -67,7 +67,7 @@ impl KeyedProcessFunction<u16, Record> for Actor {
         let (_, number) = states;
         seen(states, timestamp, ctx);
         number.modify(|number| *number = Some(number.unwrap_or(0).wrapping_add(1)));
-        // Timers at multiples of five delete the next one of their key and set one later.
+        // A timer at a multiple of five deletes the key's timer 1 ms later, and sets a timer 3 ms later.
         if timestamp % 5 == 0 {
             ctx.delete_event_time_timer(timestamp + 1);
             ctx.register_event_time_timer(timestamp + 3);
@@ -76,7 +76,7 @@ impl KeyedProcessFunction<u16, Record> for Actor {
     }
 }
 
-/// The same, plainly.
+/// An in-memory model of the operator.
 #[derive(Default)]
 struct Model {
     texts: BTreeMap<u16, Vec<u8>>,
@@ -112,7 +112,7 @@ impl Model {
             return fired;
         }
         self.watermark = watermark;
-        // Flink's order: the earliest timer fires next, whenever it was set, and none that was deleted.
+        // As in Flink, the earliest timer fires next, whenever it was set. Deleted timers do not fire.
         while let Some((at, bytes)) = self.timers.first().copied().filter(|(at, _)| *at <= watermark) {
             self.timers.pop_first();
             let key = u16::from_le_bytes(bytes);
@@ -186,7 +186,7 @@ fn run(commands: Vec<Command>, cache_bytes: u32) -> u64 {
         };
         let mut outputs = harness.take_outputs().unwrap();
         assert!(outputs.is_sorted_by_key(|(_, timer, ..)| *timer), "timers fire in their order: {outputs:?}");
-        // Of one timestamp, any key may come first.
+        // Timers with equal timestamps may fire in any key order.
         outputs.chunk_by_mut(|one, other| one.1 >= 0 && one.1 == other.1).for_each(|timers| {
             timers.sort_by_key(|(key, ..)| key.to_le_bytes());
         });

@@ -1,4 +1,4 @@
-//! Functions without keys that have state, and what a test of keyed state by a model does not reach.
+//! Tests operator state, and the keyed-state cases that the model tests do not cover.
 
 use millrace::prelude::*;
 use millrace::testing::{OperatorHarness, PipelineOptions, run_pipeline};
@@ -22,7 +22,7 @@ impl ProcessFunction<String> for Numbered {
     }
 }
 
-/// Lets through what begins with a broadcast letter.
+/// Keeps the records that begin with a broadcast letter.
 struct Begins;
 
 impl BroadcastProcessFunction<String, String> for Begins {
@@ -97,7 +97,7 @@ fn keyed_state_needs_keys() {
     assert!(error.contains("'count' is keyed, but the operator is not"), "{error}");
 }
 
-/// Sets, then looks twice.
+/// Writes non-zero records to state. On a zero, reads the value twice, and the list and the map once.
 struct Visible;
 
 type Looked = (Option<u8>, Option<u8>, Vec<u8>, Vec<(u8, u8)>);
@@ -142,7 +142,7 @@ fn what_is_expired_may_be_seen_once_until_the_host_drops_it() {
     assert_eq!(harness.take_outputs().unwrap(), [(None, None, Vec::new(), Vec::new())]);
 }
 
-/// Adds to a list and never looks at it.
+/// Appends to a list and never reads it.
 struct AddOnly;
 
 impl KeyedProcessFunction<u8, u64> for AddOnly {

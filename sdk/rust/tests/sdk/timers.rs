@@ -1,5 +1,5 @@
-//! Timers as Flink has them: the watermark advances, then all fire that it has made due, the earliest first, whenever they
-//! were set.
+//! Tests Flink's timer semantics. The watermark advances first. Then all due timers fire in timestamp order, regardless
+//! of when they were set.
 
 use std::time::Duration;
 
@@ -65,8 +65,8 @@ impl KeyedCoProcessFunction<u8, Event, Event> for Sorter {
     }
 }
 
-/// The first timer finds the watermark where it has come to, not where it was, so it lets go all that has been passed; and
-/// an event of one key does not wait for a timer of its own.
+/// A key's first timer already sees the new watermark. It releases all of the key's events up to that watermark, so
+/// they do not wait for their own timers.
 #[test]
 fn on_timer_sees_the_watermark_that_has_made_it_fire() {
     let one: fn(Stream<Event>) -> Stream<Event> = |events| events.key_by(|event| event.0).process(Sorter);
@@ -92,7 +92,7 @@ fn on_timer_sees_the_watermark_that_has_made_it_fire() {
     }
 }
 
-/// The windows of one watermark: each is told how far that has come.
+/// When one watermark fires several windows, each window sees that watermark.
 #[test]
 fn window_functions_see_the_watermark_that_has_made_them_fire() {
     fn windows(events: Stream<Event>, trigger: bool) -> Stream<(i64, i64)> {
@@ -101,7 +101,7 @@ fn window_functions_see_the_watermark_that_has_made_them_fire() {
             ctx.collect((window.end, ctx.current_watermark()));
             Ok(())
         };
-        // A trigger of one's own has windows go another way.
+        // An explicit trigger selects the general window operator.
         if trigger { windows.trigger(EventTimeTrigger).process(emit) } else { windows.process(emit) }
     }
     for trigger in [false, true] {
@@ -119,7 +119,7 @@ fn window_functions_see_the_watermark_that_has_made_them_fire() {
     }
 }
 
-/// Each timer sets the next one, so many times.
+/// Each timer sets the next, as often as the plan says.
 struct Chained;
 
 /// (first timer, step, how many follow).
@@ -165,7 +165,7 @@ fn chained(plans: &[(u8, Plan)], clock: Clock, until: i64) -> Vec<Event> {
     harness.take_outputs().unwrap()
 }
 
-/// With 10 and 20 due, one that is set for 15 at 10 fires before that of 20.
+/// Timers at 10 and 20 are due. The timer at 10 sets another for 15, which fires before the timer at 20.
 #[test]
 fn a_timer_that_is_set_by_a_timer_fires_in_its_turn() {
     for clock in [Clock::EventTime, Clock::ProcessingTime] {
@@ -174,7 +174,7 @@ fn a_timer_that_is_set_by_a_timer_fires_in_its_turn() {
     }
 }
 
-/// More than one call is to fire.
+/// The chain has more timers than one call may fire.
 #[test]
 fn a_long_row_of_timers_that_set_each_other_stays_in_order() {
     const LAST: i64 = 20_000;

@@ -40,7 +40,7 @@ fn seen(strategy: fn() -> WatermarkStrategy<i64>, batches: &[&[i64]]) -> Vec<i64
     seen
 }
 
-/// At each punctuation, a negative number, the watermark rises to its magnitude.
+/// Treats a negative number as a punctuation, which advances the watermark to its absolute value.
 struct Punctuated;
 
 impl WatermarkGenerator<i64> for Punctuated {
@@ -53,7 +53,7 @@ impl WatermarkGenerator<i64> for Punctuated {
     fn on_periodic_emit(&mut self, _: &mut WatermarkOutput) {}
 }
 
-/// The latest timestamp but one.
+/// Emits the second-to-last timestamp as the watermark.
 #[derive(Default)]
 struct LastButOne(i64, i64);
 
@@ -83,7 +83,7 @@ fn generators() {
     assert_eq!(silent, [i64::MIN, i64::MIN, i64::MAX]);
 }
 
-/// Ten more whenever it is asked, as one does that looks at the clock.
+/// Advances the watermark by ten on each periodic call, like a generator that follows the wall clock.
 #[derive(Default)]
 struct Ticking(i64);
 
@@ -170,7 +170,7 @@ fn idleness_and_alignment_are_the_hosts_business() {
     );
 }
 
-/// The watermarks after records of splits: each is seen after the records of its step.
+/// Feeds records from two splits, and returns the watermark that each record sees downstream.
 fn seen_of_splits(strategy: fn() -> WatermarkStrategy<i64>, discard: bool) -> Vec<i64> {
     let mut harness = OperatorHarness::new(move |times: Stream<i64>| {
         times.assign_timestamps_and_watermarks(strategy()).key_by(|_| 0u8).process(Watch)
@@ -197,7 +197,7 @@ fn each_split_has_a_generator_of_its_own_and_the_least_counts() {
         assert_eq!(seen_of_splits(|| WatermarkStrategy::monotonous(|at| *at), discard), expected);
     }
     let last_but_one = seen_of_splits(|| WatermarkStrategy::for_generator(LastButOne::default, |at| *at), false);
-    // Of split 3: 0, 5, 8, 8 (which does not fall); of split 7 when the other has ended: 2000.
+    // Split 3 yields 0, 5, 8, 8 (a watermark never goes back). After split 3 ends, split 7 yields 2000.
     assert_eq!(last_but_one, [i64::MIN, i64::MIN, 0, 0, 5, 5, 8, 2_000]);
 }
 
@@ -219,7 +219,7 @@ fn more_splits_than_generators_are_kept_go_on_from_their_watermarks() {
     }
 }
 
-/// A fast split, and a slow one of long ago, in turn: nothing of the slow one is late.
+/// A fast split alternates with a slow split that has much older timestamps. No record of the slow split is late.
 #[test]
 fn a_reader_of_two_splits_with_very_different_times_loses_nothing() {
     for discard in [false, true] {

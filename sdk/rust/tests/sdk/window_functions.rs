@@ -5,7 +5,7 @@ use std::time::Duration;
 use millrace::prelude::*;
 use millrace::testing::OperatorHarness;
 
-/// Emits (end of the window, how often it has fired, how often windows of the key have, records).
+/// Emits (window end, firings of this window, firings of all the key's windows, record count).
 struct Firings;
 
 type Counts = (i64, u32, u32, u32);
@@ -56,10 +56,10 @@ fn a_window_function_has_state_of_the_key_and_of_the_window() {
             }
             (harness.take_outputs().unwrap(), harness.kept().unwrap())
         };
-        // Of each key: its windows, what it has of the one that has fired, and of all; and a timer for that one's end.
+        // Each key has a clean-up timer and three entries: its windows, the per-window count and the per-key count.
         assert_eq!(step(&[(1, 1), (2, 2)], 9), (vec![(10, 1, 1, 1), (10, 1, 1, 1)], (6, 2)));
         assert_eq!(step(&[(1, 3)], 10), (vec![(10, 2, 2, 2)], (6, 2)));
-        // The window is over: what there was of it is gone.
+        // The window has expired, so its state is gone.
         assert_eq!(step(&[], 14), (vec![], (2, 0)));
         assert_eq!(step(&[(1, 15)], i64::MAX), (vec![(20, 1, 3, 1)], (2, 0)));
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use millrace::prelude::*;
 use millrace::testing::OperatorHarness;
 
-/// Whether it is of the first stream, its key, its number.
+/// (belongs to the first stream, key, number).
 type Record = (bool, u8, i64);
 /// Key, number.
 type Keyed = Stream<(u8, i64)>;
@@ -90,7 +90,7 @@ fn interval(lower: i64, upper: i64, is_exclusive: bool) -> OperatorHarness<Recor
     .unwrap()
 }
 
-/// The pairs of all numbers from 1 to 4 of either stream, whichever comes first.
+/// Joins the numbers 1 to 4 of both streams. Checks that the result does not depend on which stream arrives first.
 fn pairs(lower: i64, upper: i64, is_exclusive: bool) -> Vec<String> {
     let mut found = Vec::new();
     for is_first_first in [true, false] {
@@ -116,7 +116,7 @@ fn interval_bounds() {
     assert_eq!(pairs(-1, 1, false), around);
     // Both positive.
     assert_eq!(pairs(1, 2, false), ["1-2@2", "1-3@3", "2-3@3", "2-4@4", "3-4@4"]);
-    // Exclusive ones.
+    // Exclusive bounds.
     assert_eq!(pairs(-3, -1, true), ["3-1@3", "4-2@4"]);
     assert_eq!(pairs(-1, 1, true), ["1-1@1", "2-2@2", "3-3@3", "4-4@4"]);
     assert_eq!(pairs(1, 3, true), ["1-3@3", "2-4@4"]);
@@ -137,8 +137,8 @@ fn records_are_kept_until_no_partner_can_follow() {
     push(&mut harness, true, 10);
     push(&mut harness, false, 10);
     assert_eq!(sorted(&mut harness), ["10-10"]);
-    // The second stream's record may still meet one of the first at 11, the first stream's one of the second at 12: those at the
-    // watermark are not late.
+    // The second stream's record can still match at 11, and the first stream's record at 12. A record at the watermark
+    // is not late.
     for (watermark, kept) in [(11, 2), (12, 1), (13, 0)] {
         harness.watermark(watermark).unwrap();
         assert_eq!(harness.kept().unwrap(), (kept, kept), "at {watermark}");

@@ -1,5 +1,5 @@
-//! Windows against a naive model: whatever the records, the watermarks and the losses of instances, each window gives what
-//! its records amount to.
+//! Tests windows against a naive model. Each window must emit the sum of its records, for any sequence of records,
+//! watermarks and discarded instances.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,7 +39,7 @@ struct Model {
 impl Model {
     fn assign(&self, at: i64) -> Vec<(i64, i64)> {
         match self.kind {
-            // All windows one by one, found by looking.
+            // Find the windows by brute force.
             Kind::Grid(size, slide, offset) => {
                 let starts = (at - size - slide..=at).filter(|start| (start - offset).rem_euclid(slide) == 0);
                 starts.map(|start| (start, start + size)).filter(|window| window.0 <= at && at < window.1).collect()
@@ -136,7 +136,7 @@ fn harness(kind: Kind, lateness: i64, is_listed: bool, cache: u32) -> OperatorHa
 
 fn commands() -> impl Strategy<Value = Vec<Command>> {
     let record = (0..4u8, 1..100i64, 0..60i64);
-    // Watermarks and records move along together: their commands say how far.
+    // Commands hold relative times, so watermarks and records advance together.
     let command = prop_oneof![
         4 => proptest::collection::vec(record, 1..6).prop_map(Command::Records),
         3 => (0..25i64).prop_map(Command::Watermark),

@@ -45,7 +45,7 @@ where
     .unwrap()
 }
 
-/// Sums from the list of all records, which takes the general way.
+/// Sums the list of all records. Except for tumbling windows, this uses the general window operator.
 fn listed<A, R>(windows: impl Fn(KeyedStream<String, Pair>) -> WindowedStream<String, Pair, A, R> + 'static) -> Harness
 where
     A: WindowAssigner<Pair, Window = TimeWindow>,
@@ -64,7 +64,7 @@ fn push(harness: &mut Harness, key: &str, at: i64) {
     harness.push_at(pair(key, 1), at).unwrap();
 }
 
-/// What was emitted, sorted, after checking that each has the latest timestamp of its window.
+/// Returns the sorted output. Checks that each result has its window's maximum timestamp.
 pub(crate) fn outputs(harness: &mut Harness) -> Vec<Sum> {
     let outputs = harness.take_outputs_at().unwrap();
     let mut sums: Vec<Sum> = outputs
@@ -78,7 +78,7 @@ pub(crate) fn outputs(harness: &mut Harness) -> Vec<Sum> {
     sums
 }
 
-/// Nothing is left behind.
+/// Asserts that no state or timers remain.
 pub(crate) fn is_empty(harness: &mut Harness) {
     assert_eq!(harness.kept().unwrap(), (0, 0));
 }
@@ -225,7 +225,7 @@ fn within_the_allowed_lateness_a_window_fires_again() {
         assert_eq!(outputs(&mut harness), [sum("k", 2, 0, 2000)]);
         harness.watermark(2498).unwrap();
         push(&mut harness, "k", 1999);
-        // A key of which the window has nothing yet.
+        // This key has no records in the window yet.
         push(&mut harness, "other", 1);
         assert_eq!(outputs(&mut harness), [sum("k", 3, 0, 2000), sum("other", 1, 0, 2000)]);
         assert_ne!(harness.kept().unwrap(), (0, 0));
@@ -308,10 +308,10 @@ fn sessions_with_late_records() {
     push(&mut harness, "k", 1000);
     harness.watermark(5000).unwrap();
     assert_eq!(outputs(&mut harness), [sum("k", 1, 1000, 4000)]);
-    // Extends the session that has fired, but ends at once.
+    // The extended session still ends before the watermark, so it fires again at once.
     push(&mut harness, "k", 1500);
     assert_eq!(outputs(&mut harness), [sum("k", 2, 1000, 4500)]);
-    // Extends it into the future: it fires when it ends.
+    // Now the session extends past the watermark, so it fires at its new end.
     push(&mut harness, "k", 4000);
     assert_eq!(outputs(&mut harness), []);
     harness.watermark(6999).unwrap();
@@ -339,7 +339,7 @@ fn the_count_trigger_counts_for_each_window() {
     assert_eq!(outputs(&mut harness), []);
     push(&mut harness, "a", 7);
     assert_eq!(outputs(&mut harness), [sum("a", 2, 0, 10_000)]);
-    // The end of a window alone does not make it fire, but what it has is dropped.
+    // The window does not fire at its end, but its contents are dropped.
     harness.watermark(19_999).unwrap();
     assert_eq!(outputs(&mut harness), []);
     is_empty(&mut harness);
@@ -370,7 +370,7 @@ fn the_continuous_trigger_fires_at_intervals_and_at_the_end() {
     harness.watermark(3000).unwrap();
     assert_eq!(outputs(&mut harness), [sum("k", 1, 0, 10_000)]);
     push(&mut harness, "k", 4000);
-    // Two intervals and the end at once: each fires.
+    // One watermark passes two intervals and the window's end. The window fires for each.
     harness.watermark(9999).unwrap();
     assert_eq!(outputs(&mut harness), vec![sum("k", 2, 0, 10_000); 3]);
     is_empty(&mut harness);
@@ -436,11 +436,11 @@ fn global_windows_fire_when_their_trigger_says_so() {
         harness.push(pair("k", n)).unwrap();
     }
     assert_eq!(harness.take_outputs().unwrap(), [pair("k", 6), pair("k", 15)]);
-    // Purged, they leave nothing behind: there may be many keys.
+    // Purged windows must leave no state, because there may be many keys.
     assert_eq!(harness.kept().unwrap(), (0, 0));
     harness.push(pair("k", 7)).unwrap();
     assert_eq!((harness.take_outputs().unwrap(), harness.kept().unwrap()), (vec![], (1, 0)));
-    // Without a trigger they never do.
+    // Without a trigger, global windows never fire.
     let mut never = OperatorHarness::new(|pairs: Stream<Pair>| {
         pairs.key_by(|pair| pair.0.clone()).window(GlobalWindows::create()).reduce(add)
     })
@@ -448,7 +448,7 @@ fn global_windows_fire_when_their_trigger_says_so() {
     never.push(pair("k", 1)).unwrap();
     never.watermark(i64::MAX).unwrap();
     assert_eq!(never.take_outputs().unwrap(), []);
-    // At the end of the stream, with all records.
+    // An end-of-stream window fires once, with all records.
     let mut all = OperatorHarness::new(|pairs: Stream<Pair>| {
         let windows = pairs.key_by(|pair| pair.0.clone()).window(GlobalWindows::end_of_stream());
         windows.process(|_, GlobalWindow, pairs, ctx: &mut WindowContext<'_, i64>| {

@@ -15,7 +15,7 @@ use crate::state::States;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyHandle(u32);
 
-/// A record that came, or a timer that has fired.
+/// An incoming record, or a timer that has fired.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyedEvent<T> {
     /// The key of the event.
@@ -45,8 +45,8 @@ pub trait KeyedBulkFunction<K: Data, T: Data>: 'static {
     /// Declares the states. Called once in every instance.
     fn open(&self, states: &mut States) -> Result<Self::States>;
 
-    /// Handles the records of a batch, or one timer. States, timers and emitted records belong to the event to which
-    /// the context was turned last.
+    /// Handles the records of a batch, or one timer. State, timers and output apply to the event last selected with
+    /// [`KeyedContext::turn_to`].
     fn process(
         &self,
         states: &Self::States,

@@ -118,8 +118,8 @@ impl<K: Data, U: Data> KeyedContext<K, U> {
         self.host.log(level, message);
     }
 
-    /// Sets or deletes a timer of the current key that belongs to something within the key, such as a window. When it
-    /// fires, `namespace` is the payload of its row.
+    /// Sets or deletes a timer of the current key in a namespace, such as a window. When the timer fires, `namespace`
+    /// is the payload of its row.
     pub(crate) fn change_timer(&mut self, clock: Clock, timestamp_ms: i64, namespace: Namespace, is_set: bool) {
         let slot = self.store.current_slot();
         self.pending(clock).change(timestamp_ms, slot, namespace, is_set);

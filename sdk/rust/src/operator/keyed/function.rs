@@ -68,7 +68,7 @@ pub trait KeyedProcessFunction<K: Data, T: Data>: 'static {
     }
 }
 
-/// The same for two inputs with the same type of key, which share state and timers: Flink's `KeyedCoProcessFunction`.
+/// A [`KeyedProcessFunction`] with two inputs that share key type, state and timers: Flink's `KeyedCoProcessFunction`.
 pub trait KeyedCoProcessFunction<K: Data, A: Data, B: Data>: 'static {
     /// The type of the records that it emits.
     type Output: Data;

@@ -12,8 +12,8 @@ pub trait WindowAssigner<T>: 'static {
     /// The type of the windows.
     type Window: Window;
 
-    /// Adds the windows of a record to `windows`. `at_ms` is the record's timestamp, or the wall clock if the windows
-    /// follow it, in milliseconds since 1970.
+    /// Adds the windows of a record to `windows`. `at_ms` is the record's timestamp, or the wall clock for
+    /// processing-time windows, in milliseconds since 1970.
     fn assign(&self, element: &T, at_ms: i64, windows: &mut Vec<Self::Window>);
 
     /// Returns the clock that the windows follow.
@@ -32,7 +32,7 @@ pub trait WindowAssigner<T>: 'static {
         false
     }
 
-    /// Returns a faster way to the same results, if the default trigger is used.
+    /// Returns the fast path for these windows. It applies only with the default trigger.
     #[doc(hidden)]
     fn shortcut(&self) -> Option<Shortcut> {
         None
@@ -56,7 +56,7 @@ fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// Windows on a grid, on which tumbling and sliding ones are based.
+/// Defines an assigner of tumbling or sliding windows.
 macro_rules! grid_windows {
     ($(#[$doc:meta])* $name:ident, $clock:ident, $default:ident, $shortcut:expr) => {
         $(#[$doc])*
@@ -107,7 +107,7 @@ macro_rules! grid_windows {
 }
 
 grid_windows! {
-    /// Windows of event time, one after the other: Flink's `TumblingEventTimeWindows`.
+    /// Consecutive event-time windows: Flink's `TumblingEventTimeWindows`.
     TumblingEventTimeWindows, EventTime, EventTime, true
 }
 
@@ -117,8 +117,8 @@ grid_windows! {
 }
 
 grid_windows! {
-    /// Windows of the wall clock, one after the other: Flink's `TumblingProcessingTimeWindows`. The last ones end early
-    /// if all input ends.
+    /// Consecutive processing-time windows: Flink's `TumblingProcessingTimeWindows`. Open windows end early at the end
+    /// of all input.
     TumblingProcessingTimeWindows, ProcessingTime, ProcessingTime, false
 }
 
@@ -228,7 +228,7 @@ pub struct GlobalWindows {
 }
 
 impl GlobalWindows {
-    /// Emits results only when a trigger fires: without one, never.
+    /// Creates windows that never fire unless a trigger is set.
     pub fn create() -> Self {
         Self { at_end: false }
     }

@@ -64,8 +64,8 @@ pub trait ProcessWindowFunction<K: Data, T: Data, W: Window>: 'static {
         ctx: &mut WindowContext<'_, Self::Output>,
     ) -> Result<()>;
 
-    /// Clears the state of a window whose time is over, including the allowed lateness. Windows that merge (sessions)
-    /// become others before that, so there can be no state for one of them.
+    /// Clears a window's state after its end and the allowed lateness have passed. Merging windows (sessions) cannot
+    /// have per-window state, because a merge replaces them before this call.
     fn clear(&self, states: &Self::States, window: &W) -> Result<()> {
         let (_, _) = (states, window);
         Ok(())

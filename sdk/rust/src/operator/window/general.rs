@@ -1,8 +1,8 @@
 //! Windows of any kind, with any trigger.
 //!
-//! A key's windows are one value of its state, because there are few at a time. Each stores which of its timers are
-//! set, so that a record in a known window costs no call, and a window that is gone leaves nothing behind. Invariants:
-//! every window whose time ends has a timer for its clean-up; windows that merge never overlap or touch each other.
+//! A key has few windows at a time, so they share one state value. Each window tracks its timers. A record in a known
+//! window therefore needs no host call, and a dropped window leaves no timers. Invariants: every window with an end has
+//! a clean-up timer; merging windows never overlap or touch each other.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -130,7 +130,7 @@ where
         Ok(())
     }
 
-    /// Returns the position of a record's window among those of its key, or `None` if its time is over.
+    /// Returns the index of a record's window among the key's windows, or `None` if the window has expired.
     fn place(&mut self, slot: u32, windows: &mut Vec<EntryOf<T, A, R, C>>, window: A::Window) -> Option<usize> {
         if self.assigner.is_merging() {
             let place = self.merge(slot, windows, window);
@@ -151,14 +151,14 @@ where
         }))
     }
 
-    /// Adds a window to those of its key, merges it with those that it touches, and returns its position.
+    /// Adds a window to the key's windows and merges any that touch it. Returns the resulting window's index.
     fn merge(&mut self, slot: u32, windows: &mut Vec<EntryOf<T, A, R, C>>, window: A::Window) -> usize {
         let mut result = window.clone();
         let mut merged: Vec<EntryOf<T, A, R, C>> = Vec::new();
         let mut place = 0;
         while place < windows.len() {
             match windows[place].window.merged(&window) {
-                // It lies within an existing window, so it touches no other.
+                // The new window lies within an existing one, so it cannot touch any other.
                 Some(whole) if whole == windows[place].window => return place,
                 Some(whole) => {
                     result = result.merged(&whole).unwrap_or(result);
@@ -244,7 +244,7 @@ where
         }
     }
 
-    /// Returns when a window is forgotten, by the clock of the windows.
+    /// Returns a window's clean-up time, in the assigner's time domain.
     fn cleanup_time(&self, window: &A::Window) -> i64 {
         match self.assigner.clock() {
             Clock::EventTime => window.max_timestamp().saturating_add(self.lateness.allowed_ms),

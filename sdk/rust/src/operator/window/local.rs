@@ -1,8 +1,8 @@
 //! Reduces the records of a window in each subtask, before an exchange.
 //!
-//! A window's record is held until the end of the call, so no state is needed. It must not wait for the watermark: if
-//! the subtask becomes idle, the window ends without it. The operator after the exchange reduces the records of all
-//! calls and subtasks.
+//! The operator holds a window's reduced record only until the end of the call, so it needs no state. It must not wait
+//! for the watermark: if the subtask became idle, the window would fire downstream without that record. The operator
+//! after the exchange reduces the records of all calls and subtasks.
 
 use super::NO_TIMESTAMP_HINT;
 use super::time::{Grid, TimeWindow};
@@ -31,7 +31,7 @@ pub(crate) struct LocalReduce<T, F> {
     function: F,
     grid: Grid,
     output: Collector<T>,
-    /// Most records belong to the last one.
+    /// One entry per window. Most records belong to the last entry.
     held: Vec<Held<T>>,
     watermark: i64,
 }
@@ -41,8 +41,8 @@ impl<T, F: Fn(T, T) -> T> LocalReduce<T, F> {
         Self { function, grid, output, held: Vec::new(), watermark: i64::MIN }
     }
 
-    /// Reduces a whole chunk in one loop if all of it belongs to the last window, as nearly all do. Returns whether it
-    /// did.
+    /// Fast path: reduces a chunk in one loop if all its records belong to the last window, which is nearly always the
+    /// case. Otherwise returns `false`.
     #[inline(never)]
     fn add_all(&mut self, chunk: &mut Chunk<T>) -> bool {
         let Some(held) = self.held.last_mut() else { return false };

@@ -1,8 +1,8 @@
 //! Reduces the records of a key and window in each subtask, before an exchange.
 //!
-//! Records are held until the end of the call, as in [`super::local`]. A cache finds the held record of a key. If it
-//! misses, the key gets another one: the operator after the exchange reduces them all. Invariant: the results of a key
-//! leave in the order of their records.
+//! Records are held until the end of the call, as in [`super::local`]. A cache finds the held record of a key. On a
+//! miss, the key gets an additional held record, and the operator after the exchange reduces them all. Invariant: a
+//! key's results are emitted in input order.
 
 use std::hash::Hash;
 use std::ops::Range;
@@ -18,10 +18,10 @@ use crate::runtime::assembly::Control;
 use crate::runtime::receiver::Receiver;
 use crate::state::hash::hash_value;
 
-/// Number of held records from which on they are emitted before the call ends.
+/// Maximum number of held records. At this limit, the operator emits them before the call ends.
 const HELD_MAX: usize = 2048;
 
-/// Number of the upper bits of a hash that select a place of the cache.
+/// Number of upper hash bits that select a cache bucket.
 const PLACE_BITS: u32 = 13;
 
 /// Consecutive records of a key in one window, reduced to one.
@@ -41,7 +41,7 @@ pub(crate) struct KeyedLocalReduce<K, T, S, F> {
     grid: Grid,
     output: Collector<T>,
     held: Vec<Held<K, T>>,
-    /// By hash: the position of the record that was held last. Stale positions need no clearing, since the key decides.
+    /// Maps a hash to the index of the record held last. Stale indexes are harmless, because look-ups compare keys.
     places: Box<[u16; 1 << PLACE_BITS]>,
     /// The window of the record that was held last.
     window: Pane,

@@ -25,7 +25,7 @@ impl<C> KeptPane<C> {
 pub(crate) struct Panes<C> {
     /// All but the last one, in ascending order of their starts.
     earlier: Vec<KeptPane<C>>,
-    /// Nearly all records belong to it, so it is stored in place, next to the key's other data.
+    /// The latest pane. Nearly all records belong to it, so it is stored inline.
     last: Option<KeptPane<C>>,
     /// The latest end of a window whose timer has fired.
     pub fired_end: i64,

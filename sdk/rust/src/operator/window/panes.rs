@@ -1,11 +1,14 @@
-//! Windows of event time on a grid that fire at their ends, and either reduce or aggregate, or do not overlap.
+//! The fast path for tumbling and sliding event-time windows. Overlapping windows must reduce or aggregate to use it.
 //!
-//! A record changes one pane, however many windows it belongs to; at a window's end its panes are merged. The panes of
-//! a key are one value of its state, so a record costs one look-up, and a window's end another one. Only the first of a
-//! key's future windows has a timer: its end sets the next one's. Timers stay in the guest until a flush. After a
-//! restore the watermark starts anew, and a record may come for a window that has already fired: the window then emits
-//! another result. Invariants: a key with panes has a timer for the next window to fire, or else for the next clean-up,
-//! here or in the host; the cache evicts no key with a timer here. A timer of a key without panes has no effect.
+//! A record changes one pane, however many windows it belongs to. A window merges its panes when it fires at its end. A
+//! key's panes share one state value, so each record and each firing costs one look-up.
+//!
+//! Only a key's next window has a timer, and firing it sets the following timer. Timers stay in the guest until a
+//! flush. A restore resets the watermark, so a record may arrive for a window that has already fired. That window then
+//! emits another result.
+//!
+//! Invariants: a key with panes has a timer, in the guest or the host, for its next firing or else its next clean-up.
+//! The cache never evicts a key with a timer in the guest. A timer for a key without panes has no effect.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -64,7 +67,7 @@ where
     C: Contents<T>,
     E: Fn(&K, &TimeWindow, C::Kept, &mut WindowContext<'_, U>) -> Result<()>,
 {
-    /// Returns when a window is forgotten.
+    /// Returns a window's clean-up time.
     fn cleanup_time(&self, window: &TimeWindow) -> i64 {
         window.max_timestamp().saturating_add(self.lateness.allowed_ms)
     }
@@ -114,8 +117,8 @@ where
         self.timers.set(at, slot);
     }
 
-    /// Adds a record after a restore, if its key has seen the end of some of its windows. Those that are kept fire
-    /// again. The others emit a result of this record alone: their contents are gone, or are in panes of later windows.
+    /// Adds a record whose windows include some that fired before a restore. Windows that still exist fire again.
+    /// Expired windows emit a result for this record alone: their panes are gone or now belong to later windows.
     #[cold]
     fn add_again(&mut self, at: i64, value: T, slot: u32, fired_end: i64) -> Result<()> {
         let is_open = |window: &TimeWindow| self.cleanup_time(window) > self.context.watermark;
@@ -150,10 +153,10 @@ where
         Ok(())
     }
 
-    /// Fires the windows of a late record again that have fired and are still kept.
+    /// Fires a late record's windows again, if they have ended but not yet expired.
     #[cold]
     fn fire_late(&mut self, slot: u32, start: i64, watermark: i64) -> Result<()> {
-        // A key without panes has not recorded these ends, but needs them after a restore.
+        // A key without panes has not recorded which windows have ended. It needs to know that after a restore.
         let last_passed = self.grid.windows(start).find(|window| window.max_timestamp() <= watermark);
         let seen = self.panes.borrow().value(slot).as_ref().map(|panes| panes.fired_end);
         if let Some(passed) = last_passed.filter(|window| Some(window.end) > seen) {
@@ -234,8 +237,8 @@ where
         self.emit_result(slot, *window, kept)
     }
 
-    /// Does the same for the most common key: it has one pane, which belongs to the window that ends, and no lateness is
-    /// allowed. Returns the contents of the window; `None` for any other key.
+    /// Fast path for the most common timer: the key's only pane belongs to the ending window, and no lateness is
+    /// allowed. Returns the window's contents, or `None` if the fast path does not apply.
     #[inline(always)]
     fn advance_single_pane(&mut self, window: TimeWindow, next: TimeWindow, slot: u32) -> Option<C::Kept> {
         let mut table = self.panes.borrow_mut();

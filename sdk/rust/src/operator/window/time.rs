@@ -25,9 +25,9 @@ pub trait Window: Data + Ord + std::fmt::Debug {
 /// A span of time, from `start` to just before `end`: Flink's `TimeWindow`. In milliseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimeWindow {
-    /// The first timestamp that belongs to it.
+    /// The start of the window, inclusive.
     pub start: i64,
-    /// The first timestamp that does not.
+    /// The end of the window, exclusive.
     pub end: i64,
 }
 
@@ -130,8 +130,8 @@ impl Grid {
         (self.last_start(start) == start).then_some(TimeWindow { start, end })
     }
 
-    /// Returns the start of the first pane that is still needed at a watermark: at least one of its windows, kept for
-    /// `allowed_ms` after its end, is not over.
+    /// Returns the start of the first pane that is still needed at a watermark. A pane is needed until `allowed_ms`
+    /// after the end of its last window.
     pub fn kept_from(&self, watermark: i64, allowed_ms: i64) -> i64 {
         if watermark == i64::MAX {
             return i64::MAX;
@@ -173,7 +173,7 @@ pub(crate) struct Pane {
     pub end: i64,
     /// The last of its windows; `None` if it lies between two windows.
     pub last: Option<TimeWindow>,
-    /// The latest timestamp of the first of its windows.
+    /// The maximum timestamp of the pane's first window.
     pub first_fires_at: i64,
 }
 

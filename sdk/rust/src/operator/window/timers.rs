@@ -16,7 +16,7 @@ const HELD_MAX: usize = 1 << 18;
 #[derive(Default)]
 pub(crate) struct HeldTimers {
     slots: BTreeMap<i64, Vec<u32>>,
-    /// The timers of the timestamp that was set last: many keys in a row have the same one.
+    /// The most recently set timestamp and its key slots. Consecutive keys often set the same timestamp.
     last: (i64, Vec<u32>),
     count: usize,
 }
@@ -46,7 +46,7 @@ impl HeldTimers {
         let first = self.slots.first_entry().filter(|first| *first.key() <= up_to)?;
         let (timestamp, mut slots) = first.remove_entry();
         self.count -= slots.len();
-        // Most are in order, which this sort makes use of.
+        // The slots are mostly sorted already, which makes the stable sort fast.
         slots.sort();
         slots.dedup();
         Some((timestamp, slots))

@@ -30,8 +30,8 @@ impl TriggerResult {
 
 /// Decides when a window emits its result: Flink's `Trigger`.
 ///
-/// A trigger does not change itself: its data about a window is its `State`, which is kept with the window and dropped
-/// with it. So are its timers.
+/// A trigger is immutable and keeps its per-window data in `State`. The state and the trigger's timers are stored and
+/// dropped with the window.
 pub trait Trigger<T, W: Window>: 'static {
     /// The trigger's data about a window.
     type State: Data + Default;
@@ -48,10 +48,10 @@ pub trait Trigger<T, W: Window>: 'static {
     /// Called when an event-time timer that the trigger set for the window fires, and when the window's time is over.
     fn on_event_time(&self, time_ms: i64, window: &W, ctx: &mut TriggerContext<'_, Self::State>) -> TriggerResult;
 
-    /// The same for the wall clock.
+    /// Like [`on_event_time`](Self::on_event_time), for processing time.
     fn on_processing_time(&self, time_ms: i64, window: &W, ctx: &mut TriggerContext<'_, Self::State>) -> TriggerResult;
 
-    /// Returns whether windows that merge can have this trigger. It then implements `merge_state` and `on_merge`.
+    /// Returns whether the trigger supports merging windows. If so, it must implement `merge_state` and `on_merge`.
     fn can_merge(&self) -> bool {
         false
     }
@@ -122,7 +122,7 @@ impl<S> TriggerContext<'_, S> {
         let timer = (clock == Clock::EventTime, timestamp);
         let place = self.set.iter().position(|known| *known == timer);
         match (place, is_set) {
-            // The window's own list shows that there is nothing to do, so most records cause no call.
+            // The timer is already in the requested state, so most records need no host call.
             (Some(_), true) | (None, false) => return,
             (None, true) => self.set.push(timer),
             (Some(place), false) => drop(self.set.swap_remove(place)),

@@ -34,7 +34,7 @@ impl<T, W: Window> Trigger<T, W> for EventTimeTrigger {
     }
 
     fn on_merge(&self, window: &W, ctx: &mut TriggerContext<'_, ()>) {
-        // Otherwise the record that caused the merge fires.
+        // If the window has already ended, the record that caused the merge fires it.
         if window.max_timestamp() > ctx.current_watermark() {
             ctx.register_event_time_timer(window.max_timestamp());
         }
@@ -115,7 +115,7 @@ pub enum DefaultTrigger {
     Never,
 }
 
-/// Calls a method of the trigger that a default one stands for.
+/// Forwards a method call to the trigger that a [`DefaultTrigger`] names.
 macro_rules! of_default {
     ($self:ident, $method:ident($($argument:expr),*)) => {
         match $self {
@@ -308,7 +308,7 @@ impl ContinuousProcessingTimeTrigger {
 
     fn register_next(self, after_ms: i64, end_ms: i64, ctx: &mut TriggerContext<'_, Option<i64>>) {
         let next = next_multiple(after_ms, self.interval_ms).min(end_ms);
-        // A window of event time may already have ended by the wall clock: the trigger would fire without end.
+        // The wall clock may already be past an event-time window's end. Stop then, or the trigger would fire forever.
         *ctx.state = (next > after_ms).then_some(next);
         if next > after_ms {
             ctx.register_processing_time_timer(next);

@@ -1,11 +1,11 @@
-//! Eviction of single entries: a key in constant use may have many that are not.
+//! Evicts individual entries, because a hot key may have many cold entries.
 
 use super::NamespacedTable;
 use crate::data::Data;
 use crate::state::value::NO_SLOT;
 
 impl<N: Data, V: Data> NamespacedTable<N, V> {
-    /// Advances the hand to the next entry, and evicts it if it is clean and was not used since the last time.
+    /// Advances the eviction clock by one entry. Evicts that entry if it is clean and unused since the last sweep.
     pub(super) fn advance_hand(&mut self) {
         let at = self.hand;
         self.hand = if at + 1 < self.entries.len() { at + 1 } else { 0 };
