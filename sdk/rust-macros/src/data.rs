@@ -62,7 +62,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<TokenStream> {
 struct Parts {
     min_bytes: TokenStream,
     encode: TokenStream,
-    /// How short values are written, if any are.
+    /// The fast path for encoding short values, if the type has one.
     short: TokenStream,
     decode: TokenStream,
     describe: TokenStream,
@@ -77,7 +77,7 @@ fn with_bounds(mut generics: Generics) -> Generics {
     generics
 }
 
-/// Whether a field is `#[data(default)]`: it was added at the end of a struct of which values are kept in state.
+/// Returns whether a field is `#[data(default)]`, which marks fields that older state does not contain.
 fn is_default(field: &Field) -> Result<bool> {
     let mut is_default = false;
     for attribute in field.attrs.iter().filter(|attribute| attribute.path().is_ident("data")) {
@@ -93,7 +93,7 @@ fn is_default(field: &Field) -> Result<bool> {
     Ok(is_default)
 }
 
-/// How many fields in front are not `#[data(default)]`; after them all have to be.
+/// Counts the leading fields without `#[data(default)]`. All later fields must have the attribute.
 fn required(fields: &Fields) -> Result<usize> {
     let mut required = 0;
     for (index, field) in fields.iter().enumerate() {

@@ -8,12 +8,12 @@ use syn::{DeriveInput, ItemFn, parse_macro_input};
 
 /// Lets a struct or an enum travel between operators, be a key, or be kept in state.
 ///
-/// Fields are written one after the other, in the order in which they stand; of an enum, the position of the variant
-/// goes in front. All fields have to be `Data`, and the type `Clone`.
+/// Fields are encoded in declaration order. An enum starts with the index of its variant. All fields must implement
+/// `Data`, and the type must implement `Clone`.
 ///
-/// Fields that are added to a struct of which values are kept in state come last and are `#[data(default)]`: an older value
-/// that ends before them has their `Default`. That works where the struct is the end of a state's value: as the value
-/// itself, the last of a tuple, the last field of another struct; not within a list, a map or a set.
+/// To add a field to a struct that is kept in state, put the field last and mark it `#[data(default)]`. Older values
+/// then get the field's `Default`. The struct must be at the end of the state's value: the value itself, the last
+/// element of a tuple, or the last field of another struct. It must not be inside a list, a map or a set.
 #[proc_macro_derive(Data, attributes(data))]
 pub fn derive_data(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
