@@ -1,4 +1,4 @@
-"""The runtime of applications in Python. ``millrace build`` compiles it to one component that all of them share.
+"""The Python runtime. ``millrace build`` compiles it to one component that all Python applications share.
 
 A component has no file system. So the call of ``build`` passes an application's modules. The standard library is read
 while the component is built, and is part of the memory that the component starts with.
@@ -112,7 +112,7 @@ class Functions:
     def build(self, context: str) -> str:
         """Loads the application and returns its plan."""
         global _application
-        # Otherwise every instance would continue the random numbers of the component's build.
+        # Otherwise every instance would start with the random state captured at build time.
         random.seed()
         try:
             _application = guarded(lambda: _load(json.loads(context)["files"]))

@@ -13,7 +13,7 @@ from millrace.streams import Environment, Function
 R = TypeVar("R")
 
 _OURS = (str(Path(__file__).parent), str(Path(json.__file__).parent), str(Path(importlib.__file__).parent), "<frozen importlib")
-"""Stack frames of this SDK, and of modules that it uses, which errors leave out."""
+"""Path prefixes of this SDK and the modules it uses. Tracebacks omit their frames."""
 
 
 class Failed(Exception):
@@ -47,7 +47,7 @@ class Application:
 
 
 def guarded(run: Callable[[], R]) -> R:
-    """Runs a function. Raises any error of it as ``Failed``, with the traceback as text."""
+    """Runs a function and re-raises any exception as ``Failed``, with the traceback as text."""
     try:
         return run()
     except Exception as error:  # noqa: BLE001 - it may raise anything
@@ -58,8 +58,8 @@ def application(describe: Callable[[Environment, Args], None]) -> Application:
     """Creates an application from the function that describes it.
 
     The function runs once for the graph and again in every instance, with the same arguments. It and the functions of
-    its operators must not keep anything in variables: an instance may be discarded at any time. What has to last
-    belongs in state.
+    its operators must not keep anything in variables: an instance may be discarded at any time. Keep lasting
+    data in state.
     """
     return Application(describe)
 

@@ -26,7 +26,7 @@ class About(TypedDict, total=False):
     uid: str
     """The ID by which later versions of the application find the operator's state. Unique in the application."""
     name: str
-    """The operator's name that users see."""
+    """The operator's display name."""
     parallelism: int
     """The number of the operator's subtasks."""
 
@@ -75,7 +75,7 @@ class Stream(Generic[T]):
     def process(self, function: Callable[[T, Context], Iterable[U]], **about: Unpack[About]) -> "Stream[U]":
         """Maps each record to any number of records, with timestamps, side outputs and accumulators.
 
-        The function may ``yield`` them.
+        The function may ``yield`` its output records.
         """
 
         def call(records: list[tuple[T, int | None]]) -> dict[str, Any]:
@@ -88,7 +88,7 @@ class Stream(Generic[T]):
         return self._next("process", call, about)
 
     def side_output(self, tag: str) -> "Stream[Any]":
-        """Returns the records of a side output: those emitted with this tag, and late ones that were sent to it."""
+        """Returns the records of a side output: records emitted with this tag, and late records routed to it."""
         return Stream(self._plan, self._plan.add({"side": {"of": self._step, "tag": tag}}, {}))
 
     def union(self, *others: "Stream[T]") -> "Stream[T]":
@@ -198,8 +198,8 @@ class KeyedStream(Generic[K, T]):
     def window(self, windows: Windows, *, lateness: timedelta = timedelta(), late: str | None = None) -> "WindowedStream[K, T]":
         """Groups the records of each key in windows.
 
-        Windows of event time are kept for ``lateness`` after their ends: a late record whose window still exists makes
-        it emit again. Later records go to the side output ``late``, or are dropped without one.
+        An event-time window is kept for ``lateness`` after its end, and fires again for each late record. After that,
+        late records go to the side output ``late``, or are dropped if ``late`` is None.
         """
         return WindowedStream(self, {"windows": windows.plan, "latenessMs": milliseconds(lateness), "late": late})
 
@@ -217,7 +217,7 @@ class KeyedStream(Generic[K, T]):
 
         Maps each pair to one record. The second record's timestamp has to be ``earliest`` to ``latest`` after the
         first's: both bounds are inclusive and may be negative. Late records of either stream go to the side output
-        ``late``, or are dropped without one.
+        ``late``, or are dropped if ``late`` is None.
         """
         call = self._plan.register(lambda pairs: [function(one, another) for one, another in pairs])
         spans = {"fromMs": milliseconds(earliest), "toMs": milliseconds(latest)}

@@ -20,8 +20,10 @@ def run(
 ) -> dict[str, list[str]]:
     """Runs an application until its input ends, and returns the rows of the named sinks as text.
 
-    ``inputs`` are the records of each source, by its name: ``{"lines": {"text": ["to be"]}}``, or ``json``, or ``csv``. ``discard_instances``
-    is a seed for discarding instances at random, which must not change the results.
+    ``inputs`` maps each source's name to its format and records: ``{"lines": {"text": ["to be"]}}``. The format is
+    ``text``, ``json`` or ``csv``.
+
+    ``discard_instances`` is a seed for discarding instances at random, which must not change the results.
     """
     command = shlex.split(os.environ.get("MILLRACE_HARNESS", "millrace test-harness"))
     told = {"args": args or [], "inputs": inputs or {}, "parallelism": parallelism, "sinks": sinks}

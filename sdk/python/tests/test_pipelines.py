@@ -1,4 +1,4 @@
-"""The application of sdk/vectors/application.json, natively."""
+"""Runs the application of sdk/vectors/application.json natively."""
 
 import json
 from datetime import timedelta
