@@ -13,8 +13,8 @@ use totals::{Delays, Means, parse_delay};
 /// How far the hours of the file are out of order, in milliseconds: its months are sorted as text.
 const OUT_OF_ORDER_MS: i64 = 366 * 24 * 3_600_000;
 
-/// Reads flights and writes `origin,flights,mean_dep_delay,max_dep_delay` once, at the end of the input; with `--hourly`
-/// `origin,hour,flights,mean_dep_delay` for each scheduled hour of departure that has flights.
+/// Reads flights and writes `origin,flights,mean_dep_delay,max_dep_delay` once, at the end of the input. With
+/// `--hourly`, writes `origin,hour,flights,mean_dep_delay` for each scheduled departure hour that has flights.
 #[millrace::application]
 pub fn build(env: &Environment, args: &Args) -> Result<()> {
     let rows = if args.has("hourly")? { hourly(env, args)? } else { totals(env, args)? };

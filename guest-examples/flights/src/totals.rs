@@ -53,7 +53,7 @@ impl AggregateFunction<(String, Option<i64>)> for Delays {
     }
 }
 
-/// The same without the maximum.
+/// Like [`Delays`], but without the maximum.
 pub struct Means;
 
 impl AggregateFunction<(String, Option<i64>)> for Means {

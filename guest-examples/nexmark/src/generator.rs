@@ -1,7 +1,7 @@
 //! The generator of events.
 //!
-//! Invariant: an event is a pure function of its index. Of fifty events one is a person, three are auctions, the rest
-//! bids; what they refer to was opened shortly before, and one in a hundred auctions and persons is popular.
+//! Invariant: an event is a pure function of its index. Every fifty events contain one person and three auctions; the
+//! rest are bids. Events refer to recent persons and auctions. One in a hundred auctions and persons is popular.
 
 use std::cell::OnceCell;
 
@@ -12,17 +12,17 @@ use crate::source::Generate;
 
 /// The event time of the first event, in milliseconds since 1970.
 const BEGAN_MS: u64 = 1_436_918_400_000;
-/// Events in a second of event time, unless stated.
+/// Default number of events per second of event time.
 pub const EVENTS_PER_SECOND: u64 = 100_000;
-/// The least id of persons and auctions.
+/// The lowest id of a person or an auction.
 const FIRST_ID: u64 = 1_000;
 /// Of this many events, one is a person and three are auctions.
 const EPOCH_EVENTS: u64 = 50;
 /// One person and one auction in this many are popular.
 const POPULAR_ONE_IN: u64 = 100;
-/// The persons who are active.
+/// Maximum number of active persons.
 const PERSONS_ACTIVE_MAX: u64 = 1_000;
-/// The auctions that get bids.
+/// Maximum number of open auctions.
 const AUCTIONS_OPEN_MAX: u64 = 100;
 
 /// splitmix64.
@@ -34,7 +34,7 @@ pub fn mix(z: u64) -> u64 {
     z ^ z >> 31
 }
 
-/// A number from 0 up to 1, of the upper bits of a hash.
+/// Converts the upper bits of a hash to a number in `0.0..1.0`.
 pub fn unit(hash: u64) -> f64 {
     (hash >> 11) as f64 * (-53f64).exp2()
 }
@@ -95,8 +95,8 @@ impl Pools {
     }
 }
 
-/// A number divided by a constant. Wasm has no instruction for the upper half of a product, so that only divisions of 32
-/// bits become multiplications.
+/// Divides by a constant, in 32 bits if possible. Wasm has no multiply-high instruction, so the compiler turns only
+/// 32-bit divisions into multiplications.
 #[inline]
 fn quotient<const BY: u64>(number: u64) -> u64 {
     match u32::try_from(number) {
@@ -105,7 +105,7 @@ fn quotient<const BY: u64>(number: u64) -> u64 {
     }
 }
 
-/// The last auction before an event, from its epoch and its place in it.
+/// Returns the last auction before an event, given the event's epoch and its position in that epoch.
 fn last_auction(epoch: u64, place: u64) -> u64 {
     if place < 4 { epoch * 3 + (place - 1) } else { epoch * 3 + 2 }
 }

@@ -1,4 +1,4 @@
-//! The auction queries of Nexmark, a word count and a bare chain: what `just bench` measures.
+//! The workloads of `just bench`: Nexmark's auction queries, a word count and a chain of trivial operators.
 //!
 //! All input is generated: an event is a pure function of its index, so that any two engines can be given the same
 //! events and must give the same results.

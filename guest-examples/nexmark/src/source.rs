@@ -1,7 +1,7 @@
 //! A source of generated records: as fast as the job takes them, or at a given rate.
 //!
-//! Invariant: at parallelism p subtask s generates the records s, s + p, s + 2p and so on, so event time advances in all
-//! subtasks together, and all of them generate the same records whatever p is.
+//! Invariant: at parallelism p, subtask s generates the records s, s + p, s + 2p and so on. Event time therefore
+//! advances in all subtasks together, and the set of records does not depend on p.
 
 use millrace::prelude::*;
 
@@ -28,7 +28,7 @@ pub struct Generated<G> {
 pub struct Position {
     /// The next record.
     next: u64,
-    /// When it began, in milliseconds since 1970; only with a rate.
+    /// When the subtask started, in milliseconds since 1970. Only used with a rate.
     began_ms: i64,
 }
 

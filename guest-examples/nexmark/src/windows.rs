@@ -61,7 +61,7 @@ pub fn hot_auctions(bids: &Stream<Bids>) -> Stream<HotAuction> {
             Ok(())
         })
         .name("count");
-    // The counts of a window all have its latest timestamp, so windows of the slide tell them apart.
+    // Each count has its window's maximum timestamp, so tumbling windows of one slide group the counts by window.
     counts.local_reduce(ends, hotter).name("hottest here").window_all(ends).reduce(hotter).name("hottest")
 }
 
@@ -81,7 +81,7 @@ pub fn highest_bids(bids: &Stream<HighestBid>) -> Stream<HighestBid> {
 /// (id, name, reserve).
 pub type NewSeller = (i64, Text, i64);
 
-/// q8: the persons who opened auctions in the ten seconds in which they registered, with each auction's reserve.
+/// q8: persons who registered and opened an auction in the same ten-second window, with each auction's reserve.
 pub fn new_sellers(events: &Stream<Event>) -> Stream<NewSeller> {
     let persons = events.filter_map(|event| match event {
         Event::Person(person) => Some((person.id, person.name.clone())),

@@ -1,4 +1,4 @@
-//! The counters of the releases, which share a state.
+//! The counting function of each release. The releases share a state.
 
 use millrace::prelude::*;
 
