@@ -1,6 +1,7 @@
 //! The JobMaster: the shell around one job's core.
 
 pub(crate) mod checkpoints;
+mod deletions;
 pub(crate) mod deployer;
 pub(crate) mod inbox;
 pub(crate) mod launcher;
@@ -27,6 +28,7 @@ use crate::records::Records;
 use crate::resources::warming::Warming;
 use crate::shell::Driven;
 use checkpoints::CheckpointStore;
+use deletions::Deletions;
 use deployer::{Deployer, Sending};
 use inbox::{Described, MasterInbox, MasterInput, PendingUpgrade};
 use splits::SplitLister;
@@ -52,6 +54,7 @@ struct JobMaster {
     described: BTreeMap<CheckpointId, Described>,
     /// Upgrades without an outcome yet: the core handles one at a time.
     upgrades: BTreeMap<RequestId, PendingUpgrade>,
+    deletions: Deletions,
     inbox: MasterInbox,
     /// Whether all TaskManagers have been asked to compile the components of the running job.
     warmed: bool,
@@ -158,7 +161,12 @@ impl JobMaster {
             }
             Command::Order { task_manager, attempt, order } => Some(deployer.order(task_manager, attempt, order)),
             Command::PersistStatus { write, status, view } => {
-                self.beside(persist(self.records.clone(), self.spec.clone(), write, status, view));
+                let deletions = std::mem::take(&mut self.deletions);
+                let persisting = persist(self.records.clone(), self.spec.clone(), write, status, view);
+                self.beside(async move {
+                    deletions.finish().await;
+                    persisting.await
+                });
                 None
             }
             Command::RequestSlots { count } => {

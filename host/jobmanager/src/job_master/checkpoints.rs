@@ -70,7 +70,7 @@ impl JobMaster {
                 tokio::spawn(async move { log(spec.job, delete_files(&store.options.storage, &spec, &paths).await) });
             }
             Command::DeleteCheckpoint { checkpoint, location } => {
-                tokio::spawn(async move { log(spec.job, delete(&store, &spec, checkpoint, &location).await) });
+                self.deletions.spawn(async move { log(spec.job, delete(&store, &spec, checkpoint, &location).await) });
             }
             Command::DeleteAllCheckpoints => {
                 tokio::spawn(async move { delete_own(&store.options.storage, &records, &spec).await });

@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 
 use super::JobMaster;
 use super::checkpoints::CheckpointStore;
+use super::deletions::Deletions;
 use super::deployer::Deployer;
 use super::inbox::MasterInbox;
 use super::splits::{self, SplitLister};
@@ -66,6 +67,7 @@ impl Launcher {
             results,
             described: BTreeMap::new(),
             upgrades: BTreeMap::new(),
+            deletions: Deletions::default(),
             inbox,
             warmed: false,
             done: false,
