@@ -59,7 +59,7 @@ void mr_accumulate(mr_context *context, mr_accumulator kind, const char *name, d
   while (at < context->accumulator_count && strcmp(context->accumulators[at].name, name)) at++;
   accumulated *known = &context->accumulators[at];
   if (at == ACCUMULATORS_MAX) {
-    mr_fail("accumulator '%s' is one too many: an operator may have %d", name, ACCUMULATORS_MAX);
+    mr_fail("accumulator '%s' exceeds the limit: an operator may have %d", name, ACCUMULATORS_MAX);
   } else if (at == context->accumulator_count) {
     *known = (accumulated){name, kind, number, 1};
     context->accumulator_count++;

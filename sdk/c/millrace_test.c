@@ -129,7 +129,7 @@ char *mr_run_json(const char *run) {
       answer(question, input);
     }
   }
-  if (!has_ended) fputs("millrace has ended without a result: is it on the path?\n", stderr);
+  if (!has_ended) fputs("millrace exited without a result: is it on the path?\n", stderr);
   free(line);
   fclose(input);
   fclose(output);

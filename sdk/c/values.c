@@ -308,7 +308,7 @@ mr_str mr_as_str(mr_value value) {
 
 /* Fails the job because a value has the wrong type. */
 static void refuse(const char *wanted, mr_value value) {
-  mr_fail("%s is needed, and this is %.*s", wanted, (int)(value.length > 100 ? 100 : value.length), value.json);
+  mr_fail("expected %s, but got %.*s", wanted, (int)(value.length > 100 ? 100 : value.length), value.json);
 }
 
 /* Reads a whole number that surely fits in 64 bits, as nearly all do. Returns false for other values. */

@@ -18,7 +18,7 @@ func isBetween(c byte) bool { return c == ',' || c == ' ' || c == '\n' || c == '
 // itemsOf returns an iterator at the first value of a list.
 func itemsOf(list []byte) items {
 	if len(list) == 0 || list[0] != '[' {
-		panic(fmt.Errorf("a list is needed, and this is %.100s", list))
+		panic(fmt.Errorf("expected a list, but got %.100s", list))
 	}
 	return items{list[1:]}
 }

@@ -24,7 +24,7 @@ var described Builder
 // the application, and exits.
 func Main(build Builder) {
 	if runtime.GOOS != "wasip1" {
-		fmt.Fprintln(os.Stderr, "This is an application of Millrace: `millrace build` makes a bundle of it, which a cluster runs.")
+		fmt.Fprintln(os.Stderr, "This is a Millrace application: use `millrace build` to bundle it for a cluster.")
 		os.Exit(2)
 	}
 	described = build

@@ -71,7 +71,9 @@ function told(error) {
 /** @param {Record<string, string>} files @returns {Functions} */
 function load(files = {}) {
   const scripts = Object.keys(files).filter((name) => name.endsWith(".js"));
-  if (scripts.length !== 1) throw new Error(`the component has ${scripts.length} scripts among its files, and has to have one`);
+  if (scripts.length !== 1) {
+    throw new Error(`the component has ${scripts.length} scripts among its files, but needs exactly one`);
+  }
   const [script] = scripts;
   map = files[`${script}.map`] && JSON.parse(files[`${script}.map`]);
   // oxlint-disable-next-line no-eval -- the script is the application, and the sandbox is around it

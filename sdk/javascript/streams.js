@@ -13,7 +13,7 @@ const each = (records, function_) => records.map((record) => function_(record));
 function listOf(found) {
   if (found === null || found === undefined) return [];
   if (typeof found === "object" && Symbol.iterator in found) return [...found];
-  throw new TypeError(`flatMap's function has to return a list, and returned ${JSON.stringify(found)}`);
+  throw new TypeError(`flatMap's function has to return a list, but returned ${JSON.stringify(found)}`);
 }
 
 /** The result of a builder: steps for the core, which refer to the functions by their numbers. */
@@ -99,7 +99,7 @@ class Stream {
     const time = (/** @type {any} */ record) => {
       const found = Number(function_(record));
       if (Number.isSafeInteger(found)) return found;
-      throw new TypeError(`timestamps() needs milliseconds since 1970 or a Date, and got ${found}`);
+      throw new TypeError(`timestamps() needs milliseconds since 1970 or a Date, but got ${found}`);
     };
     const [delayMs, idleMs] = [milliseconds(outOfOrder), idleAfter === undefined ? null : milliseconds(idleAfter)];
     const call = (/** @type {any[]} */ records) => each(records, time);

@@ -25,7 +25,7 @@ export async function run(functions, { args = [], inputs = {}, parallelism = 1, 
         say({ error: String(error) });
       }
     }
-    throw new Error(`${program} has ended without a result`);
+    throw new Error(`${program} exited without a result`);
   };
   try {
     return await Promise.race([answer(), failed]);

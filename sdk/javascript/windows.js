@@ -10,7 +10,9 @@ const UNITS = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 export function distance(span) {
   if (typeof span === "number" && Number.isFinite(span)) return Math.round(span);
   const [, number, unit] = /^\s*(-?\d+(?:\.\d+)?)\s*(ms|s|min|h|d)\s*$/.exec(String(span)) ?? [];
-  if (!unit) throw new TypeError(`${JSON.stringify(span)} is no span of time: write milliseconds, or "10 s" (ms, s, min, h, d)`);
+  if (!unit) {
+    throw new TypeError(`${JSON.stringify(span)} is not a duration: write milliseconds, or "10 s" (ms, s, min, h, d)`);
+  }
   return Math.round(Number(number) * UNITS[/** @type {keyof typeof UNITS} */ (unit)]);
 }
 
@@ -21,7 +23,7 @@ export function distance(span) {
  */
 export function milliseconds(span) {
   const found = distance(span);
-  if (found < 0) throw new TypeError(`${JSON.stringify(span)} is less than nothing`);
+  if (found < 0) throw new TypeError(`${JSON.stringify(span)} is negative: use a duration of 0 or more`);
   return found;
 }
 

@@ -102,7 +102,7 @@ def _load(files: dict[str, str]) -> Application:
 
     found = [value for value in vars(app).values() if isinstance(value, Application)]
     if len(found) != 1:
-        raise ValueError(f"app.py has {len(found)} functions marked with @application, and has to have one")
+        raise ValueError(f"app.py has {len(found)} functions marked with @application, but needs exactly one")
     return found[0]
 
 

@@ -86,11 +86,11 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
 }
 
 fn no_csv() -> Error {
-    Error::msg("records cross to another component as \"json\", \"msgpack\" or \"text\"")
+    Error::msg("records sent to another component must be \"json\", \"msgpack\" or \"text\"")
 }
 
 fn no_message_pack(connector: &str) -> Error {
-    Error::msg(format_args!("the connector '{connector}' has records that are \"text\", \"json\" or \"csv\""))
+    Error::msg(format_args!("the connector '{connector}' requires the format \"text\", \"json\" or \"csv\""))
 }
 
 struct Builder<'a> {
@@ -294,7 +294,7 @@ impl Builder<'_> {
 
     fn union(&self, steps: &[usize]) -> Result<Stream<Json>> {
         let mut streams = steps.iter().map(|step| self.stream(*step));
-        let first = streams.next().unwrap_or_else(|| Err(Error::msg("a union needs a stream")))?.clone();
+        let first = streams.next().unwrap_or_else(|| Err(Error::msg("a union needs at least one stream")))?.clone();
         streams.try_fold(first, |all, stream| Ok(all.union(stream?)))
     }
 

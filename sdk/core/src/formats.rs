@@ -96,7 +96,7 @@ impl Encode<Json> for Csv {
 
     fn encode(value: &Json, out: &mut Vec<u8>) -> Result<()> {
         let Value::Array(fields) = serde_json::from_str(value)? else {
-            return Err(Error::msg(format_args!("a row of CSV has to be a list of its fields, and this is {value}")));
+            return Err(Error::msg(format_args!("a CSV row must be a list of its fields, but got {value}")));
         };
         CsvLine::encode(&Fields::new(fields.into_iter().map(shown)), out)
     }

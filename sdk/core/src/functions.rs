@@ -85,5 +85,5 @@ pub(crate) fn check_count(answers: usize, records: usize) -> Result<()> {
     if answers == records {
         return Ok(());
     }
-    Err(fault(format_args!("{answers} answers to {records} records")))
+    Err(fault(format_args!("got {answers} results for {records} records")))
 }

@@ -102,7 +102,7 @@ pub fn read<'a, T: Deserialize<'a>>(answer: &'a str) -> Result<T> {
 
 /// Returns an error for a bug in a language's SDK, not in the application.
 pub fn fault(what: impl Display) -> Error {
-    Error::msg(format_args!("a fault of this language's SDK, please report it: {what}"))
+    Error::msg(format_args!("a bug in this language's SDK, please report it: {what}"))
 }
 
 /// A value that is passed on without parsing.

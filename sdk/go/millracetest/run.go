@@ -76,7 +76,7 @@ func serve(app *millrace.Application, options Options, core *json.Encoder, outpu
 	for {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
-			return nil, fmt.Errorf("millrace has ended without a result: %w", err)
+			return nil, fmt.Errorf("millrace exited without a result: %w", err)
 		}
 		var asked question
 		if err := json.Unmarshal(line, &asked); err != nil {

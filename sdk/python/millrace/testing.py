@@ -47,4 +47,4 @@ def run(
                 say({"ok": application.call(*question["call"]) if build is None else application.build(build)})
             except Failed as error:
                 say({"error": error.value})
-    raise RuntimeError(f"{command[0]} has ended without a result")
+    raise RuntimeError(f"{command[0]} exited without a result")

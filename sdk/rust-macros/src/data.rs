@@ -86,7 +86,7 @@ fn is_default(field: &Field) -> Result<bool> {
                 is_default = true;
                 Ok(())
             } else {
-                Err(meta.error("the attribute is `#[data(default)]`"))
+                Err(meta.error("expected `#[data(default)]`"))
             }
         })?;
     }
@@ -101,7 +101,7 @@ fn required(fields: &Fields) -> Result<usize> {
             continue;
         }
         if required < index {
-            let message = "fields that are `#[data(default)]` come last: older values end before them";
+            let message = "`#[data(default)]` fields must come last, so that values written without them can be read";
             return Err(Error::new_spanned(field, message));
         }
         required += 1;

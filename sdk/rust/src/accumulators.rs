@@ -219,7 +219,7 @@ impl Accumulators {
         }
         if all.iter().filter(|known| known.node == self.node).count() >= COUNT_MAX {
             return Err(Error::msg(format_args!(
-                "accumulator '{name}' is one too many: an operator may have {COUNT_MAX}"
+                "accumulator '{name}' exceeds the limit: an operator may have {COUNT_MAX}"
             )));
         }
         let accumulator = A::new();

@@ -114,7 +114,7 @@ impl Args {
         let unknown = self.given.iter().map(|(name, _)| name).find(|name| !known.contains(*name));
         let what = match (unknown, self.stray.first()) {
             (Some(name), _) => format!("unknown argument --{name}"),
-            (None, Some(value)) => format!("'{value}' follows no argument"),
+            (None, Some(value)) => format!("unexpected value '{value}' without an argument name"),
             (None, None) => return Ok(()),
         };
         let names: Vec<String> = known.iter().map(|name| format!("--{name}")).collect();

@@ -99,7 +99,7 @@ impl Fields {
         input.end()?;
         let text = std::str::from_utf8(text).map_err(|_| DecodeError::BadUtf8)?;
         if !ends.is_sorted() {
-            return Err(DecodeError::Refused("the ends of the fields do not ascend".into()));
+            return Err(DecodeError::Refused("the field end offsets are not ascending".into()));
         }
         if !ends.iter().all(|end| text.is_char_boundary(*end as usize)) {
             return Err(DecodeError::BadUtf8);

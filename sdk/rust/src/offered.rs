@@ -44,7 +44,8 @@ impl Offered {
             let output = definition.borrow_mut().add_node(NodeDef::native_sink(outside(), "Output"));
             answers.feed_outside::<F>(output);
         }
-        let definition = Rc::try_unwrap(definition).map_err(|_| refused(name, "a stream was kept beyond its end"))?;
+        let definition = Rc::try_unwrap(definition)
+            .map_err(|_| refused(name, "a stream outlives the function that defines the operator"))?;
         let definition = definition.into_inner();
         let graph = finish(&definition).map_err(|error| refused(name, &error.to_string()))?;
         check(name, &graph)?;
@@ -102,10 +103,10 @@ fn check(name: &str, graph: &StreamGraph) -> Result<()> {
         return Err(refused(name, &format!("'{}' is not an operator of this component", node.name)));
     }
     if let Some(node) = inner.iter().find(|node| node.generates_watermarks) {
-        return Err(refused(name, &format!("'{}' assigns timestamps, which the application has to do", node.name)));
+        return Err(refused(name, &format!("'{}' assigns timestamps, which only the application may do", node.name)));
     }
     if graph.edges.iter().any(|edge| edge.partitioning != Partitioning::Forward) {
-        let reason = "it sends records to other subtasks, by a key for instance, which the application has to do";
+        let reason = "it repartitions records (by key, for example), which only the application may do";
         return Err(refused(name, reason));
     }
     Ok(())

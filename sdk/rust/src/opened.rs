@@ -184,7 +184,7 @@ mod tests {
         let keyed = error(|env, _| {
             env.operator("count", Raw, |words: &Stream<String>| Ok(words.key_by_self().reduce(|first, _| first)))
         });
-        assert!(keyed.is_some_and(|error| error.contains("'count'") && error.contains("by a key")));
+        assert!(keyed.is_some_and(|error| error.contains("'count'") && error.contains("by key")));
         let program = Program::build(build, &[], 1).expect("a program of operators");
         let host = Rc::new(ToyHost::new(128)) as Rc<dyn Host>;
         let operators = [Operator { node: 0, offered: Some("quiet"), watermark: 0 }];

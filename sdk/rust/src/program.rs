@@ -39,7 +39,7 @@ impl Program {
         // Streams that the builder has stored elsewhere would still hold the definition.
         let definition = match Rc::try_unwrap(definition) {
             Ok(definition) => definition.into_inner(),
-            Err(_) => return Err(Error::msg("the builder has kept a stream beyond its end")),
+            Err(_) => return Err(Error::msg("a stream outlives the builder; do not keep streams after it returns")),
         };
         if definition.nodes.is_empty() && definition.offered.is_empty() && definition.errors.is_empty() {
             return Err(Error::msg("the builder has added no source; begin with env.from_source(…)"));

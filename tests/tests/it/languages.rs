@@ -75,7 +75,7 @@ const LANGUAGES: [Language; 5] = [
         module: "app.c",
         right: "mr_as_integer(total) + 1",
         wrong: "mr_as_integer(total) + mr_as_integer(word)",
-        error: ["a whole number is needed", "\"one\""],
+        error: ["expected a whole number", "\"one\""],
     },
 ];
 

@@ -77,7 +77,7 @@ impl AggregateFunction<Json> for Keep {
     }
 
     fn merge(&self, (state, records): &mut Kept, (other, more): Kept) {
-        debug_assert!(state.is_none() && other.is_none(), "windows that merge do not fold");
+        debug_assert!(state.is_none() && other.is_none(), "merging windows do not support fold");
         if !more.is_empty() {
             json::append(records, &more);
         }

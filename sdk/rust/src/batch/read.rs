@@ -44,7 +44,7 @@ impl fmt::Display for BatchError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("malformed batch: ")?;
         match self {
-            Self::Truncated { bytes } => write!(f, "{bytes} bytes are fewer than a header's 16"),
+            Self::Truncated { bytes } => write!(f, "the batch has {bytes} bytes, but its header needs 16"),
             Self::Magic => f.write_str("it does not begin with MRB1"),
             Self::Flags(flags) => write!(f, "unknown flags {flags:#x}"),
             Self::Index { offset, rows, bytes } => {

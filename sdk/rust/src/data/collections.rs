@@ -37,7 +37,7 @@ impl<T: Data> Data for Vec<T> {
     const MIN_BYTES: usize = 1;
 
     fn encode(&self, out: &mut Vec<u8>) {
-        const { assert!(T::MIN_BYTES > 0, "a list of values that take no bytes could claim any length") };
+        const { assert!(T::MIN_BYTES > 0, "lists of zero-sized values are not supported") };
         encode_length(self.len(), out);
         T::encode_all(self, out);
     }
@@ -55,7 +55,7 @@ impl<T: Data> Data for Vec<T> {
 /// Writes entries in the order of their keys' bytes, so that a map has one encoding, independent of its order of
 /// iteration.
 fn encode_sorted<'a, K: Data, V: Data>(entries: impl ExactSizeIterator<Item = (&'a K, &'a V)>, out: &mut Vec<u8>) {
-    const { assert!(K::MIN_BYTES > 0, "a map whose keys take no bytes could claim any length") };
+    const { assert!(K::MIN_BYTES > 0, "maps with zero-sized keys are not supported") };
     encode_length(entries.len(), out);
     let mut entries: Vec<(Vec<u8>, &V)> = entries.map(|(key, value)| (key.to_bytes(), value)).collect();
     entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));

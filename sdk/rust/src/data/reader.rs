@@ -43,7 +43,7 @@ pub enum DecodeError {
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Truncated { needed, left } => write!(f, "the bytes end early: {needed} needed, {left} left"),
+            Self::Truncated { needed, left } => write!(f, "the data is truncated: {needed} needed, {left} left"),
             Self::Trailing { bytes } => write!(f, "{bytes} unexpected bytes at the end"),
             Self::BadLength => f.write_str("a length is not a minimal LEB128 number"),
             Self::BadUtf8 => f.write_str("a string is not UTF-8"),

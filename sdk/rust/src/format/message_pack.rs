@@ -46,7 +46,7 @@ impl<U: DeserializeOwned + 'static> Decode<U> for MessagePack<U> {
         let value = U::deserialize(&mut reader).map_err(|error| refused(error.to_string()))?;
         match reader.get_ref().len() {
             0 => Ok(value),
-            more => Err(refused(format!("{more} bytes follow its end"))),
+            more => Err(refused(format!("it has {more} trailing bytes"))),
         }
     }
 }
@@ -71,6 +71,6 @@ mod tests {
         assert!(MessagePack::<BTreeMap<String, f64>>::decode(&bytes[1..]).is_err());
         bytes.push(0);
         let error = MessagePack::<BTreeMap<String, f64>>::decode(&bytes).unwrap_err();
-        assert!(error.to_string().contains("1 bytes follow its end"), "{error}");
+        assert!(error.to_string().contains("it has 1 trailing bytes"), "{error}");
     }
 }

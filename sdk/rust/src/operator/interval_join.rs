@@ -85,8 +85,7 @@ fn drop_old<T: Data>(buffer: &ValueState<Buffer<T>>, bounds: Bounds, timestamp: 
 fn on_time<K: Data, U: Data>(ctx: &KeyedContext<K, U>, passed: Option<&Passed>) -> Result<Option<i64>> {
     let Some(at) = ctx.timestamp() else {
         return Err(Error::msg(
-            "a record without a timestamp came to an interval join; \
-             call assign_timestamps_and_watermarks in front of it",
+            "a record without a timestamp reached an interval join; call assign_timestamps_and_watermarks upstream",
         ));
     };
     let is_late = at < ctx.current_watermark() || passed.map_or(Ok(i64::MIN), Passed::until)? > at;

@@ -71,5 +71,5 @@ impl<T: 'static> Lateness<T> {
 }
 
 /// The error for a record without a timestamp in a window of event time.
-pub(crate) const NO_TIMESTAMP_HINT: &str = "a record without a timestamp came to a window of event time; \
-    call assign_timestamps_and_watermarks in front of it";
+pub(crate) const NO_TIMESTAMP_HINT: &str = "a record without a timestamp reached an event-time window; call \
+                                            assign_timestamps_and_watermarks upstream";

@@ -73,7 +73,7 @@ pub(crate) struct Assembly<'a> {
 }
 
 fn internal(what: &str) -> Error {
-    Error::msg(format_args!("a fault of the SDK, please report it: {what}"))
+    Error::msg(format_args!("a bug in the SDK, please report it: {what}"))
 }
 
 impl<'a> Assembly<'a> {

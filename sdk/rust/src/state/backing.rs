@@ -114,7 +114,7 @@ impl Backing {
             let rows = BatchReader::new(&answer)?;
             if rows.is_empty() || rows.len() > count - next {
                 return Err(Error::msg(format_args!(
-                    "the host answered {} values to {} keys",
+                    "the host returned {} values for {} keys",
                     rows.len(),
                     count - next
                 )));
@@ -123,7 +123,7 @@ impl Backing {
                 match row.payload.split_first() {
                     Some((&ABSENT, [])) => take(next, None)?,
                     Some((&PRESENT, value)) => take(next, Some(value))?,
-                    _ => return Err(Error::msg("the host answered neither absent nor a value")),
+                    _ => return Err(Error::msg("the host returned neither a value nor the marker for an absent one")),
                 }
                 next += 1;
             }

@@ -86,7 +86,7 @@ impl<K: Data, V: Data> BroadcastState<K, V> {
         if self.is_writable.get() {
             return Ok(table);
         }
-        let hint = "change it in process_broadcast, which runs alike in all subtasks";
+        let hint = "change it in process_broadcast, which runs identically in all subtasks";
         Err(Error::msg(format_args!("broadcast state '{}' can only be read here: {hint}", table.name)))
     }
 }

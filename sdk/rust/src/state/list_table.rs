@@ -68,7 +68,7 @@ pub(crate) struct ListTable<T> {
 
 impl<T: Data> ListTable<T> {
     pub fn new(id: u32, name: &str, backing: Rc<Backing>) -> Self {
-        const { assert!(T::MIN_BYTES > 0, "elements that take no bytes could not be told from none") };
+        const { assert!(T::MIN_BYTES > 0, "list state does not support zero-sized elements") };
         Self {
             id,
             name: name.to_owned(),
@@ -214,7 +214,7 @@ impl<T: Data> CachedState for ListTable<T> {
 
     fn fill(&mut self, slot: u32, sub_key: &[u8], value: &[u8]) -> Result<()> {
         if !sub_key.is_empty() {
-            return Err(self.wrong("the host has an entry with a sub-key, but the state has one list a key"));
+            return Err(self.wrong("the host has an entry with a sub-key, but the state has one list per key"));
         }
         if self.cells[slot as usize].elements.is_some() { Ok(()) } else { self.know(slot, Some(value)) }
     }

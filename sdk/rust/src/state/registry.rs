@@ -211,7 +211,7 @@ impl States {
         expires: bool,
     ) -> Result<u32> {
         let Some(describe_key) = self.describe_key else {
-            let hint = "it has no keys; it can have operator_list, union_list and broadcast";
+            let hint = "call key_by first, or use operator_list, union_list or broadcast";
             return Err(Error::msg(format_args!("state '{name}' is keyed, but the operator is not: {hint}")));
         };
         let parts: Vec<fn(&mut Fingerprint)> = [describe_key].into_iter().chain(types.iter().copied()).collect();
@@ -229,7 +229,7 @@ impl States {
     /// Registers a state of the subtask and returns its id.
     fn unkeyed(&mut self, name: &str, shape: &str, types: &[fn(&mut Fingerprint)], kind: StateKind) -> Result<u32> {
         if self.take_ttl().is_some() {
-            return Err(Error::msg(format_args!("state '{name}' cannot expire: only states of keys can")));
+            return Err(Error::msg(format_args!("state '{name}' cannot expire: only keyed state can")));
         }
         let mut fingerprint = Fingerprint::default();
         fingerprint.composite(shape, '<', types);

@@ -162,7 +162,7 @@ impl<V: Data> CachedState for ValueTable<V> {
 
     fn fill(&mut self, slot: u32, sub_key: &[u8], value: &[u8]) -> Result<()> {
         if !sub_key.is_empty() {
-            return Err(self.wrong("the host has an entry with a sub-key, but the state has one value a key"));
+            return Err(self.wrong("the host has an entry with a sub-key, but the state has one value per key"));
         }
         let cell = &mut self.cells[slot as usize];
         if cell.is_loaded {

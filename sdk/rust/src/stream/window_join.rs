@@ -203,7 +203,7 @@ where
         let Self { first, second, assigner, trigger, .. } = self;
         let definition = Rc::clone(&first.stream.definition);
         if assigner.is_merging() && !trigger.can_merge() {
-            let error = format!("{}: windows that merge need a trigger that can", assigner.name());
+            let error = format!("{}: merging windows need a trigger that supports merging", assigner.name());
             definition.borrow_mut().errors.push(error);
         }
         let contents = CollectedApart(PhantomData);

@@ -234,7 +234,7 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
     {
         let Self { keyed, assigner, trigger, lateness, .. } = self;
         if assigner.is_merging() && !trigger.can_merge() {
-            let error = format!("{}: windows that merge need a trigger that can", assigner.name());
+            let error = format!("{}: merging windows need a trigger that supports merging", assigner.name());
             keyed.stream.definition.borrow_mut().errors.push(error);
         }
         let is_own_key = keyed.is_own_key;

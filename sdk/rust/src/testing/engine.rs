@@ -415,7 +415,7 @@ impl Engine {
                     PollStatus::Finished => break,
                     PollStatus::Idle { .. } => {
                         let name = &self.graph.nodes[node as usize].name;
-                        return Err(Error::msg(format_args!("'{name}' is idle; a pipeline needs sources that end")));
+                        return Err(Error::msg(format_args!("'{name}' is idle; a pipeline needs bounded sources")));
                     }
                 }
             }

@@ -242,13 +242,13 @@ impl Host for ToyHost {
             let values = inner.states.entry(state).or_default();
             match row.payload.split_first() {
                 Some((1 | 2, value)) if expires && value.len() < 8 && !values.contains_key(&place) => {
-                    inner.faults.push("put: a value that expires does not begin with the time".to_owned());
+                    inner.faults.push("put: a value with a TTL does not begin with a timestamp".to_owned());
                 }
                 Some((0, [])) => drop(values.remove(&place)),
                 Some((1, value)) => drop(values.insert(place, value.to_vec())),
                 Some((2, more)) => values.entry(place).or_default().extend_from_slice(more),
                 Some((3, [])) => values.retain(|other, _| other.0 != place.0 || !other.1.starts_with(&place.1)),
-                _ => inner.faults.push("put: a row is no change".to_owned()),
+                _ => inner.faults.push("put: a row is not a valid change".to_owned()),
             }
         }
     }
@@ -262,7 +262,7 @@ impl Host for ToyHost {
             match row.payload.split_first() {
                 Some((0, namespace)) => drop(timers.remove(&timer(namespace))),
                 Some((1, namespace)) => drop(timers.insert(timer(namespace))),
-                _ => inner.faults.push("set-timers: a row is no change".to_owned()),
+                _ => inner.faults.push("set-timers: a row is not a valid change".to_owned()),
             }
         }
     }

@@ -26,16 +26,16 @@ pub(super) struct StandIns {
 impl StandIns {
     pub fn component(&self, name: &str) -> Result<Component> {
         self.components.get(name).cloned().ok_or_else(|| {
-            let hint = "say what it does with PipelineOptions::component";
-            Error::msg(format_args!("the component '{name}' does not run here; {hint}"))
+            let hint = "mock it with PipelineOptions::component";
+            Error::msg(format_args!("the component '{name}' does not run in the test harness; {hint}"))
         })
     }
 
     /// Returns a function that looks up a row like the host's operator.
     pub fn service(&self, name: &str, format: Format) -> Result<Component> {
         let service = self.services.get(name).cloned().ok_or_else(|| {
-            let hint = "say what it answers with PipelineOptions::service";
-            Error::msg(format_args!("no service is asked here for the operator '{name}'; {hint}"))
+            let hint = "mock it with PipelineOptions::service";
+            Error::msg(format_args!("the test harness has no service for the operator '{name}'; {hint}"))
         })?;
         Ok(Rc::new(move |row| {
             let text = String::from_utf8_lossy(row);

@@ -41,7 +41,7 @@ impl Task {
     /// Returns the output since the last call, or an error if the instance broke the contract.
     pub fn take_outputs(&self) -> Result<Vec<Output>> {
         match self.host.fault() {
-            Some(fault) => Err(Error::msg(format_args!("a fault of the SDK, please report it: {fault}"))),
+            Some(fault) => Err(Error::msg(format_args!("a bug in the SDK, please report it: {fault}"))),
             None => Ok(self.host.take_outputs()),
         }
     }
@@ -120,7 +120,7 @@ impl Task {
         self.flush()?;
         self.instance = (self.build)()?.open(Rc::clone(&self.host) as Rc<dyn Host>, &self.context)?;
         if self.instance.states() != self.descriptors {
-            return Err(Error::msg("the builder is not deterministic: another instance declares other states"));
+            return Err(Error::msg("the builder is not deterministic: another instance declares different states"));
         }
         for (node, timestamp) in &self.watermarks {
             self.instance.resume(*node, *timestamp)?;

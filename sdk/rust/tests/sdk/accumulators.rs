@@ -125,7 +125,7 @@ fn one_without_additions_is_there_and_too_much_is_refused() {
     assert_eq!(opened::<LongCounter>(names(32), |_| Ok(())).unwrap(), Some(Accumulated::LongCounter(0)));
     let refused = |names, more| opened::<LongCounter>(names, more).unwrap_err().to_string();
     let error = refused(names(33), |_| Ok(()));
-    assert!(error.ends_with("accumulator 'a32' is one too many: an operator may have 32"), "{error}");
+    assert!(error.ends_with("accumulator 'a32' exceeds the limit: an operator may have 32"), "{error}");
     assert!(refused(vec!["x".repeat(101)], |_| Ok(())).contains("has a name of 101 bytes"));
     let error = refused(names(1), |states| states.accumulator::<DoubleCounter>("a0").map(drop));
     assert!(error.contains("accumulator 'a0' is used as two kinds"), "{error}");

@@ -32,7 +32,7 @@ fn mistakes_are_named() {
     assert_eq!(error("", |args| args.output().map(drop)), "argument --output is missing");
     assert_eq!(
         error("file --n 3", |args| args.get::<u32>("n").and_then(|_| args.finish())),
-        "'file' follows no argument; the known ones are --n"
+        "unexpected value 'file' without an argument name; the known ones are --n"
     );
     assert_eq!(error("--x 3", Args::finish), "unknown argument --x; this application takes none");
 }

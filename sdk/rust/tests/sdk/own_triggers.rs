@@ -39,5 +39,5 @@ fn triggers_of_ones_own() {
         windows.trigger(Tens).reduce(add)
     });
     let error = merging.err().unwrap().to_string();
-    assert!(error.contains("EventTimeSessionWindows: windows that merge need a trigger that can"), "{error}");
+    assert!(error.contains("EventTimeSessionWindows: merging windows need a trigger that supports merging"), "{error}");
 }

@@ -182,6 +182,6 @@ fn a_pipeline_says_what_it_lacks() {
     );
     assert_eq!(
         error(&PipelineOptions::new().lines("lines", [""])).as_deref(),
-        Some("the component 'foreign' does not run here; say what it does with PipelineOptions::component")
+        Some("the component 'foreign' does not run in the test harness; mock it with PipelineOptions::component")
     );
 }

@@ -326,7 +326,7 @@ where
 {
     fn timers(&mut self, clock: Clock, due: &BatchReader<'_>) -> Result<()> {
         if clock == Clock::ProcessingTime {
-            return Err(self.label.error("a timer of the wall clock for windows of event time"));
+            return Err(self.label.error("an event-time window received a processing-time timer"));
         }
         self.context.store.prepare(due).map_err(|error| self.label.error(error))?;
         self.label.enter();
