@@ -7,7 +7,8 @@ use std::path::PathBuf;
 pub enum ClientError {
     /// No server answered, or the connection broke.
     #[error(
-        "no answer from the cluster at {address}: {reason}\nIs it running? `millrace standalone` starts one; -m HOST:PORT or MILLRACE_JOBMANAGER names another."
+        "no answer from the cluster at {address}: {reason}\nIs it running? `millrace standalone` starts one; -m \
+         HOST:PORT or MILLRACE_JOBMANAGER selects another cluster."
     )]
     Unreachable { address: String, reason: String },
     /// The server answered with an error status.
@@ -33,7 +34,7 @@ pub enum ClientError {
     #[error("\"{0}\" is not a valid tenant name")]
     NoTenant(String),
     /// The file has no usable CA certificate.
-    #[error("{}: {reason}: name the ca.crt that `millrace certs` made", path.display())]
+    #[error("{}: {reason}: pass the ca.crt that `millrace certs` created", path.display())]
     Authority { path: PathBuf, reason: String },
     /// A local file cannot be read.
     #[error("cannot read {}: {source}", path.display())]

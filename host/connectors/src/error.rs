@@ -80,7 +80,7 @@ pub enum ConnectorError {
         remedy: &'static str,
     },
     /// The header of a CSV file does not fit the options.
-    #[error("the header of \"{path}\" does not fit: {reason}")]
+    #[error("the header of \"{path}\" does not match the options: {reason}")]
     Header { path: String, reason: String },
     /// The compressed file cannot be decompressed.
     #[error("cannot decompress \"{path}\": {reason}")]
@@ -107,14 +107,14 @@ pub enum ConnectorError {
         path: String,
     },
     /// A request timed out.
-    #[error("a request to {service} had no answer within {} ms", after.as_millis())]
+    #[error("a request to {service} got no response within {} ms", after.as_millis())]
     Timeout {
         service: String,
         /// The time limit.
         after: Duration,
     },
     /// The address lies outside the origins that connectors may reach.
-    #[error("the origin \"{origin}\" is not one that HTTP connectors may reach here ({allowed})")]
+    #[error("the origin \"{origin}\" is not allowed for HTTP connectors ({allowed})")]
     OutsideOrigins {
         origin: String,
         /// The allowed origins.
@@ -194,13 +194,15 @@ impl ConnectorError {
                 "check the file with `gzip -t` or `zstd -t`; set \"compression\" to \"none\" if it is not compressed"
             }
             Self::OutsideOrigins { .. } => {
-                "use one of these origins, let an admin allow it by `millrace tenant allow TENANT http=http://HOST:PORT`, or start \
-                 all processes of the cluster with --http-origin http://HOST:PORT"
+                "use one of these origins, ask an admin to allow it with `millrace tenant allow TENANT \
+                 http=http://HOST:PORT`, or start all processes of the cluster with --http-origin http://HOST:PORT"
             }
             Self::Origin { .. } => "write http://HOST or http://HOST:PORT",
             Self::Request { .. } => "check that the service responds; the job resumes from its last checkpoint",
             Self::BadRow { .. } => "correct the record before the request, or the URL's placeholders",
-            Self::Timeout { .. } => "see whether the service answers; else raise the timeout, or lower the capacity",
+            Self::Timeout { .. } => {
+                "check that the service responds; if it does, raise the timeout or lower the capacity"
+            }
             Self::BadCommittable { .. } | Self::BadSnapshot => {
                 "restore the job with the version of Millrace that took the checkpoint"
             }

@@ -195,6 +195,6 @@ mod tests {
             assert_eq!(span, Span(Duration::from_millis(ms)));
             assert_eq!(serde_json::to_value(span).unwrap(), written);
         }
-        assert!(serde_json::from_str::<Span>("\"soon\"").unwrap_err().to_string().contains("a span of time"));
+        assert!(serde_json::from_str::<Span>("\"soon\"").unwrap_err().to_string().contains("a duration"));
     }
 }

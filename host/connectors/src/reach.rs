@@ -96,9 +96,9 @@ impl KafkaBrokers {
         let listed = allowed.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         let listed = if listed.is_empty() { "none are configured for this process".to_owned() } else { listed };
         Err(ConnectorError::Service {
-            message: format!("the Kafka broker \"{broker}\" is not one that connectors may reach here ({listed})"),
-            remedy: "use one of these, let an admin allow it by `millrace tenant allow TENANT kafka=HOST:PORT`, or start all \
-                     processes of the cluster with --kafka-broker HOST:PORT",
+            message: format!("the Kafka broker \"{broker}\" is not allowed for connectors ({listed})"),
+            remedy: "use one of these, ask an admin to allow it with `millrace tenant allow TENANT kafka=HOST:PORT`, \
+                     or start all processes of the cluster with --kafka-broker HOST:PORT",
         })
     }
 }

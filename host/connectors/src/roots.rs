@@ -100,7 +100,7 @@ impl FileRoots {
             return Err(refuse(Path::new(path), "only local files can be read and written"));
         }
         if local.is_empty() || local.contains('\0') {
-            return Err(refuse(Path::new(path), "it names nothing"));
+            return Err(refuse(Path::new(path), "it is empty"));
         }
         self.resolve_path(Path::new(local))
     }

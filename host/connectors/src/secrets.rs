@@ -53,7 +53,8 @@ impl<'de> Deserialize<'de> for SecretName {
                         let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
                         if !is_plain || name.is_empty() || name.len() > NAME_BYTES_MAX || name.starts_with('.') {
                             return Err(de::Error::custom(
-                                "the name of a secret has 1 to 100 letters, digits, '-', '_' and '.', and no '.' in front",
+                                "a secret name must have 1 to 100 letters, digits, '-', '_' and '.', and must not \
+                                 start with '.'",
                             ));
                         }
                         Ok(SecretName(name))

@@ -105,7 +105,8 @@ pub enum GraphError {
     DuplicateUid { first: NodeRef, second: NodeRef },
     /// A stream starts or ends at a node that does not exist.
     #[error(
-        "stream {edge} names node {node} as its {side}, but the graph's {nodes} nodes count from 0: correct the id"
+        "stream {edge} names node {node} as its {side}, but the graph's {nodes} nodes are numbered from 0: correct \
+         the id"
     )]
     NoSuchNode {
         /// The stream's position.
@@ -219,8 +220,8 @@ pub enum GraphError {
     },
     /// Partitioning by key after a native connector, whose records have no keys.
     #[error(
-        "the stream from {from} to {to} is partitioned by key, but a native connector gives its records no keys: put an \
-         operator between them that does"
+        "the stream from {from} to {to} is partitioned by key, but a native connector emits records with no keys: add \
+         an operator between them that assigns keys"
     )]
     HashWithoutKeys {
         /// The producer.

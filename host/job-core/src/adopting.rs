@@ -160,7 +160,7 @@ impl JobCore {
             _ => {}
         }
         if task.collects {
-            return Err(format!("{name} has a collect sink, whose rows were on their way to the old leader"));
+            return Err(format!("{name} has a collect sink, whose rows were in flight to the old leader"));
         }
         if task.code_in_doubt {
             return Err(format!("{name} was told to prepare an upgrade, and may be running the new code"));

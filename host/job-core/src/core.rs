@@ -239,7 +239,7 @@ impl JobCore {
     /// the job would finish with only part of its input.
     fn undrain(&mut self, out: &mut Vec<Command>) {
         if let Some(failure) = self.coordinator.undrain.take().filter(|_| self.job.is_running()) {
-            let failure = failure.with_remedy("remove the cause, and drain the job again: it keeps running until then");
+            let failure = failure.with_remedy("fix the cause, and drain the job again: it keeps running until then");
             let regions: Vec<_> = (0..self.job.regions.count()).collect();
             self.fail_regions(&failure, &regions, out);
         }

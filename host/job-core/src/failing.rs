@@ -114,8 +114,8 @@ impl JobCore {
                 self.job.drop_message(DropReason::UnknownAllocation);
             }
         }
-        let failure = Failure::new(FailureKind::TaskManagerLost, "the TaskManager took the task's slot away")
-            .with_remedy("look into the TaskManager's log for the reason");
+        let failure = Failure::new(FailureKind::TaskManagerLost, "the TaskManager revoked the task's slot")
+            .with_remedy("check the TaskManager's log for the reason");
         self.slots_gone(&lost, &self.slots.unfinished_under(&self.job, &lost), &failure, out);
     }
 
@@ -123,7 +123,7 @@ impl JobCore {
         let lost = self.slots.remove_task_manager(task_manager).into_iter().collect();
         let failure =
             Failure::new(FailureKind::TaskManagerLost, format!("TaskManager {task_manager} was lost: {reason}"))
-                .with_remedy("look into that TaskManager's log; start it again if its process has ended");
+                .with_remedy("check that TaskManager's log; restart it if its process has exited");
         self.slots_gone(&lost, &self.job.unfinished_on(task_manager), &failure, out);
     }
 

@@ -24,7 +24,7 @@ pub struct ParallelismBounds {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequirementsError {
     /// A vertex is missing.
-    #[error("the vertex {id} (\"{name}\") is missing: name every vertex of the job")]
+    #[error("the vertex {id} (\"{name}\") is missing: specify every vertex of the job")]
     Missing {
         /// Id of the missing vertex.
         id: VertexId,

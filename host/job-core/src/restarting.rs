@@ -129,7 +129,7 @@ impl JobCore {
         }
         let taken: BTreeSet<_> = slots.into_values().collect();
         let failure = Failure::new(FailureKind::TaskManagerLost, "another task in the same slot did not stop in time")
-            .with_remedy("look into the log of its TaskManager");
+            .with_remedy("check the log of its TaskManager");
         self.slots_gone(&taken, &self.slots.unfinished_under(&self.job, &taken), &failure, out);
     }
 

@@ -33,12 +33,11 @@ impl JobCore {
             }
             ExecutionState::Canceled if canceling => self.task_canceled(task, out),
             ExecutionState::Canceled => {
-                let failure =
-                    Failure::new(FailureKind::Internal, "the task was cancelled without the JobMaster's order");
+                let failure = Failure::new(FailureKind::Internal, "the task was cancelled, but not by the JobMaster");
                 self.task_failed(task, &failure, out);
             }
             ExecutionState::Failed => {
-                let unexplained = || Failure::new(FailureKind::Internal, "the task failed without saying why");
+                let unexplained = || Failure::new(FailureKind::Internal, "the task failed without reporting a cause");
                 self.task_failed(task, &report.failure.unwrap_or_else(unexplained), out);
             }
             ExecutionState::Canceling if canceling => {}

@@ -148,7 +148,7 @@ impl SplitAssigner {
         let SplitListing { splits, seen } = listing;
         let too_much = |message: String| {
             let failure = Failure::new(FailureKind::InvalidApplication, message);
-            Err(failure.with_remedy("let the source make fewer or smaller splits, or read fewer files"))
+            Err(failure.with_remedy("make the source produce fewer or smaller splits, or read fewer files"))
         };
         let count = self.splits.len() + splits.len();
         if count > SPLITS_MAX {
@@ -190,7 +190,8 @@ impl SplitAssigner {
         let Some(seen) = &self.seen else {
             let message = "the restored checkpoint does not record which input had been discovered";
             return Err(Failure::new(FailureKind::InvalidApplication, message).with_remedy(
-                "run the job as it was when the checkpoint was taken, without looking for new input, or start without it",
+                "run the job without input discovery, as when the checkpoint was taken, or start without the \
+                 checkpoint",
             ));
         };
         if self.discovery.is_some() {

@@ -103,6 +103,6 @@ impl JobCore {
     pub(crate) fn did_not_stop(&self) -> Failure {
         let waited_s = self.job.spec.options.cancel_timeout_ms / 1_000;
         Failure::new(FailureKind::Deadline, format!("the task did not stop within {waited_s} s of being told to"))
-            .with_remedy("its slot was taken away; look into the log of its TaskManager")
+            .with_remedy("its slot was revoked; check the log of its TaskManager")
     }
 }

@@ -132,7 +132,7 @@ impl JobManagerOptions {
         Setting {
             key: "traces.reporter.otel.exporter.timeout",
             default: "10 s",
-            description: "time limit for a request to the collector of traces",
+            description: "time limit for a request to the trace collector",
             setter: Setter::Duration(|options, ms| options.traces.timeout_ms = ms),
         },
         Setting {
@@ -174,13 +174,13 @@ impl JobManagerOptions {
         Setting {
             key: "execution.checkpointing.local-backup.enabled",
             default: "",
-            description: "whether these copies are written; as execution.state-recovery.from-local unless set",
+            description: "whether local copies of state are written; defaults to execution.state-recovery.from-local",
             setter: Setter::Flag(|options, flag| options.local_backup = flag),
         },
         Setting {
             key: "taskmanager.sandbox.memory",
             default: "256 mb",
-            description: "linear memory of one instance, unless its manifest states less",
+            description: "linear memory of one instance, unless its manifest sets a lower limit",
             setter: Setter::Memory(|options, bytes| options.sandbox_limits.memory_bytes_max = bytes),
         },
         Setting {

@@ -104,11 +104,11 @@ impl Client {
     /// Fails at once for wrong settings or credentials. Fails after [`Settings::patience`] if no broker can be reached.
     pub async fn connect(settings: Settings) -> Result<Self, KafkaError> {
         if settings.bootstrap.is_empty() {
-            return Err(KafkaError::Settings("no Kafka broker is named".to_owned()));
+            return Err(KafkaError::Settings("no Kafka broker is configured".to_owned()));
         }
         let tls = settings.tls.as_ref().map(tls::client).transpose()?;
         let client = Self(Arc::new(Shared { settings, tls, known: Mutex::default(), idle: Mutex::default() }));
-        let mut patience = client.patience("name the cluster's brokers");
+        let mut patience = client.patience("list the cluster's brokers");
         while let Err(error) = client.refresh_brokers().await {
             patience.after(error).await?;
         }
@@ -202,7 +202,7 @@ impl Client {
             return Ok(address);
         }
         let answer = self.ask_metadata(Some(vec![partition.topic.to_string()]), false).await?;
-        let action = || format!("name the leader of partition {} of \"{}\"", partition.partition, partition.topic);
+        let action = || format!("find the leader of partition {} of \"{}\"", partition.partition, partition.topic);
         match topics_of(&answer) {
             // The topic existed before. A broker that has just started does not know its topics yet.
             Err(KafkaError::NoTopic { .. }) => {
@@ -274,7 +274,7 @@ impl Client {
         let request =
             FindCoordinatorRequest::default().with_key(StrBytes::from_string(key.clone())).with_key_type(kind);
         let answer = self.call_any(&request).await?;
-        check(|| format!("name the coordinator of \"{key}\""), answer.error_code)?;
+        check(|| format!("find the coordinator of \"{key}\""), answer.error_code)?;
         let address = address(&answer.host, answer.port);
         self.known().coordinators.insert(of.clone(), address.clone());
         Ok(address)
@@ -298,7 +298,7 @@ impl Client {
                 answered => return answered,
             }
         }
-        Err(last.unwrap_or_else(|| KafkaError::Settings("no Kafka broker is named".to_owned())))
+        Err(last.unwrap_or_else(|| KafkaError::Settings("no Kafka broker is configured".to_owned())))
     }
 
     /// Sends a request to one broker. `patience` is how long the broker may hold the request, as in a long poll.

@@ -158,7 +158,7 @@ impl Connection {
             let what = "the protocol of Kafka 2.4 or later".to_owned();
             return Err(KafkaError::Unsupported { address: self.address.clone(), what });
         }
-        check(|| "name its versions".to_owned(), answer.error_code)?;
+        check(|| "list its API versions".to_owned(), answer.error_code)?;
         self.versions = answer.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect();
         Ok(())
     }
@@ -213,7 +213,7 @@ impl Connection {
         let header_version = A::header_version(version);
         let header = ResponseHeader::decode(&mut answer, header_version).map_err(|error| malformed(&error))?;
         if header.correlation_id != correlation {
-            return Err(KafkaError::Malformed("it is the answer to another request".to_owned()));
+            return Err(KafkaError::Malformed("it is the response to another request".to_owned()));
         }
         let answer = A::decode(&mut answer, version).map_err(|error| malformed(&error))?;
         self.is_busy = false;
@@ -248,7 +248,7 @@ async fn transfer(stream: &mut Box<dyn Duplex>, frame: &[u8], spares: &mut VecDe
     stream.flush().await?;
     let length = stream.read_u32().await? as usize;
     if length > RESPONSE_BYTES_MAX {
-        let reason = format!("it announces an answer of {length} bytes, but the limit is {RESPONSE_BYTES_MAX}");
+        let reason = format!("it declares a response of {length} bytes, but the limit is {RESPONSE_BYTES_MAX}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     let Spare { buffer: mut answer, bytes } = room_for(length, spares);

@@ -56,7 +56,7 @@ pub enum KafkaError {
         last: Option<Box<KafkaError>>,
     },
     /// The response violates the protocol.
-    #[error("Kafka's answer cannot be read: {0}")]
+    #[error("Kafka's response cannot be read: {0}")]
     Malformed(String),
     /// The broker's version is too old or too new.
     #[error("the Kafka broker {address} does not support {what}")]
@@ -68,8 +68,8 @@ pub enum KafkaError {
     },
     /// The next records to read no longer exist.
     #[error(
-        "the records of partition {partition} of topic \"{topic}\" from offset {offset} on are gone: the partition now has \
-         those from {first} to {end}"
+        "the records of partition {partition} of topic \"{topic}\" starting at offset {offset} are gone: the \
+         partition now has offsets {first} to {end}"
     )]
     Gone {
         topic: String,

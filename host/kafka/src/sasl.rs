@@ -42,7 +42,9 @@ impl<'a> Exchange<'a> {
             Sasl::OauthBearer { token } => Self::Once(format!("n,,\x01auth=Bearer {}\x01\x01", token.0).into_bytes()),
             Sasl::Scram { hash, username, password } => {
                 let mut nonce = [0; NONCE_BYTES];
-                ring::rand::SystemRandom::new().fill(&mut nonce).map_err(|_| "no random numbers".to_owned())?;
+                ring::rand::SystemRandom::new()
+                    .fill(&mut nonce)
+                    .map_err(|_| "cannot generate random numbers".to_owned())?;
                 Self::Scram(Scram::new(*hash, username, &password.0, BASE64.encode(nonce)))
             }
         })
@@ -85,7 +87,7 @@ impl<'a> Scram<'a> {
     }
 
     fn next(&mut self, answer: &[u8]) -> Result<Option<Vec<u8>>, String> {
-        let answer = std::str::from_utf8(answer).map_err(|_| "the answer is not text".to_owned())?;
+        let answer = std::str::from_utf8(answer).map_err(|_| "the response is not text".to_owned())?;
         let attribute = |name: &str| answer.split(',').find_map(|part| part.strip_prefix(name));
         if let Some(reason) = attribute("e=") {
             return Err(reason.to_owned());
@@ -98,7 +100,7 @@ impl<'a> Scram<'a> {
                 Err("the broker could not prove that it knows the password".to_owned())
             };
         }
-        let malformed = || "the answer is not SCRAM".to_owned();
+        let malformed = || "the response is not SCRAM".to_owned();
         let nonce = attribute("r=").filter(|nonce| nonce.starts_with(&self.nonce)).ok_or_else(malformed)?;
         let salt = attribute("s=").and_then(|salt| BASE64.decode(salt).ok()).ok_or_else(malformed)?;
         let iterations: u32 = attribute("i=").and_then(|count| count.parse().ok()).ok_or_else(malformed)?;

@@ -72,11 +72,11 @@ impl Client {
             .with_transactional_id(None)
             .with_producer_id(ProducerId(-1))
             .with_producer_epoch(-1);
-        let mut patience = self.patience("give a producer its id");
+        let mut patience = self.patience("assign a producer id");
         loop {
             let answer = self.call_any(&request).await;
             let checked = answer.and_then(|answer| {
-                check(|| "give a producer its id".to_owned(), answer.error_code)?;
+                check(|| "assign a producer id".to_owned(), answer.error_code)?;
                 Ok((*answer.producer_id, answer.producer_epoch))
             });
             match checked {

@@ -12,7 +12,7 @@ pub enum Rejection {
     #[error("there is no job {0}")]
     NoSuchJob(JobId),
     /// The tenant has no such upload, or it belonged to an earlier leader.
-    #[error("there is no upload {0}: it was ended or a new leader has begun; upload the bundle again")]
+    #[error("there is no upload {0}: it has ended or the leader has changed; upload the bundle again")]
     NoSuchUpload(UploadId),
     /// The command refers to a blob that is not part of the upload.
     #[error("the blob {0} is not part of the upload")]
@@ -32,7 +32,7 @@ pub enum Rejection {
     NoSuchTenant(TenantId),
     #[error("there is already a tenant {0}")]
     TenantExists(TenantId),
-    #[error("the tenant {0} has jobs that run, or bundles: cancel and delete them first")]
+    #[error("the tenant {0} has running jobs or bundles: cancel and delete them first")]
     TenantInUse(TenantId),
     /// The default tenant and the tokens of the first admins cannot be removed.
     #[error("the tenant {0} is built in and cannot be removed")]

@@ -34,7 +34,7 @@ impl Fault {
         self.cause.send_if_modified(|known| {
             let first = known.is_none();
             if first {
-                tracing::error!(%cause, "the metadata stop");
+                tracing::error!(%cause, "the metadata store is stopping");
                 *known = Some(cause.clone());
             }
             first
@@ -93,7 +93,7 @@ impl Disk {
 
     /// Returns the error for a panic of the thread: redb panics on a corrupt file.
     fn gone(&self) -> MetadataError {
-        let cause = MetadataError::corrupt(self.store.path(), "it contradicts itself");
+        let cause = MetadataError::corrupt(self.store.path(), "it is inconsistent");
         self.fault.report(&cause);
         cause
     }

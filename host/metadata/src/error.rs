@@ -21,7 +21,7 @@ pub enum MetadataError {
          directory", path.display()
     )]
     Locked { path: PathBuf },
-    #[error("cannot open the metadata file {}: {cause}; see that its folder exists and may be written", path.display())]
+    #[error("cannot open the metadata file {}: {cause}; check that its folder exists and is writable", path.display())]
     Open { path: PathBuf, cause: Arc<redb::Error> },
     /// The file is damaged.
     #[error(
@@ -76,7 +76,7 @@ pub enum MetadataError {
         /// The member that tried to open the file.
         expected: MemberId,
     },
-    #[error("the metadata cannot be started: {0}")]
+    #[error("the metadata store cannot be started: {0}")]
     Options(String),
     /// Another member leads, or none does. The command is not stored.
     #[error("{}", not_leader(leader.as_ref()))]
@@ -104,7 +104,7 @@ pub enum MetadataError {
     ReadFailed { path: PathBuf, cause: Arc<redb::Error> },
     /// An earlier write has failed, so the command was not tried.
     #[error(
-        "the metadata file {} takes no more writes since one has failed: {cause}. Check the disk, then start the \
+        "the metadata file {} rejects writes after an earlier write failed: {cause}. Check the disk, then start the \
          JobManager again", path.display()
     )]
     Poisoned {
@@ -115,7 +115,7 @@ pub enum MetadataError {
     #[error("a metadata command has {actual} bytes, but the limit is {limit}")]
     TooLarge { actual: usize, limit: usize },
     /// A bug in the state machine or in its encoding.
-    #[error("internal error of the metadata: {0}")]
+    #[error("internal error of the metadata store: {0}")]
     Internal(String),
     #[error("the metadata store is closed: the JobManager is shutting down or has failed")]
     Closed,

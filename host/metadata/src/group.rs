@@ -119,12 +119,11 @@ impl Group {
             return Err(MetadataError::Membership(format!("a group has at most {MEMBERS_MAX} members")));
         }
         if let Some(alone) = known.iter().find(|(_, addresses)| addresses.rpc.is_empty()) {
-            let what =
-                format!("member {} has no address that another one could reach it at: readdress it first", alone.0);
+            let what = format!("member {} has no address that other members can reach: readdress it first", alone.0);
             return Err(MetadataError::Membership(what));
         }
         if known.get(&id).is_some_and(|known| *known != addresses) {
-            let what = format!("member {id} is there already, at {}: readdress it", known[&id]);
+            let what = format!("member {id} already exists at {}: readdress it", known[&id]);
             return Err(MetadataError::Membership(what));
         }
         self.acks.invite();
@@ -145,7 +144,7 @@ impl Group {
             return Err(MetadataError::Membership(format!("there is no member {id}")));
         }
         if voters == BTreeSet::from([id]) {
-            return Err(MetadataError::Membership(format!("member {id} is the only one that votes")));
+            return Err(MetadataError::Membership(format!("member {id} is the only voting member")));
         }
         if voters.contains(&id) {
             self.change(ChangeMembers::RemoveVoters(BTreeSet::from([id]))).await

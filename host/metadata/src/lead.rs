@@ -103,7 +103,7 @@ fn publish(published: &watch::Sender<Leadership>, next: Leadership) {
     published.send_if_modified(|current| {
         let changed = *current != next;
         if changed {
-            tracing::info!(leadership = ?next, "the leadership of the metadata has changed");
+            tracing::info!(leadership = ?next, "the leadership of the metadata store has changed");
             *current = next;
         }
         changed

@@ -81,7 +81,7 @@ pub(crate) fn open(place: u64, record: &[u8]) -> Result<&[u8], RecordError> {
         newer if newer > VERSION => return Err(RecordError::Newer(newer)),
         older => return Err(RecordError::Older(older)),
     }
-    let Some((checksum, payload)) = rest.split_first_chunk::<8>() else { return damaged("it is cut off") };
+    let Some((checksum, payload)) = rest.split_first_chunk::<8>() else { return damaged("it is truncated") };
     if u64::from_le_bytes(*checksum) != xxh3_64_with_seed(payload, seed(version, place)) {
         return damaged("its checksum does not match");
     }

@@ -83,7 +83,7 @@ impl MetadataService {
         let config = check(options)?;
         // redb panics on a corrupt file. Turn the panic into an error.
         let opened = std::panic::catch_unwind(AssertUnwindSafe(open));
-        let contradiction = || MetadataError::corrupt(&options.path, "it contradicts itself");
+        let contradiction = || MetadataError::corrupt(&options.path, "it is inconsistent");
         let (store, loaded) = opened.unwrap_or_else(|_| Err(contradiction()))?;
 
         let failed = |cause: std::io::Error| MetadataError::while_opening(&options.path, cause);
@@ -171,7 +171,7 @@ fn end(raft: Option<Raft>, runtime: Runtime, writer: JoinHandle<()>) {
         }
     });
     if ending.join().is_err() {
-        tracing::error!("closing the metadata has panicked");
+        tracing::error!("closing the metadata store has panicked");
     }
 }
 
@@ -190,7 +190,7 @@ fn check(options: &MetadataOptions) -> Result<Arc<Config>, MetadataError> {
     let refused = |what: String| Err(MetadataError::Options(what));
     if let Formation::Bootstrap(members) = &options.formation {
         if !members.contains_key(&options.member) {
-            return refused(format!("member {} is not among the group's first members", options.member));
+            return refused(format!("member {} is not among the group's initial members", options.member));
         }
         if members.len() > MEMBERS_MAX {
             return refused(format!("a group has at most {MEMBERS_MAX} members"));

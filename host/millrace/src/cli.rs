@@ -210,10 +210,10 @@ pub(crate) struct JobManagerArgs {
   millrace jobmanager --listen 127.0.0.1:8081 --rpc 127.0.0.1:6123 --data-dir jm --file-root /data
   millrace taskmanager --jobmanager 127.0.0.1:6123 --slots 4 --data-dir tm --file-root /data
 
-One that starts its TaskManagers by itself, of two slots each:
+A JobManager that starts its own TaskManagers, with two slots each:
   millrace jobmanager --native --data-dir jm --file-root /data -D taskmanager.numberOfTaskSlots=2
 
-Three that stand in for each other, each on a machine of its own, with a folder that all share:
+Three JobManagers for high availability, on separate machines with a shared folder:
   millrace jobmanager --id 1 --peers 1=jm-1:6123,2=jm-2:6123,3=jm-3:6123 --rpc 0.0.0.0:6123 \\
     --listen 0.0.0.0:8081 -D high-availability.storageDir=/shared/millrace
   millrace taskmanager --jobmanager jm-1:6123,jm-2:6123,jm-3:6123")]
@@ -427,8 +427,8 @@ pub(crate) struct Stop {
 #[command(after_help = "Example:\n  millrace upgrade 5d1c0c3b target/bundles/wordcount.mrb
 
 The code is replaced at a barrier, without a restart, if the new graph differs in code and names alone; else the job is
-stopped with a savepoint and the new bundle goes on from that. Code that the job's state does not fit is refused, and the
-job runs on. Arguments and options of the running job are taken over, unless they are stated.")]
+stopped with a savepoint and the new bundle resumes from it. Code that the job's state does not fit is refused, and the
+job continues. Arguments and options of the running job are reused, unless they are overridden.")]
 pub(crate) struct Upgrade {
     /// The job's id, or its first characters if these are unique.
     pub(crate) job: String,

@@ -58,7 +58,7 @@ impl Clusters {
 
     /// Writes the file atomically.
     pub(crate) fn save(&self) -> Result<()> {
-        let path = path().context("there is no folder for it: set HOME or XDG_CONFIG_HOME")?;
+        let path = path().context("cannot determine the configuration folder: set HOME or XDG_CONFIG_HOME")?;
         let folder = path.parent().unwrap_or(Path::new("."));
         let write = || {
             std::fs::create_dir_all(folder)?;
@@ -82,7 +82,8 @@ impl Clusters {
             let names: Vec<&str> = self.clusters.keys().map(String::as_str).collect();
             let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             anyhow!(
-                "no cluster is called \"{name}\" here; known are: {known}. `millrace login NAME -m HOST:PORT` adds one"
+                "no cluster is called \"{name}\" here; known clusters: {known}. `millrace login NAME -m HOST:PORT` \
+                 adds one"
             )
         })
     }
@@ -147,7 +148,7 @@ mod tests {
         assert_eq!(token(args(Some("jm:8081"), None)).as_deref(), Some("mrt_1"));
         assert_eq!(token(args(Some("127.0.0.1:8081"), None)), None);
         let error = clusters.meant(&args(None, Some("staging"))).err().unwrap().to_string();
-        assert!(error.contains("known are: production"), "{error}");
+        assert!(error.contains("known clusters: production"), "{error}");
         assert_eq!(Clusters::default().meant(&args(None, None)).unwrap().jobmanager, DEFAULT_ADDRESS);
     }
 }

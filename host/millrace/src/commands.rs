@@ -53,7 +53,7 @@ fn client(cluster: &ClusterArgs) -> Result<Client> {
 
 /// Uploads a bundle, and waits while the cluster compiles any new components.
 async fn upload(client: &Client, bundle: &Path, progress: &Progress) -> Result<String> {
-    progress.set_step(format!("uploading {}, and compiling what is new in it", bundle.display()));
+    progress.set_step(format!("uploading {} and compiling its new components", bundle.display()));
     Ok(client.upload(bundle).await?)
 }
 
@@ -87,7 +87,7 @@ async fn resolve_job(client: &Client, prefix: &str) -> Result<String> {
     match (found.next(), found.next()) {
         (Some(job), None) => Ok(job.jid.clone()),
         (Some(_), Some(_)) => {
-            bail!("several jobs' ids begin with \"{prefix}\": give more of it; `millrace list -a` shows them")
+            bail!("several jobs' ids begin with \"{prefix}\": use a longer prefix; `millrace list -a` shows them")
         }
         (None, _) => bail!("there is no job \"{prefix}\": `millrace list -a` lists all jobs"),
     }

@@ -51,7 +51,7 @@ impl Configuration {
         for spec in OPTIONS.iter() {
             let name = environment_name(spec.key);
             if let Ok(value) = std::env::var(&name) {
-                configuration.set(spec.key, value, &format!("the environment's {name}"))?;
+                configuration.set(spec.key, value, &format!("the environment variable {name}"))?;
             }
         }
         for (key, value) in parse_definitions(define)? {

@@ -21,8 +21,8 @@ pub struct InFlight {
 pub enum CaptureError {
     /// A producer took too long to pass the barrier on.
     #[error(
-        "checkpoint {checkpoint} has more than {} of in-flight data in one task: a producer took long to pass the \
-         barrier on; raise the timeout of aligned checkpoints", format_bytes(*bytes_max as u64)
+        "checkpoint {checkpoint} has more than {} of in-flight data in one task: a producer took too long to forward \
+         the barrier; raise the timeout of aligned checkpoints", format_bytes(*bytes_max as u64)
     )]
     TooLarge {
         checkpoint: CheckpointId,

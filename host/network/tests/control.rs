@@ -273,7 +273,7 @@ async fn a_second_connection_of_an_id_and_a_foreign_name_are_refused() {
     };
     outbound.send(ToJobManager::Heartbeat(heartbeat)).await.unwrap();
     let error = first.recv().await.unwrap_err();
-    assert!(matches!(&error, ControlError::Refused { reason } if reason.contains("in the name of b")), "{error}");
+    assert!(matches!(&error, ControlError::Refused { reason } if reason.contains("on behalf of b")), "{error}");
     assert_eq!(fixture.refused("foreign-id"), 1);
 }
 

@@ -18,8 +18,9 @@ pub(crate) fn split(text: &str) -> Result<Vec<String>, RestError> {
             }
             let Some((quoted, after)) = rest.split_once(next) else {
                 let start: String = rest.chars().take(40).collect();
-                let text =
-                    format!("programArgs: the quote before \"{start}\" has no end: close it, or use programArgsList");
+                let text = format!(
+                    "programArgs: the quote before \"{start}\" is not closed: close it, or use programArgsList"
+                );
                 return Err(RestError::bad_request(text));
             };
             argument.push_str(quoted);
@@ -49,6 +50,6 @@ mod tests {
         ] {
             assert_eq!(split(text).unwrap(), arguments, "{text}");
         }
-        assert!(format!("{:?}", split("--text \"two").unwrap_err()).contains("no end"));
+        assert!(format!("{:?}", split("--text \"two").unwrap_err()).contains("not closed"));
     }
 }

@@ -79,8 +79,8 @@ impl Asked {
         });
         match written.await {
             Ok(Ok(())) => (),
-            Ok(Err(error)) => tracing::error!(%error, "a line of the audit log is lost"),
-            Err(error) => tracing::error!(%error, "a line of the audit log is lost"),
+            Ok(Err(error)) => tracing::error!(%error, "an audit log entry could not be written"),
+            Err(error) => tracing::error!(%error, "an audit log entry could not be written"),
         }
     }
 }

@@ -42,7 +42,8 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, RestError> {
         let body = tokio::time::timeout(BODY_TIMEOUT, Bytes::from_request(request, state)).await;
-        let late = |_| RestError::new(StatusCode::REQUEST_TIMEOUT, "The body did not come in time: send it in one go");
+        let late =
+            |_| RestError::new(StatusCode::REQUEST_TIMEOUT, "The request body timed out: send it without pauses");
         let bytes = body.map_err(late)?.map_err(|rejection| {
             RestError::new(rejection.status(), format!("The body cannot be read: {}", rejection.body_text()))
         })?;

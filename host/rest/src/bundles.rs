@@ -235,7 +235,7 @@ fn run_of(request: RunRequest, query: RunQuery) -> Result<Run, RestError> {
     let job = request.job_id.map(|id| path_parameter("jobId", &id)).transpose()?;
     let application = request.application_id.map(|id| path_parameter("applicationId", &id)).transpose()?;
     if job.is_some() && application.is_some() && job != application {
-        return Err(RestError::bad_request("An application has the id of its job: state jobId or applicationId"));
+        return Err(RestError::bad_request("An application has the id of its job: specify jobId or applicationId"));
     }
     Ok(Run {
         job: job.or(application),

@@ -92,7 +92,7 @@ fn described(api: ApiRouter<RestState>, options: &RestOptions) -> OpenApi {
     let scheme = SecurityScheme::Http {
         scheme: "bearer".to_owned(),
         bearer_format: None,
-        description: Some("Where the cluster asks for tokens.".to_owned()),
+        description: Some("Required if the cluster has authentication enabled.".to_owned()),
         extensions: Default::default(),
     };
     let components = document.components.get_or_insert_default();
@@ -137,7 +137,7 @@ fn schema_of(name: &str) -> (Schema, &'static str) {
         "applicationid" => of::<JobId>("An application, by the id of its job."),
         "datasetid" => of::<JobId>("A cached result."),
         "vertexid" => of::<VertexId>("A vertex of the job."),
-        "triggerid" => of::<TriggerId>("What was asked for, by the id that was answered."),
+        "triggerid" => of::<TriggerId>("An asynchronous operation, by the trigger id that its request returned."),
         "jarid" => of::<BundleId>("A bundle, by its `id` in the list."),
         "subtaskindex" => of::<u32>("A subtask, from 0."),
         "attempt" => of::<u32>("An attempt of the subtask, from 0."),

@@ -103,8 +103,7 @@ impl Pages {
             if !is_loopback(&host) && !host.eq_ignore_ascii_case(own) && !is_allowed {
                 return Err(refused(format!(
                     "This server listens on loopback and does not accept the host name \"{name}\": use 127.0.0.1. If \
-                     a proxy or a name of yours leads here, start the cluster with -D \
-                     rest.allowed-origins=http://{name}"
+                     this is your proxy or DNS name, start the cluster with -D rest.allowed-origins=http://{name}"
                 )));
             }
         }

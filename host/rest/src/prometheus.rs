@@ -116,7 +116,7 @@ impl Exposition {
             }
         }
         let left_out = self.left_out;
-        let _ = writeln!(text, "# HELP millrace_series_left_out Series for which there was no room");
+        let _ = writeln!(text, "# HELP millrace_series_left_out Series omitted because the limit was reached");
         let _ = writeln!(text, "# TYPE millrace_series_left_out gauge\nmillrace_series_left_out {left_out}");
         text
     }
@@ -222,7 +222,7 @@ flink_taskmanager_job_task_Shuffle_x{job_name=\"c\"} 4
 # HELP flink_taskmanager_job_task_numRecordsIn numRecordsIn (scope: taskmanager_job_task)
 # TYPE flink_taskmanager_job_task_numRecordsIn gauge
 flink_taskmanager_job_task_numRecordsIn{job_name=\"a__b__\"} 1
-# HELP millrace_series_left_out Series for which there was no room
+# HELP millrace_series_left_out Series omitted because the limit was reached
 # TYPE millrace_series_left_out gauge
 millrace_series_left_out 1
 ";

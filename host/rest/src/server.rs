@@ -87,7 +87,7 @@ impl RestServer {
         tokio::select! {
             served = axum::serve(connections, self.gate.router()).with_graceful_shutdown(stop).into_future() => served,
             () = late => {
-                tracing::warn!("requests that took more than {} s were cut off: the process stops", DRAIN_MAX.as_secs());
+                tracing::warn!("requests that took more than {} s were aborted at shutdown", DRAIN_MAX.as_secs());
                 Ok(())
             }
         }

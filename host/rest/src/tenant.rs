@@ -125,7 +125,7 @@ async fn principal_of(state: &RestState, headers: &HeaderMap, token: Option<&str
 fn no_token() -> RestError {
     RestError::new(
         StatusCode::UNAUTHORIZED,
-        "This cluster asks for a token: send the header \"Authorization: Bearer mrt_…\", or use `millrace login`. \
+        "This cluster requires a token: send the header \"Authorization: Bearer mrt_…\", or use `millrace login`. \
          `millrace token create` makes one",
     )
 }

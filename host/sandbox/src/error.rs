@@ -42,7 +42,7 @@ pub enum ComponentError {
     #[error("this is not WebAssembly: it does not begin with the bytes 00 61 73 6d")]
     NotWasm,
     /// The bytes are a core module, not a component.
-    #[error("this is a core module; run `millrace build`, which makes a component of it")]
+    #[error("this is a core module; run `millrace build`, which converts it to a component")]
     CoreModule,
     /// The bytes end too early.
     #[error(
@@ -67,7 +67,7 @@ pub enum ComponentError {
     #[error("the component exports no `millrace:app/operator@0.4`: it implements neither world of millrace:app")]
     NoOperator,
     /// The bytes do not have the requested digest.
-    #[error("the component's bytes do not have the digest {expected}: they were damaged on their way")]
+    #[error("the component's bytes do not have the digest {expected}: they were damaged in transit")]
     DigestMismatch { expected: String },
     /// The compiler refuses the component.
     #[error("the component does not compile: {message}")]
@@ -82,7 +82,7 @@ pub enum ComponentError {
     #[error("the component could not be compiled because of a problem on the host: {message}")]
     Compiler { message: String },
     /// The component does not fit the contract.
-    #[error("the component does not fit the guest contract: {message}")]
+    #[error("the component is incompatible with the guest contract: {message}")]
     Link { message: String },
 }
 
@@ -247,7 +247,7 @@ impl From<GuestError> for Failure {
 pub(crate) enum Stop {
     #[error("deadline exceeded: the call ran longer than {} ms", budget.as_millis())]
     Deadline { budget: Duration },
-    #[error("the call handed over {bytes} bytes, limit {limit}")]
+    #[error("the call output {bytes} bytes, limit {limit}")]
     Output { bytes: u64, limit: u64 },
     #[error(
         "`{function}` was called while the graph was being built: `build` and `splits` may call no host functions \

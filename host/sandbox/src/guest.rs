@@ -95,7 +95,7 @@ impl Guest {
     /// Begins a call. The caller runs it and passes its outcome to [`Guest::end`].
     pub(crate) fn begin(&mut self, name: &'static str, node: Option<NodeId>) -> Result<Started, GuestError> {
         if !std::mem::replace(&mut self.alive, false) {
-            let message = "the instance was thrown away when an earlier call failed or was cancelled".to_owned();
+            let message = "the instance was discarded when an earlier call failed or was cancelled".to_owned();
             return Err(error(GuestErrorKind::Discarded, name, node, message));
         }
         self.store.set_epoch_deadline(1);

@@ -160,7 +160,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         names.sort_unstable();
         let is_long = |state: &StateDescriptor| state.name.len().max(state.fingerprint.len()) > STATE_TEXT_BYTES_MAX;
         let problem = if states.len() > STATES_MAX {
-            Some((GuestErrorKind::TooMuch, format!("{} pieces of state, limit {STATES_MAX}", states.len())))
+            Some((GuestErrorKind::TooMuch, format!("{} states, limit {STATES_MAX}", states.len())))
         } else if states.iter().any(is_long) {
             let message = format!("the name or fingerprint of a state has more than {STATE_TEXT_BYTES_MAX} bytes");
             Some((GuestErrorKind::TooMuch, message))

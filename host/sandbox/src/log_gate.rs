@@ -108,7 +108,8 @@ impl LogGate {
         let dropped = std::mem::take(&mut self.dropped);
         if dropped > 0 {
             let text = format!(
-                "{dropped} lines were dropped: the guest writes more than the {} lines a second that its limit allows",
+                "{dropped} lines were dropped: the guest writes more than the {} lines per second that its limit \
+                 allows",
                 self.lines_per_second_max
             );
             self.ready.push(LogLine { level: LogLevel::Warn, source: LogSource::Host, text });

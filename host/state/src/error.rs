@@ -162,7 +162,7 @@ pub enum Refusal {
 impl StateError {
     /// Returns the kind of the failure, and what to do about it.
     fn classify(&self) -> (FailureKind, &'static str) {
-        const SDK: &str = "This is a fault of the SDK that the component was built with: build it with a current one.";
+        const SDK: &str = "This is a bug in the SDK that the component was built with: build it with a current one.";
         const SCRATCH: &str = "Make sure that the TaskManager's folder for scratch files is writable and has room.";
         let (Self::Refused { cause, .. } | Self::Scratch(cause)) = self else {
             return match self {
@@ -196,7 +196,7 @@ impl StateError {
             ),
             Refusal::ForeignKey { .. } => (
                 FailureKind::Contract,
-                "Use state only under the key of the record or timer at hand, after an edge partitioned by that key.",
+                "Use state only under the key of the current record or timer, after an edge partitioned by that key.",
             ),
             Refusal::EntryTooLong { .. } => (
                 FailureKind::Contract,

@@ -112,7 +112,7 @@ impl OperatorState {
     /// Reads what [`Self::encode`] wrote.
     pub fn decode(bytes: &[u8]) -> Result<Self, OperatorStateError> {
         let fail = |offset, reason| OperatorStateError { offset, len: bytes.len(), reason };
-        let end = bytes.len().checked_sub(CHECKSUM_BYTES).ok_or_else(|| fail(bytes.len(), "it is cut off"))?;
+        let end = bytes.len().checked_sub(CHECKSUM_BYTES).ok_or_else(|| fail(bytes.len(), "it is truncated"))?;
         let (body, checksum) = bytes.split_at(end);
         if xxh3_64(body).to_le_bytes() != checksum {
             return Err(fail(end, "its checksum does not match"));

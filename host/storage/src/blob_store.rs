@@ -221,7 +221,7 @@ impl BlobStore {
                 match other.get(&key).await {
                     Ok(bytes) => self.put_as(&key, bytes).await?,
                     Err(damaged @ (StorageError::Corrupt { .. } | StorageError::Missing { .. })) => {
-                        tracing::warn!(%damaged, "a blob is left where it is");
+                        tracing::warn!(%damaged, "a damaged or missing blob was not moved");
                         continue;
                     }
                     Err(error) => return Err(error),

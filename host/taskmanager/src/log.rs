@@ -138,7 +138,8 @@ impl TaskLog {
     pub(crate) fn line(&self, now: Timestamp, level: Level, operator: &str, text: &str) {
         let dropped = self.dropped.swap(0, Ordering::Relaxed);
         if dropped > 0 {
-            let text = format!("{dropped} lines were dropped: they came faster than the disk takes them");
+            let text =
+                format!("{dropped} lines were dropped: they were logged faster than they could be written to disk");
             self.queue(now, Level::Warn, operator, &text, dropped);
         }
         self.queue(now, level, operator, text, 0);

@@ -58,7 +58,7 @@ impl TaskManagerOptions {
         Setting {
             key: STATE_HEAP_OPTION,
             default: "2 gb",
-            description: "memory for a task's state with hashmap; with redb for its state without keys",
+            description: "memory for a task's state with hashmap; with redb for its non-keyed state",
             setter: Setter::Memory(|options, bytes| options.state_heap_bytes_max = bytes),
         },
         Setting {

@@ -29,9 +29,9 @@ impl Prefetches {
             while let Some((tenant, digest)) = named.recv().await {
                 match environment.components.prefetch(&tenant, digest).await {
                     Ok(true) => tracing::debug!(component = %digest, "a component is ready for its tasks"),
-                    Ok(false) => tracing::debug!(component = %digest, "there is no room to compile a component ahead"),
+                    Ok(false) => tracing::debug!(component = %digest, "there is no capacity to precompile a component"),
                     // A task that needs the component tries again, and reports the error to its job.
-                    Err(error) => tracing::warn!(component = %digest, %error, "a component was not compiled ahead"),
+                    Err(error) => tracing::warn!(component = %digest, %error, "a component was not precompiled"),
                 }
             }
         };
@@ -42,7 +42,7 @@ impl Prefetches {
     pub(crate) fn add(&self, tenant: &TenantId, components: Vec<Digest>) {
         for digest in components {
             if self.waiting.try_send((tenant.clone(), digest)).is_err() {
-                tracing::debug!(component = %digest, "too many components wait to be compiled ahead");
+                tracing::debug!(component = %digest, "too many components are queued for precompilation");
             }
         }
     }

@@ -107,10 +107,10 @@ impl Life {
             if self.handle.has_stopped() {
                 return lost;
             }
-            tracing::warn!(reason = %lost, "the leading JobManager is lost; tasks run on and wait for the next one");
+            tracing::warn!(reason = %lost, "the leading JobManager is lost; tasks continue and wait for the next one");
             connection = match self.next_leader(leaders, orphan_timeout).await {
                 Ok(connection) => connection,
-                Err(error) => return format!("no leader came within {} s: {error}", orphan_timeout.as_secs()),
+                Err(error) => return format!("no leader was found within {} s: {error}", orphan_timeout.as_secs()),
             };
             tracing::info!(jobmanager = %connection.jobmanager, epoch = connection.client.epoch().0, "another leader");
         }

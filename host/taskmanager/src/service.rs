@@ -164,7 +164,7 @@ impl TaskManager {
             match tokio::time::timeout_at(deadline, self.tasks.next_end()).await {
                 Ok(ended) => self.task_ended(ended),
                 Err(_) => {
-                    tracing::warn!("tasks did not end in time and are left behind");
+                    tracing::warn!("tasks did not end in time and are abandoned");
                     break;
                 }
             }
@@ -172,7 +172,7 @@ impl TaskManager {
         if let Some(link) = &self.link
             && tokio::time::timeout_at(deadline, link.plane.shutdown()).await.is_err()
         {
-            tracing::warn!("connections with other TaskManagers did not end in time and are left behind");
+            tracing::warn!("connections with other TaskManagers did not end in time and are abandoned");
         }
         self.outbox.extend(self.usage.report());
         for message in self.outbox.drain(..) {

@@ -132,7 +132,8 @@ impl TaskTable {
         }
         if let Err(mpsc::error::TrySendError::Full(_)) = task.assignments.try_send(assignment) {
             // Dropping splits would lose records, so the task fails instead.
-            let message = format!("the source got more than {ASSIGNMENTS_MAX} answers that it has not asked for");
+            let message =
+                format!("the source got more than {ASSIGNMENTS_MAX} split assignments that it did not request");
             task.stopper.stop(Stop::Fail(Failure::new(FailureKind::Internal, message)));
         }
         Ok(())
@@ -199,6 +200,6 @@ impl TaskTable {
 /// Returns the end of a task that panicked in the host's own code.
 fn crashed(attempt: AttemptId, error: &JoinError) -> TaskEnd {
     let failure = Failure::new(FailureKind::Internal, format!("the task crashed: {error}"))
-        .with_remedy("this is a fault of Millrace itself: report it with the process's log");
+        .with_remedy("this is a bug in Millrace itself: report it with the process's log");
     TaskEnd { attempt, state: ExecutionState::Failed, failure: Some(failure) }
 }

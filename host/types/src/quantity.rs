@@ -76,7 +76,7 @@ fn duration_ms(text: &str, bare: u64) -> Result<u64, QuantityError> {
     let ms = nanoseconds().and_then(|span| u64::try_from(span.div_ceil(u128::from(MILLISECOND))).ok());
     ms.ok_or_else(|| QuantityError {
         value: text.chars().take(80).collect(),
-        what: "a span of time",
+        what: "a duration",
         units: "ns, µs, ms, s, min, h, d",
     })
 }

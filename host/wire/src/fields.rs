@@ -38,7 +38,7 @@ pub enum FieldsError {
         data_len: usize,
     },
     /// The record is longer than the table can describe.
-    #[error("the fields have more than 4 GiB: no record may be so long")]
+    #[error("the fields have more than 4 GiB: this exceeds the record size limit")]
     TooLong,
 }
 

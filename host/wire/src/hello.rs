@@ -143,7 +143,7 @@ impl Hello {
     /// If the body has another length, or an id is not UTF-8.
     pub fn from_parts(head: HelloHead, body: &[u8]) -> Result<Self, HelloError> {
         let ids = body.split_at_checked(head.sender_len).filter(|(_, rest)| rest.len() == head.receiver_len);
-        let (sender, receiver) = ids.ok_or(malformed("the ids are cut off"))?;
+        let (sender, receiver) = ids.ok_or(malformed("the ids are truncated"))?;
         Ok(Self { sender: text(sender)?.to_owned(), receiver: text(receiver)?.to_owned() })
     }
 
@@ -219,7 +219,7 @@ impl HelloReply {
     /// If the body has another length or is not UTF-8.
     pub fn from_parts(head: ReplyHead, body: &[u8]) -> Result<Self, HelloError> {
         if body.len() != head.reason_len {
-            return Err(malformed("the reason is cut off"));
+            return Err(malformed("the reason is truncated"));
         }
         let reason = text(body)?;
         Ok(if head.accepted { Self::Accepted } else { Self::Refused { reason: reason.to_owned() } })

@@ -315,7 +315,7 @@ async fn no_answer_in_time_fails_the_job_and_says_who_was_asked() -> Result<()> 
     let job = Job { rows: 1, rate: 1, partitioning: "forward", options: "timeout-ms = 200", output };
     let id = cluster.run(&job.bundle(folder.path(), &service)?, Run::default()).await?;
     let failure = cluster.wait_failed(&id).await?;
-    for part in ["MR-CONNECTOR", "squares", "no answer within 200 ms", &format!("{}/n/{{}}", service.origin)] {
+    for part in ["MR-CONNECTOR", "squares", "no response within 200 ms", &format!("{}/n/{{}}", service.origin)] {
         assert!(failure.contains(part), "{part}: {failure}");
     }
     Ok(())

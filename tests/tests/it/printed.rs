@@ -26,7 +26,7 @@ async fn run_says_once_why_a_job_fails_again_and_again() -> Result<()> {
     let [first, second] = options;
     let arguments = ["run", "-m", &address, "-D", first, "-D", second, "-D", delay, &bundle, "--", "panic-at-1000"];
     let mut run = Process::launch(folder.path(), "run", &repository::millrace()?, &arguments.map(str::to_owned))?;
-    let expected = "failed and is started again: ";
+    let expected = "failed and is restarting: ";
     until("the failure to be told", async || Ok(run.log()?.contains(expected).then_some(()))).await?;
     let job = cluster.client.jobs().await?.jobs.remove(0).jid;
     let attempt = cluster.attempts(&job).await?[0].0;

@@ -75,7 +75,7 @@ async fn arguments_may_be_quoted_and_repeated() -> Result<()> {
         cluster.wait_finished(&job).await?;
     }
     let open = run(&cluster, &format!("/jars/{id}/run"), &json!({ "programArgs": "--query \"wc" })).await?;
-    assert!(open.is_err_and(|text| text.contains("no end")));
+    assert!(open.is_err_and(|text| text.contains("not closed")));
     Ok(())
 }
 

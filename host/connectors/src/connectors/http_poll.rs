@@ -112,10 +112,10 @@ impl Poller {
         let wrong = match self.requests.get(&self.options.url).await {
             Ok((StatusCode::OK, body)) if self.options.json => match serde_json::from_slice::<IgnoredAny>(&body) {
                 Ok(_) => return Some(body),
-                Err(error) => format!("its answer is not JSON: {error}"),
+                Err(error) => format!("its response is not JSON: {error}"),
             },
             Ok((StatusCode::OK, body)) => return Some(body),
-            Ok((status, _)) => format!("it answers {status}"),
+            Ok((status, _)) => format!("it responded with {status}"),
             Err(reason) => reason,
         };
         self.context.log.line(&format!("polling {} failed and will be retried: {wrong}", self.options.url));

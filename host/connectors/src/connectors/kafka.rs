@@ -34,7 +34,8 @@ impl From<KafkaError> for ConnectorError {
              \"transactional-id-prefix\""
             }
             KafkaError::Unreachable { .. } => {
-                "see whether the brokers run, and whether their advertised.listeners name addresses that this machine reaches"
+                "check that the brokers are running and that their advertised.listeners are reachable from this \
+                 machine"
             }
             KafkaError::Authentication { .. } => {
                 "check properties.sasl.* and the secret, and the user's rights in Kafka"

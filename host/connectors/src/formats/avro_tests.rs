@@ -51,7 +51,7 @@ fn a_record_is_read_as_another_library_has_written_it() {
     let schema = Schema::parse([ORDER]).unwrap();
     let written = bytes(WRITTEN);
     assert_eq!(read(&schema, &written).unwrap(), expected);
-    assert_eq!(read(&schema, &written[..written.len() - 1]).unwrap_err(), "it ends too early");
+    assert_eq!(read(&schema, &written[..written.len() - 1]).unwrap_err(), "it is truncated");
     assert_eq!(read(&schema, &[&written[..], b"x"].concat()).unwrap_err(), "it has 1 trailing bytes");
 }
 
@@ -89,12 +89,12 @@ fn json_is_written_as_it_was_read() {
     order.as_object_mut().unwrap().remove("before");
     assert_eq!(read(&schema, &write(&order).unwrap()).unwrap()["before"], Value::Null);
     for (field, value, wrong) in [
-        ("id", json!("x"), "\"id\": \"x\" is not an integer of 64 bits"),
+        ("id", json!("x"), "\"id\": \"x\" is not a 64-bit integer"),
         ("price", json!("1.234"), "at most 2 digits"),
         ("state", json!("LOST"), "not one of \"OPEN\", \"SENT\""),
         ("weight", json!([]), "none of the types"),
         ("tags", json!(["a", 1]), "\"tags\": item 1: 1 is not text"),
-        ("counts", json!({"x": 3_000_000_000_i64}), "32 bits"),
+        ("counts", json!({"x": 3_000_000_000_i64}), "32-bit"),
         ("key", json!("YWI="), "2 bytes instead of 3"),
         ("colour", json!(1), "no field \"colour\""),
     ] {

@@ -7,17 +7,17 @@ pub struct Input<'a>(pub &'a [u8]);
 
 impl<'a> Input<'a> {
     pub fn take(&mut self, length: usize) -> Result<&'a [u8], String> {
-        let (taken, rest) = self.0.split_at_checked(length).ok_or("it ends too early")?;
+        let (taken, rest) = self.0.split_at_checked(length).ok_or("it is truncated")?;
         self.0 = rest;
         Ok(taken)
     }
 
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], String> {
-        self.take(N)?.try_into().map_err(|_| "it ends too early".to_owned())
+        self.take(N)?.try_into().map_err(|_| "it is truncated".to_owned())
     }
 
     pub fn long(&mut self) -> Result<i64, String> {
-        varint::take(&mut self.0).ok_or_else(|| "it ends too early".to_owned())
+        varint::take(&mut self.0).ok_or_else(|| "it is truncated".to_owned())
     }
 
     pub fn sized(&mut self) -> Result<&'a [u8], String> {

@@ -139,8 +139,10 @@ impl Registry {
                     return serde_json::from_slice(&body).map(Some).map_err(|error| failed(error.to_string()));
                 }
                 Ok((StatusCode::NOT_FOUND, _)) => return Ok(None),
-                Ok((status, _)) if status.is_client_error() => return Err(failed(format!("it answers {status}"))),
-                Ok((status, _)) => last = format!("it answers {status}"),
+                Ok((status, _)) if status.is_client_error() => {
+                    return Err(failed(format!("it responded with {status}")));
+                }
+                Ok((status, _)) => last = format!("it responded with {status}"),
                 Err(reason) => last = reason,
             }
         }

@@ -59,7 +59,7 @@ impl JobCore {
         for (task, found) in &adoption.tasks {
             let from = found.presence.restored_from;
             if *regions.entry(self.job.region_of(*task)).or_insert(from) != from {
-                return Err("tasks that exchange records began with different checkpoints".to_owned());
+                return Err("tasks that exchange records were restored from different checkpoints".to_owned());
             }
         }
         Ok(regions.into_iter().filter_map(|(region, from)| Some((region, from?))).collect())

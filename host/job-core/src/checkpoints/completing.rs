@@ -187,7 +187,7 @@ impl Coordinator {
             let older = self.pending.range(..id).filter(|(_, pending)| subsumed(pending));
             let older: Vec<_> = older.map(|(id, _)| *id).collect();
             for older in older {
-                self.abort(job, older, &format!("checkpoint {id} was complete before it"), out);
+                self.abort(job, older, &format!("it was subsumed by checkpoint {id}"), out);
             }
             notify(job, id, true, out);
             self.retain(job, stored, out);
@@ -281,8 +281,7 @@ impl Coordinator {
         if self.failures > job.spec.checkpoints.tolerable_failures && job.is_running() {
             let message = format!("checkpoint {id} failed, exceeding the limit on consecutive failures: {why}");
             let failure = Failure::new(FailureKind::Checkpoint, message).with_remedy(
-                "remove the cause, or let more checkpoints fail with \
-                 execution.checkpointing.tolerable-failed-checkpoints",
+                "fix the cause, or tolerate more failures with execution.checkpointing.tolerable-failed-checkpoints",
             );
             self.failures = 0;
             self.exhausted = Some(failure);

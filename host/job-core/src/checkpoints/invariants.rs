@@ -21,7 +21,7 @@ impl Coordinator {
         }
         let barriers = self.pending.values().filter(|pending| pending.is_upgrade()).count();
         if barriers != usize::from(self.upgrade_is_taken()) || (barriers > 0 && self.pending.len() > 1) {
-            return Err(format!("{barriers} upgrades among {} checkpoints under way", self.pending.len()));
+            return Err(format!("{barriers} upgrades among {} checkpoints in progress", self.pending.len()));
         }
         for (id, pending) in &self.pending {
             let collecting = matches!(pending.stage, Stage::Collecting);
@@ -32,7 +32,7 @@ impl Coordinator {
                 return Err(format!("checkpoint {id} waits for {}, which has ended", job.task_name(*task)));
             }
             if !job.is_running() && !pending.is_unsettled() {
-                return Err(format!("checkpoint {id} goes on while tasks are stopped"));
+                return Err(format!("checkpoint {id} is still pending while tasks are stopped"));
             }
         }
         if job.view.checkpoints.counts.in_progress != self.pending.len() as u64 {

@@ -30,7 +30,7 @@ const CONCURRENT_MAX: u32 = 16;
 const RETAINED_MAX: u32 = 64;
 
 pub const CHECKPOINT_OPTIONS: [NamedOption; 11] = [
-    option(INTERVAL, "", "interval of checkpoints; none unless set, or with 0"),
+    option(INTERVAL, "", "checkpoint interval; periodic checkpoints are disabled if unset or 0"),
     option(TIMEOUT, "10 min", "time limit for a checkpoint or savepoint"),
     option(MIN_PAUSE, "0 ms", "minimum time between the end of a checkpoint and the start of the next one"),
     option(CONCURRENT, "1", "maximum number of concurrent checkpoints"),

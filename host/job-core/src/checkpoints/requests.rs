@@ -45,11 +45,11 @@ impl Coordinator {
         } else if self.stop.is_some() {
             Some("the job is being stopped".to_owned())
         } else if request.stop.is_some() && self.upgrade.is_some() {
-            Some("the job is being upgraded: ask again when that is over".to_owned())
+            Some("the job is being upgraded: try again after the upgrade".to_owned())
         } else if self.requests.len() >= REQUESTS_MAX {
             Some(format!("{REQUESTS_MAX} requests are already waiting: try again later"))
         } else if !job.tasks_run() {
-            Some("not all of the job's tasks run yet, or some are about to stop: ask again later".to_owned())
+            Some("not all of the job's tasks are running yet, or some are about to stop: try again later".to_owned())
         } else {
             None
         };

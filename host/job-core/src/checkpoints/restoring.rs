@@ -150,7 +150,7 @@ pub fn fit_graph(
                 "operator \"{}\" and another operator in its chain have different numbers of key groups",
                 node.uid
             );
-            return refused(message, "let one of them begin a chain of its own");
+            return refused(message, "start a new chain at one of them");
         }
     }
     let known = |uid: &str| graph.vertices.iter().flat_map(|vertex| &vertex.nodes).any(|(_, node)| node.uid == uid);
@@ -165,10 +165,7 @@ pub fn fit_graph(
             checkpoint.id,
             lost.join(", ")
         );
-        return refused(
-            message,
-            "give the operators these uids, or leave the state behind with --allow-non-restored-state",
-        );
+        return refused(message, "give the operators these uids, or skip their state with --allow-non-restored-state");
     }
     Ok(graph)
 }
@@ -210,8 +207,8 @@ impl Coordinator {
         }
         let mut annotated = failure.clone();
         annotated.message = match self.best(region) {
-            Some(next) => format!("{}; the job goes back from checkpoint {from} to {}", failure.message, next.id()),
-            None => format!("{}; no checkpoint before {from} is left to go back to", failure.message),
+            Some(next) => format!("{}; the job falls back from checkpoint {from} to {}", failure.message, next.id()),
+            None => format!("{}; no checkpoint before {from} is left to fall back to", failure.message),
         };
         Some(annotated)
     }

@@ -143,7 +143,12 @@ impl Coordinator {
                 Some(request) => self.requests.push_front(request),
                 None => self.at_once = true,
             }
-            self.abort(job, id, &format!("{} finished before it took part", job.task_name(task)), out);
+            self.abort(
+                job,
+                id,
+                &format!("{} finished before it acknowledged the checkpoint", job.task_name(task)),
+                out,
+            );
         }
         self.finished_during_upgrade(task, out);
         let tasks = job.tasks_of(job.region_of(task));

@@ -98,11 +98,11 @@ impl Coordinator {
         let why = if !job.is_running() || job.unfinished == 0 {
             Some(format!("the job is {}: its tasks must be running", job.view.status))
         } else if self.upgrade.is_some() {
-            Some("another upgrade is under way".to_owned())
+            Some("another upgrade is in progress".to_owned())
         } else if self.stop.is_some() {
             Some("the job is being stopped".to_owned())
         } else if !job.tasks_run() {
-            Some("not all of the job's tasks run yet, or some are about to stop: ask again later".to_owned())
+            Some("not all of the job's tasks are running yet, or some are about to stop: try again later".to_owned())
         } else if all_tasks.iter().any(|task| job.subtask(*task).attempt == u32::MAX) {
             Some("the job has used up its attempt numbers".to_owned())
         } else if in_place && job.unfinished < all_tasks.len() as u32 && !job.spec.checkpoints.after_tasks_finish {

@@ -28,7 +28,8 @@ pub const SCHEDULER_OPTIONS: [NamedOption; 6] = [
     option(
         EXECUTING_STABILIZATION,
         "1 min",
-        "adaptive: how long a running job waits for further slots after new ones have arrived, unless it has all",
+        "adaptive: how long a running job waits for further slots after new ones have arrived, unless it has all it \
+         requested",
     ),
     option(COOLDOWN, "30 s", "adaptive: minimum time between a start and the next rescale to more slots"),
     option(

@@ -125,7 +125,7 @@ fn what_cannot_be_read_is_passed_over_and_the_history_says_so() {
     let task = harness.attempt(1, 0);
     assert_eq!(restored(&restart(&mut harness, task, unreadable())), (4, vec![Some(1)]));
     let message = &harness.core.view().exceptions.entries[0].failure.message;
-    assert!(message.ends_with("the job goes back from checkpoint 2 to 1"), "{message}");
+    assert!(message.ends_with("the job falls back from checkpoint 2 to 1"), "{message}");
     // The checkpoint before it cannot be read either, so the job fails.
     let task = harness.attempt(1, 0);
     restart(&mut harness, task, unreadable());

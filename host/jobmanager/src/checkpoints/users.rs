@@ -47,7 +47,7 @@ impl FoldersInUse {
         match known.entry(folder.clone()).or_insert(FolderUse::Submissions(0)) {
             FolderUse::Submissions(count) => *count += 1,
             FolderUse::Deletion => {
-                let text = format!("{folder} is being deleted: begin with another savepoint or checkpoint");
+                let text = format!("{folder} is being deleted: start from another savepoint or checkpoint");
                 return Err(DispatcherError::Conflict(text));
             }
         }

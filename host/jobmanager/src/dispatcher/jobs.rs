@@ -101,7 +101,7 @@ impl TenantDispatcher {
             Ok(_) => {}
             // A client that missed the response repeats the request with the id that it chose.
             Err(MetadataError::Rejected(Rejection::JobExists(_))) if self.is_resubmission(&again) => {
-                tracing::info!(tenant = %self.tenant, %job, "a job was submitted again");
+                tracing::info!(tenant = %self.tenant, %job, "a job was resubmitted");
                 let ended = self.job(job)?.record.status.is_terminal();
                 if ended || services.unready.because(job).is_some() || services.registry.get(job).is_some() {
                     return Ok(job);
@@ -312,7 +312,7 @@ impl RunRequest {
     pub(crate) fn check_entry(&self, entry: Option<&str>) -> Result<(), DispatcherError> {
         let Some(stated) = self.entry.as_deref().filter(|stated| Some(*stated) != entry) else { return Ok(()) };
         let there = entry
-            .map_or_else(|| "its manifest states the graph".to_owned(), |entry| format!("its entry is \"{entry}\""));
+            .map_or_else(|| "its manifest defines the graph".to_owned(), |entry| format!("its entry is \"{entry}\""));
         Err(DispatcherError::Invalid(format!("the bundle has no entry component \"{stated}\"; {there}")))
     }
 }

@@ -109,7 +109,7 @@ fn edge_of(graph: &JobGraph, vertex: usize, output: Option<VertexId>) -> Result<
         DispatcherError::Invalid(if targets.is_empty() {
             "the vertex sends no records to other vertices: sample an upstream vertex".to_owned()
         } else {
-            format!("the vertex sends no records to that one, but to {}", targets.join(", "))
+            format!("the vertex sends no records to the requested target, only to {}", targets.join(", "))
         })
     })
 }

@@ -109,7 +109,7 @@ impl TenantDispatcher {
             Err(error) => error.to_string(),
         };
         let message = format!("the savepoint {location} is complete, but job {job} did not stop: {why}");
-        let remedy = format!("`millrace run -s {location} BUNDLE` begins with the savepoint, once the job has ended");
+        let remedy = format!("`millrace run -s {location} BUNDLE` starts from the savepoint, once the job has ended");
         Err(Failure::new(FailureKind::Checkpoint, message).with_remedy(remedy))
     }
 

@@ -15,7 +15,7 @@ impl TenantDispatcher {
         let info = self.job(job)?;
         let status = info.record.status;
         if status.is_terminal() || self.services.registry.of_tenant(&self.tenant, job).is_none() {
-            return Err(DispatcherError::Conflict(format!("job {job} does not run: it is {status}")));
+            return Err(DispatcherError::Conflict(format!("job {job} is not running: it is {status}")));
         }
         Ok(info)
     }

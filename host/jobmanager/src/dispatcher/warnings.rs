@@ -24,8 +24,8 @@ impl TenantDispatcher {
         let asked = manifest.map(|manifest| self.asked_capabilities(&manifest.capabilities)).unwrap_or_default();
         warnings.extend(asked.into_iter().filter(|asked| !asked.is_granted).map(|asked| {
             format!(
-                "the application asks for \"{}\", which tenant {} may not use: calls that need it fail. `millrace tenant allow` \
-                 grants hosts and variables, and the job has them when it is started again",
+                "the application requests \"{}\", which tenant {} may not use: calls that need it fail. `millrace \
+                 tenant allow` grants hosts and variables, effective the next time the job starts",
                 asked.name, self.tenant
             )
         }));
@@ -48,7 +48,7 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
     let hidden = after_endless.map(|(_, node)| node).find(publishes).filter(|_| !checkpointed);
     let warning = |sink: &StreamNode| {
         format!(
-            "the job takes no checkpoints and its input has no end: the output of \"{}\" is never committed, and is \
+            "the job takes no checkpoints and its input is unbounded: the output of \"{}\" is never committed, and is \
              lost when the job is cancelled or fails. Run it with -D execution.checkpointing.interval=10s, and \
              records appear at each checkpoint",
             sink.name

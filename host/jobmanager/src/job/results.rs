@@ -36,7 +36,7 @@ pub struct ResultRows {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ResultsError {
     /// The position is before the buffered rows, or after them.
-    #[error("row {from} is gone: rows before {first} were fetched already, and row {next} is the next to come")]
+    #[error("row {from} is gone: rows before {first} were fetched already, and the next new row is {next}")]
     Gone {
         /// The requested position.
         from: u64,
@@ -47,8 +47,8 @@ pub enum ResultsError {
     },
     /// The client has read rows that are void.
     #[error(
-        "the job has restarted and sends its results again: the rows that were read so far are void; discard them and \
-         read from row 0"
+        "the job has restarted and sends its results again: the rows that were read so far are invalid; discard them \
+         and read from row 0"
     )]
     Restarted,
 }

@@ -48,20 +48,20 @@ const INLINE_BYTES_MAX: u64 = 1024 * 1024;
 /// meaning.
 pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (NAME, "the job's name"),
-    (PARALLELISM, "the parallelism of operators that state none"),
-    (PARALLELISM_OVERRIDES, "the numbers of subtasks of vertices, as VERTEX:NUMBER,VERTEX:NUMBER, over all else"),
+    (PARALLELISM, "default parallelism of operators"),
+    (PARALLELISM_OVERRIDES, "per-vertex parallelism, as VERTEX:NUMBER,VERTEX:NUMBER; overrides all other settings"),
     (BUFFER_TIMEOUT, "how long a partly filled batch waits for more rows"),
-    (WATERMARK_INTERVAL, "how often watermarks that depend on the time are asked for; 0: never"),
+    (WATERMARK_INTERVAL, "interval of time-dependent watermarks; 0: none"),
     (CHECKPOINT_DIR, "where the job's checkpoints are written, within file.roots"),
     (SAVEPOINT_DIR, "where the job's savepoints are written, within file.roots"),
-    (INLINE_MAX, "state of at most so many bytes stands in a checkpoint's metadata instead of a file"),
-    (STATE_BACKEND, "what keyed state is kept in: hashmap or redb"),
-    (LOCAL_BACKUP, "whether state is copied to the disks of the TaskManagers that have it"),
-    (FROM_LOCAL, "whether tasks that come back are restored from such copies"),
-    (RECOVERY_PATH, "the savepoint or retained checkpoint that the job begins with"),
-    (RECOVERY_CLAIM, "who owns it afterwards: NO_CLAIM (nobody deletes it) or CLAIM (the job does)"),
-    (RECOVERY_SKIP, "whether state of operators that the application does not have is left out"),
-    (DISCARD_SEED, "for tests: throw away instances after random calls, chosen by this number"),
+    (INLINE_MAX, "state up to this size is stored inline in the checkpoint's metadata"),
+    (STATE_BACKEND, "backend of keyed state: hashmap or redb"),
+    (LOCAL_BACKUP, "whether TaskManagers keep local copies of checkpointed state"),
+    (FROM_LOCAL, "whether restarted tasks restore their state from local copies"),
+    (RECOVERY_PATH, "savepoint or retained checkpoint to restore from"),
+    (RECOVERY_CLAIM, "claim mode of the restored snapshot: NO_CLAIM (never deleted) or CLAIM (the job deletes it)"),
+    (RECOVERY_SKIP, "whether to skip restored state that matches no operator of the application"),
+    (DISCARD_SEED, "for tests: seed for discarding instances after random calls"),
 ];
 
 /// The checked options of a run.
@@ -342,7 +342,7 @@ pub fn run_option_keys() -> impl Iterator<Item = &'static str> {
 fn no_such_option(key: &str) -> DispatcherError {
     let hint = match suggestion(key, run_option_keys()) {
         Some(meant) => format!("did you mean \"{meant}\"?"),
-        None => "options of the cluster are set where it is started;".to_owned(),
+        None => "cluster options are set when the cluster starts;".to_owned(),
     };
     let key: String = key.chars().take(OPTION_BYTES_MAX).collect();
     DispatcherError::Invalid(format!(

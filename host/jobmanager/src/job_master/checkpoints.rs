@@ -170,7 +170,7 @@ async fn delete_own(storage: &StorageAccess, records: &Records, spec: &JobSpec) 
 
 fn log(job: JobId, result: Result<(), Failure>) {
     if let Err(failure) = result {
-        tracing::warn!(%job, %failure, "files of a checkpoint that is not needed any more were left behind");
+        tracing::warn!(%job, %failure, "files of an obsolete checkpoint could not be deleted");
     }
 }
 

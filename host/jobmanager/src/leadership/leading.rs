@@ -97,7 +97,7 @@ pub(crate) async fn run(member: Arc<Member>) {
             },
             begun = begun(&mut term) => match begun {
                 Ok(services) => {
-                    tracing::info!(epoch = services.records.epoch.0, "this JobManager leads");
+                    tracing::info!(epoch = services.records.epoch.0, "this JobManager is now the leader");
                     if let Some(term) = &mut term {
                         term.services = Some(services.clone());
                     }

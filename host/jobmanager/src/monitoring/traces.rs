@@ -72,7 +72,7 @@ impl Traces {
                 }
             }
             if dropped > 0 {
-                tracing::warn!(dropped, "spans of a job were dropped: the collector of traces is too slow");
+                tracing::warn!(dropped, "spans of a job were dropped: the trace collector is too slow");
             }
         });
     }

@@ -55,7 +55,7 @@ pub(crate) fn check(graph: &StreamGraph, component: &str, offered: &StreamGraph)
         let (Some((offer, _)), None) = (meant.next(), meant.next()) else {
             let names: Vec<&str> = offers.iter().map(|(_, offer)| offer.function.as_str()).collect();
             let message = format!("the component \"{component}\" has no operator \"{}\"", code.function);
-            return Err(refused(message).with_remedy(format!("name one that it offers: {}", names.join(", "))));
+            return Err(refused(message).with_remedy(format!("use one that it offers: {}", names.join(", "))));
         };
         let wanted = formats(graph, node).into_iter();
         let offered = formats(offered, *offer);

@@ -74,7 +74,7 @@ impl Planner {
             let is_entry = bundle.manifest.application.entry.as_deref() == Some(name);
             if is_entry && !compiled.info().exports_program {
                 return Err(invalid(format!("the entry component \"{name}\" exports no builder"))
-                    .with_remedy("name the component with the builder as application.entry of millrace.toml"));
+                    .with_remedy("set application.entry in millrace.toml to the component with the builder"));
             }
         }
         Ok(())
@@ -147,8 +147,8 @@ impl Planner {
             return Ok(graph);
         }
         let builder = of.builder.ok_or_else(|| {
-            invalid("the bundle names no component with a builder and states no graph")
-                .with_remedy("set application.entry, or state the graph under [graph], in millrace.toml")
+            invalid("the bundle names no component with a builder and defines no graph")
+                .with_remedy("set application.entry, or define the graph under [graph], in millrace.toml")
         })?;
         self.sandbox.build_graph(builder, args, parallelism).await.map_err(Failure::from)
     }
@@ -218,7 +218,7 @@ fn check_formats(graph: &StreamGraph, edge: &StreamEdge) -> Result<(), Failure> 
             Some((node, "sink", sink(connector).map(|sink| sink.accepts(edge.format)), remedy))
         }
         NodeKind::NativeOperator(connector) => {
-            let remedy = "state the format of the stream in the operator's options, or send it another one";
+            let remedy = "set the stream's format in the operator's options, or send it records in another format";
             Some((node, "operator", operator(connector).map(|operator| operator.accepts() == edge.format), remedy))
         }
         _ => None,

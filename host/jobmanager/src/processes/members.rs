@@ -208,10 +208,10 @@ impl MemberSupervisor {
             match self.left_by(id) {
                 Ok(Some(launch)) if known.is_due(now) => match self.start(id, &launch) {
                     Ok(pid) => {
-                        tracing::warn!(member = id, pid, "a JobManager of this machine died: another one is started")
+                        tracing::warn!(member = id, pid, "a JobManager on this machine died; starting a replacement")
                     }
                     Err(error) => {
-                        tracing::error!(member = id, %error, "a JobManager that died cannot be started again")
+                        tracing::error!(member = id, %error, "a JobManager that died cannot be restarted")
                     }
                 },
                 Ok(Some(_)) => known.warn_once(id),

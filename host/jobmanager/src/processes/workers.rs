@@ -123,7 +123,7 @@ impl Running {
 
     fn kill_if_due(&mut self, worker: &WorkerId, now: Instant) {
         if self.kill_at.is_some_and(|at| at <= now) {
-            tracing::warn!(%worker, "a TaskManager did not end in {} s and is killed", STOP_GRACE.as_secs());
+            tracing::warn!(%worker, "a TaskManager did not exit within {} s; killing it", STOP_GRACE.as_secs());
             if let Err(error) = self.signal(Signal::KILL) {
                 tracing::error!(%worker, %error, "a TaskManager could not be killed");
             }

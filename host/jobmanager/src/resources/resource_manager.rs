@@ -158,7 +158,7 @@ impl Shell {
         let orders = self.orders.get()?.clone();
         Some(Box::pin(async move {
             if orders.send(order).await.is_err() {
-                tracing::debug!("an order for a TaskManager was dropped: the driver's loop has ended");
+                tracing::debug!("a command for a TaskManager was dropped: the driver's loop has ended");
             }
             None
         }))

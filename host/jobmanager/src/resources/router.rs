@@ -38,7 +38,7 @@ pub(crate) async fn route(message: ToJobManager, resources: &ResourceManager, jo
         }
         ToJobManager::OfferSlots { job, slots } => match jobs.master(job) {
             Some(master) => drop(master.send(JobInput::SlotsOffered(slots)).await),
-            None => tracing::debug!(%job, "slots were offered to a job that is not there"),
+            None => tracing::debug!(%job, "slots were offered to an unknown job"),
         },
         ToJobManager::TaskReport(report) => send_to_job(jobs, report.attempt, JobInput::TaskReported(report)).await,
         ToJobManager::SplitRequest(request) => {

@@ -230,7 +230,7 @@ impl Fetched {
             self.skipped.insert(aborted.producer);
         }
         let compression = Compression::from_attributes(attributes)
-            .ok_or_else(|| damaged(&format!("is compressed in the unknown way {}", attributes & COMPRESSION_MASK)))?;
+            .ok_or_else(|| damaged(&format!("uses the unknown compression codec {}", attributes & COMPRESSION_MASK)))?;
         let mut records = batch.slice(HEADER_BYTES..);
         if compression != Compression::None {
             let text = compression.decompress(&records);

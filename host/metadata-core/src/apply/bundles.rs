@@ -19,7 +19,12 @@ impl MetadataState {
         let blobs: BTreeSet<BlobKey> = blobs.into_iter().collect();
         match self.tenants.get(&tenant) {
             Some(state) => check_upload(state, &blobs)?,
-            None => check_count("tenants", self.tenants.len(), TENANTS_MAX, "remove what a tenant owns")?,
+            None => check_count(
+                "tenants",
+                self.tenants.len(),
+                TENANTS_MAX,
+                "delete the bundles and jobs of an unused tenant",
+            )?,
         }
         if let Some(foreign) = blobs.iter().find(|blob| blob.tenant != tenant) {
             return Err(Rejection::ForeignBlob(foreign.clone()));
@@ -82,7 +87,7 @@ impl MetadataState {
 }
 
 fn check_upload(state: &TenantState, blobs: &BTreeSet<BlobKey>) -> Result<(), Rejection> {
-    check_count("uploads under way", state.uploads.len(), UPLOADS_PER_TENANT_MAX, "wait until one has ended")?;
+    check_count("uploads in progress", state.uploads.len(), UPLOADS_PER_TENANT_MAX, "wait until one has ended")?;
     let condemned = state.condemned.len();
     check_count("blobs to be deleted", condemned, CONDEMNED_PER_TENANT_MAX, "wait, or see why the deletion fails")?;
     match blobs.iter().find(|blob| state.condemned.contains(blob)) {

@@ -89,7 +89,7 @@ impl Peer {
     ) -> RPCError<MemberId, MemberAddresses, RaftError<MemberId, E>> {
         let reason = match answer {
             Answer::Refused(reason) => reason.clone(),
-            other => format!("it gave an answer of another kind: {other:?}"),
+            other => format!("it sent a response of the wrong type: {other:?}"),
         };
         tracing::warn!(member = self.target, address = %self.addresses, %reason, "a member refused the request");
         RPCError::Unreachable(Unreachable::new(&self.failed(reason)))

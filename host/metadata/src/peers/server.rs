@@ -45,7 +45,7 @@ impl PeerServer {
             Request::Install(request) => {
                 let end = request.offset.saturating_add(request.data.len() as u64);
                 if end > SNAPSHOT_BYTES_MAX {
-                    return Err(format!("a snapshot may have {SNAPSHOT_BYTES_MAX} bytes"));
+                    return Err(format!("a snapshot may have at most {SNAPSHOT_BYTES_MAX} bytes"));
                 }
                 Ok(Answer::Install(self.raft.install_snapshot(request).await))
             }

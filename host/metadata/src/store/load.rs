@@ -42,7 +42,8 @@ impl Store {
         }
         let blanks = check_log(&txn, options, &mut loaded)?;
         tracing::info!(
-            path = %path.display(), vote = ?loaded.vote, last = ?loaded.last, snapshot = ?covered, "opened the metadata"
+            path = %path.display(), vote = ?loaded.vote, last = ?loaded.last, snapshot = ?covered,
+            "opened the metadata store"
         );
         drop(txn);
         let store = Self { db: Arc::new(db), path: path.clone(), syncs };
@@ -94,7 +95,7 @@ fn check_log(
                     tracing::error!(
                         index,
                         how,
-                        "an entry of the metadata log cannot be read and is skipped, as was asked for"
+                        "an entry of the metadata log cannot be read and is skipped, as configured"
                     );
                     blanks.push(Entry { log_id: id, payload: EntryPayload::Blank });
                 } else {

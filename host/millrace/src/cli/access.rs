@@ -13,7 +13,7 @@ use super::ClusterArgs;
 #[command(after_help = "Examples:
   millrace login production -m jm-1.example:8081,jm-2.example:8081     asks for the token
   millrace login                                                       lists the clusters that are known
-  millrace login staging                                               speaks to another one of them")]
+  millrace login staging                                               switches to another known cluster")]
 pub(crate) struct Login {
     /// The name for the cluster on this machine.
     pub(crate) name: Option<String>,
@@ -28,7 +28,7 @@ pub(crate) struct Login {
     -D security.ssl.internal.enabled=true -D security.ssl.internal.keystore=certs/internal
   millrace login production -m https://jm-1.example:8081 --certificate-authority certs/rest/ca.crt
 
-Run again, it renews the certificates under the same authorities. Processes take them over without a restart.")]
+Run again, it renews the certificates under the same authorities. Processes reload them without a restart.")]
 pub(crate) struct Certs {
     /// The output folder. Copy its subfolders `rest` and `internal` to each machine. Do not copy `authorities`, which
     /// signs new certificates.

@@ -8,7 +8,7 @@ use super::ClusterArgs;
 #[command(after_help = "Examples:
   millrace top                       watch the cluster of this machine
   millrace top 5d1c0c3b              with this job selected
-  millrace top --once                print what it shows, and end")]
+  millrace top --once                print once and exit")]
 pub(crate) struct Top {
     /// The job to select, by its id or its first characters; by default the newest running job.
     pub(crate) job: Option<String>,

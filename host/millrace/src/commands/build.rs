@@ -67,12 +67,12 @@ fn component(project: &Path, name: &str, spec: &ComponentSpec, no_build: bool) -
     }
     let mut bytes = if let Some(runtime) = spec.runtime {
         let progress = Progress::new(false);
-        progress.set_step("making the runtime");
+        progress.set_step("building the runtime");
         runtimes::make(&folder, runtime)?
     } else {
         let bytes = std::fs::read(&artifact).with_context(|| {
             format!(
-                "cannot read {}: does `artifact` in millrace.toml name what the build command makes?",
+                "cannot read {}: does `artifact` in millrace.toml match the build command's output?",
                 artifact.display()
             )
         })?;

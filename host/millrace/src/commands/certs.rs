@@ -80,7 +80,7 @@ fn issue(options: &Certs, usage: &str, names: &[String], purposes: Vec<ExtendedK
 }
 
 fn params(names: &[String], name: &str, days: u32) -> Result<CertificateParams> {
-    let mut params = CertificateParams::new(names.to_vec()).context("--host names no host")?;
+    let mut params = CertificateParams::new(names.to_vec()).context("--host needs a host name")?;
     let now = date_time_ymd(1970, 1, 1) + Duration::from_millis(millrace_jobmanager::now().0);
     params.not_before = now - DAY;
     params.not_after = now + DAY * days;

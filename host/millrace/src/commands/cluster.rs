@@ -24,12 +24,12 @@ pub(crate) async fn run(options: Cluster) -> Result<()> {
         ClusterAction::Add(member) => {
             let (rpc, rest) = addresses(&member)?;
             client(&member.cluster)?.add_member(&NewMember { id: member.id, rpc, rest }).await?;
-            done(&member, "is a member and votes")
+            done(&member, "is now a voting member")
         }
         ClusterAction::Readdress(member) => {
             let (rpc, rest) = addresses(&member)?;
             client(&member.cluster)?.readdress_member(member.id, &NewAddresses { rpc, rest }).await?;
-            done(&member, "is reached there from now on")
+            done(&member, "now uses this address")
         }
         ClusterAction::Remove { id, cluster } => {
             client(&cluster)?.remove_member(id).await?;

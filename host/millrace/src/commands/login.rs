@@ -70,7 +70,7 @@ fn ask_for_token() -> Result<String> {
     }
     read.context("cannot read the token")?;
     match token.trim() {
-        "" => bail!("this cluster asks for a token: type it, or set MILLRACE_TOKEN"),
+        "" => bail!("this cluster requires a token: type it, or set MILLRACE_TOKEN"),
         token => Ok(token.to_owned()),
     }
 }

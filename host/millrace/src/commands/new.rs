@@ -149,7 +149,7 @@ fn check_name(name: &str) -> Result<()> {
     let begins = name.starts_with(|c: char| c.is_ascii_lowercase());
     if !letters || !begins || name.ends_with('-') || name.len() > NAME_LENGTH_MAX {
         bail!(
-            "\"{name}\" cannot name a project: use lower-case letters, digits and '-', a letter first, \
+            "\"{name}\" is not a valid project name: use lower-case letters, digits and '-', a letter first, \
              {NAME_LENGTH_MAX} characters at most"
         );
     }

@@ -76,7 +76,7 @@ async fn follow(
         let history = failures.ask(client, job).await?;
         let details = client.job(job).await?;
         for failure in history.map(|history| failures.new_failures(history, details.state)).unwrap_or_default() {
-            progress.warn(&format!("The job failed and is started again: {failure}"));
+            progress.warn(&format!("The job failed and is restarting: {failure}"));
         }
         progress.set_step(job_line(&details));
         let results = client.results(job, next, RESULTS_WAIT_MS).await?;

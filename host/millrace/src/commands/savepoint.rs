@@ -24,7 +24,7 @@ pub(crate) async fn run(options: Savepoint) -> Result<()> {
         return print_json(&json!({ "jobid": job, "location": location }));
     }
     println_stdout(&format!("Savepoint of job {job}: {location}"));
-    println_stdout(&format!("`millrace run -s {location} BUNDLE` begins with it."));
+    println_stdout(&format!("`millrace run -s {location} BUNDLE` starts a job from it."));
     Ok(())
 }
 
@@ -45,7 +45,7 @@ async fn dispose(client: &Client, path: String, json: bool) -> Result<()> {
     let trigger = client.dispose(&DisposalRequest { savepoint_path: path.clone() }).await?.request_id;
     let outcome = outcome(async || client.disposal_status(&trigger).await).await?;
     if let Some(cause) = outcome.failure_cause {
-        bail!("the savepoint {path} is still there: {}", cause.stack_trace);
+        bail!("the savepoint {path} was not deleted: {}", cause.stack_trace);
     }
     if json {
         return print_json(&json!({ "disposed": path }));

@@ -18,7 +18,7 @@ pub(crate) async fn run(options: Upgrade) -> Result<()> {
     let job = resolve_job(&client, &options.job).await?;
     let progress = Progress::new(json);
     let request = request_of(upload(&client, &options.bundle, &progress).await?, &options)?;
-    progress.set_step("planning, and making the tasks ready");
+    progress.set_step("planning the upgrade and preparing the tasks");
     let outcome = ask(&client, &job, &request).await;
     progress.done();
     let outcome = outcome?;
@@ -53,9 +53,9 @@ fn upgraded(job: &str, checkpoint: u64, json: bool) -> Result<()> {
         return print_json(&json!({ "jobid": job, "way": UPGRADED_AT_A_BARRIER, "checkpoint": checkpoint }));
     }
     println_stdout(&format!(
-        "Job {job} runs the new code after checkpoint {checkpoint}: its graph kept its shape and its"
+        "Job {job} runs the new code after checkpoint {checkpoint}: its topology is unchanged and its"
     ));
-    println_stdout("state fits, so that the code was replaced at a barrier, without a restart.");
+    println_stdout("state is compatible, so the code was replaced at a barrier, without a restart.");
     Ok(())
 }
 

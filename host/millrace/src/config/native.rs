@@ -16,19 +16,24 @@ pub(crate) const PROCESS_DRIVER: &str = "process";
 const NO_DRIVER: &str = "none";
 
 pub(super) const OPTIONS: [OptionSpec; 11] = [
-    option(DRIVER, Kind::Driver, NO_DRIVER, "what starts TaskManagers: none, or process (--native): this machine"),
     option(
-        PROCESS_DIR,
-        Kind::Text,
-        "",
-        "native: where TaskManagers have their data; taskmanagers in data.dir unless set",
+        DRIVER,
+        Kind::Driver,
+        NO_DRIVER,
+        "driver that starts TaskManagers: none, or process (--native) for local processes",
     ),
-    option(PROCESS_ENDS, Kind::Flag, "false", "native: whether TaskManagers end with the JobManager that started them"),
+    option(PROCESS_DIR, Kind::Text, "", "native: data folder of TaskManagers; taskmanagers in data.dir unless set"),
+    option(
+        PROCESS_ENDS,
+        Kind::Flag,
+        "false",
+        "native: whether TaskManagers exit with the JobManager that started them",
+    ),
     option(
         REPLACES,
         Kind::Flag,
         "true",
-        "native: whether the leader starts JobManagers again that died, of those that share resourcemanager.process.dir",
+        "native: whether the leader restarts dead JobManagers that share resourcemanager.process.dir",
     ),
     workers(0),
     workers(1),

@@ -125,7 +125,7 @@ const PROCESS_OPTIONS: &[OptionSpec] = &[
         KAFKA_BROKERS,
         Kind::Text,
         "",
-        "brokers that Kafka connectors may connect to first, HOST:PORT, separated by ','",
+        "bootstrap brokers that Kafka connectors may use, HOST:PORT, separated by ','",
     ),
     option(SECRETS_DIR, Kind::Text, "", "folder with one file for each secret that connectors use"),
     option(RPC_ADDRESS, Kind::Text, "127.0.0.1", "address at which a JobManager accepts TaskManagers"),
@@ -139,15 +139,15 @@ const PROCESS_OPTIONS: &[OptionSpec] = &[
         "",
         "RPC addresses of all JobManagers, HOST:PORT separated by ','; jobmanager.rpc.address unless set",
     ),
-    option(RAFT_ID, Kind::Text, "", "number of a JobManager in its group; 1 if it is alone"),
+    option(RAFT_ID, Kind::Text, "", "id of a JobManager in its group; 1 if it is alone"),
     option(
         RAFT_PEERS,
         Kind::Text,
         "",
-        "first members of a group of JobManagers, ID=HOST:RPC_PORT:REST_PORT separated by ','",
+        "initial members of a group of JobManagers, ID=HOST:RPC_PORT:REST_PORT separated by ','",
     ),
     option(RAFT_JOIN, Kind::Flag, "", "whether a JobManager waits to be added to an existing group"),
-    option(SKIPPED_ENTRIES, Kind::Text, "", "numbers of unreadable entries to skip in the metadata log"),
+    option(SKIPPED_ENTRIES, Kind::Text, "", "indexes of unreadable entries to skip in the metadata log"),
     option(REGISTRATION_TIMEOUT, Kind::Duration, "5 min", "how long a TaskManager tries to register before it exits"),
     option(ORPHAN_TIMEOUT, Kind::Duration, "30 s", "how long tasks keep running without a leading JobManager"),
     option(ADOPTION_TIMEOUT, Kind::Duration, "3 s", "how long a new leader waits for running tasks to report"),
@@ -155,7 +155,7 @@ const PROCESS_OPTIONS: &[OptionSpec] = &[
 
 const TASK_OPTIONS: &[OptionSpec] = &[
     option(SLOTS, Kind::Count, "0", "slots of a TaskManager; 0: one for each processor core"),
-    option(PARALLELISM, Kind::Count, "1", "parallelism of operators and runs that state none"),
+    option(PARALLELISM, Kind::Count, "1", "default parallelism of operators and jobs"),
     option(NETWORK_MEMORY, Kind::Memory, "64 mb", "memory for batches between tasks, per TaskManager"),
     option(HEARTBEAT_INTERVAL, Kind::Duration, "500 ms", "interval of a TaskManager's heartbeats"),
     option(
@@ -174,7 +174,7 @@ const STATE_OPTIONS: &[OptionSpec] = &[
         "folder for checkpoints, shared by all processes, or s3://bucket/prefix; unless set, checkpoints in \
          high-availability.storageDir or else in data.dir",
     ),
-    option(SAVEPOINT_DIR, Kind::Text, "", "folder for savepoints whose request names none"),
+    option(SAVEPOINT_DIR, Kind::Text, "", "default folder for savepoints"),
     option(
         HA_STORAGE_DIR,
         Kind::Text,
@@ -203,9 +203,9 @@ const STATE_OPTIONS: &[OptionSpec] = &[
         LOCAL_DIRS,
         Kind::Text,
         "",
-        "folders for these copies, separated by ',' or ':'; local-state in the data folder unless set",
+        "folders for local copies of state, separated by ',' or ':'; local-state in the data folder unless set",
     ),
-    option(LOCAL_MAX, Kind::Memory, "10 gb", "maximum size of these copies for each TaskManager"),
+    option(LOCAL_MAX, Kind::Memory, "10 gb", "maximum size of local copies of state for each TaskManager"),
     option(STATE_BACKEND, Kind::Backend, "hashmap", "backend of keyed state: hashmap (memory) or redb (disk)"),
 ];
 

@@ -16,10 +16,10 @@ const COMPILE_OUTPUT: &str = "taskmanager.sandbox.compile.output";
 
 pub(super) const OPTIONS: [OptionSpec; 5] = [
     option(INSTANCES, Kind::Count, "1000", "how many instances may exist at once; each reserves address space"),
-    option(COMPILE_CPU, Kind::Duration, "5 min", "the processor time that one component may take to compile"),
-    option(COMPILE_TIMEOUT, Kind::Duration, "10 min", "how long that may last"),
-    option(COMPILE_MEMORY, Kind::Memory, "4 gb", "the address space that it may take"),
-    option(COMPILE_OUTPUT, Kind::Memory, "512 mb", "the machine code that may come of it"),
+    option(COMPILE_CPU, Kind::Duration, "5 min", "CPU time limit for compiling one component"),
+    option(COMPILE_TIMEOUT, Kind::Duration, "10 min", "wall-clock time limit for compiling one component"),
+    option(COMPILE_MEMORY, Kind::Memory, "4 gb", "address space limit for compiling one component"),
+    option(COMPILE_OUTPUT, Kind::Memory, "512 mb", "maximum size of one component's compiled code"),
 ];
 
 impl Configuration {

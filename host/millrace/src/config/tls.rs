@@ -26,31 +26,36 @@ const INTERNAL: Keys = Keys {
 };
 
 pub(super) const OPTIONS: [OptionSpec; 6] = [
-    option(REST.enabled, Kind::Flag, "false", "whether the REST API and the dashboard are served by HTTPS"),
+    option(REST.enabled, Kind::Flag, "false", "whether the REST API and the dashboard are served over HTTPS"),
     option(
         REST.keystore,
         Kind::Text,
         "",
-        "their certificate: a folder with tls.crt and tls.key, or a PEM file with both; `millrace certs` makes them",
+        "REST certificate: a folder with tls.crt and tls.key, or a PEM file with both; `millrace certs` makes them",
     ),
     option(
         REST.truststore,
         Kind::Text,
         "",
-        "the authority by which JobManagers of a group know each other's REST API, in PEM; ca.crt of that folder unless set",
+        "CA (PEM) with which JobManagers verify each other's REST API; the keystore's ca.crt unless set",
     ),
     option(
         INTERNAL.enabled,
         Kind::Flag,
         "false",
-        "whether JobManagers and TaskManagers speak to each other by mutual TLS; the same in all processes",
+        "whether JobManagers and TaskManagers communicate over mutual TLS; must be the same in all processes",
     ),
-    option(INTERNAL.keystore, Kind::Text, "", "the certificate of the cluster's processes, as that of the REST API"),
+    option(
+        INTERNAL.keystore,
+        Kind::Text,
+        "",
+        "certificate for internal connections, in the same form as the REST certificate",
+    ),
     option(
         INTERNAL.truststore,
         Kind::Text,
         "",
-        "the authority of this cluster's processes alone, in PEM; ca.crt of that folder unless set",
+        "CA (PEM) used only for this cluster's internal connections; the keystore's ca.crt unless set",
     ),
 ];
 

@@ -90,6 +90,6 @@ fn report(job: &JobId, status: Option<JobStatus>) -> Result<()> {
             Ok(())
         }
         Some(other) => bail!("job {job} is {other}"),
-        None => bail!("stopped while job {job} runs: start the process again on the same --data-dir to go on"),
+        None => bail!("stopped while job {job} was running: start the process again on the same --data-dir to resume"),
     }
 }

@@ -41,7 +41,7 @@ pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
         core.serve(server, stop).await?;
         tracing::info!("stopping");
         if let Some(Err(error)) = note.map(MemberNote::remove) {
-            tracing::warn!(%error, "the others may start another JobManager in the place of this one");
+            tracing::warn!(%error, "other members may start a replacement for this JobManager");
         }
         core.finish().await;
         Ok(())
@@ -175,9 +175,9 @@ impl Core {
     async fn print_first_token(&self, asks_for_tokens: bool) -> Infallible {
         if asks_for_tokens && let Ok(dispatcher) = self.job_manager.leads().await {
             match dispatcher.first_token().await {
-                Ok(Some(token)) => println_stdout(&format!(
-                    "Clients have to show a token. This one is an admin's, and is not shown again: {token}"
-                )),
+                Ok(Some(token)) => {
+                    println_stdout(&format!("Clients need a token. This admin token is not shown again: {token}"))
+                }
                 Ok(None) => (),
                 Err(error) => {
                     tracing::error!(%error, "the first admin's token could not be made: start the process again")

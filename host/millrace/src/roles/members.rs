@@ -20,7 +20,7 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
     let id = configuration.text(config::RAFT_ID);
     options.member = match id {
         "" if peers.is_empty() && !joins => options.member,
-        "" => bail!("a member of a group needs its number: set --id ({})", config::RAFT_ID),
+        "" => bail!("a member of a group needs an id: set --id ({})", config::RAFT_ID),
         text => text.parse().ok().filter(|id| *id > 0).with_context(|| {
             format!("{} is \"{text}\": ids of members are whole numbers and begin with 1", config::RAFT_ID)
         })?,
@@ -53,9 +53,7 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
 fn skipped_entries(text: &str) -> Result<BTreeSet<u64>> {
     let numbers = text.split(',').map(str::trim).filter(|number| !number.is_empty());
     let read = |number: &str| {
-        number
-            .parse()
-            .with_context(|| format!("{}: \"{number}\" is not the number of an entry", config::SKIPPED_ENTRIES))
+        number.parse().with_context(|| format!("{}: \"{number}\" is not a log entry index", config::SKIPPED_ENTRIES))
     };
     numbers.map(read).collect()
 }

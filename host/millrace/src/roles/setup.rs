@@ -69,7 +69,7 @@ pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions>
     let tls = configuration.rest_tls()?;
     if !tls.knows_members() && members::is_in_group(configuration)? {
         bail!(
-            "the JobManagers of a group send requests on to their leader: set security.ssl.rest.truststore to the authority \
+            "the JobManagers of a group forward requests to their leader: set security.ssl.rest.truststore to the CA \
              of their certificates"
         );
     }
@@ -99,7 +99,7 @@ pub(crate) fn crash_points(at: Option<CrashAt>, passed: &[CrashPoint]) -> Result
 /// Logs prominently that this process is going to kill itself.
 pub(crate) fn announce_crash(at: Option<CrashAt>) {
     if let Some(at) = at {
-        tracing::error!(%at, "THIS PROCESS IS GOING TO KILL ITSELF, as --crash-at says: it is for tests alone");
+        tracing::error!(%at, "THIS PROCESS IS GOING TO KILL ITSELF, as requested by --crash-at (for tests only)");
     }
 }
 
@@ -134,7 +134,7 @@ pub(crate) fn storage(configuration: &Configuration, scratch: PathBuf) -> Result
         retry_timeout: Some(Duration::from_millis(configuration.duration_ms(config::S3_RETRY_TIMEOUT)?)),
     };
     if s3.access_key.is_some() != s3.secret_key.is_some() {
-        bail!("{} and {} are set together or not at all", config::S3_ACCESS_KEY, config::S3_SECRET_KEY);
+        bail!("{} and {} must be set together or not at all", config::S3_ACCESS_KEY, config::S3_SECRET_KEY);
     }
     Ok(StorageAccess::new(s3, scratch))
 }

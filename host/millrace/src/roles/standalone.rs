@@ -115,7 +115,7 @@ impl TaskManagerGateway for LocalGateway {
 
     fn refuse(&self, reason: &str) {
         // JobManager and TaskManager share a clock and threads, so only a long suspension of the process causes this.
-        tracing::error!(reason, "this process's TaskManager counts as lost: start the process again");
+        tracing::error!(reason, "this process's TaskManager was declared lost: start the process again");
         self.refused.send_replace(Some(reason.to_owned()));
     }
 }

@@ -71,7 +71,7 @@ impl TaskManagerLink {
             let mut waiters = self.waiters();
             waiters.retain(|_, waiter| !waiter.is_closed());
             if waiters.len() >= LOG_REQUESTS_MAX {
-                return Err(format!("{LOG_REQUESTS_MAX} requests for its logs are under way: try again later"));
+                return Err(format!("{LOG_REQUESTS_MAX} requests for its logs are in progress: try again later"));
             }
             waiters.insert(request, answer);
         }

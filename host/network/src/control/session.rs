@@ -189,7 +189,7 @@ async fn handle(
         FromTaskManager::Message(message) => match sender(&message) {
             Some(sender) if sender != id => {
                 shared.refuse("foreign-id");
-                Err(format!("it sent a message in the name of {sender}"))
+                Err(format!("it sent a message on behalf of {sender}"))
             }
             _ => {
                 leader.received(id, message).await;

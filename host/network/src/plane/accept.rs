@@ -121,7 +121,7 @@ async fn read_hello(stream: &mut Stream) -> Result<Hello, Fault> {
 async fn read(stream: &mut Stream, bytes: &mut [u8]) -> Result<(), Fault> {
     match stream.read_exact(bytes).await {
         Ok(_) => Ok(()),
-        Err(_) => Err(Fault::refused(Refusal::CutOff, "the connection was closed within the handshake")),
+        Err(_) => Err(Fault::refused(Refusal::CutOff, "the connection was closed during the handshake")),
     }
 }
 

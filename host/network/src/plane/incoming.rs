@@ -96,7 +96,7 @@ impl Incoming {
         let outcome = tokio::select! {
             read = incoming.read(reader) => read,
             written = write_frames(&incoming.queue, &mut writer) => written.map_err(Fault::from),
-            () = shared.closed() => Err(Fault::other("this TaskManager stops")),
+            () = shared.closed() => Err(Fault::other("this TaskManager is shutting down")),
         };
         let reason = match outcome {
             Ok(()) => "the connection was closed".to_owned(),

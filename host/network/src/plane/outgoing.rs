@@ -174,7 +174,7 @@ impl Outgoing {
     pub(crate) async fn run(&self) {
         let outcome = tokio::select! {
             outcome = self.live() => outcome,
-            () = self.shared.closed() => Err(Fault::other("this TaskManager stops")),
+            () = self.shared.closed() => Err(Fault::other("this TaskManager is shutting down")),
         };
         let reason = match outcome {
             Ok(()) => "the connection was closed".to_owned(),

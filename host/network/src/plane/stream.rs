@@ -47,7 +47,9 @@ pub(crate) fn tune(stream: &TcpStream) -> io::Result<()> {
 
 fn cut_off(error: io::Error) -> Fault {
     match error.kind() {
-        io::ErrorKind::UnexpectedEof => Fault::refused(Refusal::CutOff, "the connection was closed within a frame"),
+        io::ErrorKind::UnexpectedEof => {
+            Fault::refused(Refusal::CutOff, "the connection was closed in the middle of a frame")
+        }
         _ => Fault::Io(error),
     }
 }

@@ -88,7 +88,7 @@ async fn a_task_manager_that_stops_fails_its_channels_at_both_ends() {
             break error.to_string();
         }
     };
-    assert!(error.contains("TaskManager a") && error.contains("this TaskManager stops"), "{error}");
+    assert!(error.contains("TaskManager a") && error.contains("this TaskManager is shutting down"), "{error}");
     drop(gate);
     a.is_clean().await;
     b.is_clean().await;

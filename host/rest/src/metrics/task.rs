@@ -35,18 +35,17 @@ const OF_INSTANCE: [(&str, OperatorCounter); 4] = [
 pub(crate) fn meaning(metric: &str) -> Option<&'static str> {
     let meaning = match metric {
         "sandbox.cpuTimeMs" | "sandbox.cpuTimeMsPerSecond" | "sandbox.calls" => {
-            "of the calls made for the operator: operators fused with it run in them too"
+            "covers the operator's calls, including operators fused with it"
         }
-        "sandbox.linearMemory" => "bytes of an instance, told with the first operator that runs in it",
+        "sandbox.linearMemory" => "bytes of an instance, reported for the first operator that runs in it",
         "sandbox.compileTimeMs" | "sandbox.cacheHits" | "sandbox.cacheMisses" => {
-            "of the component of an instance, told with the first operator that runs in it"
+            "of the component of an instance, reported for the first operator that runs in it"
         }
-        "sandbox.instantiateTimeMs" => "of an instance, told with the first operator that runs in it",
-        "sandbox.flushBytes" => "state of the operator that its instance handed over",
-        "sandbox.stateReads" => "keys of the operator whose state its instance did not have at hand",
+        "sandbox.instantiateTimeMs" => "of an instance, reported for the first operator that runs in it",
+        "sandbox.flushBytes" => "bytes of the operator's state that its instance flushed to the host",
+        "sandbox.stateReads" => "keys of the operator whose state was not cached in its instance",
         "sandbox.traps" | "sandbox.deadlinesExceeded" => {
-            "attempts that ended so in the operator, of those that are kept; in a call for a whole instance: with the \
-             first operator"
+            "retained attempts that failed this way in the operator; instance-wide calls count for the first operator"
         }
         _ => return None,
     };

@@ -23,7 +23,7 @@ pub fn compile_child_main() -> ExitCode {
     let result = match request().and_then(|request| limit(&request).map(|()| request)) {
         Ok(request) => match thread.stack_size(STACK_BYTES).spawn(move || compile(&request)) {
             Ok(thread) => thread.join().unwrap_or_else(|_| Err("the compiler panicked".to_owned())),
-            Err(error) => Err(format!("no thread: {error}")),
+            Err(error) => Err(format!("cannot start a thread: {error}")),
         },
         Err(message) => Err(message),
     };
@@ -38,7 +38,8 @@ pub fn compile_child_main() -> ExitCode {
 }
 
 fn request() -> Result<Request, String> {
-    let value = std::env::var(VARIABLE).map_err(|_| format!("{VARIABLE} is not set: this is no command for people"))?;
+    let value =
+        std::env::var(VARIABLE).map_err(|_| format!("{VARIABLE} is not set: this command is for internal use only"))?;
     Request::from_value(&value).ok_or_else(|| format!("{VARIABLE} is not readable"))
 }
 
@@ -67,7 +68,7 @@ fn compile(request: &Request) -> Result<(), String> {
     if component.len() as u64 > request.component_bytes_max {
         return Err(format!("the component has more than {} bytes", request.component_bytes_max));
     }
-    let engine = compile_engine().map_err(|error| format!("no engine: {error:#}"))?;
+    let engine = compile_engine().map_err(|error| format!("cannot create the Wasm engine: {error:#}"))?;
     let artifact = engine.precompile_component(&bulk::rewrite(component)).map_err(|error| format!("{error:#}"))?;
     write(request, &artifact).map_err(|error| format!("{}: {error}", request.output.display()))
 }

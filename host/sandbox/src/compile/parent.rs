@@ -32,7 +32,7 @@ pub(super) async fn run(
     // Dropping the child kills it.
     match tokio::time::timeout(limits.wall_time_max, feed(&mut child, component)).await {
         Ok(Ok((status, message))) => judge(status, &message, limits),
-        Ok(Err(error)) => Err(compiler(format!("the compile child cannot be talked to: {error}"))),
+        Ok(Err(error)) => Err(compiler(format!("cannot communicate with the compiler process: {error}"))),
         Err(_) => {
             let limit = format!("{} s (taskmanager.sandbox.compile.timeout)", limits.wall_time_max.as_secs());
             Err(ComponentError::CompileLimit { limit })
@@ -108,7 +108,7 @@ fn judge(status: ExitStatus, message: &str, limits: &CompileLimits) -> Result<()
         (_, Some(SIGNAL_FILE_SIZE)) => {
             limit(format!("{} bytes of compiled code (taskmanager.sandbox.compile.output)", limits.artifact_bytes_max))
         }
-        _ => Err(compiler(format!("the compile child ended with {status}: {message}"))),
+        _ => Err(compiler(format!("the compiler process exited with {status}: {message}"))),
     }
 }
 

@@ -32,7 +32,7 @@ impl<'a> Entry<'a> {
     /// Returns the entry at the front of some bytes, or what is wrong with it.
     #[inline(always)]
     pub(crate) fn parse(bytes: &'a [u8]) -> Result<Self, &'static str> {
-        const CUT_OFF: &str = "an entry is cut off";
+        const CUT_OFF: &str = "an entry is truncated";
         let end_of = |at: usize| {
             let len = u32::from_le_bytes(*bytes.get(at..)?.first_chunk()?);
             (at + LEN_BYTES).checked_add(len as usize)

@@ -23,7 +23,7 @@ pub enum SegmentFault {
         cause: String,
     },
     /// The segment is truncated.
-    #[error("it is cut off: it has {len} bytes, and the {part} needs {needed}")]
+    #[error("it is truncated: it has {len} bytes, and the {part} needs {needed}")]
     Truncated {
         part: &'static str,
         /// The length that the segment would need, in bytes.

@@ -195,13 +195,13 @@ impl<'a> Fields<'a> {
     }
 
     fn take(&mut self, len: usize) -> Result<&'a [u8], SegmentFault> {
-        let (taken, rest) = self.bytes.split_at_checked(len).ok_or_else(|| self.malformed("it ends too early"))?;
+        let (taken, rest) = self.bytes.split_at_checked(len).ok_or_else(|| self.malformed("it is truncated"))?;
         self.bytes = rest;
         Ok(taken)
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], SegmentFault> {
-        let (taken, rest) = self.bytes.split_first_chunk().ok_or_else(|| self.malformed("it ends too early"))?;
+        let (taken, rest) = self.bytes.split_first_chunk().ok_or_else(|| self.malformed("it is truncated"))?;
         self.bytes = rest;
         Ok(*taken)
     }
@@ -230,7 +230,7 @@ impl<'a> Fields<'a> {
     fn count(&mut self, bytes_min: usize) -> Result<usize, SegmentFault> {
         let count = self.u32()? as usize;
         if count > self.bytes.len() / bytes_min {
-            return Err(self.malformed("a list is longer than what is left"));
+            return Err(self.malformed("a list is longer than the remaining bytes"));
         }
         Ok(count)
     }

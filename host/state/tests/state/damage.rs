@@ -78,7 +78,7 @@ fn errors_say_what_is_damaged_and_where() {
     assert!(damaged(8).contains("it has the version 0"));
     assert!(damaged(bytes.len() - 1).contains("its trailer at offset"));
     assert!(damaged(bytes.len() - 40).contains("the footer at offset"));
-    assert!(restore(bytes.slice(..40)).unwrap_err().contains("it is cut off: it has 40 bytes"));
+    assert!(restore(bytes.slice(..40)).unwrap_err().contains("it is truncated: it has 40 bytes"));
 }
 
 proptest! {

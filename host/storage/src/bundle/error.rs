@@ -55,7 +55,7 @@ pub enum BundleError {
         /// The largest ratio allowed.
         ratio: u64,
     },
-    #[error("the bundle has no millrace.toml at its top; make it with `millrace build`")]
+    #[error("the bundle has no millrace.toml at its root; make it with `millrace build`")]
     NoManifest,
     #[error(transparent)]
     Manifest(#[from] ManifestError),
@@ -75,10 +75,10 @@ pub enum BundleError {
         component: String,
     },
     /// A core module instead of a component.
-    #[error("{path:?} is a core module, not a component; run `millrace build`, which makes a component of it")]
+    #[error("{path:?} is a core module, not a component; run `millrace build`, which converts it to a component")]
     CoreModule { path: String },
     /// Wasm of an unknown version.
-    #[error("{path:?} is Wasm of an unknown kind, or cut off after its first bytes; build the component again")]
+    #[error("{path:?} is Wasm of an unknown kind, or truncated after its first bytes; build the component again")]
     UnknownWasm { path: String },
     /// A component that is not Wasm.
     #[error("{path:?} is not Wasm: a component begins with the bytes 00 61 73 6d")]

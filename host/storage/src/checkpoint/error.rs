@@ -66,7 +66,7 @@ pub enum CheckpointStoreError {
         cause: Cause,
     },
     /// The temporary local copy of an S3 object cannot be written.
-    #[error("cannot keep a file of S3 in {folder} while it is read: {cause}")]
+    #[error("cannot buffer an S3 object in {folder} while it is read: {cause}")]
     Scratch {
         folder: String,
         /// Why it cannot be kept.
@@ -137,8 +137,8 @@ impl CheckpointStoreError {
             | Self::List { path, .. }
                 if StorageLocation::is_s3_text(path) =>
             {
-                "check that the bucket exists, that s3.endpoint is reached from here, and that the keys may list, read, \
-                 write and delete in it"
+                "check that the bucket exists, that s3.endpoint is reachable from here, and that the keys may list, \
+                 read, write and delete in it"
             }
             Self::Write { .. } | Self::Read { .. } | Self::Delete { .. } | Self::List { .. } => {
                 "check the file system and its permissions"
@@ -174,7 +174,7 @@ impl CheckpointStoreError {
         let path = path.to_owned();
         match cause.kind() {
             io::ErrorKind::NotFound => Self::Missing { path },
-            io::ErrorKind::UnexpectedEof => Self::Damaged { path, reason: "it ends early".to_owned() },
+            io::ErrorKind::UnexpectedEof => Self::Damaged { path, reason: "it is truncated".to_owned() },
             _ => Self::Read { path, cause: Box::new(cause) },
         }
     }

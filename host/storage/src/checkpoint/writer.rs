@@ -83,7 +83,7 @@ impl CheckpointFileWriter {
         let name = self.store.name_of(&self.path);
         self.parts += 1;
         if self.parts > PARTS_MAX && !self.store.is_local() {
-            let cause = format!("a file of S3 has at most {PARTS_MAX} parts of {S3_PART_BYTES} bytes").into();
+            let cause = format!("an S3 object has at most {PARTS_MAX} parts of {S3_PART_BYTES} bytes").into();
             return Err(CheckpointStoreError::Write { path: name, cause });
         }
         let part = self.take_gathered();

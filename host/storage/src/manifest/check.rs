@@ -53,7 +53,7 @@ impl Manifest {
             }
             (None, None) => Err(ManifestError::invalid(
                 "application.entry",
-                "it is missing: name the component that has the builder, or state the graph under [graph]",
+                "it is missing: name the component that has the builder, or define the graph under [graph]",
             )),
             _ => Ok(()),
         }

@@ -156,7 +156,7 @@ impl Manifest {
             (None, None, None, Some(spec), None) => NodeKind::NativeOperator(native(spec)?),
             (None, None, None, None, Some(spec)) => NodeKind::NativeSink(native(spec)?),
             _ => {
-                let reason = "state exactly one of source, operator, native-source, native-operator and native-sink";
+                let reason = "set exactly one of source, operator, native-source, native-operator and native-sink";
                 return Err(ManifestError::invalid(key, reason));
             }
         };

@@ -31,7 +31,7 @@ impl TryFrom<String> for MemorySize {
         match parse_bytes(&text).map_err(|cause| cause.to_string())? {
             0 => Err(format!("\"{text}\" is zero: the amount of memory must be positive")),
             bytes if bytes > MEMORY_BYTES_MAX => {
-                Err(format!("\"{text}\" is more than {}, the largest amount", format_bytes(MEMORY_BYTES_MAX)))
+                Err(format!("\"{text}\" is more than {}, the maximum", format_bytes(MEMORY_BYTES_MAX)))
             }
             bytes => Ok(Self { text, bytes }),
         }
@@ -65,7 +65,7 @@ impl TryFrom<String> for Duration {
     fn try_from(text: String) -> Result<Self, String> {
         match parse_duration_ms(&text).map_err(|cause| cause.to_string())? {
             0 => Err(format!("\"{text}\" is zero: the duration must be positive")),
-            ms if ms > DURATION_MS_MAX => Err(format!("\"{text}\" is more than 1 h, the longest span")),
+            ms if ms > DURATION_MS_MAX => Err(format!("\"{text}\" is more than 1 h, the maximum")),
             ms => Ok(Self { text, ms }),
         }
     }

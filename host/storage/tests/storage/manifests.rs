@@ -113,7 +113,7 @@ fn what_is_wrong_is_named() {
         ("to = \"split\"", "to = \"splt\"", "graph.edges[0].to: there is no node \"splt\"; the nodes are lines, print"),
         ("component = \"splitter\"", "component = \"x\"", "graph.nodes.split: there is no component \"x\""),
         ("parallelism = 3", "parallelism = 5000", "graph.nodes.split.parallelism: 5000 is not from 1"),
-        ("native-sink = { connector = \"print\" }", "name = \"p\"", "graph.nodes.print: state exactly one of source"),
+        ("native-sink = { connector = \"print\" }", "name = \"p\"", "graph.nodes.print: set exactly one of source"),
         ("skip = 1", "skip = nan", "a number that is not finite"),
         ("skip = 1", "skip = 1979-05-27", "write dates and times as strings"),
         ("partitioning = \"forward\"", "partitioning = \"keyed\"", "unknown variant `keyed`"),

@@ -58,6 +58,9 @@ async fn what_the_queue_has_no_room_for_is_counted_and_said() {
     log.line(Timestamp(20), Level::Info, "op", "y");
     let text = read(&logs, None, 10_000).await;
     let lines: Vec<_> = text.lines().collect();
-    assert!(lines[2].ends_with("8 lines were dropped: they came faster than the disk takes them"), "{text}");
+    assert!(
+        lines[2].ends_with("8 lines were dropped: they were logged faster than they could be written to disk"),
+        "{text}"
+    );
     assert!(lines[3].ends_with("y"));
 }

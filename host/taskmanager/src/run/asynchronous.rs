@@ -143,7 +143,7 @@ pub(crate) async fn restored_rows(
             Ok(state.entries.into_values().map(Bytes::from).collect())
         }
         (_, Some((name, _))) => {
-            let message = format!("the operator \"{uid}\" cannot take over the state \"{name}\", which is not its own");
+            let message = format!("the operator \"{uid}\" cannot restore the state \"{name}\", which is not its own");
             let remedy = "give the operator another uid, and run the job with --allow-non-restored-state";
             Err(Failure::new(FailureKind::InvalidApplication, message).with_remedy(remedy))
         }

@@ -136,7 +136,7 @@ impl Snapshots {
 
     /// Declines a checkpoint because a newer one has come.
     pub(crate) async fn decline(&self, checkpoint: CheckpointId, newer: CheckpointId, shared: &TaskShared) {
-        let message = format!("checkpoint {newer} came before checkpoint {checkpoint} was complete");
+        let message = format!("checkpoint {newer} arrived before checkpoint {checkpoint} was complete");
         let failure = Failure::new(FailureKind::Checkpoint, message);
         let decline = CheckpointDecline { attempt: shared.attempt, checkpoint, subsumed: true, failure };
         // If the receiver is gone, nobody needs the message.

@@ -61,7 +61,7 @@ impl CollectSender for CollectLink {
             if window.under_way.len() < UNACKNOWLEDGED_MAX {
                 break;
             }
-            window.acknowledged.changed().await.map_err(|_| closed("the TaskManager is ending"))?;
+            window.acknowledged.changed().await.map_err(|_| closed("the TaskManager is shutting down"))?;
         }
         let sequence = window.sent;
         window.sent += rows.len() as u64;

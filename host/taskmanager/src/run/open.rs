@@ -218,7 +218,10 @@ impl Opener<'_> {
         places: &BTreeMap<NodeId, usize>,
     ) -> Result<BTreeMap<usize, Outlet>, Failure> {
         let place = |node: NodeId| {
-            places.get(&node).copied().ok_or_else(|| broken(format!("an edge leads to node {node}, which is not here")))
+            places
+                .get(&node)
+                .copied()
+                .ok_or_else(|| broken(format!("an edge leads to node {node}, which is not in this task")))
         };
         let mut routes: BTreeMap<usize, BTreeMap<(NodeId, u32), Route>> = BTreeMap::new();
         let mut edges: BTreeMap<usize, Vec<OpenEdge>> = BTreeMap::new();

@@ -20,7 +20,7 @@ pub(crate) fn decode(mut bytes: Bytes) -> Result<Vec<BatchView>, String> {
     while !bytes.is_empty() {
         let length = bytes.try_get_u32_le().map_err(|error| error.to_string())? as usize;
         if length > bytes.len() {
-            return Err(format!("a batch of {length} bytes is cut off"));
+            return Err(format!("a batch of {length} bytes is truncated"));
         }
         batches.push(BatchView::parse(bytes.split_to(length)).map_err(|error| error.to_string())?);
     }

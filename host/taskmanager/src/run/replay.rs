@@ -33,7 +33,7 @@ pub(crate) async fn replay(
     for records in &restore.in_flight {
         let Some((node, _)) = vertex.nodes.iter().find(|(_, node)| node.uid == records.target_uid) else {
             let message = format!("the checkpoint has records for the operator \"{}\"", records.target_uid);
-            return Err(Failure::new(FailureKind::Internal, message + ", which is not here").into());
+            return Err(Failure::new(FailureKind::Internal, message + ", which is not in this task").into());
         };
         let bytes = restore::read_blob(storage, &folder, &records.batches).await?;
         let batches = overtaken::decode(bytes).map_err(|reason| {

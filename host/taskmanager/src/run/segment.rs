@@ -61,7 +61,7 @@ pub(crate) enum Segment {
 }
 
 fn not_meant(what: &str) -> TaskError {
-    Failure::new(FailureKind::Internal, format!("{what}: the task's chain is not what its deployment says")).into()
+    Failure::new(FailureKind::Internal, format!("{what}: the task's chain does not match its deployment")).into()
 }
 
 impl Segment {

@@ -256,7 +256,7 @@ fn check_peers(task: &TaskDeployment, environment: &TaskEnvironment) -> Result<(
         };
         (
             format!("the task sends records to TaskManager {peer}, which has not announced a data address"),
-            "start that TaskManager with an address for records, and run the job again",
+            "start that TaskManager with a data address, and run the job again",
         )
     };
     Err(Failure::new(FailureKind::Internal, message).with_remedy(remedy))

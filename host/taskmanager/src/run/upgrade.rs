@@ -97,7 +97,7 @@ impl Upgrades {
         let prepared = self.prepared.take();
         let compiled = prepared.and_then(|mut prepared| Some((prepared.components.try_recv().ok()?, prepared)));
         let Some((compiled, prepared)) = compiled else {
-            let message = "the barrier of an upgrade came to a task that was not ready for it";
+            let message = "an upgrade barrier reached a task that was not ready for it";
             return Err(Failure::new(FailureKind::Internal, message).into());
         };
         let code = &prepared.code;

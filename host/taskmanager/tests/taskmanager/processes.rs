@@ -204,5 +204,5 @@ async fn peers_that_no_way_leads_to_are_refused_with_what_to_do() {
     let failure = refused(false).await.to_string();
     assert!(failure.contains("TaskManager second") && failure.contains("in one process"), "{failure}");
     let failure = refused(true).await.to_string();
-    assert!(failure.contains("TaskManager second") && failure.contains("an address for records"), "{failure}");
+    assert!(failure.contains("TaskManager second") && failure.contains("a data address"), "{failure}");
 }

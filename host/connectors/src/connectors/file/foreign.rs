@@ -18,7 +18,7 @@ const KINDS: [Kind; 11] = [
     (257, b"ustar\0", "a tar archive", "unpack it first"),
     (257, b"ustar  \0", "a tar archive", "unpack it first"),
     (0, b"PAR1\x15", "a Parquet file", "export it as CSV or JSON lines"),
-    (0, b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "a document of an old Office", "save it as CSV"),
+    (0, b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "a legacy Microsoft Office document", "save it as CSV"),
 ];
 
 /// Fails if a file that begins with these bytes is not text.

@@ -173,7 +173,7 @@ impl Input {
         match (self.codec, error.kind()) {
             (Codec::None, _) => ConnectorError::Io { action: "read", path, source: error },
             (_, ErrorKind::UnexpectedEof) => {
-                let reason = "it ends in the middle of what was compressed".to_owned();
+                let reason = "the compressed data is truncated".to_owned();
                 ConnectorError::Compression { path, reason }
             }
             _ if error.raw_os_error().is_none() => ConnectorError::Compression { path, reason: error.to_string() },

@@ -129,7 +129,7 @@ impl Listing<'_> {
     fn names(&mut self, folder: &Path, depth: usize) -> Result<Vec<std::ffi::OsString>, ConnectorError> {
         if depth > DEPTH_MAX {
             let what = format!("the folder \"{}\" is nested too deeply", folder.display());
-            let remedy = "name the folders to read; a symbolic link may lead back up";
+            let remedy = "list the folders to read; a symbolic link may form a loop";
             return Err(ConnectorError::Limit { what, limit: DEPTH_MAX as u64, remedy });
         }
         let list = || ConnectorError::io("list the folder", folder);

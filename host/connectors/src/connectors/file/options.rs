@@ -101,10 +101,10 @@ impl FileSourceOptions {
 
     fn check(&self) -> Result<(), String> {
         if self.paths.is_empty() {
-            return Err("option \"paths\": it names no path".to_owned());
+            return Err("option \"paths\": at least one path is required".to_owned());
         }
         if self.paths.len() > PATHS_MAX {
-            return Err(format!("option \"paths\": it has {} paths; at most {PATHS_MAX}", self.paths.len()));
+            return Err(format!("option \"paths\": it has {} paths, but the limit is {PATHS_MAX}", self.paths.len()));
         }
         if self.monitor_interval.is_some_and(|interval| interval.0.is_zero()) {
             return Err("option \"monitor-interval\": it must not be 0".to_owned());
@@ -121,7 +121,7 @@ impl FileSourceOptions {
             }
         }
         if self.columns.as_ref().is_some_and(|columns| columns.is_empty() || columns.len() > COLUMNS_MAX) {
-            return Err(format!("option \"columns\": name 1 to {COLUMNS_MAX} columns"));
+            return Err(format!("option \"columns\": specify 1 to {COLUMNS_MAX} columns"));
         }
         delimiter(self.delimiter.as_deref())?;
         Ok(())

@@ -177,7 +177,7 @@ fn check_json(path: &str, line: Line<'_>) -> Result<(), ConnectorError> {
         let remedy = if line.end == LineEnd::None {
             "the file ends in this line: if a program still writes to it, run the job again when the line is complete"
         } else {
-            "every line has to be one JSON value of its own; correct the line"
+            "each line must be exactly one JSON value; correct the line"
         };
         ConnectorError::bad_record(path, line.position, format!("it is not one JSON value ({error})"), remedy)
     })

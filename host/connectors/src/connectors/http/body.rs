@@ -22,7 +22,7 @@ pub fn decode(body: Bytes, encoding: &str, bytes_max: usize) -> Result<Bytes, St
             "deflate" if body.first().is_some_and(|first| first & 0x0f == 8) => Box::new(ZlibDecoder::new(&body[..])),
             "deflate" => Box::new(DeflateDecoder::new(&body[..])),
             other => {
-                return Err(format!("its answer is compressed with \"{other}\", but only {ACCEPTED} are supported"));
+                return Err(format!("its response is compressed with \"{other}\", but only {ACCEPTED} are supported"));
             }
         };
         read(decoder, bytes_max)
@@ -32,11 +32,11 @@ pub fn decode(body: Bytes, encoding: &str, bytes_max: usize) -> Result<Bytes, St
 fn read(decoder: impl Read, bytes_max: usize) -> Result<Bytes, String> {
     let mut text = Vec::new();
     let read: io::Result<usize> = decoder.take(bytes_max as u64 + 1).read_to_end(&mut text);
-    read.map_err(|error| format!("its answer cannot be decompressed: {error}"))?;
+    read.map_err(|error| format!("its response cannot be decompressed: {error}"))?;
     if text.len() > bytes_max { Err(too_long(bytes_max)) } else { Ok(text.into()) }
 }
 
 /// Returns the error text for a response that is too long.
 pub fn too_long(bytes_max: usize) -> String {
-    format!("its answer has more than {bytes_max} bytes, the limit set by \"body-max\"")
+    format!("its response has more than {bytes_max} bytes, the limit set by \"body-max\"")
 }

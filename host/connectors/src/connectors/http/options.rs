@@ -131,8 +131,7 @@ impl HttpLookupPlan {
         }
         let retries = match (options.method, options.retries) {
             (Method::Post, Some(1..)) => {
-                let reason =
-                    "option \"retries\": a POST is not made again, since the first one may have had its effect";
+                let reason = "option \"retries\": a POST is not retried, since the first attempt may have taken effect";
                 return Err(refuse(reason.to_owned()));
             }
             (Method::Post, _) => 0,

@@ -37,7 +37,7 @@ impl Origin {
             return Err("it does not begin with http://".to_owned());
         };
         if scheme.eq_ignore_ascii_case("https") {
-            return Err("https is not supported yet: name an http:// service, such as a proxy that adds TLS".to_owned());
+            return Err("https is not supported yet: use an http:// service, such as a proxy that adds TLS".to_owned());
         }
         if !scheme.eq_ignore_ascii_case("http") {
             return Err("it does not begin with http://".to_owned());

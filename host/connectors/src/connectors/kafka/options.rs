@@ -279,10 +279,10 @@ impl SourceOptions {
     fn check(&self) -> Result<(), String> {
         self.properties.check()?;
         match (&self.topic_pattern, self.topics.len()) {
-            (None, 0) => return Err("option \"topics\": it names no topic".to_owned()),
+            (None, 0) => return Err("option \"topics\": at least one topic is required".to_owned()),
             (Some(_), 1..) => return Err("option \"topic-pattern\": it cannot be combined with \"topics\"".to_owned()),
             (None, count) if count > TOPICS_MAX => {
-                return Err(format!("option \"topics\": it has {count} topics; at most {TOPICS_MAX}"));
+                return Err(format!("option \"topics\": it has {count} topics, but the limit is {TOPICS_MAX}"));
             }
             _ => {}
         }

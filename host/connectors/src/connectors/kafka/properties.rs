@@ -95,7 +95,7 @@ impl Properties {
         let servers: Vec<_> = self.servers().collect();
         if servers.is_empty() || !servers.iter().all(|server| server.parse::<BrokerAddress>().is_ok()) {
             return Err(
-                "option \"properties.bootstrap.servers\": name brokers as HOST:PORT, separated by commas".to_owned()
+                "option \"properties.bootstrap.servers\": specify brokers as HOST:PORT, separated by commas".to_owned()
             );
         }
         let needs_sasl = matches!(self.security_protocol, Protocol::SaslPlaintext | Protocol::SaslSsl);

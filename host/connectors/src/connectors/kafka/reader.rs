@@ -84,8 +84,8 @@ impl KafkaReader {
             Err(KafkaError::Gone { topic, partition, first, end, .. }) if self.options.missing != Missing::Fail => {
                 let next = if self.options.missing == Missing::Earliest { first } else { end };
                 self.context.log.line(&format!(
-                    "the records of partition {partition} of \"{topic}\" from offset {offset} on are gone: the job goes on \
-                     with offset {next}"
+                    "the records of partition {partition} of \"{topic}\" starting at offset {offset} are gone: the \
+                     job continues at offset {next}"
                 ));
                 Ok((known, next, None))
             }
@@ -106,7 +106,7 @@ impl KafkaReader {
         );
         match &self.options.undecodable {
             Undecodable::Fail => {
-                let remedy = "let the job pass over such records with \"undecodable\", or begin with a later offset";
+                let remedy = "skip such records with \"undecodable\", or start from a later offset";
                 return Err(ConnectorError::Service { message, remedy });
             }
             Undecodable::Skip => {}
@@ -121,7 +121,7 @@ impl KafkaReader {
             }
         }
         if self.undecodable == 0 {
-            self.context.log.line(&format!("{message}; it is passed over, as later ones are"));
+            self.context.log.line(&format!("{message}; skipping it and any later undecodable records"));
         }
         self.undecodable += 1;
         Ok(())
@@ -236,7 +236,7 @@ impl KafkaReader {
                 "the record at offset {} of partition {} of \"{}\" cannot be read: {reason}",
                 record.offset, of.partition, of.topic
             ),
-            remedy: "begin with a later offset: \"start\"",
+            remedy: "set \"start\" to a later offset",
         })?;
         out.push(timestamp, None, payload);
         Ok(())
@@ -277,7 +277,9 @@ impl SourceReader for KafkaReader {
         let log = self.context.log.clone();
         tokio::spawn(async move {
             if let Err(error) = client.commit_offsets(&group, &offsets).await {
-                log.line(&format!("group \"{group}\" shows an older lag than the job has: {error}"));
+                log.line(&format!(
+                    "cannot commit offsets for group \"{group}\", so its reported lag is stale: {error}"
+                ));
             }
         });
     }

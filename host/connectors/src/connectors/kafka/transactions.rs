@@ -186,8 +186,8 @@ impl Transactions {
 fn explain_lost(message: String) -> ConnectorError {
     ConnectorError::Service {
         message,
-        remedy: "go back to an earlier checkpoint or savepoint, or set \"lost\" to \"log\" to go on without them; and raise \
-                 \"transaction-timeout-ms\", and the brokers' transaction.max.timeout.ms with it",
+        remedy: "restore an earlier checkpoint or savepoint, or set \"lost\" to \"log\" to continue without them; and \
+                 raise \"transaction-timeout-ms\", and the brokers' transaction.max.timeout.ms with it",
     }
 }
 

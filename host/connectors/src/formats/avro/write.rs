@@ -147,8 +147,8 @@ fn name(expected: &Type) -> &'static str {
     match expected {
         Type::Null | Type::Open => "null",
         Type::Boolean => "a boolean",
-        Type::Int => "an integer of 32 bits",
-        Type::Long => "an integer of 64 bits",
+        Type::Int => "a 32-bit integer",
+        Type::Long => "a 64-bit integer",
         Type::Float | Type::Double => "a number",
         Type::Bytes | Type::Fixed(_) => "bytes in base64",
         Type::String => "text",

@@ -82,12 +82,12 @@ pub(super) async fn resume(
     }
     match spec_of(resumer, known, tenant, record).await {
         Ok(spec) => {
-            tracing::info!(%job, name = %spec.name, "an unfinished job runs again");
+            tracing::info!(%job, name = %spec.name, "recovered an unfinished job");
             resumer.launcher.launch(spec);
         }
         Err(failure) if is_temporary(&failure) => return Err(failure),
         Err(failure) => {
-            tracing::error!(%job, %failure, "an unfinished job cannot run again");
+            tracing::error!(%job, %failure, "an unfinished job cannot be recovered");
             end(&resumer.records, tenant, record, JobStatus::Failed, Some(failure)).await;
         }
     }
@@ -111,7 +111,7 @@ pub(super) async fn end(
     let command = Command::SetJobStatus { tenant: tenant.clone(), job, status, at: clock::now(), failure };
     // The loop ends with the tenure if the group does not recover.
     while let Err(error) = records.write(command.clone()).await {
-        tracing::error!(%job, %error, "the end of a job could not be written");
+        tracing::error!(%job, %error, "a job's final status could not be stored");
         if matches!(error, MetadataError::Rejected(_)) {
             return;
         }

@@ -121,7 +121,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     ensure!(
         !CORE.is_empty(),
         "this binary was built without the core for other languages: build Millrace where `rustup target add \
-         wasm32-unknown-unknown` was done, and without MILLRACE_WITHOUT_CORE"
+         wasm32-unknown-unknown` has been run, and without MILLRACE_WITHOUT_CORE"
     );
     let folder = tempfile::tempdir()?;
     let core = folder.path().join("core.wasm");
@@ -131,7 +131,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     let config = Config { dir: folder.path().to_owned(), definitions: vec![functions], ..Config::default() };
     ComponentComposer::new(&core, &config)
         .compose()
-        .context("the component does not fit the core: build it with this Millrace's SDK")
+        .context("the component is incompatible with the core: build it with this Millrace's SDK")
 }
 
 fn has_functions(component: &[u8]) -> Result<bool> {

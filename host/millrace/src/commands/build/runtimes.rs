@@ -115,5 +115,7 @@ fn key(compiler: &Path, work: &Path) -> Result<String> {
 fn cache() -> Result<PathBuf> {
     let stated = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
     let folder = stated.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")));
-    Ok(folder.context("there is no folder for runtimes: set HOME, or XDG_CACHE_HOME")?.join("millrace/runtimes"))
+    Ok(folder
+        .context("cannot determine the cache folder for runtimes: set HOME, or XDG_CACHE_HOME")?
+        .join("millrace/runtimes"))
 }

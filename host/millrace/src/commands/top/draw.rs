@@ -85,7 +85,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, looks: &Looks, shown: &Shown) {
     draw_task_managers(frame, of_task_managers, &look.task_managers);
     if shown.keys {
         let text = if shown.all { "hides" } else { "shows" };
-        let text = format!("up/down selects a job   a {text} those that have ended   q ends");
+        let text = format!("up/down selects a job   a {text} ended jobs   q quits");
         frame.render_widget(Paragraph::new(text).style(Style::new().add_modifier(Modifier::DIM)), foot);
     }
 }
@@ -133,7 +133,7 @@ fn right(text: impl Into<String>) -> Cell<'static> {
 
 fn draw_jobs(frame: &mut Frame<'_>, area: Rect, look: &Look, jobs: &[&JobSummary], at: Option<usize>) {
     if jobs.is_empty() {
-        let text = "No job runs: `millrace run BUNDLE` starts one.";
+        let text = "No running jobs: `millrace run BUNDLE` starts one.";
         frame.render_widget(Paragraph::new(text).block(block(" Jobs ".to_owned())), area);
         return;
     }

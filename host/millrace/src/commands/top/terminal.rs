@@ -34,7 +34,7 @@ impl Taken {
         let guard = Guard;
         execute!(stdout(), EnterAlternateScreen).context("the terminal cannot be drawn on: use --once")?;
         let terminal =
-            Terminal::new(CrosstermBackend::new(stdout())).context("the terminal has no size: use --once")?;
+            Terminal::new(CrosstermBackend::new(stdout())).context("cannot determine the terminal size: use --once")?;
         Ok(Self { terminal, _guard: guard })
     }
 }

@@ -112,7 +112,7 @@ fn the_screen_has_the_cluster_the_jobs_and_the_tasks_of_the_selected_one() {
     assert!(has(&["source", "2/2", "███░░░░░░░  25%", "████████░░  75%", "1,000", "9.8 KiB"]), "{text}");
     assert!(has(&["sink", "██████████ 100%", "░░░░░░░░░░   0%"]), "{text}");
     assert!(has(&["None: `millrace taskmanager` starts one"]), "{text}");
-    assert!(has(&["q ends"]), "{text}");
+    assert!(has(&["q quits"]), "{text}");
 }
 
 #[test]
