@@ -259,7 +259,7 @@ mod tests {
         // The first channel takes its exclusive credit and then all of the budget.
         while send(&mut first[0]).is_some() {}
         assert!(budget.free_bytes() < batch.byte_len());
-        assert!(send(&mut second[0]).is_some(), "its exclusive right does not depend on the others");
+        assert!(send(&mut second[0]).is_some(), "its exclusive credit does not depend on the others");
         assert!(send(&mut second[0]).is_none());
 
         // A waiting sender continues as soon as a batch of its own channel is taken, even with the budget used up.

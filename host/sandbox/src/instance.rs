@@ -98,6 +98,9 @@ pub struct Polled {
 
 /// Operators in an instance of their component. Handles one call at a time. After an error, or a call that was dropped
 /// before its end, every further call fails. `H` is the type of the host that it was opened with.
+///
+/// The host lives in wasmtime's store, because `emit` waits for buffers in the middle of a call, and a store cannot
+/// borrow. The store erases the host's type, so that one linker serves builders and operators. `H` restores the type.
 pub struct OperatorInstance<H> {
     guest: Guest,
     host: PhantomData<fn() -> H>,

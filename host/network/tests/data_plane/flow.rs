@@ -98,7 +98,6 @@ async fn a_gate_that_does_not_read_bounds_its_producer_and_holds_up_nobody_else(
         }
         sender.end().unwrap();
     });
-    // Four granted windows are in transit when the producer has to wait.
     eventually("the slow channel is full", || sent.load(Ordering::Relaxed) >= 3).await;
     let fast: Vec<_> = fast_senders.into_iter().map(|sender| tokio::spawn(produce(sender, 5_000, 10_000, 1))).collect();
     consume(fast_gate, 5_000).await;
