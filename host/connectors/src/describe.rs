@@ -133,7 +133,9 @@ fn choices(option: &Value) -> Vec<ChoiceDescription> {
                 ("", Some(key)) => format!("{{ {key} = … }}"),
                 (name, _) => name.to_owned(),
             };
-            ChoiceDescription { value, description: text(described, "description").to_owned() }
+            // A line break would end the row of a table.
+            let words: Vec<&str> = text(described, "description").split_whitespace().collect();
+            ChoiceDescription { value, description: words.join(" ") }
         }
     };
     stated.into_iter().flatten().map(choice).collect()

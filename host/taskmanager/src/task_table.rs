@@ -197,7 +197,7 @@ impl TaskTable {
     }
 }
 
-/// Returns the end of a task that panicked in the host's own code.
+/// Returns the final state and failure of a task that panicked in the host's own code.
 fn crashed(attempt: AttemptId, error: &JoinError) -> TaskEnd {
     let failure = Failure::new(FailureKind::Internal, format!("the task crashed: {error}"))
         .with_remedy("this is a bug in Millrace itself: report it with the process's log");

@@ -272,7 +272,7 @@ impl Schema {
                 }
                 item(input, out)?;
                 if number > EMPTY_ITEMS_MAX && input.0.len() == left {
-                    return Err(format!("it declares {count} empty items"));
+                    return Err(format!("an array declares too many zero-length items ({count})"));
                 }
             }
         }

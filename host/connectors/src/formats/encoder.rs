@@ -17,7 +17,7 @@ pub enum WrittenFormat {
     Raw,
     /// the application's JSON as Avro, preceded by the id of its schema, as Confluent's deserializers read it
     AvroConfluent,
-    /// the same as Protobuf, as the first message of the schema
+    /// the application's JSON as Protobuf, preceded by the id of its schema; uses the schema's first message type
     ProtobufConfluent,
 }
 

@@ -118,7 +118,7 @@ proptest! {
             if handout.no_more {
                 notified.insert(subtask);
             }
-            // Each reader that has not sent a request yet will get at least one split.
+            // `no_more` is set once all waiting splits are reserved: one for each reader that has not asked yet.
             let waiting = usize::from(splits) - assigned_splits.len();
             prop_assert_eq!(handout.no_more, waiting <= 4 - held.len());
         }

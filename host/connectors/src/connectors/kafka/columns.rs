@@ -27,7 +27,7 @@ pub enum Column {
     Offset,
     /// the timestamp, in milliseconds since 1970
     Timestamp,
-    /// names the missing ones of `key` and `value`: `key`, `value`, `key,value` or nothing
+    /// which parts of the record are null: `key`, `value`, `key,value`, or empty if neither is
     Null,
 }
 

@@ -30,8 +30,7 @@ pub enum Start {
     Earliest,
     /// at the first record written after the job has started
     Latest,
-    /// at the committed offsets of the group `properties.group.id`, and at the first available record of partitions
-    /// without one
+    /// at the offsets committed by the group `properties.group.id`; if a partition has none, as for `earliest`
     Committed,
     /// at the first record of this time or later, in milliseconds since 1970
     Timestamp(i64),
@@ -60,8 +59,7 @@ pub enum Undecodable {
     Fail,
     /// the record is skipped and counted in `numRecordsInErrors`
     Skip,
-    /// the record is counted and written to this topic, with its origin and the error in the headers `millrace.reason`,
-    /// `millrace.topic`, `millrace.partition` and `millrace.offset`
+    /// the record is counted and written to this topic, with the headers `millrace.{reason,topic,partition,offset}`
     Topic(String),
 }
 
@@ -92,10 +90,11 @@ pub enum Missing {
 /// Reads topics of Apache Kafka. Each partition is a split, and its offset is part of the job's checkpoints.
 ///
 /// A watermark strategy can use Kafka's timestamps directly. The watermark follows the slowest partition. A record
-/// consists of its value unless `fields` is set; records without a value are skipped then.
+/// contains only the Kafka value by default, and Kafka records without a value are skipped. Set `fields` to get other
+/// parts.
 ///
 /// The cluster has to allow the brokers, by `--kafka-broker HOST:PORT` at its start or `millrace tenant allow` for one
-/// tenant. Only a standalone cluster may use brokers on the same machine without that.
+/// tenant. A standalone cluster that listens on loopback allows any broker by default.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct SourceOptions {
@@ -168,12 +167,11 @@ pub enum CompressionType {
     Zstd,
 }
 
-/// Partition of records that name none.
+/// How the partition is chosen if a record does not specify one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Partitioner {
-    /// chosen by the hash of the key, as other Kafka clients do; records without a key fill one batch after another,
-    /// each for another partition
+    /// by the hash of the key, as in other Kafka clients; records without a key switch partition after each batch
     #[default]
     Key,
     /// one partition for each subtask
@@ -216,7 +214,7 @@ pub struct SinkOptions {
     /// then `fields`.
     #[serde(default)]
     pub fields: Vec<Column>,
-    /// Partition of records that name none.
+    /// How the partition is chosen if a record does not specify one.
     #[serde(default)]
     pub partitioner: Partitioner,
     /// Compression of batches.
