@@ -104,7 +104,10 @@ pub struct SandboxOptions {
     pub instances_max: u32,
     /// Number of guests that run concurrently if several tenants compete.
     pub processors: usize,
-    /// Time after which a running call yields to others, if guests compete for processors.
+    /// Time after which a running call yields to others.
+    ///
+    /// Longer slices save a little processor time but leave processors idle: Tokio runs a task that a guest has woken
+    /// on the same thread, after the guest yields.
     pub slice: Duration,
     /// Total time that a call may be blocked in WASI functions: operators should not sleep, but some languages'
     /// runtimes poll.

@@ -24,7 +24,6 @@ pub(crate) struct Shares {
     state: Mutex<State>,
     /// Tenants that have instances.
     tenants: AtomicUsize,
-    processors: usize,
 }
 
 #[derive(Debug)]
@@ -46,13 +45,7 @@ impl Shares {
     /// Creates the shares of a process with this many processors and at most this many instances.
     pub(crate) fn new(processors: usize, instances_max: usize) -> Arc<Self> {
         let state = State { places: Places::new(processors, instances_max), waiting: BTreeMap::new() };
-        Arc::new(Self { state: Mutex::new(state), tenants: AtomicUsize::new(0), processors })
-    }
-
-    /// Returns whether guests compete for processors: they belong to several tenants, or run more calls than there are
-    /// processors.
-    pub(crate) fn is_contended(&self, running_calls: usize) -> bool {
-        self.tenants.load(Ordering::Relaxed) > 1 || running_calls > self.processors
+        Arc::new(Self { state: Mutex::new(state), tenants: AtomicUsize::new(0) })
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -225,18 +218,6 @@ mod tests {
         assert!(join("few", &limited).unwrap_err().contains("quota"));
         drop((many, few));
         assert!(join("many", &limits).is_ok());
-    }
-
-    #[test]
-    fn processors_are_contended_by_a_second_tenant_or_too_many_calls() {
-        let shares = Shares::new(2, 10);
-        let join = |name| shares.join(&TenantId::new(name).unwrap(), &SandboxLimits::default()).unwrap();
-        let _first = join("first");
-        assert!(!shares.is_contended(2) && shares.is_contended(3));
-        let second = join("second");
-        assert!(shares.is_contended(1));
-        drop(second);
-        assert!(!shares.is_contended(1));
     }
 
     #[test]

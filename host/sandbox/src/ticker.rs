@@ -8,15 +8,9 @@ use std::time::Duration;
 
 use wasmtime::{Engine, EngineWeak};
 
-use crate::shares::Shares;
-
-/// Slices are this many times longer while no guest waits for a processor. Each tick wakes this thread and interrupts
-/// every running guest, which takes about 50 µs on a virtual machine.
-const UNCONTENDED_FACTOR: u32 = 4;
-
 /// Number of ticks for which the thread continues while no guest runs, so that calls in quick succession need not wake
 /// it.
-const IDLE_TICKS: u32 = 25;
+const IDLE_TICKS: u32 = 50;
 
 #[derive(Debug)]
 struct Shared {
@@ -44,7 +38,7 @@ impl Drop for Running<'_> {
 }
 
 impl Ticker {
-    pub(crate) fn start(engine: &Engine, slice: Duration, shares: Arc<Shares>) -> std::io::Result<Self> {
+    pub(crate) fn start(engine: &Engine, tick: Duration) -> std::io::Result<Self> {
         let shared = Arc::new(Shared {
             running_calls: AtomicUsize::new(0),
             parked: AtomicBool::new(false),
@@ -54,7 +48,7 @@ impl Ticker {
         let engine = engine.weak();
         let handle = std::thread::Builder::new()
             .name("millrace-epoch".to_owned())
-            .spawn(move || run(&of_thread, &engine, slice, &shares))?;
+            .spawn(move || run(&of_thread, &engine, tick))?;
         Ok(Self { shared, thread: handle.thread().clone(), _handle: handle })
     }
 
@@ -76,11 +70,10 @@ impl Drop for Ticker {
 }
 
 #[allow(clippy::disallowed_methods, reason = "a thread of its own, whose whole work is to sleep")]
-fn run(shared: &Shared, engine: &EngineWeak, slice: Duration, shares: &Shares) {
+fn run(shared: &Shared, engine: &EngineWeak, tick: Duration) {
     let mut idle_ticks = 0;
     while !shared.stop.load(Ordering::SeqCst) {
-        let is_contended = shares.is_contended(shared.running_calls.load(Ordering::Relaxed));
-        std::thread::sleep(if is_contended { slice } else { slice * UNCONTENDED_FACTOR });
+        std::thread::sleep(tick);
         let Some(engine) = engine.upgrade() else { return };
         engine.increment_epoch();
         drop(engine);
