@@ -1,7 +1,7 @@
 //! The interfaces of connectors whose options are parsed.
 //!
-//! They follow Flink's FLIP-27 and Sink V2: [`SourceConnector`] lists splits and makes [readers](SourceReader),
-//! [`SinkConnector`] makes [writers](Sink), which commit what they have prepared.
+//! They follow Flink's FLIP-27 and Sink V2. A [`SourceConnector`] lists splits and creates [readers](SourceReader). A
+//! [`SinkConnector`] creates [writers](Sink), which commit their output in two phases.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::{AsyncOperator, ConnectorError, Reach, Sink, SinkContext, SourceConte
 pub enum SplitOrder {
     /// One after the other, since switching between splits is expensive.
     Whole,
-    /// In turns, as soon as a split does not seem to end.
+    /// In turns. The reader requests more splits once its current splits seem endless.
     InTurns,
     /// In turns, with all splits started at once. Otherwise a watermark could pass the records of an unstarted split.
     Together,
@@ -72,8 +72,8 @@ pub trait SourceConnector: Send + Sync {
         None
     }
 
-    /// Cuts the input into splits for this number of readers. With `seen`, the [`Listing::seen`] of an earlier result,
-    /// returns only splits of input that is new since then.
+    /// Cuts the input into splits for `readers` readers. Pass an earlier [`Listing::seen`] as `seen` to get only the
+    /// splits of input that has appeared since that listing.
     ///
     /// # Errors
     /// If the input cannot be listed. A running job continues, and retries after the interval.

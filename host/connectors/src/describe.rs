@@ -109,7 +109,7 @@ fn meant(option: &Value) -> &Value {
     alternatives.and_then(|all| all.iter().find(is_meant)).unwrap_or(option)
 }
 
-/// Returns the first of several types: an optional option may also be null.
+/// Returns an option's first JSON type. An option that is not required also has the type `null`.
 fn first_type(option: &Value) -> &str {
     match option.get("type") {
         Some(Value::String(kind)) => kind,

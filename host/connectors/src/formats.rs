@@ -1,7 +1,7 @@
 //! Formats of record values in services that store bytes, such as Kafka.
 //!
-//! Applications receive and return JSON, whichever format the service has, so that programs in every language can read
-//! it. Only CSV stays a list of fields.
+//! Applications receive and return JSON, whichever format the service uses, because every language can read JSON. Raw
+//! values pass through unchanged, and CSV becomes a list of fields.
 
 mod avro;
 mod csv;
@@ -30,7 +30,7 @@ use schema::{Language, Schema};
 /// Maximum number of schemas that a reader caches.
 const SCHEMAS_MAX: usize = 10_000;
 
-/// Length of the prefix that identifies a value's schema, in bytes: a zero byte and the schema's number.
+/// Length of the prefix that identifies a value's schema, in bytes: a zero byte and the schema id.
 const PREFIX_BYTES: usize = 5;
 
 /// Format of the values.
@@ -78,7 +78,7 @@ impl ValueFormat {
 pub struct Decoder {
     format: ValueFormat,
     registry: Option<Registry>,
-    /// Schemas by number, or why they cannot be used.
+    /// For each schema id: the schema, or the reason why it is unusable.
     schemas: HashMap<u32, Result<Schema, String>>,
     csv: CsvTexts,
     text: Vec<u8>,
@@ -107,7 +107,7 @@ impl Decoder {
         Ok(Self { format, registry, schemas: HashMap::new(), csv: CsvTexts::new(delimiter), text: Vec::new() })
     }
 
-    /// Returns the number of the value's schema if [`fetch`](Self::fetch) has to get it first.
+    /// Returns the id of the value's schema if it is not cached. The caller must then [`fetch`](Self::fetch) it.
     #[inline]
     pub fn missing_schema(&self, value: &[u8]) -> Option<u32> {
         if !self.format.has_schemas() {
@@ -159,7 +159,7 @@ impl Decoder {
     }
 }
 
-/// Splits a value into the number of its schema and the rest.
+/// Splits a value into its schema id and the rest.
 fn schema_of(value: &[u8]) -> Option<(u32, &[u8])> {
     let (prefix, value) = value.split_first_chunk::<PREFIX_BYTES>()?;
     let [0, id @ ..] = prefix else { return None };

@@ -1,8 +1,8 @@
 //! Native sources, sinks and operators.
 //!
-//! Graphs name a connector and configure it with a JSON object. [`source`], [`operator`] and [`sink`] find it and parse
-//! its options. The result is checked when the application is submitted, lists splits where the JobMaster runs, and is
-//! opened where a task runs. `connectors.rs` explains how to add one.
+//! A graph names a connector and configures it with a JSON object. [`source`], [`operator`] and [`sink`] find the
+//! connector and parse its options. The connector is checked when the application is submitted. The JobMaster then
+//! lists a source's splits, and each task opens its connectors. `connectors.rs` explains how to add a connector.
 //!
 //! Invariants:
 //! - Connectors only open what [`Reach`] covers: no path outside the file roots, even through symbolic links or `..`,

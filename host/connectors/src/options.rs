@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 
 use crate::ConnectorError;
 
-/// Maximum length of the options text, in bytes, since a guest writes it.
+/// Maximum length of the options text, in bytes. The text comes from an untrusted guest.
 const OPTIONS_BYTES_MAX: usize = 1024 * 1024;
 
 /// Minimum similarity, from 0 to 1, at which an error suggests a known name.

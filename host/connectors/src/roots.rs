@@ -87,9 +87,9 @@ impl FileRoots {
         ConnectorError::OutsideRoots { path: path.display().to_string(), roots }
     }
 
-    /// Returns the canonical target of a path in an option: a local path, `file:/path` or `file:///path`. A relative
-    /// path starts at the process's working folder. A missing path is placed below its nearest existing folder. Does
-    /// blocking IO.
+    /// Canonicalizes a path from an option: a local path, `file:/path` or `file:///path`. A relative path starts at the
+    /// process's working folder. If the path does not exist, resolves its nearest existing ancestor and appends the
+    /// rest. Does blocking IO.
     ///
     /// # Errors
     /// [`ConnectorError::OutsideRoots`], or the error of a path that cannot be followed.
@@ -134,7 +134,7 @@ impl FileRoots {
         if self.covers(absolute) { ConnectorError::io("follow", path)(error) } else { self.outside(path) }
     }
 
-    /// Opens a regular file for reading. Never waits for a writer, as opening a pipe would.
+    /// Opens a regular file for reading. Fails instead of blocking if the path is a named pipe.
     pub(crate) fn open_file(&self, path: &Path) -> Result<File, ConnectorError> {
         let canonical = self.resolve_path(path)?;
         let file = self.open_checked(&canonical, OFlags::RDONLY | OFlags::NONBLOCK)?;
@@ -154,7 +154,7 @@ impl FileRoots {
         std::fs::create_dir_all(&planned).map_err(ConnectorError::io("create the folder", &planned))?;
         for parent in created.iter().filter_map(|folder| folder.parent()) {
             match File::open(parent).and_then(|parent| parent.sync_all()) {
-                // The folder is writable but not readable: output can only be lost if the machine crashes.
+                // An unreadable folder cannot be synced. Without the sync, only a machine crash can lose output.
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
                 synced => synced.map_err(ConnectorError::io("write the folder", parent))?,
             }

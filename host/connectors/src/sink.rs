@@ -1,9 +1,9 @@
 //! The interface between a sink and the task that writes to it.
 //!
-//! A sink that takes part in checkpoints commits in two phases. At the barrier it prepares: the written rows become
-//! durable, but not visible, and *committables* identify them. When the checkpoint is complete, it commits them. A
-//! restored checkpoint carries its committables, and opening a sink commits them again, since the previous attempt may
-//! not have got that far. They are redistributed then, so a sink may get those of any subtask.
+//! A sink that takes part in checkpoints commits in two phases. At the barrier, the sink prepares: it makes the written
+//! rows durable but not visible, and returns *committables* that identify them. When the checkpoint completes, the sink
+//! commits the committables. After a restore, the sink commits them again, because the previous attempt may have failed
+//! before its commit. A restore redistributes the committables, so a subtask may get those of any other subtask.
 //!
 //! A savepoint may be restored at any time, more than once, and by other jobs. Output prepared for a savepoint can be
 //! committed as long as it exists, even after the job has rolled back to an earlier checkpoint.
@@ -61,7 +61,7 @@ pub struct SinkContext {
 /// The state of a sink in a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestoredSink {
-    /// The checkpoint. Later ones of the job have higher numbers.
+    /// The restored checkpoint. The job's later checkpoints have higher ids.
     pub checkpoint: CheckpointId,
     /// This subtask's share of the committables.
     pub committables: Vec<Bytes>,
@@ -82,9 +82,9 @@ pub trait Sink: Send {
         false
     }
 
-    /// Makes all written rows durable, and returns committables for those that are not committed yet. They include what
-    /// was prepared for earlier, incomplete checkpoints, so that each checkpoint covers those before it. A sink that is
-    /// not transactional delivers at least once, and has nothing to commit.
+    /// Makes all written rows durable, and returns committables for all uncommitted rows. This includes rows prepared
+    /// for earlier, incomplete checkpoints, so each checkpoint subsumes its predecessors. A sink that is not
+    /// transactional delivers at least once, and has nothing to commit.
     ///
     /// # Errors
     /// If the rows cannot be made durable. The task then aborts the sink.
@@ -100,8 +100,8 @@ pub trait Sink: Send {
         Ok(())
     }
 
-    /// Ends the sink, and publishes what is not committed yet. If the job takes checkpoints, everything must have been
-    /// committed before. No other call follows, unless this one fails.
+    /// Ends the sink, and publishes any uncommitted output. If the job takes checkpoints, all output must already be
+    /// committed. No other call follows, unless this call fails.
     ///
     /// # Errors
     /// If the rows cannot be published. The task then aborts the sink.

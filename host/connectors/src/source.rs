@@ -69,9 +69,9 @@ pub trait SourceReader: Send {
 
     /// Appends about `max_bytes` of rows from a split to `out`, a builder of batches with [`flags`](Self::flags).
     ///
-    /// `offset` is empty in the first call, and later the result of any earlier call for the split, even of another
-    /// reader. A reader keeps the last split open, so that resuming there costs nothing extra. If the future is dropped
-    /// or fails, discard what it wrote to `out`; the reader can be polled again.
+    /// `offset` is empty in the first call. Later it may be any offset that any reader has returned for the split. A
+    /// reader keeps the last split open, so that resuming there costs nothing extra. If the future is dropped or fails,
+    /// discard the rows that it wrote to `out`. The reader can still be polled again.
     ///
     /// # Errors
     /// If the split's input cannot be read.

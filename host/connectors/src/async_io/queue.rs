@@ -12,11 +12,11 @@ use std::num::NonZeroUsize;
 pub enum ResultOrder {
     /// The order of the rows: Flink's `orderedWait`.
     Ordered,
-    /// The order of arrival, between watermarks: Flink's `unorderedWait`.
+    /// Completion order, but results never cross a watermark: Flink's `unorderedWait`.
     Unordered,
 }
 
-/// A row's number, in the order of the rows.
+/// A row's sequence number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(u64);
 
@@ -45,7 +45,7 @@ impl<I, O> Segment<I, O> {
     }
 }
 
-/// Rows `I` whose results `O` are pending or wait to be emitted.
+/// Holds each row `I` until its results `O` have arrived and are emitted.
 #[derive(Debug)]
 pub struct AsyncQueue<I, O> {
     order: ResultOrder,

@@ -43,7 +43,7 @@ pub trait AsyncFunction: Send + Sync + 'static {
     }
 }
 
-/// The order, number and time limit of requests.
+/// The result order, concurrency limit and timeout of requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AsyncSettings {
     pub order: ResultOrder,
@@ -110,8 +110,8 @@ impl AsyncRequests {
         })
     }
 
-    /// Returns whether requests were made for all rows. If not, further rows wait, and the caller has to limit their
-    /// number.
+    /// Returns whether no event is waiting for room in the queue. The waiting list is unbounded, so the caller must
+    /// limit the rows that it offers while this is false.
     pub fn has_room(&self) -> bool {
         self.waiting.is_empty()
     }

@@ -32,7 +32,7 @@ const SPLIT: &[u8] = b"1";
 /// the time of its arrival.
 ///
 /// The cluster has to allow the server, by `--http-origin http://HOST:PORT` at its start or `millrace tenant allow` for
-/// one tenant. If the server does not answer, or not with status 200, the job logs that and tries again after the
+/// one tenant. If a request fails or its status is not 200, the job logs the failure and tries again after the
 /// interval. Redirects are not followed.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]

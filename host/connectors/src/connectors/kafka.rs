@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! - A job resumes from the offsets of its checkpoint, not from those that its consumer group has committed to Kafka.
-//! - Records of a transaction become visible once, when the checkpoint that covers them is complete
+//! - Records of a transaction become visible exactly once, when the checkpoint that covers them completes
 //!   (`docs/decisions/051-kafka-transactions.md`).
 
 mod columns;

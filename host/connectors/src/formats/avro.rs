@@ -1,7 +1,7 @@
 //! Converts between Avro and JSON. Reading takes one pass: a schema is compiled once, and no tree of values is built.
 //!
-//! Numbers, texts, lists and records become their JSON counterparts, and unions their value. Bytes become base64 text,
-//! decimals text such as `-12.30`, and dates and times the numbers that Avro stores.
+//! Numbers, strings, arrays and records become their JSON counterparts. A union becomes the value of its branch. Bytes
+//! become base64 strings, and decimals become strings such as `-12.30`. Dates and times stay numbers.
 
 mod write;
 
@@ -41,7 +41,7 @@ enum Type {
     Bytes,
     String,
     Fixed(usize),
-    /// The length is `None` if it precedes the value.
+    /// `length` is `None` if each value has a length prefix.
     Decimal {
         length: Option<usize>,
         scale: usize,
@@ -246,7 +246,7 @@ impl Schema {
         Ok(())
     }
 
-    /// Reads blocks of items, each with its number of items, up to an empty block.
+    /// Reads blocks of items until an empty block. Each block begins with its item count.
     fn read_blocks(
         &self,
         end: u8,
@@ -284,7 +284,7 @@ fn full_name(name: &str, namespace: &str) -> String {
 }
 
 fn json<T: serde::Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
-    // Texts and numbers cannot fail; a number that JSON does not support becomes null.
+    // Serializing a string or number cannot fail. NaN and infinity become null.
     let _ = serde_json::to_writer(out, value);
 }
 
@@ -293,7 +293,7 @@ fn chosen<T>(list: &[T], at: i64) -> Result<&T, String> {
     found.ok_or_else(|| format!("index {at} is out of range for {} alternatives", list.len()))
 }
 
-/// Returns a big-endian number in two's complement as decimal text.
+/// Formats a big-endian two's complement integer as a decimal.
 fn decimal(bytes: &[u8], scale: usize) -> Result<String, String> {
     if bytes.len() > DECIMAL_BYTES_MAX {
         return Err(format!("a decimal has {} bytes, but the limit is {DECIMAL_BYTES_MAX}", bytes.len()));

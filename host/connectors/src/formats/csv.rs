@@ -188,7 +188,7 @@ impl CsvParser {
         None
     }
 
-    /// Returns whether a quote before this text closes its field: only blanks may separate it from the field's end.
+    /// Returns whether the quote before `after` closes its field. Only blanks may follow a closing quote in a field.
     fn ends_field(&self, after: &[u8]) -> bool {
         let ends = |text: &[u8]| text.first().is_none_or(|next| *next == self.delimiter);
         let blanks = after.iter().take_while(|byte| **byte == b' ').count();
@@ -286,7 +286,7 @@ fn reason(error: ConnectorError) -> String {
     }
 }
 
-/// Returns the delimiter in an option, or a comma.
+/// Parses the `delimiter` option. The default is a comma.
 pub fn delimiter(stated: Option<&str>) -> Result<u8, String> {
     match stated.map(str::as_bytes) {
         None => Ok(DELIMITER),

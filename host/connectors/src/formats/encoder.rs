@@ -1,4 +1,4 @@
-//! Encodes records of applications as values that refer to schemas.
+//! Encodes an application's JSON records as Avro or Protobuf, prefixed with the schema id.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

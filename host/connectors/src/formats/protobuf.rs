@@ -12,7 +12,7 @@ use prost_reflect::{DescriptorPool, DeserializeOptions, DynamicMessage, MessageD
 
 use super::input::Input;
 
-/// Maximum depth at which a value's message may be declared in its file.
+/// Maximum nesting depth of a message type's declaration in a `.proto` file.
 const DEPTH_MAX: i64 = 20;
 
 /// Files that schemas may import even if the registry lacks them, since Confluent's serializers include them.
@@ -100,7 +100,7 @@ impl Schema {
         }
         found
             .filter(|_| (0..=DEPTH_MAX).contains(&depth))
-            .ok_or_else(|| "its schema lacks the message that it names".to_owned())
+            .ok_or_else(|| "its message type is not defined in its schema".to_owned())
     }
 }
 

@@ -78,7 +78,7 @@ impl Registry {
         Ok(Self { language, url: options.url.trim_end_matches('/').to_owned(), requests })
     }
 
-    /// Returns the schema with this number. The inner error says why it cannot be used.
+    /// Returns the schema with this id. The inner error says why the schema is unusable.
     pub async fn schema(&self, id: u32) -> Result<Result<Schema, String>, ConnectorError> {
         match self.get(&format!("/schemas/ids/{id}")).await? {
             Some(found) => self.complete(id, found).await,
@@ -86,7 +86,7 @@ impl Registry {
         }
     }
 
-    /// Returns the newest schema of a subject, with its number. The inner error says why it cannot be used.
+    /// Returns the newest schema of a subject, with its id. The inner error says why the schema is unusable.
     pub async fn newest(&self, subject: &str) -> Result<(u32, Result<Schema, String>), ConnectorError> {
         match self.get(&format!("/subjects/{}/versions/latest", encoded(subject))).await? {
             Some(found) => Ok((found.id, self.complete(found.id, found).await?)),
@@ -105,7 +105,7 @@ impl Registry {
         // Each schema comes before those that it refers to. The order is reversed for parsing.
         let mut schemas = vec![(format!("schema-{id}"), root.schema)];
         let mut open = root.references;
-        // Counts every reference, since circular ones would never end.
+        // Counts every reference followed, so that a cycle cannot loop forever.
         let mut followed = 0;
         while let Some(Reference { name, subject, version }) = open.pop() {
             followed += 1;

@@ -17,7 +17,7 @@ pub struct CsvLayout {
 }
 
 impl CsvLayout {
-    /// Returns the layout that follows from the first record of the file.
+    /// Derives the layout from the first record of the file.
     pub fn of(path: &str, first: &CsvRecord<'_>, options: &FileSourceOptions) -> Result<Self, ConnectorError> {
         let fields = first.len();
         let refuse = |reason| ConnectorError::Header { path: path.to_owned(), reason };

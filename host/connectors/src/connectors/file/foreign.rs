@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::ConnectorError;
 
-/// A file type: the position of its signature, the signature, a description, and what to do.
+/// A file type: signature offset, signature, description and remedy.
 type Kind = (usize, &'static [u8], &'static str, &'static str);
 
 const KINDS: [Kind; 11] = [
@@ -28,7 +28,7 @@ pub fn check_is_text(path: &Path, head: &[u8]) -> Result<(), ConnectorError> {
     if let Some((_, _, what, remedy)) = KINDS.iter().find(has) {
         return refuse(what, remedy);
     }
-    // ASCII letters in UTF-16 have a zero byte beside them, which is valid UTF-8.
+    // Detects UTF-16 by the zero byte in each ASCII character. UTF-8 validation would accept those bytes.
     match head.first_chunk().map(|first: &[u8; 4]| first.map(|byte| byte == 0)) {
         Some([false, true, false, true]) => {
             refuse("UTF-16 without a byte order mark", "convert it with `iconv -f UTF-16LE -t UTF-8`")

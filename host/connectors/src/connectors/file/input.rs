@@ -13,7 +13,7 @@ use super::split::{FileSplit, FileStamp};
 use super::text_form::{HEAD_BYTES, TextForm, Transcoder};
 use crate::{ConnectorError, FileRoots};
 
-/// Maximum number of files searched for a renamed one.
+/// Maximum number of files to check when searching for a renamed file.
 const RENAMED_SEARCHED_MAX: usize = 100_000;
 
 /// An open file. All its functions block.
@@ -29,7 +29,7 @@ pub struct Input {
     position: u64,
 }
 
-/// Opens the file of a split, even if it was renamed, as log rotation does.
+/// Opens the file of a split, even if it was renamed, for example by log rotation.
 fn open_file(split: &FileSplit, roots: &FileRoots) -> Result<File, ConnectorError> {
     let is_it = |file: &File| file.metadata().is_ok_and(|now| split.stamp.difference(&FileStamp::of(&now)).is_none());
     let named = roots.open_file(split.path());
@@ -93,7 +93,7 @@ impl Input {
         })
     }
 
-    /// Fails if the file was changed since its splits were planned. It may have grown.
+    /// Fails if the file was changed since its splits were planned. Appending does not count as a change.
     pub fn check_unchanged(&self) -> Result<(), ConnectorError> {
         let metadata = self.file.metadata().map_err(|error| self.failed(error))?;
         match self.stamp.difference(&FileStamp::of(&metadata)) {
@@ -153,7 +153,7 @@ impl Input {
         Ok(filled)
     }
 
-    /// Returns the number, from 1, of the line that begins at a position. Reads everything before it.
+    /// Returns the 1-based number of the line that begins at `position`. Reads the file up to that position.
     pub fn line_number(&mut self, position: u64) -> Result<u64, ConnectorError> {
         let mut chunk = vec![0; CHUNK_BYTES];
         let mut line = 1;
@@ -169,7 +169,7 @@ impl Input {
 
     fn failed(&self, error: io::Error) -> ConnectorError {
         let path = self.path.clone();
-        // Errors of a decoder have no error code of the operating system.
+        // Decoder errors carry no OS error code.
         match (self.codec, error.kind()) {
             (Codec::None, _) => ConnectorError::Io { action: "read", path, source: error },
             (_, ErrorKind::UnexpectedEof) => {

@@ -17,7 +17,7 @@ use crate::ConnectorError;
 use crate::blocking::blocking;
 use crate::formats::{Line, LineEnd, too_long};
 
-/// How far to read beyond the end of a split, in bytes, since its last record ends there.
+/// How far to read beyond the end of a split, in bytes. The split's last record may extend past that end.
 const OVERHANG_BYTES: u64 = 8 * 1024;
 
 /// The result of [`LineReader::next`].
@@ -141,8 +141,8 @@ impl LineReader {
         if bytes > limit { Err(too_long(&self.path, self.position())) } else { Ok(()) }
     }
 
-    /// Checks all complete lines at once, which is much faster than one by one. A line end is never part of another
-    /// character.
+    /// Validates all complete lines as UTF-8 at once, which is much faster than line by line. This is safe because a
+    /// line-end byte never occurs inside a multi-byte character.
     #[cold]
     fn check_utf8(&mut self) {
         let unchecked = &self.bytes[self.begin..self.filled];
@@ -231,7 +231,7 @@ impl LineReader {
         }
     }
 
-    /// Continues after the next line end, without checking what comes before it.
+    /// Skips past the next line end, without validating the skipped bytes.
     pub async fn skip_line(&mut self) -> Result<(), ConnectorError> {
         loop {
             if let Some(found) = memchr(self.form.line_end, &self.bytes[self.begin..self.filled]) {

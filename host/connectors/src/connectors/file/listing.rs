@@ -106,7 +106,7 @@ impl Listing<'_> {
         if is_enough { Ok(()) } else { Err(ConnectorError::NotFound { what: what() }) }
     }
 
-    /// Adds a file, or all files below a folder, that was found under the name `named`.
+    /// Adds a file, or all files below a folder. `named` is the name under which `path` was found.
     fn add(&mut self, path: PathBuf, named: &Path, depth: usize) -> Result<(), ConnectorError> {
         let metadata = path.metadata().map_err(ConnectorError::io("look at", &path))?;
         if metadata.is_dir() {
@@ -179,7 +179,7 @@ fn is_hidden(name: &OsStr) -> bool {
     matches!(name.as_encoded_bytes().first(), Some(b'.' | b'_'))
 }
 
-/// A glob: the folder where it begins, and a matcher for each name below.
+/// A glob: its base folder, and a matcher for each further path component.
 struct Pattern {
     base: PathBuf,
     parts: Vec<Part>,

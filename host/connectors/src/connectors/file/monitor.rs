@@ -1,13 +1,13 @@
 //! Scans for input that is new since the last scan: new files in folders, and new lines in logs, which may be rotated.
 //!
-//! A file is identified by its inode and its first bytes: a renamed log is recognized, and a new file with the inode of
-//! a deleted one is not confused with it. A file with another inode, such as a copy, is identified by its name and
-//! first bytes.
+//! A scan identifies a file by its inode and its first bytes. The inode identifies a renamed log. The first bytes
+//! reveal a new file that reuses the inode of a deleted file. If the inode has changed, as after a copy, the scan uses
+//! the name and the first bytes instead.
 //!
 //! Invariants:
-//! - Planned pieces end with a line, so that the next piece begins with one. An incomplete line waits.
-//! - Files that cannot be read from the middle (compressed files, UTF-16, CSV with `multiline`) are read once, as they
-//!   are when they are found.
+//! - Each planned piece ends at a line boundary. An incomplete line waits for a later scan.
+//! - Files that cannot be read from the middle (compressed files, UTF-16, CSV with `multiline`) are read only once,
+//!   when a scan first finds them.
 //! - Deleted files are forgotten.
 
 use std::collections::HashMap;
@@ -80,7 +80,7 @@ impl Before {
         Ok(before)
     }
 
-    /// Takes the first of these files that matches.
+    /// Removes and returns the first file that satisfies `is_it`, among the indices in `places`.
     fn take(&mut self, places: Option<Vec<usize>>, is_it: impl Fn(&Known) -> bool) -> Option<Known> {
         let found = places?.into_iter().find(|at| self.files[*at].as_ref().is_some_and(&is_it))?;
         self.files[found].take()
@@ -135,7 +135,7 @@ pub fn look(
     let mut pieces = Vec::new();
     for Changed { found, file, head, known } in changed {
         let name = name_of(&found);
-        // Compares names only now, when all renamed files are known.
+        // Matches by name only now, after all renamed files have been matched by inode.
         let known = known.or_else(|| before.with_name(name, |known| known.begins_as(&head)));
         let stamp = found.stamp;
         // A file that became shorter was emptied, and is being rewritten.

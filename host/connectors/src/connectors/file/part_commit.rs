@@ -1,4 +1,4 @@
-//! Commits prepared parts, including those of other attempts. All its functions block.
+//! Commits prepared parts, including those of other attempts. All functions in this module block.
 //!
 //! Invariant: a commit only renames a part from its hidden name to its final one. Repeating it, or running it at the
 //! same time as another attempt, changes nothing.
@@ -69,8 +69,8 @@ pub enum Committer {
     Restored,
 }
 
-/// Gives the parts their final names, durably. Returns those that no longer exist: they were published before and then
-/// moved away, or they were removed.
+/// Durably renames the parts to their final names. Returns the missing parts, which were either deleted, or published
+/// earlier and then moved away.
 pub fn commit_parts(
     roots: &FileRoots,
     parts: &[PreparedPart],

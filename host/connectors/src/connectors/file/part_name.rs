@@ -1,15 +1,15 @@
 //! The names of part files.
 //!
 //! Invariants:
-//! - A name contains the job, sink and subtask that wrote the part, so that exactly the leftovers of earlier attempts
-//!   are found and removed.
-//! - The name of a part that a checkpoint covers contains the checkpoint, and the attempt that prepared it. Names are
-//!   unique within a job, so that no attempt damages or publishes the parts of another.
+//! - A name contains the job, sink and subtask that wrote the part. A new attempt can therefore remove the leftovers of
+//!   earlier attempts without touching other files.
+//! - The name of a checkpointed part also contains the checkpoint id and the attempt number. Names are unique within a
+//!   job, so that no attempt damages or publishes the parts of another.
 //! - Parts that a savepoint may refer to are never removed, only hidden: any job may restore the savepoint at any time.
 
 use millrace_types::{CheckpointId, JobId, NodeId};
 
-/// The end of the name of an incomplete part, followed by the attempt's number.
+/// The suffix of an incomplete part. The attempt number follows it.
 const IN_PROGRESS: &str = ".inprogress.";
 
 /// The suffix of a part that waits for its commit. A part can change from `Pending` to `Prepared`, but never back. A
@@ -36,7 +36,7 @@ impl Hidden {
         }
     }
 
-    /// Returns the hidden name of a part, by its final name.
+    /// Returns the hidden name of the part whose final name is `complete`.
     pub fn name(self, complete: &str) -> String {
         format!(".{complete}{}", self.ending())
     }
@@ -113,7 +113,7 @@ impl PartNames {
         (attempt < self.attempt || !self.is_own(complete)).then_some(complete)
     }
 
-    /// Parses the name of a part, if it is one of this sink in this job.
+    /// Parses a part's name. Returns `None` unless the part belongs to this sink and job.
     fn parse(&self, name: &str) -> Option<Part> {
         // No prefix begins with a dot.
         let (complete, hidden, writer) = match name.strip_prefix('.') {

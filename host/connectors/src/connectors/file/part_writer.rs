@@ -1,7 +1,7 @@
-//! Writes the part files of one attempt of a subtask. All its functions block.
+//! Writes the part files of one attempt of a subtask. All functions in this module block.
 //!
 //! Invariants:
-//! - A part has a hidden name until it is published. By then it is completely on disk, and gets its name in one step.
+//! - A part has a hidden name until it is published. It is synced to disk first, and then renamed atomically.
 //! - A part is published when a checkpoint that covers it completes. Without checkpoints, it is published when the sink
 //!   finishes, since the task may restart until then.
 //! - A prepared part is left alone until it is published: only the JobMaster knows whether the checkpoint is complete.
@@ -175,7 +175,7 @@ impl PartWriter {
         let parts: Vec<_> = committables.iter().map(PreparedPart::from_committable).collect::<Result<_, _>>()?;
         let PartSettings { names, crash_points, .. } = &self.settings;
         let gone = commit_parts(&self.roots, &parts, names, Committer::Running, crash_points)?;
-        // Readers may have moved away parts that this attempt did not prepare, or has committed before.
+        // A missing part is an error only if this attempt still holds it as prepared. Readers may have moved the rest.
         let own = |path: &&PathBuf| self.prepared.iter().any(|part| self.folder.join(&part.complete) == **path);
         if let Some(path) = gone.iter().find(own) {
             return Err(ConnectorError::PreparedLost { path: path.display().to_string() });
@@ -186,7 +186,7 @@ impl PartWriter {
         Ok(())
     }
 
-    /// Publishes all remaining parts. Fails if they have to be committed.
+    /// Publishes all remaining parts. If the job takes checkpoints, any remaining part is an error instead.
     pub fn finish(&mut self) -> Result<(), ConnectorError> {
         self.check_open()?;
         self.complete_current()?;
@@ -212,8 +212,8 @@ impl PartWriter {
         Ok(())
     }
 
-    /// Removes all parts of the attempt that are neither prepared nor committed, unless it finished. The next attempt
-    /// removes those that cannot be removed now.
+    /// Removes this attempt's parts that are neither prepared nor committed, unless the attempt has finished. If a
+    /// removal fails, the next attempt removes the part.
     pub fn abort(&mut self) {
         if std::mem::replace(&mut self.ended, true) {
             return;

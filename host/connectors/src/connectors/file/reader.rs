@@ -12,7 +12,7 @@ use super::split_reader::SplitReader;
 use crate::blocking::blocking;
 use crate::{ConnectorError, FileRoots, PollStatus, Polled, SourceReader};
 
-/// Maximum offset up to which lines are counted for an error, in bytes. Beyond it, the error names only the byte.
+/// An error includes a line number only if the record lies within this many bytes. Otherwise it gives only the offset.
 const COUNTED_BYTES_MAX: u64 = 8 * 1024 * 1024 * 1024;
 
 /// Settings shared by all split readers of a source.

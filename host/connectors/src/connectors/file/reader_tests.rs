@@ -77,7 +77,7 @@ impl Case {
         Ok((rows, polled.offset, polled.status == PollStatus::Finished))
     }
 
-    /// Returns the rows of a split from an offset on, and every offset in between with the number of rows before it.
+    /// Reads a split from `offset`. Returns the rows, and each poll's offset with the number of rows read until then.
     fn read_split(&self, split: &[u8], offset: &[u8]) -> Result<(Rows, Offsets), ConnectorError> {
         let mut rows = Vec::new();
         let mut offsets = Vec::new();
@@ -102,7 +102,7 @@ impl Case {
         Ok(rows)
     }
 
-    /// Fails unless the rows are as expected, also from every offset that a reader returned.
+    /// Checks the rows of a full read, and of a read resumed from each offset that the reader returned.
     fn check(&self, expected: &[Vec<u8>]) -> Result<(), TestCaseError> {
         let mut all = Vec::new();
         for split in self.splits().unwrap() {

@@ -27,7 +27,7 @@ impl FileSourcePlan {
         Ok(Self { options: Arc::new(FileSourceOptions::parse(options)?) })
     }
 
-    /// Returns the splits. A source that monitors its paths returns those that are new since it returned `seen`.
+    /// Returns the splits. A monitoring source returns only the splits added since the scan that produced `seen`.
     pub fn enumerate(
         &self,
         seen: Option<&[u8]>,

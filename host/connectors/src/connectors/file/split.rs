@@ -1,4 +1,4 @@
-//! Splits of the `file` source: a range of bytes of a file, and the state of the file when they were planned.
+//! Splits of the `file` source. Each holds a byte range of a file, and the file's metadata at planning time.
 //!
 //! Invariants:
 //! - The splits of a file cover it without overlap; a split owns the records that begin in it.
@@ -23,7 +23,7 @@ const SPLITS_MAX: u64 = 1_000_000;
 /// Minimum size of a split, in bytes, when the planner shrinks splits to keep all readers busy.
 const SPLIT_BYTES_MIN: u64 = 1024 * 1024;
 
-/// Minimum number of splits per reader to aim for, so that others can take over the work of a slow one.
+/// The planner aims for at least this many splits per reader, so that fast readers can take work from slow readers.
 const SPLITS_PER_READER: u64 = 4;
 
 /// Detects whether a file was changed. Appending to a file is not a change, since its first bytes stay.
@@ -33,8 +33,8 @@ pub struct FileStamp {
     pub length: u64,
     /// In nanoseconds since 1970.
     pub modified_ns: i128,
-    /// Distinguishes a file that has grown from another one with its name, such as the new log after a rotation. Splits
-    /// of older checkpoints have none.
+    /// Distinguishes a file that has grown from a replacement with the same name, such as a new log after rotation.
+    /// `None` in splits from older checkpoints.
     #[serde(skip)]
     pub inode: Option<u64>,
 }
@@ -45,7 +45,7 @@ impl FileStamp {
         Self { length: metadata.len(), modified_ns, inode: Some(metadata.ino()) }
     }
 
-    /// Returns the difference, if there is a relevant one.
+    /// Describes how the file has changed. Returns `None` if it is unchanged or has only grown.
     pub fn difference(&self, now: &Self) -> Option<String> {
         if self.length == now.length {
             return (self.modified_ns != now.modified_ns).then(|| "its modification time has changed".to_owned());

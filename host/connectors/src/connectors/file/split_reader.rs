@@ -78,7 +78,7 @@ impl SplitReader {
                 lines.advance_to(position).await?;
             }
             None if start > lines.position() => {
-                // A record that begins exactly at the start is found after the line end before it.
+                // Starts one byte early, so that skipping a line does not skip a record that begins exactly at `start`.
                 lines.advance_to(start - 1).await?;
                 lines.skip_line().await?;
             }

@@ -22,13 +22,12 @@ pub struct TextForm {
     pub encoding: Option<&'static Encoding>,
     /// Where UTF-8 text begins: after a byte order mark.
     pub begin: u64,
-    /// The last byte of line ends: a line feed, with or without a carriage return before it, or a single carriage
-    /// return, as old Mac programs write.
+    /// The byte that ends a line: `\n` for LF and CRLF, or `\r` for files from old Mac programs.
     pub line_end: u8,
 }
 
 impl TextForm {
-    /// Returns the encoding by the mark at the beginning of a file, and where the text begins.
+    /// Detects the encoding and the start of the text from the byte order mark.
     pub fn of_mark(head: &[u8]) -> Self {
         let encoding =
             Encoding::for_bom(head).map(|(encoding, _)| encoding).filter(|found| *found != encoding_rs::UTF_8);

@@ -18,7 +18,7 @@ pub fn decode(body: Bytes, encoding: &str, bytes_max: usize) -> Result<Bytes, St
         let decoder: Box<dyn Read + '_> = match encoding.trim().to_ascii_lowercase().as_str() {
             "" | "identity" => return Ok(body),
             "gzip" | "x-gzip" => Box::new(MultiGzDecoder::new(&body[..])),
-            // Some servers omit the zlib header, whose first byte ends in 8.
+            // Some servers omit the zlib header. If it is present, the low four bits of the first byte are 8.
             "deflate" if body.first().is_some_and(|first| first & 0x0f == 8) => Box::new(ZlibDecoder::new(&body[..])),
             "deflate" => Box::new(DeflateDecoder::new(&body[..])),
             other => {

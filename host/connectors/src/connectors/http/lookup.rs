@@ -97,7 +97,7 @@ impl HttpLookup {
         Ok(Answer { status, body })
     }
 
-    /// Sends a request until there is a response, or no attempt is left.
+    /// Sends a request, and retries after transient failures up to the retry limit.
     async fn ask_again(&self, request: Request<Full<Bytes>>) -> Result<Answer, String> {
         let mut pause = RETRY_PAUSE;
         for left in (0..=self.plan.retries).rev() {

@@ -1,4 +1,4 @@
-//! The origins that HTTP connectors may reach. They keep a tenant's jobs away from the machine's network.
+//! The allowlist of origins for HTTP connectors. It keeps a tenant's jobs away from the machine's network.
 //!
 //! Invariants:
 //! - An origin is scheme, host and port. Hosts are compared as written, not by the addresses to which they resolve.
@@ -52,7 +52,7 @@ impl Origin {
         let port = match parsed.port_u16() {
             Some(port) if port > 0 => port,
             None if !stated => HTTP_PORT,
-            _ => return Err(format!("\"{authority}\" has no port from 1 to 65535")),
+            _ => return Err(format!("\"{authority}\" needs a port from 1 to 65535")),
         };
         if parsed.host().is_empty() {
             return Err("it names no host".to_owned());

@@ -3,7 +3,7 @@
 use super::origins::Origin;
 use super::record::Record;
 
-/// Maximum length of a URL, in bytes: most servers accept no longer one.
+/// Maximum length of a URL, in bytes. Most servers reject longer URLs.
 const URL_BYTES_MAX: usize = 8 * 1024;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl UrlTemplate {
         &self.origin
     }
 
-    /// Returns the URL with its placeholders, for messages: the values may be confidential.
+    /// Returns the URL with its placeholders unfilled. Messages use this form, because the values may be confidential.
     pub fn as_str(&self) -> &str {
         &self.text
     }

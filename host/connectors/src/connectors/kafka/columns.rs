@@ -1,7 +1,7 @@
 //! Converts between Kafka records and rows whose fields hold the key, value, headers and metadata.
 //!
 //! Headers are a nested list of fields, in which names and values alternate. Kafka distinguishes an empty key or value
-//! from a missing one. A list of fields does not, so `null` names the missing ones.
+//! from a null one, but a field cannot be null. The column `null` therefore lists the parts that are null.
 
 use std::borrow::Cow;
 

@@ -30,7 +30,7 @@ pub enum Start {
     Earliest,
     /// at the first record written after the job has started
     Latest,
-    /// at the offsets committed by the group `properties.group.id`; if a partition has none, as for `earliest`
+    /// at the offsets committed by the group `properties.group.id`; partitions without one use `earliest`
     Committed,
     /// at the first record of this time or later, in milliseconds since 1970
     Timestamp(i64),
@@ -78,12 +78,12 @@ pub enum IsolationLevel {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Missing {
-    /// the job fails and names them
+    /// the job fails and reports the missing offsets
     #[default]
     Fail,
-    /// the job continues with the first available record and logs that
+    /// the job continues with the first available record and logs the gap
     Earliest,
-    /// the job continues with the next new record and logs that
+    /// the job continues with the next new record and logs the gap
     Latest,
 }
 
@@ -108,7 +108,7 @@ pub struct SourceOptions {
     /// Where reading begins, unless the job resumes from a checkpoint.
     #[serde(default)]
     pub start: Start,
-    /// Where reading ends; never unless set.
+    /// Where reading ends. By default, the source is unbounded.
     pub stop: Option<Stop>,
     /// Interval between searches for new partitions, and for new topics that match the pattern. They are read from
     /// their first record. 0 disables the search, and so does `stop`.
@@ -124,7 +124,7 @@ pub struct SourceOptions {
     /// Handling of records that cannot be decoded.
     #[serde(default)]
     pub undecodable: Undecodable,
-    /// Parts of a Kafka record that the application gets, if not only the value. The stream's format is then `fields`.
+    /// Parts of a Kafka record to read; by default only the value. If set, the stream's format is `fields`.
     #[serde(default)]
     pub fields: Vec<Column>,
     /// Visibility of records in transactions.
@@ -185,7 +185,7 @@ pub enum Lost {
     /// the job fails and says how much was lost
     #[default]
     Fail,
-    /// the job continues and logs that
+    /// the job continues and logs the loss
     Log,
 }
 
@@ -206,12 +206,11 @@ pub struct SinkOptions {
     /// Format of the values.
     #[serde(default)]
     pub format: WrittenFormat,
-    /// Registry with the schemas of Avro and Protobuf. The job uses the newest schema of the subject at its start.
+    /// Registry with the schemas of Avro and Protobuf. When the job starts, it fetches the subject's newest schema.
     pub schema_registry: Option<RegistryOptions>,
     /// Subject of the schema in the registry; `TOPIC-value` unless set.
     pub subject: Option<String>,
-    /// Parts of a Kafka record that the application's records consist of, if not only the value. The stream's format is
-    /// then `fields`.
+    /// Parts of a Kafka record to write; by default only the value. If set, the stream's format is `fields`.
     #[serde(default)]
     pub fields: Vec<Column>,
     /// How the partition is chosen if a record does not specify one.
@@ -300,7 +299,7 @@ impl SourceOptions {
             }
         }
         if self.format != ValueFormat::Raw && !self.fields.is_empty() {
-            return Err("option \"format\": with \"fields\" records are lists of fields".to_owned());
+            return Err("option \"format\": it must be \"raw\" when \"fields\" is set".to_owned());
         }
         if self.format != ValueFormat::Csv && self.delimiter.is_some() {
             return Err("option \"delimiter\": it needs \"format\": \"csv\"".to_owned());

@@ -37,10 +37,10 @@ pub enum Mechanism {
     /// user name and password, which the broker sees
     #[serde(rename = "PLAIN")]
     Plain,
-    /// user name and password, which is never sent
+    /// user name and password; the password is never sent
     #[serde(rename = "SCRAM-SHA-256")]
     ScramSha256,
-    /// the same with a longer hash
+    /// like `SCRAM-SHA-256`, with a longer hash
     #[serde(rename = "SCRAM-SHA-512")]
     ScramSha512,
     /// a token of an identity provider

@@ -29,7 +29,7 @@ pub struct KafkaReader {
     arrived: Arrived,
     /// Buffer for the payload of a row with several fields.
     payload: Vec<u8>,
-    /// Number of unreadable records, and how many of them were already reported.
+    /// Number of unreadable records. `counted` of them have been reported.
     undecodable: u64,
     counted: u64,
 }
@@ -153,7 +153,7 @@ impl KafkaReader {
             !is_over && out.byte_len() < max_bytes
         };
         let is_read = if columns.is_empty() && decoder.is_raw() {
-            // The most common case has a loop of its own, whose values fit into registers.
+            // The most common case has its own loop, so that the loop's variables fit into registers.
             records.read_while(|record| {
                 let is_admitted = admits(&record, out);
                 if is_admitted && let Some(value) = record.value {

@@ -1,10 +1,10 @@
 //! The transactions of one subtask of a sink.
 //!
-//! A transaction covers what is written between two barriers. Its id is `PREFIX-SINK-JOB-SUBTASK-ATTEMPT-NUMBER`:
-//! attempts never share ids, so an abandoned one cannot disturb the next. Invariants:
+//! A transaction covers the records between two barriers. Its id is `PREFIX-SINK-JOB-SUBTASK-ATTEMPT-NUMBER`. Attempts
+//! never share ids, so an abandoned attempt cannot disturb its successor. Invariants:
 //! - An id committed for checkpoint N is reused only after a later checkpoint completes. Until then, a commit that is
 //!   repeated after a crash finds the transaction unchanged.
-//! - An id whose transaction a savepoint refers to is never reused.
+//! - If a savepoint refers to a transaction, that transaction's id is never reused.
 
 use std::collections::BTreeSet;
 
@@ -120,7 +120,7 @@ impl Transactions {
         Ok(Some(transaction))
     }
 
-    /// Ends the current transaction, whose records must all be stored. Returns all transactions that are not committed.
+    /// Marks the current transaction as prepared, and returns all uncommitted transactions. Flush the producer first.
     pub fn prepare(&mut self, kind: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
         self.prepared.extend(self.current.take());
         if matches!(kind, SnapshotKind::Savepoint { .. }) {

@@ -177,7 +177,7 @@ fn bytes(text: &str) -> Result<Vec<u8>, String> {
     STANDARD.decode(text).map_err(|_| "it is not bytes in base64".to_owned())
 }
 
-/// Returns the digits of a decimal as an integer, with `scale` of them after the point.
+/// Parses a decimal into its unscaled integer: `12.3` with scale 2 gives 1230.
 fn unscaled(text: &str, scale: usize) -> Result<i128, String> {
     let (whole, part) = text.split_once('.').unwrap_or((text, ""));
     let digits = part.trim_end_matches('0');
@@ -188,7 +188,7 @@ fn unscaled(text: &str, scale: usize) -> Result<i128, String> {
     format!("{whole}{digits:0<scale$}").parse().map_err(|_| format!("{text} is not a decimal, or has too many digits"))
 }
 
-/// Removes the leading bytes of a number in two's complement that only repeat its sign.
+/// Strips redundant sign-extension bytes from a two's complement integer.
 fn shortest(number: &[u8; 16]) -> &[u8] {
     let repeats = |pair: &[u8]| matches!((pair[0], pair[1] & 0x80), (0, 0) | (0xff, 0x80));
     let begin = number.windows(2).take_while(|pair| repeats(pair)).count();

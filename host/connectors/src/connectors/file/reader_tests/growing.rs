@@ -6,7 +6,7 @@ use std::io::Write;
 use super::{Case, texts};
 use crate::ConnectorError;
 
-/// Returns the rows of all splits, if the file is changed after some polls of the first one.
+/// Returns the rows of all splits. Calls `change` after `polls` polls of the first split.
 fn read_around(case: &Case, polls: usize, change: impl FnOnce()) -> Result<Vec<String>, ConnectorError> {
     let splits = case.splits().unwrap();
     let mut reader = case.reader();

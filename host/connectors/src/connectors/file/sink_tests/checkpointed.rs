@@ -199,7 +199,7 @@ async fn a_zombie_neither_damages_nor_publishes_anything() {
     assert!(zombie.prepare(CheckpointId(2), SnapshotKind::Checkpoint).await.is_err());
     assert!(matches!(zombie.commit(&not_notified).await, Err(ConnectorError::PreparedLost { .. })));
     zombie.abort().await;
-    // The attempt in between wakes, and only now opens its sink.
+    // The intermediate attempt wakes up late and opens its sink.
     drop(attempt(temp.path(), 0, 1, 1, &notified).await);
     let fourth = sink.prepare(CheckpointId(4), SnapshotKind::Checkpoint).await.unwrap();
     sink.commit(&fourth).await.unwrap();

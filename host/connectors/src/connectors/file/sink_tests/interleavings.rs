@@ -124,7 +124,7 @@ impl Model<'_> {
         // Sometimes the last checkpoint cannot be read.
         if back == 3 {
             let lost = self.completed.pop();
-            // Later savepoints do not include what was published with that checkpoint.
+            // Later savepoints do not include the rows that the lost checkpoint published.
             self.savepoints.retain(|savepoint| lost.as_ref().is_none_or(|lost| savepoint.id < lost.id));
         }
         self.open(parallelism).await;

@@ -31,7 +31,7 @@ async fn begin_with(folder: &Path, job: u8, savepoint: &[Bytes]) {
     }
 }
 
-/// Two subtasks publish `a` with checkpoint 1, prepare `b` for one that is aborted, and `c` for savepoint 3.
+/// Two subtasks publish `a` with checkpoint 1. They prepare `b` for an aborted checkpoint, and `c` for savepoint 3.
 async fn savepoint(folder: &Path) -> (Vec<FileSink>, Vec<Bytes>) {
     let mut sinks = Vec::new();
     let mut savepoint = Vec::new();
