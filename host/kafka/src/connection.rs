@@ -23,12 +23,12 @@ use crate::error::{KafkaError, check};
 use crate::sasl::Exchange;
 use crate::settings::{Sasl, Settings};
 
-/// Maximum length of a response, in bytes. Fetches ask for much less, but a single batch of records may exceed what
-/// they ask for.
+/// Maximum length of a response, in bytes. A fetch asks for much less, but a single record batch may exceed the
+/// requested size.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// Maximum memory of earlier responses that a connection keeps for reuse, in bytes: two full fetches with their headers,
-/// so that one can be read while the next one arrives.
+/// Maximum total size of the response buffers that a connection keeps for reuse, in bytes. Two full fetches with their
+/// headers fit, so that one can be read while the next arrives.
 const SPARES_BYTES_MAX: usize = 34 * 1024 * 1024;
 
 /// Requests and responses of at least this length reuse buffers, because the kernel would have to zero new memory. A

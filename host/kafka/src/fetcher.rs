@@ -159,8 +159,7 @@ impl Shared {
             tokio::select! {
                 Some(done) = fetches.join_next() => match done {
                     Ok(leader) => asked.retain(|other| *other != leader),
-                    // The fetch panicked, and its leader is unknown: all leaders are asked again when their fetches
-                    // have ended.
+                    // A fetch panicked, and the error does not name its leader. Allows a new fetch from every leader.
                     Err(_) => asked.clear(),
                 },
                 () = self.wanted.notified() => {}

@@ -61,7 +61,7 @@ pub(crate) fn topic_name(name: &str) -> TopicName {
 }
 
 impl Client {
-    /// Returns the offsets of a place in these partitions.
+    /// Returns the offset of `place` in each of these partitions.
     ///
     /// # Errors
     /// If a partition's leader does not answer.
@@ -164,7 +164,8 @@ impl Client {
         Ok(found)
     }
 
-    /// Commits the offsets of a group. They only show the lag to users: readers start there only if asked to.
+    /// Commits the offsets of a group, so that tools can show the lag. A reader starts from these offsets only if it is
+    /// configured to.
     ///
     /// # Errors
     /// If the group's coordinator refuses, or does not answer.

@@ -1,7 +1,7 @@
 //! Sends records to the leaders of their partitions, in batches, while the writer continues.
 //!
 //! One task sends batches, and waits until all leaders have stored them before it sends more. Records written meanwhile
-//! form the next batches, so batches grow with the load, and records wait for nothing else. Invariants:
+//! form the next batches, so batches grow with the load. A small batch also waits for `LINGER`. Invariants:
 //! - A partition stores its records once and in the order in which they were written, however often they are sent.
 //! - Buffered records exceed [`ProducerSettings::buffer_bytes`] by at most the bytes written between two calls of
 //!   [`Producer::ready`].
@@ -148,7 +148,7 @@ impl Producer {
         Ok(())
     }
 
-    /// Writes later records in this transaction. All earlier records must be stored before.
+    /// Writes later records in this transaction. All earlier records must already be stored.
     pub fn write_in(&self, transaction: &Transaction) {
         let Transaction { id, producer, epoch } = transaction;
         self.begin(Identity { producer: *producer, epoch: *epoch, transactional_id: Some(id.clone()) });
@@ -185,7 +185,7 @@ impl Producer {
         let is_pending = self.shared.outgoing().bytes > 0;
         if is_pending {
             self.shared.outgoing().is_flushing = true;
-            // An idle producer is not woken: it frees its buffers after a while.
+            // Wakes the sender only if records are pending. A needless wake-up would reset its idle timer.
             self.shared.written.notify_one();
         }
         let flushed = self.wait(|outgoing| outgoing.bytes == 0).await;

@@ -28,8 +28,8 @@ impl Sasl {
     }
 }
 
-/// An authentication exchange. Send [`Exchange::first`], then the result of [`Exchange::next`] for each response until
-/// it is `None`.
+/// An authentication exchange. Send [`Exchange::first`]. Then pass each response to [`Exchange::next`] and send the
+/// result, until `next` returns `None`.
 pub(crate) enum Exchange<'a> {
     Once(Vec<u8>),
     Scram(Scram<'a>),

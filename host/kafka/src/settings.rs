@@ -23,18 +23,9 @@ impl fmt::Debug for Secret {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Sasl {
     /// `PLAIN`: sends the password itself. Use it only with TLS.
-    Plain {
-        /// The user.
-        username: String,
-        password: Secret,
-    },
+    Plain { username: String, password: Secret },
     /// `SCRAM-SHA-256` or `SCRAM-SHA-512`: both sides prove that they know the password.
-    Scram {
-        hash: ScramHash,
-        /// The user.
-        username: String,
-        password: Secret,
-    },
+    Scram { hash: ScramHash, username: String, password: Secret },
     /// `OAUTHBEARER`: a token of an identity provider.
     OauthBearer { token: Secret },
 }

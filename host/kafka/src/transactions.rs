@@ -1,7 +1,7 @@
 //! Transactions, which one process can begin and another can end.
 //!
 //! A transaction is identified by its transactional id and the epoch of its producer. Any process that knows both can
-//! end it. Ending it again in the same way succeeds, as long as no other transaction was begun under the id.
+//! commit or abort it. Repeating a commit or abort succeeds until another transaction begins under the same id.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -39,9 +39,9 @@ pub struct Transaction {
 pub enum Committed {
     /// The transaction's records are visible.
     Yes,
-    /// The transaction had ended before, and another one was begun since. Most likely it was committed.
+    /// The transaction has already ended, most likely with a commit. Its id has since been reused or has expired.
     Earlier,
-    /// The cluster aborted the transaction, as it does after its timeout. The records are lost.
+    /// The cluster aborted the transaction, for example after a timeout. The records are lost.
     Aborted,
 }
 
@@ -50,7 +50,7 @@ fn transactional_id(id: &str) -> TransactionalId {
 }
 
 impl Client {
-    /// Registers the only producer of a transactional id. Aborts an open transaction under that id.
+    /// Registers a producer for a transactional id. Fences earlier producers, and aborts their open transaction.
     ///
     /// # Errors
     /// If the client may not use the id, or the timeout exceeds the cluster's limit.
@@ -86,7 +86,7 @@ impl Client {
         }
     }
 
-    /// Registers the partitions that a transaction writes to with its coordinator. Must be called before the first
+    /// Tells a transaction's coordinator which partitions the transaction writes to. Must be called before the first
     /// record is sent.
     pub(crate) async fn add_partitions(
         &self,

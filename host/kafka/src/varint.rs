@@ -60,8 +60,8 @@ pub fn take(bytes: &mut &[u8]) -> Option<i64> {
     }
 }
 
-/// Takes the bytes by value: a reference to the slice would force it into memory, and each integer would be read from
-/// there.
+/// The slow path of `take`. It gets the slice by value, because `&mut &[u8]` would force the caller to keep the slice
+/// in memory instead of registers.
 fn take_long(bytes: &[u8]) -> Option<(i64, &[u8])> {
     let mut value = 0u64;
     for (at, byte) in bytes.iter().take(BYTES_MAX).enumerate() {

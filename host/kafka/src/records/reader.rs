@@ -22,7 +22,7 @@ pub struct Record<'a> {
     /// Milliseconds since 1970.
     pub timestamp: i64,
     pub key: Option<&'a [u8]>,
-    /// The value; `None`: the record deletes its key from a compacted topic.
+    /// `None` for a tombstone, which deletes its key from a compacted topic.
     pub value: Option<&'a [u8]>,
     pub headers: Headers<'a>,
 }
@@ -66,7 +66,7 @@ pub struct Fetched {
 #[derive(Debug, Clone)]
 struct Batch {
     origin: Origin,
-    /// The offset after the last record, which a compacted topic may have removed.
+    /// The offset after the batch's last record, even if compaction has removed that record.
     end: i64,
     /// Number of unread records.
     left: u32,
@@ -88,7 +88,7 @@ fn be<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     bytes.get(at..).and_then(<[u8]>::first_chunk).copied().unwrap_or([0; N])
 }
 
-/// Takes a length and that many bytes off the front; the inner `None` is Kafka's null.
+/// Takes a length-prefixed byte string off the front. The inner `None` is Kafka's null.
 #[inline(always)]
 fn field<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     let length = varint::take(bytes)?;
@@ -193,7 +193,7 @@ impl Fetched {
         Ok(true)
     }
 
-    /// Opens the next batch with records to read. Ignores a batch that the broker cut off at the end: it is fetched
+    /// Opens the next batch that has records to read. Ignores a truncated last batch, which the next fetch returns
     /// again.
     fn next_batch(&mut self) -> Result<Option<Batch>, KafkaError> {
         while let Some(header) = self.batches.get(..HEADER_BYTES) {
