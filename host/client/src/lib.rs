@@ -82,8 +82,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// Creates a client of the cluster whose JobManagers are at `HOST:PORT` or `https://HOST:PORT`, separated by
-    /// commas. One reachable address is enough.
+    /// Creates a client. `addresses` lists the cluster's JobManagers as `HOST:PORT` or `https://HOST:PORT`, separated
+    /// by commas. One reachable address is enough.
     pub fn new(addresses: &str, options: &ClientOptions) -> Result<Self, ClientError> {
         Ok(Self { transport: Transport::new(addresses, options)? })
     }
@@ -342,8 +342,7 @@ impl Client {
         self.transport.get(&format!("/jobs/{id}/log?{}", query.join("&"))).await
     }
 
-    /// Sends a request with an optional JSON body, for endpoints that have no method here. The path follows the
-    /// address.
+    /// Sends a request with an optional JSON body, for endpoints that have no method here. `path` is relative to `/v1`.
     pub async fn raw(
         &self,
         method: Method,

@@ -23,7 +23,7 @@ const PLAIN: &str = "http://";
 /// Names the tenant for which an admin acts.
 const TENANT: HeaderName = HeaderName::from_static("millrace-tenant");
 
-/// Delay between two rounds of attempts: initial and maximum.
+/// Initial delay between two rounds of attempts. The delay doubles up to `RETRY_DELAY_MAX`.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 const RETRY_DELAY_MAX: Duration = Duration::from_millis(500);
 
