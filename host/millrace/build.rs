@@ -44,7 +44,7 @@ fn main() -> Result<()> {
         Ok(Some(built)) => drop(std::fs::copy(built, &core)?),
         // Everything else works without the core, and `millrace build` reports that it is missing.
         Err(error) => {
-            println!("cargo::warning=this binary will build applications in Rust alone: {error:#}");
+            println!("cargo::warning=this binary can build only Rust applications: {error:#}");
             std::fs::write(&core, [])?;
         }
     }

@@ -48,7 +48,7 @@ pub(crate) enum Command {
     /// Start a TaskManager that offers its slots to a JobManager.
     #[command(name = "taskmanager")]
     TaskManager(TaskManager),
-    /// Start a JobManager that runs one application and ends with it.
+    /// Start a JobManager that runs one application and exits when the job ends.
     Application(Application),
     /// Upload a bundle, run it and follow it until it ends.
     Run(Run),
@@ -130,7 +130,7 @@ pub(crate) struct ClusterArgs {
         value_parser = clap::builder::NonEmptyStringValueParser::new()
     )]
     pub(crate) jobmanager: Option<String>,
-    /// A cluster by the name that `millrace login` saved it under; overrides --jobmanager.
+    /// The name of a cluster saved by `millrace login`; overrides --jobmanager.
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Option<String>,
     /// The token to authenticate with; preferably set in the environment or saved by `millrace login`.
@@ -150,15 +150,15 @@ pub(crate) struct ClusterArgs {
 /// What connectors may access.
 #[derive(Debug, Args)]
 pub(crate) struct ReachArgs {
-    /// A folder that file connectors may access; may be repeated. By default a standalone cluster that listens on
-    /// loopback allows everything that its user can read, and any other process nothing.
+    /// A folder that file connectors may access; may be repeated. By default, a standalone cluster that listens on
+    /// loopback allows every file that its user can read. Other processes allow no files.
     #[arg(long, value_name = "DIR")]
     pub(crate) file_root: Vec<PathBuf>,
     /// An origin that HTTP connectors may access, such as http://127.0.0.1:8080; may be repeated. By default none.
     #[arg(long, value_name = "ORIGIN")]
     pub(crate) http_origin: Vec<String>,
-    /// A broker through which Kafka connectors may access its cluster, HOST:PORT; may be repeated. By default a
-    /// standalone cluster that listens on loopback allows all, and any other process none.
+    /// A bootstrap broker that Kafka connectors may use, HOST:PORT; may be repeated. By default, a standalone cluster
+    /// that listens on loopback allows all brokers. Other processes allow none.
     #[arg(long, value_name = "BROKER")]
     pub(crate) kafka_broker: Vec<String>,
 }
@@ -245,7 +245,7 @@ pub(crate) struct TaskManager {
     /// The number of slots; by default the number of CPU cores.
     #[arg(long)]
     pub(crate) slots: Option<u32>,
-    /// The address for records from other TaskManagers, which must be able to reach it; port 0 picks a free port.
+    /// The address to which other TaskManagers send records. They must be able to reach it. Port 0 picks a free port.
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<String>,
     /// The folder for logs and compiled code; several TaskManagers may share it.

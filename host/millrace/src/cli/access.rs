@@ -61,13 +61,13 @@ pub(crate) enum TokenAction {
         after_help = "Example:\n  MILLRACE_TOKEN=$(millrace token create --tenant acme --role developer --expires-in 90d)"
     )]
     Create {
-        /// The role that it grants: viewer, operator, developer or admin.
+        /// The token's role: viewer, operator, developer or admin.
         #[arg(long)]
         role: Role,
-        /// A description of its purpose.
+        /// A description of the token's purpose.
         #[arg(long, default_value = "")]
         name: String,
-        /// Its lifetime, such as 12h or 90d; by default it is valid until it is revoked.
+        /// The token's lifetime, such as 12h or 90d. By default, a token is valid until it is revoked.
         #[arg(long, value_name = "DURATION", value_parser = parse_duration_ms)]
         expires_in: Option<u64>,
         #[command(flatten)]
@@ -80,7 +80,7 @@ pub(crate) enum TokenAction {
     },
     /// Revoke a token at once.
     Revoke {
-        /// Its id, as `millrace token list` shows it.
+        /// The token's id, as `millrace token list` shows it.
         id: String,
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -115,15 +115,15 @@ pub(crate) enum TenantAction {
     Quota {
         /// The tenant.
         name: String,
-        /// jobs, slots, parallelism, weight, instances, instance-memory, memory, log-lines, bundles, bundle-bytes,
-        /// checkpoint-bytes or uploads, with the limit; `none` removes a limit.
+        /// A quota and its limit; `none` removes the limit. The quotas are jobs, slots, parallelism, weight, instances,
+        /// instance-memory, memory, log-lines, bundles, bundle-bytes, checkpoint-bytes and uploads.
         #[arg(required = true, value_name = "QUOTA=NUMBER", value_parser = quota)]
         quotas: Vec<(Quota, Option<u64>)>,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Allow the code of a tenant to access an origin, or an environment variable, if its bundle requests it. Allow its
-    /// connectors to access Kafka brokers.
+    /// Grant a tenant access to HTTP origins, environment variables or Kafka brokers. User code gets an origin or a
+    /// variable only if its bundle requests it. Only connectors can use brokers.
     #[command(
         after_help = "Examples:\n  millrace tenant allow acme http=https://api.example.com env=API_URL\n  millrace tenant allow acme http=private:http://prices.internal:8080\n  millrace tenant allow acme kafka=broker:9092"
     )]

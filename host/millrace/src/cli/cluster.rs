@@ -40,7 +40,7 @@ pub(crate) enum ClusterAction {
 pub(crate) struct MemberArgs {
     /// The member's id.
     pub(crate) id: u64,
-    /// Its address for members, TaskManagers and clients; the default REST port is 8081.
+    /// The address at which other members, TaskManagers and clients reach the member; the default REST port is 8081.
     #[arg(value_name = "HOST:RPC_PORT[:REST_PORT]")]
     pub(crate) address: String,
     #[command(flatten)]

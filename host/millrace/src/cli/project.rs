@@ -12,7 +12,7 @@ pub(crate) struct New {
     /// The directory in which to create the folder.
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) into: PathBuf,
-    /// The language of its functions.
+    /// The project's programming language.
     #[arg(long, value_enum, default_value_t = Language::Rust)]
     pub(crate) lang: Language,
 }
@@ -50,7 +50,7 @@ pub(crate) struct Dev {
     /// The folder with the project's millrace.toml.
     #[arg(default_value = ".")]
     pub(crate) project: PathBuf,
-    /// REST address of the cluster to run on. By default the command starts a cluster that ends with it.
+    /// REST address of the cluster to run on. By default, the command starts a temporary cluster.
     #[arg(short = 'm', long, value_name = "HOST:PORT")]
     pub(crate) jobmanager: Option<String>,
     /// The parallelism of operators that do not set their own.

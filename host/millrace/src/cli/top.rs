@@ -12,7 +12,7 @@ use super::ClusterArgs;
 pub(crate) struct Top {
     /// The job to select, by its id or its first characters; by default the newest running job.
     pub(crate) job: Option<String>,
-    /// Print the current state and exit, which is also the default without a terminal.
+    /// Print the current state and exit. This is the default without a terminal.
     #[arg(long)]
     pub(crate) once: bool,
     /// Also show jobs that have ended.

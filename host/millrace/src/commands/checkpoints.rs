@@ -44,7 +44,7 @@ async fn trigger(client: &Client, job: &str, hidden: bool) -> Result<()> {
     let outcome = outcome(async || client.checkpoint_status(job, &trigger).await).await?;
     progress.done();
     match outcome.failure_cause {
-        Some(cause) => bail!("there is no checkpoint of job {job}: {}", cause.stack_trace),
+        Some(cause) => bail!("the checkpoint of job {job} failed: {}", cause.stack_trace),
         None => Ok(()),
     }
 }

@@ -22,8 +22,8 @@ pub(super) struct Failures {
 }
 
 impl Failures {
-    /// Requests the job's failures if the interval has passed. Call it before requesting the job's status: a failure
-    /// that ends the job is reported elsewhere.
+    /// Requests the job's failures if the interval has passed. Request the job's status afterwards, so that
+    /// `new_failures` can leave out a failure that has ended the job. Such a failure is reported elsewhere.
     pub(super) async fn ask(&mut self, client: &Client, job: &str) -> Result<Option<ExceptionHistory>> {
         if self.asked_at.is_some_and(|at| at.elapsed() < INTERVAL) {
             return Ok(None);

@@ -36,7 +36,7 @@ pub(crate) async fn wait(client: &Client, job: &str, trigger: &str, hidden: bool
     progress.done();
     match (outcome.location, outcome.failure_cause) {
         (Some(location), _) => Ok(location),
-        (None, Some(cause)) => bail!("there is no savepoint of job {job}: {}", cause.stack_trace),
+        (None, Some(cause)) => bail!("the savepoint of job {job} failed: {}", cause.stack_trace),
         (None, None) => bail!("the cluster did not return the path of the savepoint of job {job}"),
     }
 }

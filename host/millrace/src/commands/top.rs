@@ -37,7 +37,7 @@ const ONCE_INTERVAL: Duration = Duration::from_millis(1_500);
 /// Width of the output without a terminal.
 const PRINTED_WIDTH: u16 = 120;
 
-/// Time limit of a request, and of its retries while there is no leader, before the screen shows an error.
+/// Timeout of a request, and of its retries while there is no leader. After a timeout, the screen shows an error.
 const REQUEST_TIMEOUT_MS: u64 = 5_000;
 const RETRY_TIMEOUT_MS: u64 = 2_000;
 
@@ -79,7 +79,7 @@ pub(crate) async fn run(options: Top) -> Result<()> {
     watch(&client, looks, shown).await
 }
 
-/// Prints the whole content, as if the screen were long enough.
+/// Prints all tables in full, regardless of the terminal's height.
 fn print(looks: &Looks, shown: &Shown) -> Result<()> {
     let look = looks.newest().context("nothing was seen")?;
     let width = crossterm::terminal::size().map_or(PRINTED_WIDTH, |(width, _)| width.max(80));

@@ -64,7 +64,7 @@ impl Configuration {
         Ok(options)
     }
 
-    /// Returns all options that are set, except some keys, as TOML.
+    /// Returns all options that are set as TOML, except the keys in `without`.
     pub(crate) fn to_toml(&self, without: &[&str]) -> String {
         let set = self.values.iter().filter(|(key, _)| !without.contains(key));
         let table: toml::Table =

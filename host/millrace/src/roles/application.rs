@@ -41,7 +41,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         announce(&server, control);
         let Some(dispatcher) = core.leads(&mut stop).await? else {
             core.close();
-            bail!("stopped before it could begin: start the process again on the same --data-dir");
+            bail!("stopped before the job started: start the process again on the same --data-dir");
         };
         let submitting = dispatcher.clone();
         let submission = async move { submit(&submitting, &file, Bytes::from(bytes), request).await };
@@ -51,7 +51,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         let watched = dispatcher.clone();
         let watching = tokio::spawn(async move {
             let status = watched.as_tenant(TenantId::default_tenant()).wait_until_ended(job).await;
-            // The server below waits for this.
+            // Tells the server below to shut down.
             let _ = ending.send(());
             status
         });

@@ -103,7 +103,7 @@ const NEVER_MS: u64 = 1 << 50;
 /// Differences between the roles that have a JobManager.
 #[derive(Default)]
 pub(crate) struct Start {
-    /// Whether TaskManagers are separate processes, so that tasks may have survived an earlier JobManager.
+    /// Whether the JobManager adopts tasks that survived its predecessor. Requires separate TaskManager processes.
     pub(crate) adopts: bool,
     pub(crate) crash_points: CrashPoints,
     /// Starts and stops TaskManagers.

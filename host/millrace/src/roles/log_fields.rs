@@ -1,7 +1,7 @@
 //! Formatting of log records, which may contain names, failures and messages of users.
 //!
-//! Invariant: only a log record begins at the start of a line. Further lines of a value are indented, and control
-//! characters are escaped, so that a terminal does not interpret them.
+//! Invariant: a logged value cannot forge a log record. Its continuation lines are indented. Control characters are
+//! escaped, so that a terminal does not interpret them.
 
 use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::fmt::FormatFields;

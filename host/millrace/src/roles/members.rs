@@ -49,7 +49,7 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
     Ok(options)
 }
 
-/// Parses numbers of log entries, separated by ','.
+/// Parses a comma-separated list of log entry indexes.
 fn skipped_entries(text: &str) -> Result<BTreeSet<u64>> {
     let numbers = text.split(',').map(str::trim).filter(|number| !number.is_empty());
     let read = |number: &str| {

@@ -139,8 +139,8 @@ pub(crate) fn storage(configuration: &Configuration, scratch: PathBuf) -> Result
     Ok(StorageAccess::new(s3, scratch))
 }
 
-/// Returns the store for bundles. If `high-availability.storageDir` is set, bundles that this process kept locally are
-/// moved there, where all members of its group can reach them.
+/// Returns the store for bundles. If `high-availability.storageDir` is set, moves this process's local bundles there,
+/// so that all members of the group can read them.
 pub(crate) async fn blobs(
     configuration: &Configuration,
     data_dir: &Path,

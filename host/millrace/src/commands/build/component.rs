@@ -25,8 +25,7 @@ const CONTRACT_WIT: &str = include_str!("../../../../../sdk/wit/millrace.wit");
 
 /// The interface that exports user functions, without its version.
 const FUNCTIONS: &str = "millrace:functions/functions@";
-/// Exports of modules that implement the contract themselves, with the world of each export. The larger world comes
-/// first.
+/// Maps an export to its world, for modules that implement the contract themselves. The larger world comes first.
 const CONTRACT: [(&str, &str); 2] = [("millrace:app/program@", "application"), ("millrace:app/operator@", "operators")];
 
 /// The first bytes of a core module. In a component, version and layer differ.

@@ -78,8 +78,8 @@ fn compile(compiler: &Compiler, path: &Path, folder: &Path) -> Result<Vec<u8>> {
     Ok(fs::read(folder.join("runtime.wasm"))?)
 }
 
-/// Returns the compiler's version for the cache key, so that projects share one runtime. The compiler's path would not
-/// do, because each project may have its own copy. Nor would its output, which differs with every call.
+/// Returns the compiler's version for the cache key, so that projects share one runtime. The key cannot use the
+/// compiler's path, which may differ between projects, or its output, which differs between runs.
 fn version(compiler: &Path) -> Result<Vec<u8>> {
     let file = compiler.canonicalize()?;
     // Not every npm program can print its version, so use the `package.json` of its package.

@@ -17,7 +17,7 @@ const BAR_CELLS: usize = 10;
 /// Number of characters shown of a job's id.
 const ID_CHARS: usize = 8;
 
-/// Minimum width for all columns.
+/// Minimum terminal width at which all columns are shown.
 const WIDE: u16 = 110;
 
 /// Lines of a table besides its rows: title and header.

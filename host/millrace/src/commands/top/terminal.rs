@@ -1,7 +1,7 @@
 //! The terminal while `millrace top` uses it.
 //!
-//! Invariant: the terminal is restored however the command ends, except by SIGKILL. The guard restores it when it is
-//! dropped, also after errors and panics, and signals end the command in an orderly way.
+//! Invariant: only SIGKILL can prevent the terminal from being restored. A drop guard restores it, even after an error
+//! or a panic. The command catches stop signals, so that the guard runs.
 
 use std::io::{Stdout, stdout};
 
