@@ -30,7 +30,7 @@ impl TlsError {
 pub(crate) fn explain(error: io::Error) -> io::Error {
     let Some(fault) = error.get_ref().and_then(|fault| fault.downcast_ref::<Error>()) else { return error };
     let reason = match fault {
-        Error::InvalidMessage(_) => "the other side does not speak TLS, and this one does: set the same \
+        Error::InvalidMessage(_) => "the other side does not speak TLS, but this process does: set the same \
              security.ssl.* on all processes"
             .to_owned(),
         Error::NoCertificatesPresented => "the other side presented no certificate".to_owned(),
@@ -45,7 +45,7 @@ pub(crate) fn explain(error: io::Error) -> io::Error {
             | AlertDescription::UnknownCA
             | AlertDescription::BadCertificate
             | AlertDescription::DecryptError,
-        ) => "the other side does not accept this one's certificate".to_owned(),
+        ) => "the other side does not accept this process's certificate".to_owned(),
         other => other.to_string(),
     };
     io::Error::new(error.kind(), reason)

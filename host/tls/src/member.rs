@@ -17,7 +17,7 @@ use crate::certificates::Reloaded;
 #[derive(Debug)]
 pub(crate) struct Member {
     reloaded: Arc<Reloaded>,
-    /// Whether a server's certificate must match the name it was addressed by.
+    /// Whether to verify a server's host name against its certificate.
     compares_names: bool,
 }
 
