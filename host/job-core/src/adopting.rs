@@ -1,5 +1,5 @@
-//! RECONCILING: a leader takes over a job whose tasks an earlier leader deployed. It adopts the tasks if that provably
-//! neither loses nor duplicates anything; otherwise the job restarts from its newest checkpoint.
+//! RECONCILING: a new leader takes over a job from an earlier leader. The new leader adopts the running tasks if it can
+//! prove that no data is lost or duplicated. Otherwise the job restarts from its newest checkpoint.
 //!
 //! Either all tasks are adopted or none, and only if
 //! - every subtask of every vertex is reported exactly once, running or finished, under the last recorded attempt
@@ -40,7 +40,7 @@ impl JobCore {
         self.find_splits(out);
     }
 
-    /// Restores the splits of each source from the newest checkpoint, or lists them if it has none.
+    /// Restores each source's splits from the newest checkpoint. Lists the splits that the checkpoint cannot provide.
     fn find_splits(&mut self, out: &mut Vec<Command>) {
         let newest = self.coordinator.ladder().next_back().map(|kept| Arc::clone(&kept.stored.checkpoint));
         for (_, node, source) in Arc::clone(&self.job.spec.graph).sources() {
@@ -148,7 +148,7 @@ impl JobCore {
         }
     }
 
-    /// Checks whether a task may be adopted, provided that all others are.
+    /// Checks the conditions for adoption that concern a single task.
     fn admissible(&self, place: Task, task: &TaskPresence) -> Result<(), Refusal> {
         let name = self.adopted_name(place);
         match task.state {

@@ -1,7 +1,7 @@
 //! Watermark alignment: sources wait if they are too far ahead of others in their group.
 //!
-//! Invariant: a group's limits are sent at most once per update interval, and only if they have changed or a task lacks
-//! them.
+//! Invariant: a group sends its limits at most once per update interval. It sends them only if they have changed or a
+//! task has not received them.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ struct Group {
     interval_ms: u64,
     /// Watermarks that tasks have reported, by node and subtask, each with its attempt.
     reached: BTreeMap<(NodeId, u32), (AttemptId, i64)>,
-    /// Lowest watermark for which limits were last sent.
+    /// The group's minimum watermark when limits were last sent.
     last_sent: Option<i64>,
     /// Whether a task has not received the current limit.
     owes: bool,

@@ -1,5 +1,5 @@
-//! Attempt numbers: unique over the whole life of a job, across restarts of its JobManager, so that messages of earlier
-//! attempts can always be recognized.
+//! Attempt numbers. A subtask never reuses a number, even after a JobManager restart, so the job can always recognize
+//! messages of earlier attempts.
 //!
 //! Invariants:
 //! - An attempt number is recorded before any task is deployed with it. The first numbers of a new job are recorded

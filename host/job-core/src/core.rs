@@ -109,7 +109,7 @@ impl JobCore {
         }
     }
 
-    /// Handles one input and appends the resulting commands. If the clock goes backwards, time stands still.
+    /// Handles one input and appends the resulting commands. The job's time never decreases, even if `now` does.
     pub fn step(&mut self, now: Timestamp, input: Input, out: &mut Vec<Command>) {
         self.job.now = self.job.now.max(now);
         if let Some(input) = self.step_adoption(input, out) {

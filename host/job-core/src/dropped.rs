@@ -25,7 +25,7 @@ pub enum DropReason {
     UnknownAllocation,
     /// The message offers a slot that the job does not need.
     SurplusSlot,
-    /// The message answers a question that is already settled.
+    /// The message answers a request that is no longer pending.
     AlreadyAnswered,
     /// The message concerns a checkpoint that has ended, or that its task has already acknowledged.
     UnknownCheckpoint,
@@ -48,7 +48,7 @@ impl Dropped {
         self.0.get(&reason).copied().unwrap_or(0)
     }
 
-    /// Returns all reasons that occurred, with their numbers.
+    /// Returns all reasons that occurred, with their counts.
     pub fn iter(&self) -> impl Iterator<Item = (DropReason, u64)> {
         self.0.iter().map(|(reason, count)| (*reason, *count))
     }

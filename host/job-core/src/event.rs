@@ -80,7 +80,7 @@ pub enum Input {
     /// A TaskManager was lost.
     TaskManagerLost {
         task_manager: TaskManagerId,
-        /// Reason for considering the TaskManager lost.
+        /// Why the TaskManager is considered lost.
         reason: String,
     },
     /// The ResourceManager cannot provide the requested slots for now.
@@ -152,7 +152,7 @@ pub enum Input {
         /// Folder to write the savepoint into: an absolute path or `s3://bucket/prefix`, of at most
         /// [`millrace_types::SAVEPOINT_FOLDER_BYTES_MAX`] bytes, that nothing else uses.
         folder: Box<str>,
-        /// Whether and how the job is stopped after it.
+        /// Whether and how the job stops after the savepoint.
         stop: Option<StopMode>,
     },
     /// The user requests a checkpoint now; the answer is [`Command::SavepointEnded`].
@@ -189,12 +189,12 @@ pub enum Input {
     /// The result of [`Command::ReadPointer`].
     PointerRead {
         checkpoint: CheckpointId,
-        /// Whether the metadata store has the checkpoint's pointer, by a linearizable read; or why that is unknown.
+        /// Whether a linearizable read found the checkpoint's pointer in the metadata store, or why the read failed.
         result: Result<bool, String>,
     },
     /// A TaskManager has tasks of the job that an earlier leader deployed.
     Present(Box<Presence>),
-    /// The time that [`crate::JobCore::next_deadline`] returned has come.
+    /// The deadline from [`crate::JobCore::next_deadline`] has passed.
     DeadlineReached,
 }
 
@@ -220,18 +220,18 @@ pub enum Command {
     /// Tell the ResourceManager that an offered slot was taken.
     AcceptSlot {
         slot: SlotId,
-        /// Grant that the slot was offered under.
+        /// Allocation that the slot was offered under.
         allocation: AllocationId,
     },
     /// Tell the ResourceManager that an offered slot is not needed. It then asks the TaskManager to free the slot.
     RejectSlot {
         slot: SlotId,
-        /// Grant that the slot was offered under.
+        /// Allocation that the slot was offered under.
         allocation: AllocationId,
     },
     /// Tell the ResourceManager that the job no longer needs these slots. It then asks their TaskManagers to free them.
     ReleaseSlots {
-        /// Slots with their grants.
+        /// Slots with their allocations.
         slots: Vec<(SlotId, AllocationId)>,
     },
     /// Run a task. If the deployment cannot be delivered, [`Input::DeployFailed`] follows.
@@ -252,8 +252,8 @@ pub enum Command {
         task_manager: TaskManagerId,
         assignment: SplitAssignment,
     },
-    /// Store the attempt numbers under which each vertex's tasks run from now on; the answer is
-    /// [`Input::MetadataWritten`] or [`Input::MetadataWriteFailed`]. No task is deployed under a number before that.
+    /// Store each vertex's attempt number for the next deployment; the answer is [`Input::MetadataWritten`] or
+    /// [`Input::MetadataWriteFailed`]. No task is deployed until its number is stored.
     PersistAttempts {
         write: WriteId,
         /// Attempt numbers, by vertex.
@@ -291,11 +291,11 @@ pub enum Command {
     },
     /// Find out whether the metadata store has a checkpoint's pointer; the answer is [`Input::PointerRead`].
     ReadPointer { checkpoint: CheckpointId },
-    /// Store that checkpoint ids up to this one may be used; the answer is [`Input::MetadataWritten`] or
-    /// [`Input::MetadataWriteFailed`]. No checkpoint is triggered under an id before that.
+    /// Reserve checkpoint ids in the metadata store; the answer is [`Input::MetadataWritten`] or
+    /// [`Input::MetadataWriteFailed`]. No checkpoint is triggered until its id is reserved.
     ReserveCheckpointIds {
         write: WriteId,
-        /// Highest id.
+        /// Highest id to reserve.
         upto: u64,
     },
     /// List the files of the job's checkpoint folder that checkpoints may share; the answer is [`Input::FilesListed`].
@@ -313,8 +313,7 @@ pub enum Command {
         /// Folder to delete, as [`Input::CheckpointStored`] named it.
         location: Box<str>,
     },
-    /// Delete the job's checkpoint folder with everything in it, and the pointers to it: the job has ended and needs
-    /// none of it.
+    /// Delete the ended job's checkpoint pointers and its whole checkpoint folder.
     DeleteAllCheckpoints,
     /// Answer a request for a checkpoint or savepoint. A stop request is answered when the job has finished.
     SavepointEnded {

@@ -1,7 +1,7 @@
 //! Exception history of a job, as the REST API shows it under `/jobs/:id/exceptions`.
 //!
-//! Invariants: both the entries and the concurrent exceptions of each are bounded; the newest entry comes first; no two
-//! entries have the same failure.
+//! Invariants: the number of entries is bounded, and so is the number of concurrent exceptions per entry. The newest
+//! entry comes first. No two entries have the same failure.
 
 use millrace_types::{AttemptId, Failure, TaskManagerId, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,6 @@ pub struct ExceptionEntry {
     pub at: Timestamp,
     /// Name of the task, such as `Source: lines -> split (1/2)`; `None`: the job as a whole failed.
     pub task_name: Option<String>,
-    /// Attempt of the task.
     pub attempt: Option<AttemptId>,
     /// TaskManager that ran the task.
     pub task_manager: Option<TaskManagerId>,
@@ -69,7 +68,7 @@ impl ExceptionHistory {
         Self { entries: entries.collect(), truncated: false }
     }
 
-    /// Adds a failure that made the job fail. If the same failure occurred before, its entry moves to the front.
+    /// Adds a root cause. If the same failure occurred before, its entry moves to the front.
     pub(crate) fn add_root(&mut self, mut entry: ExceptionEntry, max: usize) {
         if let Some(place) = self.entries.iter().position(|known| known.failure == entry.failure) {
             let known = self.entries.remove(place);

@@ -147,8 +147,7 @@ impl Job {
         matches!(self.phase, Phase::Running)
     }
 
-    /// Returns whether the job continues for now: it has started, and is neither failing, nor being cancelled, nor
-    /// ending.
+    /// Returns whether the job has started and is not failing, cancelling or ending.
     pub(crate) fn is_ongoing(&self) -> bool {
         matches!(self.phase, Phase::Waiting | Phase::Running | Phase::Restarting { .. })
     }

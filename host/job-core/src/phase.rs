@@ -6,8 +6,8 @@ use crate::adopting::adoption::Adoption;
 use crate::event::WriteId;
 use crate::view::JobView;
 
-/// Phase of a job. The job's status follows from it, but not the other way round: a job whose end is being written
-/// still shows the previous status.
+/// Phase of a job. Phases do not map one-to-one to statuses. For example, a job shows its previous status while its
+/// terminal status is being written.
 #[derive(Debug)]
 pub(crate) enum Phase {
     /// The job has not been started.
@@ -28,7 +28,7 @@ pub(crate) enum Phase {
     },
     /// All tasks are being cancelled.
     Stopping(StopDeadlines),
-    /// The job's end is being written.
+    /// The job's terminal status is being written.
     Persisting {
         /// Final view of the job.
         view: Box<JobView>,

@@ -1,5 +1,5 @@
-//! Parallelism that the user requires of a running job: Flink's resource requirements. Each vertex has a lower bound,
-//! below which the job waits, and an upper bound, at which it runs if there are enough slots.
+//! Flink's resource requirements: the user's bounds on the parallelism of each vertex. The job waits until it has slots
+//! for the lower bounds. It runs at the upper bounds if there are enough slots.
 //!
 //! Invariant: requirements that pass [`check_requirements`] name every vertex of the job, in the order of its graph.
 
@@ -47,7 +47,7 @@ pub enum RequirementsError {
     },
 }
 
-/// Checks the requirements that a user states, against the graph that the job runs.
+/// Validates a user's requirements against the job's current graph.
 ///
 /// # Errors
 /// The first problem found.

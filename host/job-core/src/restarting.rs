@@ -1,8 +1,7 @@
 //! RESTARTING: the tasks of the failed regions stop, the delay passes, and the regions are prepared to run again.
 //!
-//! Regions that fail in the meantime join the restart in progress: it is one restart, and one entry of the exception
-//! history. The job keeps its slots and continues to request missing ones, so that it waits for slots and for the delay
-//! at the same time.
+//! Regions that fail in the meantime join the restart in progress. Together they count as one restart and one entry of
+//! the exception history. The job keeps its slots and requests missing slots during the delay.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -136,7 +135,7 @@ impl JobCore {
     /// Starts to wait for slots and splits once all tasks have stopped and the delay is over.
     pub(crate) fn wait_if_stopped(&mut self, out: &mut Vec<Command>) {
         let Phase::Restarting { restart_at, .. } = self.job.phase else { return };
-        // The newest checkpoint has to be known.
+        // Wait for any pointer write too: its outcome decides which checkpoint the tasks restart from.
         if self.job.now < restart_at || !self.stopping_tasks().is_empty() || self.coordinator.unsettled().is_some() {
             return self.show_waiting(None);
         }

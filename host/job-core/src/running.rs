@@ -69,7 +69,7 @@ impl JobCore {
         }
     }
 
-    /// Merges counters. They only grow, so the larger number is the later one, whichever message came first.
+    /// Merges counters by taking the maximum. Counters only grow, so the order of messages does not matter.
     fn merge_figures(&mut self, task: Task, figures: &TaskFigures) {
         let merged = combine(&self.job.subtask(task).figures, figures, u64::max);
         if merged != self.job.subtask(task).figures {

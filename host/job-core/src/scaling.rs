@@ -30,8 +30,8 @@ pub use options::{AdaptiveOptions, SCHEDULER_OPTIONS, SchedulerOptions};
 
 use state::{More, Scaling};
 
-/// Number of checkpoint intervals that a job waits for a checkpoint before it scales up: Flink lets two checkpoints
-/// fail.
+/// Maximum number of checkpoint intervals that a scale-up waits for a checkpoint. As in Flink, this allows for two
+/// failed checkpoints.
 const CHECKPOINTS_AWAITED: u64 = 3;
 
 impl JobCore {
@@ -40,13 +40,13 @@ impl JobCore {
         self.scaling.as_ref()?.decided_graph(&self.job, self.slots.held())
     }
 
-    /// Fits the graph to the slots of the waiting job. Returns whether the graph is decided and all its slots are
-    /// there.
+    /// Fits the graph to the slots of the waiting job. Returns whether the graph is decided and the job holds all the
+    /// slots for it.
     pub(crate) fn adapt_to_slots(&mut self, out: &mut Vec<Command>) -> bool {
         let held = self.slots.held();
         let Some(scaling) = &mut self.scaling else { return self.slots.is_complete() };
         let suffices = scaling.fitting(&self.job, held).is_some();
-        // Track since when the job has had enough slots to run.
+        // Remember when the job first had enough slots to run.
         scaling.sufficient_since = suffices.then(|| scaling.sufficient_since.unwrap_or(self.job.now));
         let Some(graph) = scaling.decided_graph(&self.job, held) else { return false };
         if self.set_graph(graph) {
@@ -155,7 +155,7 @@ impl JobCore {
         }
     }
 
-    /// Handles the loss of the slots with which the job could have scaled up.
+    /// Cancels a pending scale-up because the extra slots are gone.
     fn no_more_fits(&mut self) {
         if let Some(scaling) = &mut self.scaling {
             scaling.more = None;
@@ -187,7 +187,7 @@ impl JobCore {
         (0..self.job.regions.count()).find(|region| self.job.is_active(*region)).unwrap_or(0)
     }
 
-    /// Returns when the job scales up; `None` also while its tasks or a user request prevent a restart.
+    /// Returns when the job scales up. `None` if no scale-up is pending, or if tasks or a user request block it.
     fn more_due(&self) -> Option<Timestamp> {
         let scaling = self.scaling.as_ref()?;
         let more = scaling.more?;

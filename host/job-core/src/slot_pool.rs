@@ -1,7 +1,7 @@
 //! The slots that a job holds, and the tasks that run in them.
 //!
-//! Invariant: the job never holds two grants of one slot, one grant of two slots, or more slots than it needed when it
-//! accepted them.
+//! Invariants: the job's slots and allocations map one-to-one. The job accepts a new slot only while it holds fewer
+//! slots than it needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub(crate) enum Offer {
     Contradictory,
 }
 
-/// The slots that a job holds, their required number, and their use.
+/// The slots that a job holds, the number that it needs, and their assignment to shared slots.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SlotPool {
     needed: u32,
@@ -68,7 +68,7 @@ impl SlotPool {
         }
     }
 
-    /// Returns whether the job holds this grant.
+    /// Returns whether the job holds this allocation.
     pub fn holds(&self, allocation: AllocationId) -> bool {
         self.held.contains_key(&allocation)
     }
@@ -80,12 +80,12 @@ impl SlotPool {
         self.note_former();
     }
 
-    /// Forgets a grant. Returns whether the job held it.
+    /// Forgets an allocation. Returns whether the job held it.
     pub fn remove(&mut self, allocation: AllocationId) -> bool {
         self.held.remove(&allocation).is_some()
     }
 
-    /// Forgets all grants of a TaskManager and returns them.
+    /// Forgets all allocations of a TaskManager and returns them.
     pub fn remove_task_manager(&mut self, task_manager: &TaskManagerId) -> Vec<AllocationId> {
         let lost: Vec<_> =
             self.held.iter().filter(|(_, slot)| slot.task_manager == *task_manager).map(|(id, _)| *id).collect();
@@ -168,7 +168,7 @@ impl SlotPool {
         slots
     }
 
-    /// Returns the unfinished tasks that were deployed under these grants.
+    /// Returns the unfinished tasks that were deployed under these allocations.
     pub fn unfinished_under(&self, job: &Job, grants: &BTreeSet<AllocationId>) -> Vec<Task> {
         let mut tasks = job.unfinished_tasks();
         tasks.retain(|task| {
@@ -179,8 +179,8 @@ impl SlotPool {
     }
 }
 
-/// Assigns a free slot to each shared slot without one: preferably the same slot as before, then another one of the
-/// same TaskManager, then the remaining ones in order. If there are too few, some shared slots get none.
+/// Assigns a free slot to each vacant shared slot. Prefers the previous slot, then another slot of the same
+/// TaskManager, then the remaining slots in order. If free slots run out, some shared slots stay vacant.
 fn reassign(former: &BTreeMap<u32, SlotId>, vacant: &[u32], mut free: Vec<(SlotId, AllocationId)>) -> Places {
     let mut given = Places::new();
     let same_slot: fn(&SlotId, &SlotId) -> bool = |had, slot| had == slot;

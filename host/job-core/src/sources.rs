@@ -68,7 +68,7 @@ impl Sources {
         self.splits.insert(node, Splits::Listed(assigner));
     }
 
-    /// Restores the splits of a region's sources from a checkpoint, for the sources that it contains.
+    /// Restores the splits of a region's sources from a checkpoint. Skips sources that are not in the checkpoint.
     pub fn restore(&mut self, job: &mut Job, region: usize, checkpoint: &CompletedCheckpoint) {
         let graph = std::sync::Arc::clone(&job.spec.graph);
         for (vertex, node, source) in graph.sources() {
@@ -159,10 +159,10 @@ impl Sources {
     }
 
     /// Requests new splits of a source. Does nothing before the job runs, since all splits are listed then anyway.
-    /// `forgets`: no checkpoint in progress needs the finished splits.
+    /// Set `forgets` to drop finished splits. That is safe only if no checkpoint in progress needs them.
     ///
     /// # Errors
-    /// The source cannot be read.
+    /// The restored checkpoint does not record which input the source had discovered.
     pub fn discover(&mut self, job: &Job, node: NodeId, forgets: bool, out: &mut Vec<Command>) -> Result<(), Failure> {
         let Some(Splits::Listed(assigner)) = self.splits.get_mut(&node).filter(|_| job.is_running()) else {
             return Ok(());

@@ -5,8 +5,8 @@
 //! assigner then doubles the reader's splits, up to an even share. All splits of an endless source are therefore read
 //! concurrently.
 //!
-//! A source may grow. Readers then continue to send requests after they were told that there are no more splits: such a
-//! request waits until some are found ([`SplitAssigner::extend`]).
+//! A source may grow. Its readers keep requesting splits even after a `no_more` answer. Such a request waits until the
+//! source finds new splits ([`SplitAssigner::extend`]).
 //!
 //! A restart of the region creates a new assigner, from a checkpoint if there is one. Invariants:
 //! - Each split is assigned once. The assigner knows to which attempt, in which order, and whether it was read to the
@@ -119,7 +119,7 @@ pub struct SplitAssigner {
     /// Restored splits that earlier readers held, by new subtask. A subtask gets them with its first request.
     dealt: BTreeMap<u32, Vec<SplitId>>,
     readers: BTreeMap<AttemptId, Reader>,
-    /// Whether one split is reserved for each reader, so that the others can be told early that no more will come.
+    /// Whether one split is reserved for each reader that has not asked yet. Other readers then get `no_more` early.
     reserves: bool,
     assigned: u32,
     finished: u32,
@@ -185,7 +185,7 @@ impl SplitAssigner {
     /// Starts a request for new splits, unless one is in progress. Returns the state to pass to the source.
     ///
     /// # Errors
-    /// The checkpoint that the job resumes from does not say what the source had listed.
+    /// The restored checkpoint does not record which input the source had discovered.
     pub fn discover(&mut self, question: EnumerationId) -> Result<Option<Bytes>, Failure> {
         let Some(seen) = &self.seen else {
             let message = "the restored checkpoint does not record which input had been discovered";
@@ -225,8 +225,8 @@ impl SplitAssigner {
         Ok(waiting.into_iter().map(|(_, attempt)| attempt).collect())
     }
 
-    /// Forgets finished splits, so that a source may grow for years. No snapshot may be in progress, since it may have
-    /// started before they were finished.
+    /// Forgets finished splits, so that a growing source does not exhaust memory. Call this only while no snapshot is
+    /// in progress: a snapshot may still need splits that finished after it started.
     pub fn forget_finished(&mut self) {
         let before = self.splits.len();
         self.splits.retain(|_, split| !split.finished);
@@ -387,7 +387,7 @@ impl SplitAssigner {
     /// Checks a reader's report about its splits.
     ///
     /// # Errors
-    /// The report cannot be true.
+    /// The report contradicts the splits that were assigned to the reader.
     pub fn check(&self, attempt: AttemptId, reader: &ReaderSnapshot) -> Result<(), String> {
         let (given, forgotten) =
             self.readers.get(&attempt).map_or((&[][..], 0), |reader| (reader.given.as_slice(), reader.forgotten));

@@ -113,8 +113,8 @@ impl JobView {
         if self.status.is_terminal() { self.timestamps.get(&self.status).copied() } else { None }
     }
 
-    /// Returns the view without earlier attempts and per-subtask checkpoint statistics, its largest and least useful
-    /// parts.
+    /// Returns the view without earlier attempts and per-subtask checkpoint statistics. These parts are large and
+    /// rarely needed.
     #[must_use]
     pub fn without_earlier_attempts(&self) -> Self {
         let mut view = self.clone();

@@ -1,5 +1,5 @@
-//! CREATED, and RESTARTING once the tasks have stopped: the job collects slots and splits. Nothing runs before it has
-//! all of them, so a missing file or a small cluster costs nothing.
+//! CREATED, and RESTARTING once the tasks have stopped: the job collects slots and splits. It deploys tasks only when
+//! it has all of them, so a missing file or a lack of slots wastes no work.
 
 use millrace_protocol::TaskRestore;
 use millrace_types::{AllocationId, ExecutionState, Failure, JobStatus, NodeId, SlotId};
@@ -50,14 +50,14 @@ impl JobCore {
 
     pub(crate) fn slots_offered(&mut self, offers: Vec<(SlotId, AllocationId)>, out: &mut Vec<Command>) {
         for (slot, allocation) in offers {
-            // A slot in use may be offered again. Other slots are accepted as long as the job continues and lacks some.
+            // A slot in use may be offered again. An ongoing job accepts new slots until it has enough.
             match self.slots.offer(&slot, allocation, self.job.is_ongoing()) {
                 Offer::Accepted => out.push(Command::AcceptSlot { slot, allocation }),
                 Offer::Surplus => {
                     self.job.drop_message(DropReason::SurplusSlot);
                     out.push(Command::RejectSlot { slot, allocation });
                 }
-                // Rejecting the offer by its grant would free the slot that the job holds under the same grant.
+                // Do not reject the offer: that would free the slot that the job holds under the same allocation.
                 Offer::Contradictory => self.job.drop_message(DropReason::UnknownAllocation),
             }
         }
@@ -184,7 +184,7 @@ impl JobCore {
         self.list_splits(region, out);
     }
 
-    /// Gets the splits of a region's sources, from the checkpoint that it is restored from or from the sources.
+    /// Restores the splits of a region's sources from its checkpoint, or else asks the sources to list them.
     pub(crate) fn list_splits(&mut self, region: usize, out: &mut Vec<Command>) {
         let restored = self.coordinator.restored(region);
         if let Some(checkpoint) = &restored {

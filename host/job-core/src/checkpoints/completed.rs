@@ -67,8 +67,8 @@ pub struct SourceState {
     pub finished: u32,
     /// Splits that were not read to the end, by number.
     pub splits: Vec<SplitState>,
-    /// Same as [`SplitListing::seen`](crate::SplitListing::seen). Stored after everything else: see `SeenInput` in the
-    /// JobManager.
+    /// Same as [`SplitListing::seen`](crate::SplitListing::seen). The JobManager stores this field separately, at the
+    /// end of the file: see `SeenInput`.
     #[serde(skip)]
     pub seen: Option<Bytes>,
 }

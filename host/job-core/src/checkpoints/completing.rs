@@ -1,5 +1,5 @@
-//! End of a checkpoint: its metadata is stored, its pointer is written, tasks are notified and old checkpoints are
-//! deleted; or it is aborted.
+//! Completes or aborts checkpoints. To complete a checkpoint, the coordinator stores its metadata, writes its pointer,
+//! notifies the tasks and deletes old checkpoints.
 //!
 //! Invariants:
 //! - Pointers are written one at a time, in the order of ids.
@@ -201,7 +201,7 @@ impl Coordinator {
         }
     }
 
-    /// Retains a checkpoint, and deletes those that it replaces. The metadata store no longer refers to them.
+    /// Retains a checkpoint, and deletes the checkpoints that it subsumes. Their pointers are already gone.
     fn retain(&mut self, job: &mut Job, stored: &StoredCheckpoint, out: &mut Vec<Command>) {
         let id = stored.checkpoint.id;
         let keep = self.retained_with(job, id);
@@ -238,7 +238,7 @@ impl Coordinator {
         out.extend(deletions);
     }
 
-    /// Aborts a checkpoint without counting it as a failure. Keeps it if its pointer may have been written.
+    /// Aborts a checkpoint without counting a failure. Does nothing if its pointer may have been written.
     pub(crate) fn abort(&mut self, job: &mut Job, id: CheckpointId, why: &str, out: &mut Vec<Command>) {
         if self.pending.get(&id).is_none_or(Pending::is_unsettled) {
             return;

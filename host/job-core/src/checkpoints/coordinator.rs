@@ -145,14 +145,14 @@ pub(crate) struct Coordinator {
     pub completed_at: Option<Timestamp>,
     /// Number of failures in a row.
     pub failures: u32,
-    /// Failure of the job because too many checkpoints have failed in a row.
+    /// The job's failure, set when too many checkpoints have failed in a row.
     pub exhausted: Option<Failure>,
     /// Whether a checkpoint is wanted without waiting for the interval.
     pub at_once: bool,
     /// Tasks that wait for a final checkpoint before they finish.
     pub awaiting: BTreeSet<AttemptId>,
     pub garbage: Garbage,
-    /// Whether there may be unknown files of earlier attempts.
+    /// Whether earlier attempts may have left untracked files in the job's folder.
     pub unlisted: bool,
     /// Checkpoints that were aborted during the write of their metadata. Each stays here until its write returns.
     pub abandoned: BTreeSet<CheckpointId>,
@@ -201,7 +201,7 @@ impl Coordinator {
         self.pending.iter().find(|(_, pending)| pending.is_unsettled()).map(|(id, _)| *id)
     }
 
-    /// Returns the checkpoints that a region may be restored from, the best one last.
+    /// Returns the checkpoints that a region may be restored from, oldest first.
     pub fn ladder(&self) -> impl DoubleEndedIterator<Item = &Retained> {
         self.start_from.iter().chain(&self.retained)
     }

@@ -27,7 +27,7 @@ const CANDIDATES_MAX: usize = 200_000;
 pub(crate) struct Garbage(BTreeMap<Box<str>, CheckpointId>);
 
 impl Garbage {
-    /// Notes the files of a checkpoint that is not retained or was aborted.
+    /// Marks the files of an aborted or discarded checkpoint as candidates for deletion.
     pub fn note<'a>(&mut self, files: impl IntoIterator<Item = &'a str>, checkpoint: CheckpointId) {
         for file in files {
             if let Some(last) = self.0.get_mut(file) {

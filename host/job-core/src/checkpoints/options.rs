@@ -62,15 +62,15 @@ pub enum CheckpointMode {
     AtLeastOnce,
 }
 
-/// What happens to the retained checkpoints when the job ends. A job that finishes needs none: they are deleted.
+/// Whether retained checkpoints outlive the job. A job that ends as FINISHED always deletes them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Retention {
-    /// They are deleted.
+    /// Checkpoints are always deleted.
     #[default]
     NoExternalized,
-    /// They are kept if the job fails.
+    /// Checkpoints are kept if the job fails.
     DeleteOnCancellation,
-    /// They are kept if the job fails or is cancelled.
+    /// Checkpoints are kept if the job fails or is cancelled.
     RetainOnCancellation,
 }
 
@@ -173,7 +173,7 @@ impl CheckpointOptions {
     }
 }
 
-/// Converts a value to the spelling of Flink's names.
+/// Converts a value to upper snake case, as in Flink's enum names.
 fn normalized(value: &str) -> String {
     value.to_ascii_uppercase().replace('-', "_")
 }

@@ -62,8 +62,8 @@ impl Coordinator {
         self.requests.push_back(request);
     }
 
-    /// Tells the sources to end. The savepoint's trigger follows on the same path, so they handle it after they end. No
-    /// other checkpoint starts afterwards, so a restart resumes from source positions before the drain.
+    /// Tells the sources to end. Orders arrive in sequence, so the sources end before they see the savepoint's trigger.
+    /// No other checkpoint starts afterwards, so a restart resumes from source positions before the drain.
     pub(crate) fn drain(&mut self, job: &Job, out: &mut Vec<Command>) {
         if let Some(stop) = &mut self.stop {
             stop.drained = true;
@@ -99,7 +99,7 @@ impl Coordinator {
         out.push(Command::SavepointEnded { request: request.id, result: Err(failure) });
     }
 
-    /// Answers the request to stop the job, which has finished after its savepoint.
+    /// Answers the stop request after the savepoint is complete and the job has finished.
     pub(crate) fn stopped(&mut self, out: &mut Vec<Command>) {
         if let Some(Stop { request, taken: Some(at), .. }) = self.stop.take() {
             out.push(Command::SavepointEnded { request, result: Ok(at) });

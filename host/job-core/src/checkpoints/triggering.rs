@@ -42,7 +42,7 @@ impl Coordinator {
         if !self.requests.is_empty() {
             return Some(job.now);
         }
-        // The tasks are about to stop after a savepoint.
+        // Take no periodic checkpoints while the job is stopping with a savepoint.
         let interval_ms = job.spec.checkpoints.interval_ms.filter(|_| self.stop.is_none())?;
         if self.at_once {
             return Some(job.now);
@@ -175,9 +175,9 @@ impl Coordinator {
     }
 }
 
-/// Returns how channels are aligned. Records that a barrier overtakes on a broadcast exchange cannot be restored with
-/// another number of consumers. A job that has such an exchange and may be rescaled therefore aligns barriers, as Flink
-/// does there.
+/// Returns how channels are aligned. In-flight records of a broadcast exchange cannot be restored to a different number
+/// of consumers. So a job with such an exchange uses aligned barriers if it may be rescaled. Flink also aligns barriers
+/// on broadcast exchanges.
 fn alignment_at(job: &Job, kind: SnapshotKind) -> Alignment {
     let broadcasts = || job.spec.graph.edges.iter().any(|edge| edge.partitioning == Partitioning::Broadcast);
     match job.spec.checkpoints.alignment(kind) {

@@ -1,8 +1,8 @@
 //! Code upgrades of a running job, at a barrier and without a restart.
 //!
-//! First, all tasks are asked whether their state fits the new code, and to prepare to run it. Then a checkpoint of a
-//! special kind is taken, with no other in progress: after its barrier, each task runs the new code. Its pointer and
-//! the code are written atomically.
+//! First, every task checks that its state fits the new code, and prepares that code. Then the job takes an upgrade
+//! checkpoint while no other checkpoint is in progress. Each task switches to the new code after the barrier. One
+//! atomic write records both the checkpoint's pointer and the new code.
 //!
 //! Invariants:
 //! - Until that write is known to have taken effect, the job keeps the old code, and every restart uses the old code.
@@ -31,7 +31,7 @@ use crate::task::Task;
 pub(crate) enum UpgradeStage {
     /// Some tasks have not reported yet that they are ready.
     Asking { awaited: BTreeSet<Task>, deadline: Timestamp },
-    /// All tasks are ready. If the job had no checkpoint to roll back to, `first` is the one taken for that purpose.
+    /// All tasks are ready. If the job had no checkpoint for a rollback, it takes checkpoint `first`.
     Ready { first: Option<CheckpointId> },
     /// The upgrade's checkpoint is in progress.
     Taking,
@@ -267,7 +267,7 @@ impl Coordinator {
 
     pub(crate) fn upgrade_overdue(&mut self, job: &Job, out: &mut Vec<Command>) {
         if self.upgrade_deadline().is_some_and(|deadline| deadline <= job.now) {
-            let why = format!("tasks were not ready for it after {} ms", job.spec.checkpoints.timeout_ms);
+            let why = format!("tasks were not ready for the new code after {} ms", job.spec.checkpoints.timeout_ms);
             self.refuse_upgrade(job, untouched(&why), out);
         }
     }

@@ -18,11 +18,11 @@ use super::summary::Figures;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum CheckpointStatus {
-    /// Not all of its data is durable.
+    /// Some of the checkpoint's data is not durable yet.
     InProgress,
-    /// It can be restored.
+    /// The checkpoint can be restored.
     Completed,
-    /// It failed or was aborted.
+    /// The checkpoint failed or was aborted.
     Failed,
 }
 
@@ -41,7 +41,7 @@ pub struct CheckpointView {
     pub failure: Option<Box<str>>,
     /// Location, once the checkpoint is stored.
     pub location: Option<Box<str>>,
-    /// Whether the checkpoint was deleted since.
+    /// Whether the checkpoint has been deleted.
     pub discarded: bool,
     /// Participating subtasks by vertex, with the statistics of those that have acknowledged. Empty if left out to save
     /// space.

@@ -35,7 +35,7 @@ pub const RESTART_OPTIONS: [NamedOption; 12] = [
     option(RATE_FAILURES, "1", "failure-rate: maximum number of failures within the interval"),
     option(RATE_INTERVAL, "1 min", "failure-rate: interval over which failures are counted"),
     option(RATE_DELAY, "1 s", "failure-rate: delay before a restart"),
-    option(BACKOFF_INITIAL, "1 s", "exponential-delay: delay before the first restart"),
+    option(BACKOFF_INITIAL, "1 s", "exponential-delay: initial delay; the first restart is immediate"),
     option(BACKOFF_MAX, "1 min", "exponential-delay: maximum delay"),
     option(BACKOFF_MULTIPLIER, "1.5", "exponential-delay: factor by which the delay grows with each restart"),
     option(BACKOFF_RESET, "1 h", "exponential-delay: time without a failure after which the delay is reset"),

@@ -72,7 +72,7 @@ impl RestartPolicy {
         }
     }
 
-    /// Records a failure. Returns whether the interval that ends now has no more failures than allowed.
+    /// Records a failure. Returns whether the last `interval_ms` had at most `failures_max` failures.
     fn rate_allows(&mut self, now: Timestamp, failures_max: u32, interval_ms: u64) -> bool {
         if self.times.len() > failures_max as usize {
             self.times.pop_front();

@@ -43,11 +43,11 @@ pub const SCHEDULER_OPTIONS: [NamedOption; 6] = [
 /// Options of the adaptive scheduler for a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AdaptiveOptions {
-    /// Time that a job waits for one slot per slot sharing group before it fails, in milliseconds; `None`: forever.
+    /// Time that a job waits for its minimum number of slots before it fails, in milliseconds; `None`: forever.
     pub wait_timeout_ms: Option<u64>,
     /// Time that a job with enough slots to run waits for all its desired slots, in milliseconds.
     pub stabilization_ms: u64,
-    /// Time that a running job waits for still more slots after some have come, in milliseconds.
+    /// Time that a running job waits for further slots after new slots arrive, in milliseconds.
     pub executing_stabilization_ms: u64,
     /// Minimum time that a job runs before it scales up, in milliseconds.
     pub cooldown_ms: u64,

@@ -76,7 +76,7 @@ impl Scaling {
         &self.least
     }
 
-    /// Returns the graph at the desired parallelism, for sharing.
+    /// Returns the graph at the desired parallelism, as an `Arc`.
     pub fn desired_graph(&self) -> &Arc<JobGraph> {
         &self.desired
     }
@@ -134,7 +134,7 @@ impl Scaling {
         suffices.then_some(fitting)
     }
 
-    /// Returns whether `graph` keeps or raises the parallelism of every vertex, except where less is desired.
+    /// Returns whether each vertex of `graph` has at least its current or its desired parallelism, whichever is lower.
     fn is_no_less(&self, job: &Job, graph: &JobGraph) -> bool {
         let wanted = job.spec.graph.vertices.iter().zip(&self.desired.vertices);
         let wanted = wanted.map(|(has, desired)| has.parallelism.min(desired.parallelism));

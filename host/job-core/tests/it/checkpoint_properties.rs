@@ -173,7 +173,7 @@ fn apply(world: &mut World, event: &Event) {
         Event::Repeat(which) => {
             let past = &world.history;
             let once = past.get(nth(past.len(), *which)).cloned();
-            // Requests and answers to IO come only once.
+            // Repeat only messages from tasks. User requests and IO results arrive only once.
             once.filter(|input| {
                 matches!(
                     input,

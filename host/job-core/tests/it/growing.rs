@@ -182,7 +182,7 @@ fn event() -> impl Strategy<Value = Event> {
 }
 
 proptest! {
-    /// Each split is read once, regardless of how splits are found and forgotten and of restarts.
+    /// Each split is read once, in any sequence of discoveries, cleanups and restarts.
     #[test]
     fn each_split_that_is_found_is_read_once(first in 0..6u8, events in prop::collection::vec(event(), 0..60)) {
         let splits = (0..first).map(|split| vec![split]).collect();

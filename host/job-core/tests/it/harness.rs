@@ -26,7 +26,7 @@ pub fn tm(name: &str) -> TaskManagerId {
     TaskManagerId(name.to_owned())
 }
 
-/// Returns slot `index` of a TaskManager under a grant.
+/// Returns slot `index` of a TaskManager, with allocation `number`.
 pub fn offer(task_manager: &str, index: u32, number: u8) -> (SlotId, AllocationId) {
     (SlotId { task_manager: tm(task_manager), index }, allocation(number))
 }
@@ -45,7 +45,7 @@ impl Harness {
         Self::of(spec(graph))
     }
 
-    /// Runs word count: its two shared slots are slot 0 of TaskManager a and of b, under grants 1 and 2.
+    /// Runs word count in slot 0 of TaskManagers a and b, under allocations 1 and 2.
     pub fn running() -> Self {
         Self::deployed().all_running()
     }

@@ -147,7 +147,7 @@ fn input(world: &World, event: &Event) -> Input {
         let figures = TaskFigures::default();
         Input::TaskReported(TaskReport { attempt, state, at, failure, figures, accumulators: Default::default() })
     };
-    // Two TaskManagers with two slots each, every slot under its own grant; then a grant that contradicts another.
+    // Each slot has its own allocation, except in the last offer, which contradicts the first.
     let offers = [("a", 0, 1), ("a", 1, 2), ("b", 0, 3), ("b", 1, 4), ("c", 0, 5), ("a", 1, 1)];
     let offered = |which: &u8| {
         let (name, index, number) = offers[usize::from(*which)];

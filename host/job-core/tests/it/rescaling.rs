@@ -1,4 +1,4 @@
-//! Changes of a running job's parallelism that its user requests.
+//! Rescaling of a running job at the user's request.
 
 use std::collections::BTreeMap;
 

@@ -18,7 +18,7 @@ fn deployed(commands: &[Command]) -> Vec<AttemptId> {
     commands.iter().filter_map(deployed).collect()
 }
 
-/// Fails a task and lets the others confirm their cancellation. Returns the commands that follow the last one.
+/// Fails a task and lets the others confirm their cancellation. Returns the commands after the last confirmation.
 fn fail_and_stop(harness: &mut Harness) -> Vec<Command> {
     let attempts = harness.all_attempts();
     let mut commands = harness.report_with(attempts[1], ExecutionState::Failed, Some(failure("boom")));

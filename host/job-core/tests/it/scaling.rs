@@ -160,7 +160,7 @@ fn slots_that_come_and_go_are_one_restart() {
     cluster.deadline();
     run_all(&mut cluster);
     pass(&mut cluster, 40_000);
-    // More slots come and go: no task runs there, and nothing happens.
+    // Extra slots arrive and are lost again. No task ran in them, so the job is not affected.
     cluster.register("tm2");
     pass(&mut cluster, 59_000);
     cluster.kill("tm2");

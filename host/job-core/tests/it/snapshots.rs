@@ -54,7 +54,7 @@ pub struct Snapshots {
     reserved: u64,
     /// Pointers in the metadata store.
     pub pointers: Vec<CheckpointId>,
-    /// Pointers whose completion the job has learnt of.
+    /// Checkpoints whose pointers the job knows to be stored.
     known: BTreeSet<CheckpointId>,
     /// Checkpoint that each attempt started from.
     begun: BTreeMap<AttemptId, Option<CheckpointId>>,

@@ -73,7 +73,7 @@ fn two_that_die_one_after_the_other_are_one_restart() {
     cluster.kill("tm3");
     assert_eq!(waiting(&cluster), "needs 8 slots and has 4; 0 of the cluster's 4 are free");
     cluster.register("tm5");
-    // Half of the missing slots are no use: they stay free for others.
+    // The cluster has only half of the missing slots. The job cannot run with them, so they stay free.
     assert_eq!(waiting(&cluster), "needs 8 slots and has 4; 2 of the cluster's 6 are free");
     cluster.register("tm6");
     assert_eq!((cluster.status(), cluster.job.view().restarts), (JobStatus::Running, 1));

@@ -350,7 +350,7 @@ impl World {
         if held < self.requested {
             self.spares += 1;
             let slot = SlotId { task_manager: tm("spare"), index: self.spares };
-            // No other grant has such a number.
+            // This allocation number is unused.
             self.step(Input::SlotsOffered(vec![(slot, allocation(100 + self.spares as u8))]));
         }
     }
