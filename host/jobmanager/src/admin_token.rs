@@ -3,7 +3,7 @@
 use millrace_storage::digest_of;
 use millrace_types::{Digest, TokenId};
 
-/// An admin token chosen by the administrator in the configuration, so that the cluster need not print one of its own.
+/// An admin token from the configuration. With it, the cluster does not have to generate and print a token.
 #[derive(Clone)]
 pub struct AdminToken(Digest);
 

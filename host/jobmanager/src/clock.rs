@@ -7,8 +7,8 @@ use millrace_types::{SteadyClock, Timestamp};
 
 static CLOCK: LazyLock<Mutex<SteadyClock>> = LazyLock::new(|| Mutex::new(SteadyClock::new(wall(), Instant::now())));
 
-/// Returns the current time. All timestamps of this process come from this clock, so that their differences are
-/// durations.
+/// Returns the current time. All timestamps of this process come from this clock, so the difference between two
+/// timestamps is the elapsed time.
 pub fn now() -> Timestamp {
     // Read under the lock: a later caller must not see an earlier time.
     let mut clock = CLOCK.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! The Dispatcher, which serves the requests of clients. The files of its folder hold the operations.
+//! The Dispatcher, which serves the requests of clients. Its operations are in the submodules.
 
 pub(crate) mod access;
 pub(crate) mod bundles;
@@ -50,7 +50,7 @@ pub struct Dispatcher {
     pub(crate) services: Arc<Services>,
 }
 
-/// The Dispatcher for one tenant: it lists, finds and changes only what belongs to that tenant.
+/// The Dispatcher for one tenant. It lists, finds and changes only that tenant's resources.
 #[derive(Clone)]
 pub struct TenantDispatcher {
     pub(crate) services: Arc<Services>,
@@ -144,7 +144,7 @@ impl TenantDispatcher {
         overview
     }
 
-    /// Returns the JobManager's metrics by their names in REST, which are Flink's where Flink has the metric.
+    /// Returns the JobManager's metrics by their REST names. Metrics that Flink also has use Flink's names.
     pub fn metrics(&self) -> BTreeMap<String, u64> {
         let overview = self.overview();
         let monitoring = &self.services.monitoring;
@@ -169,7 +169,7 @@ impl TenantDispatcher {
     }
 
     /// Returns, for each slot that the tenant's jobs hold on a TaskManager, the job and its number of tasks there.
-    /// Leaves out the slots of other tenants, which this one must not see.
+    /// Omits the slots of other tenants, since tenants must not see each other's jobs.
     pub fn slots_in_use(&self, task_manager: &TaskManagerView) -> Vec<(JobId, u32)> {
         let mut tasks_by_job = BTreeMap::new();
         for job in task_manager.slots.iter().flatten() {

@@ -16,7 +16,7 @@ pub enum DispatcherError {
     /// The application is faulty.
     #[error("{0}")]
     Application(Box<Failure>),
-    /// The principal may not do that.
+    /// The principal lacks the permission.
     #[error("{0}")]
     Forbidden(String),
     /// The tenant has reached a quota.
@@ -28,7 +28,7 @@ pub enum DispatcherError {
     /// The request cannot be served now; a retry may succeed.
     #[error("{0}")]
     Unavailable(String),
-    /// Another JobManager leads, or none at the moment. Nothing was done.
+    /// This JobManager is not the leader. The request had no effect.
     #[error("{0}")]
     NotLeading(String),
     /// A fault of the cluster, such as a full disk.
@@ -70,5 +70,5 @@ impl From<millrace_storage::StorageError> for DispatcherError {
 
 /// Converts the error of a lost blocking task: it panicked, or the runtime is shutting down.
 pub(crate) fn lost_task(error: &tokio::task::JoinError) -> DispatcherError {
-    DispatcherError::Internal(format!("a worker of the JobManager was lost: {error}"))
+    DispatcherError::Internal(format!("a background task of the JobManager was aborted: {error}"))
 }

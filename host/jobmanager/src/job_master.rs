@@ -50,7 +50,7 @@ struct JobMaster {
     core: JobCore,
     view: watch::Sender<JobView>,
     results: Results,
-    /// Checkpoints whose descriptions are durable and whose pointers are not yet.
+    /// Checkpoints whose descriptions are durable but whose pointers are not written yet.
     described: BTreeMap<CheckpointId, Described>,
     /// Upgrades without an outcome yet: the core handles one at a time.
     upgrades: BTreeMap<RequestId, PendingUpgrade>,
@@ -200,7 +200,7 @@ impl JobMaster {
         }
     }
 
-    /// Passes the current attempts to the results, which drop rows of earlier ones.
+    /// Tells the result buffer the current attempts, so that it drops rows of earlier attempts.
     fn note_attempts(&self) {
         let view = self.core.view();
         let resumes = view.checkpoints.latest_completed.is_some() || view.checkpoints.latest_restored.is_some();
@@ -256,7 +256,7 @@ async fn persist(records: Records, spec: Arc<JobSpec>, write: WriteId, status: J
                 job: spec.job,
                 details: Bytes::from(details),
             };
-            // The details are for users only: a job whose details are too large has ended all the same.
+            // The details are informational. The job ends even if they are too large to store.
             if let Err(error) = records.write(command).await {
                 tracing::warn!(job = %spec.job, %error, "the ended job's details could not be stored");
             }

@@ -1,4 +1,4 @@
-//! Who leads the group, and how a process starts and stops to lead.
+//! Leadership of the group: who leads, and how a process gains and loses that role.
 
 pub(crate) mod cluster;
 pub(crate) mod control_server;

@@ -1,12 +1,12 @@
 //! Dispatcher, JobMasters and ResourceManager: thin shells around the pure cores.
 //!
-//! A shell owns one core. It feeds the core with inputs from its bounded inbox, with results of the IO that the core
-//! ordered and with deadlines, and executes the commands that the core returns.
+//! A shell owns one core. It feeds the core with messages from a bounded inbox, IO results and deadlines. It then
+//! executes the commands that the core returns.
 //!
 //! Invariants:
 //! - All shells belong to one tenure of a leader and end with it ([`leadership`]).
-//! - A shell never waits for another one while its own inbox fills: commands leave through an outbox that is drained
-//!   beside the inbox ([`shell`]), so that full queues cannot deadlock.
+//! - A shell keeps reading its inbox while it waits for another shell, so full queues cannot deadlock. Commands leave
+//!   through an outbox that the shell drains concurrently ([`shell`]).
 //! - Each job has one supervised JobMaster: if it panics, only that job fails.
 //! - Clients learn of a decision only after it was written to the metadata log.
 //! - A tenant's data is reached only through a [`TenantDispatcher`], which sees nothing of other tenants.

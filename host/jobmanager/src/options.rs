@@ -25,24 +25,24 @@ pub struct JobManagerOptions {
     pub admin_token: Option<AdminToken>,
     /// How connections to TaskManagers and other JobManagers are secured.
     pub tls: PeerTls,
-    /// The parallelism of runs that state none: Flink's `parallelism.default`.
+    /// The default parallelism of runs: Flink's `parallelism.default`.
     pub default_parallelism: u32,
     /// How long a partly filled batch waits for more rows, in milliseconds.
     pub buffer_timeout_ms: u64,
     /// Interval at which time-dependent watermarks are requested, in milliseconds; 0: never.
     pub auto_watermark_interval_ms: u64,
-    /// Restart strategy of jobs that state none: Flink's `restart-strategy.*`.
+    /// The default restart strategy: Flink's `restart-strategy.*`.
     pub restart: RestartOptions,
-    /// Scheduler of jobs that state none, which decides what happens if slots are missing: Flink's
-    /// `jobmanager.scheduler` and `jobmanager.adaptive-scheduler.*`.
+    /// The default scheduler, which decides how a job reacts to missing slots: Flink's `jobmanager.scheduler` and
+    /// `jobmanager.adaptive-scheduler.*`.
     pub scheduler: SchedulerOptions,
-    /// Checkpoint options of jobs that state none: Flink's `execution.checkpointing.*`.
+    /// The default checkpoint options: Flink's `execution.checkpointing.*`.
     pub checkpoints: CheckpointOptions,
     /// Opens the folders of checkpoints and savepoints.
     pub storage: StorageAccess,
     /// The folder for checkpoints, which all processes share: Flink's `execution.checkpointing.dir`.
     pub checkpoint_dir: StorageLocation,
-    /// The folder for savepoints whose request names none: Flink's `execution.checkpointing.savepoint-dir`.
+    /// The default folder for savepoints: Flink's `execution.checkpointing.savepoint-dir`.
     pub savepoint_dir: Option<StorageLocation>,
     /// Maximum size of state that is stored in a checkpoint's metadata instead of a file, in bytes: Flink's
     /// `execution.checkpointing.data-inline-threshold`.
@@ -50,25 +50,24 @@ pub struct JobManagerOptions {
     /// The backend of keyed state: Flink's `state.backend.type`.
     pub state_backend: StateBackendKind,
     /// Whether TaskManagers copy their state to their own disks: Flink's
-    /// `execution.checkpointing.local-backup.enabled`; `None`: only if such copies are read.
+    /// `execution.checkpointing.local-backup.enabled`; `None`: same as `from_local`.
     pub local_backup: Option<bool>,
     /// Whether restarted tasks are restored from such copies: Flink's `execution.state-recovery.from-local`.
     pub from_local: bool,
-    /// What connectors may access.
+    /// The files and services that connectors may access.
     pub reach: Reach,
     /// Where in S3 clients may place and read checkpoints and savepoints.
     pub s3_roots: S3Roots,
-    /// Limits of bundles.
     pub bundle_limits: BundleLimits,
-    /// Limits of instances whose manifest states none.
+    /// The default limits of instances. A manifest may set its own.
     pub sandbox_limits: SandboxLimits,
     /// How long ended jobs are kept.
     pub retention: JobRetention,
     /// The ResourceManager's limits and timeouts.
     pub resources: ResourceOptions,
-    /// Starts and stops TaskManagers if `resources.workers` states their number; `None`: nothing does.
+    /// Starts and stops TaskManagers as `resources.workers` specifies; `None`: they are managed externally.
     pub driver: Option<Arc<dyn ResourceDriver>>,
-    /// Restarts JobManagers of this machine that have died; `None`: other tools have to.
+    /// Restarts dead JobManagers on this machine; `None`: they are managed externally.
     pub supervisor: Option<Arc<MemberSupervisor>>,
     /// How long a new leader waits for reports of tasks that survived the previous leader, in milliseconds. `None` if
     /// no tasks survive, because TaskManagers end with their leader.
@@ -77,15 +76,14 @@ pub struct JobManagerOptions {
     pub flame_graphs: FlameOptions,
     /// Where traces are sent: Flink's `traces.reporter.*`.
     pub traces: TraceOptions,
-    /// Maximum size of the rows of `collect` sinks that wait for their client, per job, in bytes; beyond it the job
-    /// waits.
+    /// Size limit of each job's buffer for `collect` sinks, in bytes. A full buffer backpressures the job.
     pub results_bytes_max: usize,
-    /// Where the process has to die, for tests of recovery.
+    /// Points at which the process crashes on purpose, for recovery tests.
     pub crash_points: CrashPoints,
 }
 
 impl JobManagerOptions {
-    /// The options of a process that set one field each.
+    /// The process options that each map to one field.
     pub const SETTINGS: &[Setting<Self>] = &[
         Setting {
             key: "rest.flamegraph.enabled",

@@ -5,12 +5,12 @@
 //! them can be missing or stale.
 //!
 //! Invariants:
-//! - Whether a child of this process has ended is read from the child itself: for a moment after its start, the table
-//!   shows it without arguments, so that it matches no worker.
+//! - The driver checks its own children by their exit status, not by the process table. The table briefly shows a new
+//!   child without arguments, so the child would match no worker.
 //! - The driver signals a process through a pidfd, which it first opens and then checks. So a signal never reaches
 //!   another process that has reused the PID.
 //! - Each process has its own process group: signals from a terminal reach only the JobManager.
-//! - No process is ended because a JobManager ends, unless the options say so.
+//! - Workers outlive the JobManager, unless the options say otherwise.
 
 mod folders;
 mod members;

@@ -1,7 +1,7 @@
-//! The metadata log, as the leader writes it, and the consequences of its decisions.
+//! Writes the leader's decisions to the metadata log, and carries out the resulting cleanup.
 //!
-//! Invariant: when [`Records::write`] returns, the jobs that the decision expires are forgotten, and its unused blobs
-//! are deleted. The next leader deletes those that could not be deleted.
+//! Invariant: before [`Records::write`] returns, it forgets expired jobs and deletes unused blobs. If a deletion fails,
+//! the next leader retries it.
 
 use std::sync::Arc;
 
@@ -69,7 +69,7 @@ impl Records {
         }
     }
 
-    /// Deletes blobs whose deletion an earlier leader decided but may not have carried out.
+    /// Deletes the blobs that an earlier leader marked for deletion but may not have deleted.
     pub(crate) async fn delete_condemned(&self) {
         let condemned: Vec<_> = self.state().condemned().cloned().collect();
         self.delete_blobs(condemned).await;

@@ -1,4 +1,4 @@
-//! The loop of every shell: a pure core, its inbox, its deadline, and an outbox that is drained beside them.
+//! The loop of every shell. It feeds a pure core with inputs and deadlines, and concurrently drains the outbox.
 
 use std::collections::VecDeque;
 use std::future::Future;

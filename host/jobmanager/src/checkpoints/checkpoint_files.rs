@@ -1,4 +1,4 @@
-//! The files of checkpoints and savepoints, from the JobManager's side: writes, reads and deletes them.
+//! Writes, reads and deletes the files of checkpoints and savepoints. A description is a checkpoint's `_metadata`.
 //!
 //! Invariants:
 //! - A description is durable before its location is published, and is written only once the JobManager sees all files
@@ -59,7 +59,7 @@ pub(crate) struct Written {
     pub(crate) checksum: u64,
 }
 
-/// Returns the name of a checkpoint's own folder, which is Flink's.
+/// Returns the name of a checkpoint's own folder: `chk-N`, as in Flink.
 fn own_folder(id: CheckpointId) -> String {
     format!("chk-{id}")
 }
@@ -112,7 +112,7 @@ pub(crate) async fn read_pointer(
     let location = &parse(&pointer.folder)?;
     let payload = read_payload(storage, location).await?;
     if payload.len() as u64 != pointer.metadata_bytes || xxh3_64(&payload) != pointer.metadata_checksum {
-        return Err(unreadable(format!("{}/_metadata is not the one that was written", pointer.folder)));
+        return Err(unreadable(format!("{}/_metadata has changed since it was written", pointer.folder)));
     }
     let Description { mut checkpoint, .. } = decode(location, &payload)?;
     if checkpoint.id != pointer.id {
@@ -134,7 +134,7 @@ pub(crate) async fn read_foreign(storage: &StorageAccess, location: &StorageLoca
     Ok(description)
 }
 
-/// Returns the folder that the paths in a checkpoint at this location are relative to.
+/// Returns the base folder of a checkpoint's relative paths.
 fn files_folder(location: &StorageLocation, checkpoint: &CompletedCheckpoint) -> StorageLocation {
     match checkpoint.kind {
         SnapshotKind::Savepoint { .. } => location.clone(),
@@ -197,7 +197,7 @@ pub(crate) async fn delete_folder(storage: &StorageAccess, folder: &StorageLocat
     storage.delete_folder(folder).await.map_err(of_store)
 }
 
-/// Deletes a savepoint or checkpoint of any job, with its files, except those that other checkpoints in the same job
+/// Deletes a savepoint or checkpoint of any job, with its files. Keeps the files that other checkpoints in the same job
 /// folder refer to.
 pub(crate) async fn delete_foreign(
     storage: &StorageAccess,
@@ -234,7 +234,7 @@ async fn needed_beside(job_folder: &CheckpointStore, without: &StorageLocation) 
         let other = described.map_err(|failure| {
             let message = format!("nothing was deleted, since {location} may need the same files: {}", failure.message);
             Failure::new(failure.kind, message)
-                .with_remedy(format!("try again; if {location} is of no use to you any more, delete that folder first"))
+                .with_remedy(format!("try again; if you no longer need {location}, delete that folder first"))
         })?;
         needed.extend(other.checkpoint.files().map(str::to_owned));
     }
@@ -248,7 +248,7 @@ async fn read_payload(storage: &StorageAccess, location: &StorageLocation) -> Re
 fn decode(location: &StorageLocation, payload: &[u8]) -> Result<Description, Failure> {
     Description::decode(payload).map_err(|error| {
         unreadable(format!("{location}/_metadata cannot be read: {error}"))
-            .with_remedy("it was written by another version of Millrace, or is damaged: use another one")
+            .with_remedy("it was written by another version of Millrace, or is damaged: use another snapshot")
     })
 }
 
@@ -375,7 +375,7 @@ mod tests {
 
         let other = CheckpointPointer { metadata_checksum: 1, ..pointer.clone() };
         let failure = read_pointer(&storage(), JOB, &other).await.unwrap_err();
-        assert!(failure.kind == FailureKind::StateUnreadable && failure.message.contains("not the one"), "{failure}");
+        assert!(failure.kind == FailureKind::StateUnreadable && failure.message.contains("has changed"), "{failure}");
         let file = folder.path().join("chk-3/_metadata");
         let mut bytes = std::fs::read(&file).unwrap();
         bytes[20] ^= 1;

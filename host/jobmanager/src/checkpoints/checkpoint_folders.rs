@@ -18,11 +18,11 @@ use crate::options::JobManagerOptions;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RestoreFolder {
     pub(crate) location: StorageLocation,
-    /// Whether it lies outside the roots, so that only the tenant that wrote it may read it.
+    /// Whether the folder is outside the roots. Only the tenant that wrote such a folder may read it.
     pub(crate) own_only: bool,
 }
 
-/// Resolves a folder that a client named, which has to lie within the roots.
+/// Resolves a folder that a client named. Fails if the folder is outside the roots.
 pub(crate) async fn within_roots(
     options: &JobManagerOptions,
     tenant: &TenantId,

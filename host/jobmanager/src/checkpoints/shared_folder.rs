@@ -39,7 +39,7 @@ pub(crate) async fn check(
     match answers.iter().find(|(_, answer)| matches!(answer, Ok(Answer::Sees(false)))) {
         None => Ok(()),
         Some((id, _)) => Err(DispatcherError::Invalid(format!(
-            "checkpoints would be lost with a machine: TaskManager {id} does not see the JobManager's folder {folder}. \
+            "checkpoints need shared storage: TaskManager {id} does not see the JobManager's folder {folder}. \
              Set execution.checkpointing.dir to a folder that all processes share, or to s3://bucket/prefix"
         ))),
     }

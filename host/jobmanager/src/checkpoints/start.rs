@@ -39,18 +39,18 @@ pub(crate) async fn named(
         |why: String| DispatcherError::Invalid(format!("there is no savepoint or checkpoint at {path}: {why}"));
     let found = checkpoint_files::read_foreign(&options.storage, &folder).await;
     let found = found.map_err(|failure| match (&folder, failure.kind) {
-        // The storage may be unreachable for now, and the savepoint intact.
+        // S3 may be temporarily unreachable, so do not report the savepoint as missing.
         (StorageLocation::S3 { .. }, FailureKind::Checkpoint) => DispatcherError::Unavailable(failure.to_string()),
         _ => missing(failure.to_string()),
     })?;
     if own_only && found.tenant != *tenant {
-        // The same answer as for a missing one, so that other tenants do not learn that it exists.
+        // Report the savepoint as missing, so that other tenants do not learn that it exists.
         return Err(missing(format!("{folder}/_metadata is missing")));
     }
     Ok((folder, found))
 }
 
-/// Reads the savepoint or checkpoint that a run names to start from, if any.
+/// Reads the savepoint or checkpoint that a run starts from, if any.
 pub(crate) async fn start_from(
     options: &JobManagerOptions,
     tenant: &TenantId,
@@ -71,8 +71,8 @@ pub(crate) async fn start_from(
 /// to an earlier one. In that case, also returns a failure that reports the fallback.
 ///
 /// # Errors
-/// If the job has checkpoints and none is readable: starting afresh would silently lose its state. Also if one cannot
-/// be read for now.
+/// If the job has checkpoints and none is readable: starting from scratch would silently lose its state. Also if a
+/// checkpoint is temporarily unreadable.
 pub(crate) async fn retained(
     storage: &StorageAccess,
     record: &JobRecord,

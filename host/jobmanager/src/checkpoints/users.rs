@@ -1,5 +1,5 @@
-//! Finds out which jobs need a savepoint or checkpoint before it is deleted, at a client's request or because the job
-//! that claimed it no longer needs it.
+//! Checks that no job needs a savepoint or checkpoint before it is deleted. A client may request the deletion, and so
+//! may the job that claimed the savepoint.
 //!
 //! Invariant: a folder is not deleted while an unfinished job may restore from it, or while a submission uses it.
 
@@ -19,8 +19,8 @@ use crate::job::run_settings::RunSettings;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 
-/// The folders that runs are being submitted with, and those being deleted: the metadata log knows neither. Clones
-/// share their content.
+/// The folders that submissions or deletions in progress use. The metadata log records neither use. Clones share their
+/// content.
 #[derive(Clone, Default)]
 struct FoldersInUse(Arc<Mutex<BTreeMap<StorageLocation, FolderUse>>>);
 
@@ -98,7 +98,7 @@ impl FolderUsers {
     /// Holds the savepoint or checkpoint that a run starts from, until the run is in the metadata log.
     ///
     /// # Errors
-    /// If the run names something that is no folder, or one that is being deleted.
+    /// If the run's restore path is invalid, or its folder is being deleted.
     pub(crate) async fn hold(
         &self,
         tenant: &TenantId,
@@ -145,7 +145,7 @@ impl FolderUsers {
         })
     }
 
-    /// Refuses if a job other than `owner` needs the content of a folder.
+    /// Fails if a job other than `owner` needs the content of a folder.
     async fn check_unused(
         &self,
         tenant: &TenantId,

@@ -92,7 +92,7 @@ impl Dispatcher {
     /// Returns the same principal, acting for another tenant.
     ///
     /// # Errors
-    /// [`DispatcherError::NotFound`] if there is no such tenant, and for everybody who is not an admin.
+    /// [`DispatcherError::NotFound`] if the tenant does not exist, or if a non-admin names another tenant.
     pub fn acting_for(&self, principal: &Principal, tenant: TenantId) -> Result<Principal, DispatcherError> {
         let may = principal.role == Role::Admin && self.services.records.state().knows_tenant(&tenant);
         if may || principal.tenant == tenant {
@@ -128,7 +128,7 @@ impl Dispatcher {
         Ok((token, digest.into(), record))
     }
 
-    /// Creates an admin token if the cluster has no valid one: otherwise nobody could create the others.
+    /// Creates an admin token if the cluster has no valid one. Without it, nobody could create further tokens.
     ///
     /// # Errors
     /// If the metadata log cannot record it.
@@ -226,7 +226,7 @@ impl TenantDispatcher {
         own.map(|(id, token)| (id, Arc::clone(token))).collect()
     }
 
-    /// Returns what the tenant's code may access.
+    /// Returns the tenant's grants: the hosts and variables that its code may access.
     pub fn grants(&self) -> Grants {
         self.services.records.state().grants(&self.tenant)
     }

@@ -8,8 +8,8 @@ use crate::job::views::live_tasks;
 use crate::monitoring::flame_graphs::{FlameGraph, sample};
 
 impl TenantDispatcher {
-    /// Returns what the tasks of a vertex are doing. Starts sampling if there are no fresh samples; the client asks
-    /// again for the result.
+    /// Returns the flame graph of a vertex. Starts sampling if there are no fresh samples; the client then polls for
+    /// the result.
     ///
     /// # Errors
     /// If there is no such job or vertex.

@@ -56,15 +56,15 @@ impl Dispatcher {
         self.services.monitoring.figures.latest().await
     }
 
-    /// Returns the last metrics without waiting, and requests fresh ones if these are stale; `None` if nobody has asked
-    /// for a while.
+    /// Returns the cached metrics without waiting, and starts a refresh if they are stale. `None` if the cache has
+    /// expired.
     pub fn known_figures(&self) -> Option<Arc<ClusterFigures>> {
         self.services.monitoring.figures.known()
     }
 }
 
 impl TenantDispatcher {
-    /// Returns a job's current throughput. Tasks that do not run count with the totals of their last report.
+    /// Returns a job's current throughput. Tasks that are not running contribute their last reported totals.
     ///
     /// # Errors
     /// If there is no such job.
@@ -127,7 +127,7 @@ impl VertexFlow {
     }
 }
 
-/// Returns the share of its time that a task spends on something, 0 to 1.
+/// Returns the share of a task's time that the counter `of` measures, 0 to 1.
 pub fn time_share(detail: &TaskDetail, of: TaskCounter) -> f64 {
     (detail.counts.per_second(of) / 1_000.0).min(1.0)
 }

@@ -25,7 +25,7 @@ use crate::job::run_settings::{RunSettings, option_bytes_max};
 use crate::job::views::{note_earlier, view_of_record};
 use crate::job_master::inbox::MasterInput;
 
-/// Maximum number of arguments of a run, and of their bytes in total.
+/// Limits on the number and total size of a run's arguments.
 const ARGS_MAX: usize = 1_000;
 const ARGS_BYTES_MAX: usize = 256 * 1024;
 
@@ -38,12 +38,12 @@ const LOG_BYTES_MAX: u64 = 1024 * 1024;
 /// A request to run a bundle.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RunRequest {
-    /// The job's id; a random one unless stated.
+    /// The job's id; random by default.
     pub job: Option<JobId>,
     /// The component with the builder, if the client names one.
     pub entry: Option<String>,
     pub args: Vec<String>,
-    /// The parallelism of operators that state none.
+    /// The default parallelism of operators.
     pub parallelism: Option<u32>,
     pub options: BTreeMap<String, String>,
 }
@@ -106,7 +106,7 @@ impl TenantDispatcher {
                 if ended || services.unready.because(job).is_some() || services.registry.get(job).is_some() {
                     return Ok(job);
                 }
-                // The earlier write may have succeeded without this leader's knowledge. Then the job is not started.
+                // The earlier write succeeded, but this leader has not started the job. Start it below.
             }
             Err(MetadataError::OutcomeUnknown(reason)) => {
                 if services.records.barrier().await?.job(&self.tenant, job).is_none() {
@@ -301,14 +301,14 @@ impl RunRequest {
             let length = value.len();
             let max = option_bytes_max(key);
             if length > max {
-                let text = format!("an option of the run is {length} bytes long: {max} are allowed");
+                let text = format!("an option of the run is {length} bytes long, but the limit is {max}");
                 return Err(DispatcherError::Invalid(text));
             }
         }
         Ok(())
     }
 
-    /// Checks that the entry component that a client names is the bundle's.
+    /// Checks that the requested entry component matches the bundle's entry.
     pub(crate) fn check_entry(&self, entry: Option<&str>) -> Result<(), DispatcherError> {
         let Some(stated) = self.entry.as_deref().filter(|stated| Some(*stated) != entry) else { return Ok(()) };
         let there = entry

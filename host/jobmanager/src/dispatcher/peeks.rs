@@ -16,7 +16,7 @@ use crate::job::views::live_tasks;
 /// How much longer than the requested wait a TaskManager may take to answer.
 const ANSWER_SLACK: Duration = Duration::from_secs(1);
 
-/// How long to wait for further TaskManagers after the first records.
+/// How long to wait for the other TaskManagers after the first records arrive.
 const SETTLE: Duration = Duration::from_secs(1);
 
 /// Records sampled from an edge.
@@ -30,8 +30,8 @@ pub struct PeekedRecords {
 }
 
 impl TenantDispatcher {
-    /// Returns the next records that a vertex sends to another one, by default to the first that reads it. Waits a
-    /// limited time; there may be none.
+    /// Returns the next records that a vertex sends to a consumer, by default its first consumer. The wait is limited,
+    /// so the result may be empty.
     ///
     /// # Errors
     /// If there is no such job or vertex, or no such edge out of it.

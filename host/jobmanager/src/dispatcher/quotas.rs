@@ -14,7 +14,7 @@ pub struct AskedCapability {
     pub is_granted: bool,
 }
 
-/// Returns the capabilities that a bundle asks for, and whether each is granted. Sockets never are.
+/// Returns the capabilities that a bundle asks for, and whether each is granted. Sockets are never granted.
 fn asked_capabilities(asked: &Capabilities, grants: &Grants) -> Vec<AskedCapability> {
     let one = std::slice::from_ref::<String>;
     let env = asked.env.iter().map(|name| ("env", name, !grants.asked_for(&[], one(name)).env.is_empty()));
@@ -35,7 +35,7 @@ impl TenantDispatcher {
         self.services.records.state().quota(&self.tenant, quota)
     }
 
-    /// Refuses more state if the tenant's checkpoints have reached their quota.
+    /// Fails if the tenant's checkpoints have reached their size quota.
     pub(crate) fn check_state(&self) -> Result<(), DispatcherError> {
         let Some(limit) = self.services.records.state().quota(&self.tenant, Quota::CheckpointBytes) else {
             return Ok(());
@@ -45,7 +45,7 @@ impl TenantDispatcher {
             return Ok(());
         }
         Err(DispatcherError::OverQuota(format!(
-            "the state in the tenant's checkpoints has {} but its quota is {}: stop a job with large state, or ask an \
+            "the tenant's checkpoints hold {} of state, but its quota is {}: stop a job with large state, or ask an \
              admin of the cluster for more",
             millrace_types::format_bytes(stored),
             millrace_types::format_bytes(limit)

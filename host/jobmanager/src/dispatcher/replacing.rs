@@ -21,7 +21,7 @@ use crate::job::operations::{Kind, OperationKey, Outcome};
 use crate::job::run_settings::begin_with;
 use crate::job_master::inbox::PendingUpgrade;
 
-/// Maximum number of submissions of the new job while the cluster cannot accept it, and the pause between them.
+/// Maximum number of tries to submit the new job while the cluster is unavailable, and the pause between tries.
 const SUBMISSIONS_MAX: u32 = 10;
 const SUBMISSION_RETRY: Duration = Duration::from_secs(1);
 
@@ -60,7 +60,7 @@ impl TenantDispatcher {
 
     async fn replaced(&self, job: JobId, order: PendingUpgrade, replacement: Replacement) -> Result<Outcome, Failure> {
         let Replacement { bundle, run, target, allow_non_restored_state } = replacement;
-        // A checkpoint shows which state the new graph leaves out; the job may not have one yet.
+        // Take a checkpoint to find any state that the new graph would drop. The job may have no checkpoint yet.
         let taken = self.checkpoint(job, None).await.map_err(failure_of)?;
         if let Outcome::Failed(failure) = self.ended(job, taken, Kind::Checkpoint).await? {
             return Err(*failure);

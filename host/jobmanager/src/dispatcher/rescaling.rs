@@ -13,8 +13,8 @@ use crate::job::run_settings::RunSettings;
 use crate::planning::instance_quotas::check_parallelism;
 
 impl TenantDispatcher {
-    /// Changes the numbers of subtasks of a job under the adaptive scheduler, given the minimum and the desired number
-    /// for each vertex. The request is durable when this returns; the job restarts for it after a checkpoint.
+    /// Sets the minimum and desired parallelism of each vertex. The job must use the adaptive scheduler. The request is
+    /// durable when this returns. The job then rescales after a checkpoint.
     pub async fn require_parallelism(
         &self,
         job: JobId,

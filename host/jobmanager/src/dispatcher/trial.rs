@@ -1,4 +1,4 @@
-//! Finds out which states an application's code uses, by opening its operators once before any task does.
+//! Finds out which states an application declares. A trial opens its operators once, before any task runs them.
 //!
 //! Invariant: a trial has no effect. Its output and timers are dropped, it has no state, and the instance is discarded.
 

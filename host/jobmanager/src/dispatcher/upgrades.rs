@@ -29,11 +29,11 @@ pub struct UpgradeRequest {
     pub bundle: BundleId,
     /// New arguments of the application; by default those of the running job.
     pub args: Option<Vec<String>>,
-    /// New parallelism of operators that state none; by default that of the running job.
+    /// New default parallelism of operators; `None`: unchanged.
     pub parallelism: Option<u32>,
     /// Whether a restart may drop the state of operators that the new code does not have.
     pub allow_non_restored_state: bool,
-    /// Whether the job may be stopped with a savepoint, and another one started from it, if the upgrade needs that.
+    /// Whether the upgrade may stop the job with a savepoint and start a new job from that savepoint.
     pub may_restart: bool,
     /// Parent folder of that savepoint; by default the run's or the cluster's folder of savepoints.
     pub target: Option<String>,
@@ -42,9 +42,9 @@ pub struct UpgradeRequest {
 }
 
 impl TenantDispatcher {
-    /// Requests an upgrade. If the new graph has the shape of the running one, the code changes at a barrier. Otherwise
-    /// the job restarts from a savepoint if the request allows it; if not, this only checks whether the job's state
-    /// fits the new code. A repeated request with the same id does nothing.
+    /// Requests an upgrade. If the graph keeps its shape, the code changes at a barrier. Otherwise the job restarts
+    /// from a savepoint. If the request forbids that restart, this only checks whether the job's state fits the new
+    /// code. A repeated request with the same id does nothing.
     pub async fn upgrade(&self, job: JobId, request: UpgradeRequest) -> Result<TriggerId, DispatcherError> {
         let info = self.running(job)?;
         let submission = &info.record.submission;
@@ -75,7 +75,7 @@ impl TenantDispatcher {
         self.replace(job, request.trigger, order, replacement)
     }
 
-    /// Plans the new code, and opens it on trial.
+    /// Plans the new code, and opens its operators in a trial to learn their states.
     async fn order(
         &self,
         record: &JobRecord,

@@ -21,7 +21,7 @@ impl Dispatcher {
 }
 
 impl TenantDispatcher {
-    /// Returns the tenant's usage, as far as it was written.
+    /// Returns the tenant's usage as recorded in the metadata log.
     pub fn usage(&self) -> Arc<TenantUsage> {
         self.services.records.state().usage(&self.tenant).cloned().unwrap_or_default()
     }

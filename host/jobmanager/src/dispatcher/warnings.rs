@@ -33,7 +33,7 @@ impl TenantDispatcher {
     }
 }
 
-/// Returns the warnings about a job with this graph. Whether the application's own sources end is unknown.
+/// Returns the warnings about a job with this graph. Ignores guest sources, since their boundedness is unknown.
 pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
     let endless = |node: &&StreamNode| match &node.kind {
         NodeKind::NativeSource(connector) => source(connector).is_ok_and(|source| source.is_endless()),

@@ -22,7 +22,7 @@ pub(crate) struct JobInputs {
     pub(crate) components: BTreeMap<String, ComponentRef>,
     /// The folder for its checkpoints.
     pub(crate) folder: StorageLocation,
-    /// The savepoint or checkpoint that its run names to start from.
+    /// The savepoint or checkpoint that the run starts from.
     pub(crate) start_from: Option<StartFrom>,
     /// Its own checkpoints that can be restored, the newest last.
     pub(crate) restored: Vec<StoredCheckpoint>,
@@ -44,7 +44,7 @@ pub(crate) fn job_spec(
     let submission = &record.submission;
     let settings = RunSettings::parse(&submission.settings)?;
     let checkpoints = settings.checkpoint_options(options)?;
-    // Checkpoint ids continue after that of the checkpoint that the job started from.
+    // Checkpoint ids continue from the id of the checkpoint that the job started from.
     let begun_at = start_from.as_ref().map_or(0, |start| start.from.checkpoint.id.0);
     // A job submitted to this leader has never run before, so none of its tasks can have survived an earlier leader.
     let is_new = submission.submitted_in == records.epoch;

@@ -148,7 +148,7 @@ impl Operations {
         let now = clock::now();
         let over = |(key, operation): &(&OperationKey, &mut Operation)| key.job == Some(job) && !operation.outlives_job;
         for (_, operation) in self.lock().iter_mut().filter(over) {
-            let ended = || Failure::new(FailureKind::Checkpoint, format!("the job {job} ended before it was complete"));
+            let ended = || Failure::new(FailureKind::Checkpoint, format!("job {job} ended during the operation"));
             operation.outcome.get_or_insert_with(|| (now, Outcome::Failed(Box::new(ended()))));
         }
         self.changed.notify_waiters();
@@ -222,7 +222,7 @@ mod tests {
         operations.begin(key(1), Kind::Savepoint).unwrap();
         operations.job_ended(JobId::from_bytes([1; 16]));
         let outcome = operations.outcome(&key(1), Kind::Savepoint).unwrap();
-        assert!(matches!(outcome, Some(Outcome::Failed(failure)) if failure.message.contains("ended before")));
+        assert!(matches!(outcome, Some(Outcome::Failed(failure)) if failure.message.contains("ended during")));
     }
 
     #[tokio::test]

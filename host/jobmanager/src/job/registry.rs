@@ -69,7 +69,7 @@ impl JobRegistry {
         self.lock().by_id.values().map(|entry| entry.view.borrow().clone()).collect()
     }
 
-    /// Notes that a job has ended, and drops the one that ended longest ago if there are too many.
+    /// Notes that a job has ended. Evicts the oldest ended job if there are too many.
     pub(crate) fn ended(&self, job: JobId) {
         let mut jobs = self.lock();
         jobs.ended.push_back(job);

@@ -1,8 +1,8 @@
 //! Buffers rows of a job's `collect` sinks until its client fetches them.
 //!
-//! Invariants: rows have consecutive positions. A request for position n releases the rows before n, so that a client
-//! that lost a response repeats its request and misses nothing. The buffer holds at most `bytes_max` plus the rows that
-//! sinks have under way; sinks receive acknowledgements, which let them continue, only while there is room.
+//! Invariants: rows have consecutive positions. A request for position n releases only the rows before n, so a client
+//! can repeat a request whose response was lost. The buffer holds at most `bytes_max` plus the rows in flight. Sinks
+//! need acknowledgements to continue, and the buffer sends those only while it has room.
 //!
 //! A sink that restarts from the beginning sends all its rows again, so the rows of its earlier attempts are void. If
 //! no client has read a void row, the buffer drops them silently. Otherwise the client receives one error, since rows
@@ -178,7 +178,7 @@ impl Results {
         self.changed.notify_waiters();
     }
 
-    /// Returns the rows from a position on; waits for the first one until the end of the results or the deadline.
+    /// Returns the rows from position `from`. Waits until a row arrives, the results end or the deadline passes.
     pub(crate) async fn fetch(&self, from: u64, deadline: tokio::time::Instant) -> Result<ResultRows, ResultsError> {
         loop {
             // Registers for notifications before checking the buffer, so that no change is missed.

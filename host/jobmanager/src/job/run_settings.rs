@@ -38,7 +38,7 @@ const RECOVERY_SKIP: &str = "execution.state-recovery.ignore-unclaimed-state";
 /// Maximum length of an option's value, such as the job's name, in bytes.
 const OPTION_BYTES_MAX: usize = 512;
 
-/// Maximum length of the list of subtask numbers, in bytes: enough for some thousand vertices.
+/// Maximum length of the parallelism overrides, in bytes: enough for more than a thousand vertices.
 const OVERRIDES_BYTES_MAX: usize = 64 * 1024;
 
 /// Upper limit for the size of state within a checkpoint's metadata, in bytes, as in Flink.
@@ -128,7 +128,7 @@ pub(crate) fn option_bytes_max(key: &str) -> usize {
     }
 }
 
-/// Replaces the numbers of subtasks in a run's options; `None` removes them, so that the application's own apply.
+/// Replaces the parallelism overrides in a run's options; `None` removes them.
 pub(crate) fn with_overrides(
     mut options: BTreeMap<String, String>,
     overrides: Option<&BTreeMap<VertexId, u32>>,
@@ -141,7 +141,7 @@ pub(crate) fn with_overrides(
     options
 }
 
-/// Returns the options that name the state a run starts from, in the form that [`RunSettings::parse`] reads.
+/// Returns the options that restore a run from a snapshot, in the form that [`RunSettings::parse`] reads.
 pub fn recovery_options(
     path: impl Into<Option<String>>,
     claim: Option<String>,
@@ -165,7 +165,7 @@ pub(crate) fn begin_with(
 }
 
 impl RunSettings {
-    /// Checks the options; the error names an unknown one.
+    /// Parses and validates the options. If an option is unknown, the error names it.
     pub fn parse(options: &BTreeMap<String, String>) -> Result<Self, DispatcherError> {
         let mut settings = Self::default();
         for (key, value) in options {
@@ -237,7 +237,7 @@ impl RunSettings {
         &self.recovery
     }
 
-    /// Returns the backend of the run's keyed state, if the run states one.
+    /// Returns the run's keyed state backend, if set.
     pub(crate) fn state_backend(&self) -> Option<StateBackendKind> {
         self.state_backend
     }
@@ -250,8 +250,7 @@ impl RunSettings {
         self.savepoint_dir.as_deref()
     }
 
-    /// Returns when the run's checkpoints are taken and how long they are kept: the run's own options, else the
-    /// cluster's.
+    /// Returns the run's checkpoint options. The cluster's options provide the defaults.
     pub(crate) fn checkpoint_options(&self, options: &JobManagerOptions) -> Result<CheckpointOptions, DispatcherError> {
         let mut checkpoints = options.checkpoints.clone();
         let set = self.checkpoints.iter().try_for_each(|(key, value)| checkpoints.set(key, value));
@@ -263,16 +262,16 @@ impl RunSettings {
         self.name.as_deref()
     }
 
-    /// Returns the parallelism of operators that state none, if the run states it.
+    /// Returns the run's default parallelism, if set.
     pub fn parallelism(&self) -> Option<u32> {
         self.parallelism
     }
 
-    /// Applies the run's numbers of subtasks to the vertices of a planned graph. Ignores vertices that the graph does
-    /// not have, as in Flink: the application may have changed since.
+    /// Applies the run's parallelism overrides to a planned graph. Ignores overrides of unknown vertices, as Flink
+    /// does, because the application may have changed.
     ///
     /// # Errors
-    /// If a number exceeds the vertex's key groups.
+    /// If an override exceeds the vertex's max parallelism.
     pub(crate) fn resize(&self, graph: JobGraph) -> Result<JobGraph, DispatcherError> {
         if self.parallelism_overrides.is_empty() {
             return Ok(graph);

@@ -1,4 +1,4 @@
-//! Unfinished jobs without a JobMaster, since their bundle or checkpoints cannot be read for now.
+//! Unfinished jobs that have no JobMaster because their bundle or checkpoints are temporarily unreadable.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

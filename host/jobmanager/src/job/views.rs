@@ -33,12 +33,12 @@ pub(crate) fn task_manager_of(view: &JobView, attempt: AttemptId) -> Option<Task
     if subtask.attempt == attempt.attempt { subtask.task_manager.clone() } else { None }
 }
 
-/// Returns the failure that made the job fail.
+/// Returns the root cause of the job's failure.
 pub(crate) fn root_failure(view: &JobView) -> Option<Failure> {
     view.exceptions.entries.first().map(|entry| entry.failure.clone())
 }
 
-/// Appends a failure that occurred before or during this JobMaster's start to the job's exception history.
+/// Adds a failure as the oldest entry of the exception history, unless the history already has it.
 pub(crate) fn note_earlier(view: &mut JobView, failure: &Failure) {
     if view.exceptions.entries.iter().any(|known| known.failure == *failure) {
         return;
@@ -51,7 +51,7 @@ pub(crate) fn note_earlier(view: &mut JobView, failure: &Failure) {
 fn stated_strategy(record: &JobRecord) -> RestartStrategy {
     let mut options = RestartOptions::default();
     for (key, value) in &record.submission.settings {
-        // Options of other kinds do not matter here, and the strategy's own were checked at submission.
+        // Ignore errors: unrelated options are rejected here, and restart options were validated at submission.
         let _ = options.set(key, value);
     }
     options.strategy(false).unwrap_or_default()
@@ -61,13 +61,13 @@ fn stated_strategy(record: &JobRecord) -> RestartStrategy {
 fn checkpoints_of(record: &JobRecord) -> CheckpointsView {
     let mut options = CheckpointOptions::default();
     for (key, value) in &record.submission.settings {
-        // Options of other kinds do not matter here, and those of checkpoints were checked at submission.
+        // Ignore errors: unrelated options are rejected here, and checkpoint options were validated at submission.
         let _ = options.set(key, value);
     }
     CheckpointsView::new(options)
 }
 
-/// Returns the view of a job of which only the record exists: its JobMaster had no time to store details.
+/// Builds a view from the job's record alone, for a job that has neither a JobMaster nor a readable archive.
 pub(crate) fn view_of_record(tenant: &TenantId, record: &JobRecord) -> JobView {
     let submission = &record.submission;
     let graph = postcard::from_bytes(&submission.job_graph).unwrap_or_else(|_| JobGraph {

@@ -1,7 +1,7 @@
-//! Executes the commands of the coordinator of a job's checkpoints.
+//! Executes the commands of a job's checkpoint coordinator.
 //!
 //! Invariants: a checkpoint's files are written before its pointer. If the outcome of a pointer's write is unknown, the
-//! core asks whether the pointer is stored. The answer comes from a decision that the log made after that write.
+//! core asks whether the pointer is stored. The log orders that read after the write.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,8 +19,8 @@ use crate::job::operations::{Kind, OperationKey, Outcome};
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 
-/// Maximum number of descriptions that wait for their pointer: as many as checkpoints can be under way, savepoints
-/// included.
+/// Maximum number of descriptions that wait for their pointer. This covers all checkpoints and savepoints that can be
+/// in progress at once.
 const DESCRIBED_MAX: usize = 64;
 
 /// Access to the files of checkpoints.
@@ -40,7 +40,7 @@ impl JobMaster {
                 self.store(checkpoint);
             }
             Command::PersistCheckpoint { write, checkpoint, location, retained, upgrade } => {
-                // Not removed: if the outcome is unknown, the same pointer may be written again.
+                // Keep the entry: if the write's outcome is unknown, the same pointer may be written again.
                 let described = self.described.get(&checkpoint).cloned();
                 let code = upgrade.map(|request| {
                     let order = self.upgrades.get(&request);
@@ -221,8 +221,8 @@ async fn persist(
     }
 }
 
-/// Returns whether a pointer is stored. Waits until the write with the unknown outcome is decided: a pointer that is
-/// absent then stays absent.
+/// Returns whether a pointer is stored. First waits until the log has decided all earlier writes, so an absent pointer
+/// cannot appear later.
 async fn read_pointer(records: Records, spec: Arc<JobSpec>, checkpoint: CheckpointId) -> Input {
     let result = match records.barrier().await {
         Ok(state) => {

@@ -25,7 +25,7 @@ use crate::records::Records;
 use crate::resources::warming::Warming;
 use crate::{clock, shell};
 
-/// Holds the handles that a new JobMaster gets, so that the callers who start jobs need none of them.
+/// Holds the handles that a new JobMaster needs, so that callers can start jobs without them.
 pub(crate) struct Launcher {
     pub(crate) deployer: Deployer,
     pub(crate) checkpoints: CheckpointStore,
@@ -81,7 +81,7 @@ impl Launcher {
 
     async fn supervise(self: Arc<Self>, spec: Arc<JobSpec>, running: JoinHandle<()>) {
         let ended = running.await;
-        // The JobMaster may have left late inputs unhandled, such as reports of further tasks that survived a leader.
+        // Release any slots that the JobMaster missed, such as those in late reports of an earlier leader's tasks.
         self.deployer.send_to_resources(ResourceInput::JobGone { job: spec.job }).await;
         if let Err(fault) = ended
             && fault.is_panic()

@@ -42,8 +42,8 @@ impl Drop for JobManager {
 }
 
 impl JobManager {
-    /// Starts a JobManager. Whenever its member of the metadata group is elected, it begins a new leader epoch, cleans
-    /// up what an earlier leader left undone, and resumes the unfinished jobs.
+    /// Starts a JobManager. Whenever the metadata group elects it, the JobManager begins a new leader epoch, cleans up
+    /// after earlier leaders, and resumes the unfinished jobs.
     ///
     /// Must be called within a Tokio runtime.
     pub fn start(options: JobManagerOptions, metadata: MetadataHandle, blobs: BlobStore, sandbox: Sandbox) -> Self {
@@ -73,7 +73,7 @@ impl JobManager {
     /// Waits until this process leads, and returns its Dispatcher.
     ///
     /// # Errors
-    /// If the metadata were closed.
+    /// If the metadata store was closed.
     pub async fn leads(&self) -> Result<Dispatcher, DispatcherError> {
         let mut lead = self.lead();
         let here = lead.wait_for(|lead| matches!(lead, Lead::Here(_))).await;

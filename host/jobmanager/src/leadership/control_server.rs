@@ -1,10 +1,10 @@
-//! The server that TaskManagers of other processes and other members connect to, if this process has one.
+//! The optional control server. Remote TaskManagers and other members connect to it.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use millrace_network::control::{ControlServer, ControlServerFigures};
 
-/// The server, while there is one; cheap to clone.
+/// Holds the server while it runs; cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct ControlServerSlot(Arc<Mutex<Option<ControlServer>>>);
 

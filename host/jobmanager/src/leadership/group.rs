@@ -1,4 +1,4 @@
-//! The group of JobManagers, for its administration.
+//! Administration of the group of JobManagers.
 
 use millrace_metadata::{GroupStatus, MemberAddresses, MemberId, MetadataHandle};
 
@@ -32,8 +32,8 @@ impl Group {
     /// Adds a member that waits to join. It first receives the existing data, and votes afterwards.
     ///
     /// # Errors
-    /// [`DispatcherError::Conflict`] if it cannot be added, [`DispatcherError::Unavailable`] if this process does not
-    /// lead or the new member is not reached in time; another call then completes the change.
+    /// [`DispatcherError::Conflict`] if the member cannot be added. [`DispatcherError::Unavailable`] if this process is
+    /// not the leader or cannot reach the member in time. In that case, a retry completes the change.
     pub async fn add(&self, id: MemberId, addresses: MemberAddresses) -> Result<(), DispatcherError> {
         Ok(self.metadata.add_member(id, addresses).await?)
     }

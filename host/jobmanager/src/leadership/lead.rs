@@ -21,7 +21,7 @@ pub enum Lead {
     Here(Dispatcher),
     /// Another member.
     Elsewhere { member: MemberId, addresses: MemberAddresses },
-    /// No known leader, or one that has not begun yet.
+    /// No leader is known, or the elected leader is still starting.
     Nowhere,
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct Member {
 impl Member {
     /// Publishes that this process leads, after making its own TaskManager reachable.
     pub(crate) fn leads_with(&self, services: Arc<Services>) {
-        // Borrowed until the lead is published: a TaskManager that connects meanwhile then finds the leader.
+        // Hold the borrow until the leader is published, so that a TaskManager that connects meanwhile finds it.
         let local = self.local.borrow();
         if let Some((id, gateway)) = &*local {
             services.gateways.insert(id.clone(), gateway.clone());

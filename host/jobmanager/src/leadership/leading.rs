@@ -1,10 +1,9 @@
 //! Starts and ends tenures. A tenure is the period in which this process leads; it ends before another process leads.
 //!
 //! The elected member of the metadata group leads. A tenure begins an epoch, resumes the unfinished jobs
-//! (`recovery.rs`), and cleans up after the previous leader. TaskManagers have kept their tasks running; they report to
-//! the new leader which slots are granted and what each task has reported before, and each JobMaster adopts its tasks
-//! or restarts from the newest checkpoint (`job-core`, `adopting.rs`). Members that do not lead forward REST requests
-//! to the leader.
+//! (`recovery.rs`), and cleans up after the previous leader. TaskManagers keep their tasks running, and report their
+//! allocated slots and task states to the new leader. Each JobMaster then adopts its tasks or restarts them from the
+//! newest checkpoint (`job-core`, `adopting.rs`). Followers forward REST requests to the leader.
 //!
 //! Invariants:
 //! - All work of a leader runs on the runtime of its tenure, and ends with that runtime.
@@ -46,14 +45,14 @@ use crate::services::{Monitoring, Services};
 /// Number of worker threads of a tenure.
 const THREADS: usize = 2;
 
-/// Maximum number of files that a leader works on at once. If a thousand jobs wrote their checkpoints at once, the
-/// metadata's own writes would starve, and the leader would lose its leadership through its own work.
+/// Maximum number of concurrent file operations of a leader. Without a limit, the checkpoints of a thousand jobs could
+/// starve the writes of the metadata log, and the leader would lose its leadership.
 const BLOCKING_THREADS_MAX: usize = 16;
 
-/// How long a leader that lost its lease waits for it, and keeps its TaskManagers, before it gives up.
+/// How long a leader waits to regain a lost lease before it steps down. It keeps its TaskManagers meanwhile.
 const SUSPENSION_MAX: Duration = Duration::from_millis(500);
 
-/// How long a leader that failed to begin waits before it tries again.
+/// How long a leader waits before it retries a failed start.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 struct Term {
@@ -64,7 +63,7 @@ struct Term {
     services: Option<Arc<Services>>,
 }
 
-/// Begins and ends tenures as the group decides, until the metadata are closed.
+/// Begins and ends tenures as the group decides, until the metadata store is closed.
 pub(crate) async fn run(member: Arc<Member>) {
     let mut leadership = member.metadata.leadership();
     let mut term: Option<Term> = None;
@@ -232,8 +231,8 @@ async fn services(
     }))
 }
 
-/// Publishes who leads now, ends this process's tenure if there is one, and refuses its TaskManagers, so that they look
-/// for the new leader.
+/// Publishes the current leader and ends this process's tenure, if any. Refuses the tenure's TaskManagers, so that they
+/// look for the new leader.
 fn end(member: &Member, term: Option<Term>, now: Lead) {
     member.lead.send_replace(now);
     let Some(mut term) = term else { return };
@@ -249,7 +248,7 @@ fn end(member: &Member, term: Option<Term>, now: Lead) {
 }
 
 impl Drop for Term {
-    /// Dropping a runtime blocks, which async code must not do: it shuts down in the background.
+    /// Shuts the runtime down in the background. Dropping it would block, which async code must not do.
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();

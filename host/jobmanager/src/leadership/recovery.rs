@@ -1,7 +1,7 @@
 //! Recovery at the start of a tenure: the new leader completes the unfinished work of earlier leaders.
 //!
-//! Invariant: a job does not fail because its bundle, its checkpoints or the savepoint that it started from cannot be
-//! read for a while. Such a job waits for its JobMaster ([`unready`]).
+//! Invariant: a job does not fail if its bundle, checkpoints or initial savepoint are temporarily unreadable. Such a
+//! job waits for its JobMaster ([`unready`]).
 
 mod resuming;
 mod unready;
@@ -29,7 +29,7 @@ use unready::UnreadyJob;
 /// `taskmanager.leader-loss.timeout`, after which TaskManagers without a leader stop all tasks.
 const READY_WITHIN: Duration = Duration::from_secs(15);
 
-/// Deletes what an earlier leader left behind. Runs in the background, since it takes long if storage does not answer.
+/// Deletes the leftovers of earlier leaders. Runs in the background, since storage may be slow to answer.
 pub(crate) fn clean_up(options: Arc<JobManagerOptions>, records: Records, bundles: BundleStore) {
     tokio::spawn(async move {
         records.delete_condemned().await;
@@ -42,8 +42,8 @@ pub(crate) fn clean_up(options: Arc<JobManagerOptions>, records: Records, bundle
     });
 }
 
-/// Deletes the checkpoints of finished and cancelled jobs that retain none. Keeps the checkpoints of failed jobs, even
-/// if only a crash prevented their deletion: they may be the last copy of the state.
+/// Deletes the checkpoints of finished jobs, and of cancelled jobs that do not retain them. Always keeps the leftover
+/// checkpoints of failed jobs: they may be the last copy of the state.
 async fn delete_leftovers(options: &JobManagerOptions, records: &Records) {
     let state = records.state();
     for tenant in state.tenants() {
@@ -80,7 +80,7 @@ pub(crate) async fn resume_jobs(resumer: Resumer, list: UnreadyJobs) {
             let job = record.submission.id;
             let resumed = tokio::time::timeout_at(deadline, resume(resumer, &known, &tenant, &record)).await;
             let late = || {
-                let message = format!("what it needs could not be read within {} s", READY_WITHIN.as_secs());
+                let message = format!("the job's files could not be read within {} s", READY_WITHIN.as_secs());
                 Failure::new(FailureKind::Storage, message)
             };
             let because = resumed.unwrap_or_else(|_| Err(late())).err()?;

@@ -25,7 +25,7 @@ const FRESH: Duration = Duration::from_millis(400);
 /// How long a TaskManager may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long the last metrics of a TaskManager that does not answer are shown.
+/// How long an unresponsive TaskManager's last metrics stay visible.
 const KEPT: Duration = Duration::from_secs(10);
 
 /// The metrics of all tasks at a moment.
@@ -72,11 +72,11 @@ impl FigureStore {
         Self(Arc::new(shared))
     }
 
-    /// Returns fresh metrics; requests them if the last ones are stale, and waits for them.
+    /// Returns fresh metrics. Waits for a refresh if the cached metrics are stale.
     pub(crate) async fn latest(&self) -> Arc<ClusterFigures> {
         let mut current = self.0.current.subscribe();
         if self.refresh() {
-            // The update comes in time: each TaskManager has a timeout of its own.
+            // This timeout is only a safeguard: each request to a TaskManager has its own shorter timeout.
             let _ = tokio::time::timeout(2 * ANSWER_TIMEOUT, current.changed()).await;
         }
         current.borrow().clone()

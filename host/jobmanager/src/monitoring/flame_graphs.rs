@@ -1,7 +1,7 @@
 //! Flame graphs: what the tasks of a vertex are doing, sampled on request.
 //!
 //! Invariants, as in Flink:
-//! - No request waits for samples: the first one is told to come back, and later ones get the newest samples.
+//! - No request waits for samples. The first request gets a "waiting" answer; later requests get the newest samples.
 //! - A vertex is sampled by one request at a time, and not again while its newest samples are fresh.
 
 use std::collections::BTreeMap;

@@ -54,7 +54,7 @@ impl Meters {
         }
     }
 
-    /// Adds the storage that the state in the newest checkpoints has used since the last call.
+    /// Charges each unfinished job for storage: the size of its newest checkpoint times the elapsed time.
     fn add_state(&self, since: Duration) {
         let since_ms = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
         let views = self.jobs.views();
@@ -79,8 +79,7 @@ impl Meters {
         }
         if let Err(error) = self.records.write(Command::RecordUsage { at: clock::now(), used: used.clone() }).await {
             tracing::warn!(%error, "tenant usage could not be stored");
-            // If the outcome is unknown, the usage may have been written: it is not added again, so that nobody pays
-            // twice.
+            // A write with an unknown outcome may have succeeded. Do not retry it, or a tenant could pay twice.
             if !matches!(error, MetadataError::OutcomeUnknown(_)) {
                 self.add(used.into_iter().map(|(_, job, used)| (job, used)));
             }

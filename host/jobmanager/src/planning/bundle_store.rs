@@ -32,7 +32,7 @@ impl BundleStore {
         &self.sandbox
     }
 
-    /// Reads an uploaded bundle on a blocking thread, since that takes processor time.
+    /// Parses an uploaded bundle on a blocking thread, since parsing is CPU-bound.
     pub(crate) async fn read(&self, file_name: String, bytes: Bytes) -> Result<Bundle, DispatcherError> {
         let limits = self.limits.clone();
         let read = tokio::task::spawn_blocking(move || read_bundle(bytes, &file_name, &limits)).await;
@@ -102,7 +102,7 @@ impl BundleStore {
             StorageError::Missing { .. } | StorageError::Corrupt { .. } => {
                 Failure::new(FailureKind::Internal, error.to_string()).with_remedy("upload the bundle again")
             }
-            // The blob may still be there.
+            // The blob may be intact, so report a temporary failure.
             _ => Failure::new(FailureKind::Storage, error.to_string()),
         })
     }

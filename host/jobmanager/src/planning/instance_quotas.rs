@@ -6,7 +6,7 @@ use millrace_types::{ConnectorGrants, Grants, Quota, SandboxLimits, TenantId};
 
 use crate::error::DispatcherError;
 
-/// The quotas and grants of a tenant's instances, which limit what their bundles state.
+/// The quotas and grants of a tenant's instances. They cap the limits and capabilities that a bundle requests.
 #[derive(Debug, Clone)]
 pub struct InstanceQuotas {
     weight: u32,
@@ -67,7 +67,7 @@ impl InstanceQuotas {
     }
 }
 
-/// Returns what the connectors of a tenant may access.
+/// Returns the HTTP origins and Kafka brokers that a tenant's connectors may access.
 pub(crate) fn connector_grants(state: &MetadataState, tenant: &TenantId) -> ConnectorGrants {
     let grants = state.grants(tenant);
     // Connectors do not support HTTPS yet.

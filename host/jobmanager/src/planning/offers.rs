@@ -1,5 +1,5 @@
-//! Operators that a component offers to the application of another one: their names and formats are checked before a
-//! job starts.
+//! A component may offer operators to an application in another component. This module checks the names and formats of
+//! those operators before a job starts.
 
 use std::collections::BTreeSet;
 

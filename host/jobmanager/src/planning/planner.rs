@@ -46,7 +46,7 @@ pub struct Planner {
     sandbox: Sandbox,
     limits: SandboxLimits,
     reach: Reach,
-    /// Whether to ask the services that connectors name if they are usable.
+    /// Whether to probe the external services that connectors use.
     probes: bool,
 }
 
@@ -56,7 +56,7 @@ impl Planner {
         Self { sandbox, limits, reach, probes: true }
     }
 
-    /// Makes the planner ask no services, for plans that are only shown.
+    /// Turns off probes of external services, for plans that are only displayed.
     #[must_use]
     pub fn offline(self) -> Self {
         Self { probes: false, ..self }
@@ -153,7 +153,7 @@ impl Planner {
         self.sandbox.build_graph(builder, args, parallelism).await.map_err(Failure::from)
     }
 
-    /// Checks the options of native connectors, and whether these fit their streams.
+    /// Checks the options and stream formats of native connectors.
     async fn check_connectors(
         &self,
         tenant: &TenantId,

@@ -13,14 +13,14 @@ use millrace_resource_core::WorkerId;
 const LOGS: &str = "logs";
 const LOGS_KEPT: usize = 20;
 
-/// Maximum size of a worker's log, in bytes. A larger one is copied beside it and truncated.
+/// Maximum size of a worker's log, in bytes. A larger log is copied to a second file and then truncated.
 const LOG_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// How many bytes at the end of a log are searched for its last line.
 const LOG_TAIL_BYTES: u64 = 2_048;
 
-/// How long a worker's folder must be without a process before it counts as left over: another JobManager that shares
-/// the root may just be starting one.
+/// How long a worker's folder must be without a process before it counts as left over. Another JobManager that shares
+/// the root may be about to start the process.
 const LEFTOVER_AGE: Duration = Duration::from_secs(60);
 
 /// The files in a worker's folder.
@@ -86,7 +86,7 @@ impl Folders {
         trim(&folder.join(LOG), &folder.join(LOG_BEFORE));
     }
 
-    /// Deletes the folder of a worker that has ended, and keeps its log among the last ones.
+    /// Deletes the folder of a worker that has ended. Moves its log to the folder of recent logs.
     pub(crate) fn retire(&self, worker: &WorkerId) {
         let folder = self.of(worker);
         let kept = self.root.join(LOGS).join(format!("{worker}.log"));

@@ -31,7 +31,7 @@ const FOLDER: &str = "jobmanagers";
 /// How often the leader checks the members.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How long a member has to be dead before it is restarted: other supervisors are faster than this.
+/// How long a member must be dead before the leader restarts it. The delay lets external supervisors act first.
 const DEAD_FOR: Duration = Duration::from_secs(3);
 
 /// Maximum number of restarts of a member that does not stay alive.
@@ -76,7 +76,7 @@ impl Launch {
     }
 }
 
-/// The note of a living JobManager. The file stays if this is dropped, as when the process dies.
+/// The note of a running JobManager. Dropping this value leaves the file in place, just as a crash does.
 #[derive(Debug)]
 pub struct MemberNote {
     path: PathBuf,
@@ -111,7 +111,7 @@ impl MemberSupervisor {
         Ok(Self { folder })
     }
 
-    /// Writes a note of how this process was started. It must have the member's metadata open.
+    /// Writes a note of how this process was started. The process must already have the member's metadata open.
     ///
     /// # Errors
     /// If the note cannot be written, or an argument is not UTF-8.

@@ -60,9 +60,9 @@ fn worker_among(arguments: &[u8], root: &Path) -> Option<WorkerId> {
     (folder.parent() == Some(root)).then(|| WorkerId(name.to_owned()))
 }
 
-/// Parses `/proc/PID/stat`: the number, the program's name in brackets, the state, the parent, the group.
+/// Parses `/proc/PID/stat`: PID, program name in parentheses, state, parent PID, process group.
 fn leads_its_group_and_lives(stat: &str, pid: Pid) -> bool {
-    // The name may contain anything, including brackets.
+    // The name may contain anything, including parentheses.
     let Some((_, after)) = stat.rsplit_once(')') else { return false };
     let mut fields = after.split_whitespace();
     let state = fields.next();

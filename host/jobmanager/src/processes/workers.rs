@@ -29,9 +29,9 @@ pub(super) struct Workers {
 #[derive(Debug)]
 struct Running {
     handle: OwnedFd,
-    /// Present if this process started it.
+    /// Set if this JobManager started the process.
     child: Option<Child>,
-    /// When to kill it, once it was asked to end.
+    /// When to kill the process. Set after it was asked to exit.
     kill_at: Option<Instant>,
 }
 
@@ -58,8 +58,8 @@ impl Workers {
         }
     }
 
-    /// Returns all workers with a process, after cleaning up those that have ended and killing those that did not end
-    /// in time.
+    /// Returns all workers that have a process. First cleans up after exited workers, and kills workers that did not
+    /// exit in time.
     pub(super) fn list(&self) -> io::Result<BTreeSet<WorkerId>> {
         let mut running = self.running();
         let there = table::workers(self.folders.root())?;
@@ -95,7 +95,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Returns handles that report the end of each process, and the next time to kill one.
+    /// Returns a pidfd for each process, and the earliest kill deadline.
     pub(super) fn watched(&self) -> (Vec<OwnedFd>, Option<Instant>) {
         let running = self.running();
         let handles = running.values().filter_map(|process| process.handle.try_clone().ok()).collect();
@@ -106,7 +106,7 @@ impl Workers {
 impl Running {
     fn signal(&self, signal: Signal) -> io::Result<()> {
         match pidfd_send_signal(&self.handle, signal) {
-            // It has ended meanwhile.
+            // `SRCH` means that the process has already exited.
             Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
             Err(error) => Err(error.into()),
         }
@@ -140,7 +140,7 @@ impl Running {
         if self.kill_at.is_some() {
             tracing::info!(%worker, %status, "a TaskManager was stopped");
         } else {
-            tracing::warn!(%worker, %status, last_words = last_log_line, "a TaskManager has ended by itself");
+            tracing::warn!(%worker, %status, last_words = last_log_line, "a TaskManager exited unexpectedly");
         }
     }
 }

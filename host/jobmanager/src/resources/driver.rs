@@ -40,26 +40,25 @@ pub struct DriverError(pub String);
 
 /// Starts, stops and watches workers, such as processes or pods, each with one TaskManager.
 ///
-/// A driver makes no plans of its own, and its workers outlive the leader: the next one asks for them. A leader makes
-/// one call at a time; the previous leader may still have a call under way.
+/// A driver only follows orders. Its workers outlive the leader, and the next leader lists them. A leader makes one
+/// call at a time, but a call of the previous leader may still be in progress.
 #[async_trait]
 pub trait ResourceDriver: Debug + Send + Sync {
-    /// Returns all workers that any leader of this cluster has started and that have not ended, as far as this driver
-    /// can reach them.
+    /// Returns all live workers that this driver can reach, whichever leader of this cluster started them.
     ///
     /// # Errors
     /// If they cannot be listed for now. The caller tries again.
     async fn workers(&self) -> Result<BTreeSet<WorkerId>, DriverError>;
 
-    /// Starts a worker: a TaskManager whose `taskmanager.resource-id` is the worker's name. It need not have registered
-    /// when this returns, but is among [`Self::workers`] from then on, until it has ended.
+    /// Starts a worker: a TaskManager whose `taskmanager.resource-id` is the worker's name. After this returns,
+    /// [`Self::workers`] lists the worker until it ends, even if it has not registered yet.
     ///
     /// # Errors
-    /// If it cannot be started. Nothing of it may be left behind.
+    /// If the worker cannot be started. The driver must then leave nothing behind.
     async fn start(&self, worker: &WorkerId) -> Result<(), DriverError>;
 
-    /// Asks a worker to end, and ends it by force after a while. Returns as soon as that is under way. A worker that
-    /// has ended already is no error.
+    /// Asks a worker to exit, and kills it after a grace period. Does not wait for the exit. Succeeds if the worker has
+    /// already ended.
     ///
     /// # Errors
     /// If the worker could not be asked. The caller tries again later.

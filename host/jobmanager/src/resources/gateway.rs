@@ -30,15 +30,15 @@ pub trait TaskManagerGateway: Send + Sync {
     /// Returns the newest lines of its process's log, of about `bytes_max` bytes.
     async fn process_log(&self, bytes_max: u64) -> Result<String, GatewayError>;
 
-    /// Asks a question that no decision depends on, and waits for the answer until the timeout.
+    /// Sends a query that no decision depends on, and waits up to `timeout` for the answer.
     async fn ask(&self, question: &Question, timeout: Duration) -> Result<Answer, GatewayError>;
 
-    /// Tells the TaskManager that the ResourceManager does not accept it, or no longer does: it has to start over under
+    /// Tells the TaskManager that the ResourceManager has rejected or removed it. The TaskManager must start over under
     /// a new id.
     fn refuse(&self, reason: &str);
 }
 
-/// How often a leader whose lease is not valid checks it again.
+/// How often a leader rechecks an invalid lease.
 const LEASE_POLL: Duration = Duration::from_millis(10);
 
 /// The TaskManagers that a leader can reach; cheap to clone.
@@ -64,7 +64,7 @@ impl Gateways {
         self.by_id.write().unwrap_or_else(PoisonError::into_inner).insert(id, gateway);
     }
 
-    /// Makes a TaskManager reachable, unless one with its id already is.
+    /// Adds a TaskManager's gateway. Returns `false` if its id is already taken.
     pub(crate) fn insert_new(&self, id: TaskManagerId, gateway: Arc<dyn TaskManagerGateway>) -> bool {
         match self.by_id.write().unwrap_or_else(PoisonError::into_inner).entry(id) {
             Entry::Occupied(_) => false,

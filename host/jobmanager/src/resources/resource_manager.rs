@@ -69,8 +69,8 @@ impl ResourceManager {
         self.task_managers.clone()
     }
 
-    /// Fills in the data addresses of the TaskManagers that consume a task's output. A lost one has none: its loss
-    /// fails the attempt anyway.
+    /// Fills in the data addresses of the TaskManagers that consume a task's output. A lost TaskManager gets no
+    /// address, since its loss fails the attempt anyway.
     pub(crate) fn fill_addresses(&self, task: &mut TaskDeployment) {
         let task_managers = self.task_managers.borrow();
         for channel in task.outputs.iter_mut().flat_map(|output| &mut output.channels) {
@@ -152,8 +152,8 @@ impl Driven for Shell {
 }
 
 impl Shell {
-    /// Sends an order to the driver. A driver exists, since the core gives orders only after one has listed its
-    /// workers.
+    /// Sends an order to the driver. The core gives orders only after a driver has listed its workers, so the driver
+    /// exists.
     fn order(&self, order: Order) -> Option<BoxFuture<'static, Option<Input>>> {
         let orders = self.orders.get()?.clone();
         Some(Box::pin(async move {

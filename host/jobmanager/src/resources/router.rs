@@ -68,7 +68,7 @@ pub(crate) async fn route(message: ToJobManager, resources: &ResourceManager, jo
     }
 }
 
-/// Delivers a task's message to the JobMaster of its job, if that has not ended.
+/// Delivers a task's message to its JobMaster, unless the job has ended.
 async fn send_to_job(jobs: &JobRegistry, from: AttemptId, input: JobInput) {
     if let Some(master) = jobs.master(from.job) {
         master.send(input).await;

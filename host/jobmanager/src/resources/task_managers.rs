@@ -20,7 +20,7 @@ use crate::resources::gateway::{GatewayError, Gateways, TaskManagerGateway};
 use crate::resources::resource_manager::ResourceManager;
 use crate::resources::router;
 
-/// Accepts TaskManagers of other processes for the leader in this one.
+/// Accepts remote TaskManagers while this process is the leader.
 pub(crate) struct ControlEndpoint(pub(crate) watch::Receiver<Lead>);
 
 impl ControlHandler for ControlEndpoint {

@@ -1,4 +1,4 @@
-//! Lets all TaskManagers compile the components of running jobs, so that each can take over for another without delay.
+//! Lets all TaskManagers precompile the components of running jobs, so that a failover does not wait for compilation.
 //!
 //! Invariants:
 //! - Each TaskManager is told of a component once, after the job's first deployment or after an upgrade. TaskManagers
@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
 
-/// Changes within this time are handled together: each heartbeat counts as a change.
+/// Time over which changes are batched. Without it, every heartbeat would wake the loop.
 const GATHERED: Duration = Duration::from_millis(50);
 
 /// How long a TaskManager may take to accept a message.

@@ -45,7 +45,7 @@ type Components = BTreeMap<String, ComponentRef>;
 /// The result of reading a bundle once: all jobs that need it wait for the first read.
 type BundleRead = Arc<OnceCell<Result<Components, Failure>>>;
 
-/// The components of the bundles that were read: many jobs may run the same one.
+/// A cache of the components of bundles, since many jobs may run the same bundle.
 #[derive(Default)]
 pub(super) struct KnownComponents(Mutex<BTreeMap<(TenantId, Digest), BundleRead>>);
 
@@ -68,7 +68,7 @@ impl KnownComponents {
 /// Resumes a job, or ends it if it cannot run.
 ///
 /// # Errors
-/// If neither is possible for now.
+/// If a temporary failure prevents both.
 pub(super) async fn resume(
     resumer: &Resumer,
     known: &KnownComponents,
@@ -94,12 +94,12 @@ pub(super) async fn resume(
     Ok(())
 }
 
-/// Returns whether a failure may be temporary. Missing or damaged data has other kinds.
+/// Returns whether a failure may be temporary. Missing or damaged data does not count as temporary.
 fn is_temporary(failure: &Failure) -> bool {
     matches!(failure.kind, FailureKind::Storage | FailureKind::Checkpoint)
 }
 
-/// Writes the end of a job that has no JobMaster to do it.
+/// Writes the terminal status of a job that has no JobMaster.
 pub(super) async fn end(
     records: &Records,
     tenant: &TenantId,

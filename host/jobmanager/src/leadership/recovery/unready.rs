@@ -1,8 +1,8 @@
 //! Unfinished jobs that cannot run for now, since the storage of their bundles or checkpoints does not answer.
 //!
 //! Invariants:
-//! - Such a job neither fails nor is forgotten: the leader retries it until it has a JobMaster or an end, or the tenure
-//!   is over.
+//! - Such a job does not fail and is not forgotten. The leader retries until the job has a JobMaster, the job ends, or
+//!   the tenure ends.
 //! - It can be cancelled meanwhile.
 //! - It leaves the list only when its JobMaster is in the registry or its end is written.
 
@@ -62,7 +62,7 @@ async fn retry_until_ready(resumer: Resumer, list: UnreadyJobs, mut jobs: Vec<Un
     }
 }
 
-/// Tries to resume a job once more; returns it if that fails.
+/// Tries again to resume a job. Returns the job if it is still not ready.
 async fn attempt(
     resumer: &Resumer,
     list: &UnreadyJobs,
@@ -99,7 +99,7 @@ async fn one_is_cancelled(records: &Records, jobs: &[UnreadyJob]) {
     let mut state = records.watch();
     while !jobs.iter().any(|unready| is_cancelled(records, unready)) {
         if state.changed().await.is_none() {
-            // The metadata are closed: no further cancellation can arrive.
+            // The metadata store is closed, so no further cancellation can arrive.
             std::future::pending::<()>().await;
         }
     }

@@ -11,7 +11,7 @@ use super::spans::{Attribute, Span};
 /// Maximum number of spans in one request.
 const BATCH_MAX: usize = 512;
 
-/// How long spans wait for others to share a request.
+/// How long the exporter waits for more spans to fill a batch.
 const LINGER: Duration = Duration::from_millis(500);
 
 /// The instrumentation scope of the spans.
@@ -26,8 +26,8 @@ pub(crate) struct Exporter {
 
 impl Exporter {
     pub(crate) fn new(endpoint: &str, options: &TraceOptions) -> Result<Self, reqwest::Error> {
-        // The HTTP client needs a default TLS provider. Another part of the process may have installed it before, and
-        // it is the same one.
+        // The HTTP client needs a default TLS provider. An error only means that another part of the process has
+        // already installed the same provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let http = reqwest::Client::builder().timeout(Duration::from_millis(options.timeout_ms));
         // Plain HTTP needs no certificates from the machine.
@@ -53,7 +53,7 @@ impl Exporter {
             }
             let sent = self.http.post(&self.url).json(&request(&self.service_name, &batch)).send().await;
             let taken = sent.and_then(reqwest::Response::error_for_status);
-            // Logged once: a collector that is down stays down for many spans.
+            // Log only changes, so that an outage of the collector does not flood the log.
             match &taken {
                 Err(error) if is_taken => {
                     tracing::warn!(url = %self.url, %error, "the collector is not accepting traces; dropping them")
@@ -80,7 +80,7 @@ fn request(service_name: &str, spans: &[Span]) -> Value {
 fn span(span: &Span) -> Value {
     let attribute = |(key, value): &(&'static str, Attribute)| match value {
         Attribute::Text(text) => json!({"key": key, "value": {"stringValue": text}}),
-        // The JSON of protocol buffers has 64-bit integers as strings.
+        // Protobuf's JSON mapping encodes 64-bit integers as strings.
         Attribute::Number(number) => json!({"key": key, "value": {"intValue": number.to_string()}}),
     };
     let nanos = |ms: u64| (u128::from(ms) * 1_000_000).to_string();
