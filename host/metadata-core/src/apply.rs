@@ -17,7 +17,7 @@ use crate::rejection::Rejection;
 use crate::state::{MetadataState, TenantState};
 
 impl MetadataState {
-    /// Applies a command proposed by the leader of `epoch`; `None` if any process may propose it.
+    /// Applies a command that the leader of `epoch` proposed. `epoch` is `None` if any process may propose it.
     ///
     /// # Errors
     /// [`Rejection::StaleEpoch`] if a later epoch has begun, or else as [`MetadataState::apply`].
@@ -86,7 +86,7 @@ impl MetadataState {
         // A 64-bit counter never overflows in practice. Saturating ensures that replaying the log cannot panic.
         self.epoch = LeaderEpoch(self.epoch.0.saturating_add(1));
         let mut applied = Applied::new(Response::Epoch(self.epoch));
-        // The processes that began these uploads no longer lead, so nobody else would end the uploads.
+        // End all uploads here: the processes that began them no longer lead and cannot end them.
         for (id, tenant) in &mut self.tenants {
             if !tenant.uploads.is_empty() {
                 let tenant = Arc::make_mut(tenant);

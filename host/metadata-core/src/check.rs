@@ -27,7 +27,7 @@ impl MetadataState {
             if let Some((upload, _)) = tenant.uploads.last_key_value()
                 && upload.0 >= self.next_upload
             {
-                return Err(format!("tenant {id}: upload {upload} is yet to come"));
+                return Err(format!("tenant {id}: upload {upload} has an id that was never issued"));
             }
         }
         Ok(())
@@ -38,8 +38,8 @@ impl TenantState {
     fn check(&self, tenant: &TenantId) -> Result<(), String> {
         let hold = |holds: bool, promise: &str| if holds { Ok(()) } else { Err(promise.to_owned()) };
         hold(!self.is_empty(), "it owns nothing")?;
-        hold(self.bundles.iter().all(|(id, bundle)| *id == bundle.id), "a bundle under another id")?;
-        hold(self.jobs.iter().all(|(id, job)| *id == job.submission.id), "a job under another id")?;
+        hold(self.bundles.iter().all(|(id, bundle)| *id == bundle.id), "a bundle is stored under the wrong id")?;
+        hold(self.jobs.iter().all(|(id, job)| *id == job.submission.id), "a job is stored under the wrong id")?;
         hold(self.needed_blobs(tenant).is_disjoint(&self.condemned), "a condemned blob is needed")?;
         let blobs = self.uploads.values().flatten().chain(&self.condemned);
         hold(blobs.into_iter().all(|blob| blob.tenant == *tenant), "a blob of another tenant")?;
@@ -47,12 +47,12 @@ impl TenantState {
         let ended = self.jobs.values().filter(|job| job.status.is_terminal());
         let ended: BTreeSet<JobId> = ended.map(|job| job.submission.id).collect();
         let remembered: BTreeSet<JobId> = self.history.values().copied().collect();
-        hold(ended == remembered && remembered.len() == self.history.len(), "the history is not that of its jobs")?;
-        hold(self.history.keys().all(|place| *place < self.next_ended), "the history is ahead of itself")?;
+        hold(ended == remembered && remembered.len() == self.history.len(), "the history and ended jobs differ")?;
+        hold(self.history.keys().all(|place| *place < self.next_ended), "a history position was never issued")?;
         hold(self.jobs.values().all(|job| job.status_times.contains_key(&job.status)), "a job's status has no time")?;
         hold(
             self.jobs.values().all(|job| job.details.is_none() || job.status.is_terminal()),
-            "a job is archived that has not ended",
+            "a job was archived before it ended",
         )?;
         hold(self.jobs.values().all(|job| job.checkpoints_hold()), "a job's checkpoints are not in order")?;
         let bytes = |terminal: bool| -> u64 {

@@ -25,8 +25,8 @@ impl fmt::Display for UploadId {
     }
 }
 
-/// A change of the metadata. The log stores commands, so variants are only ever added at the end; any other change of
-/// their shape needs a new version of the log's records.
+/// A change of the metadata. The log stores encoded commands, so add new variants only at the end. Any other change to
+/// this enum requires a new record version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// A process has become the leader, which ends the uploads of earlier epochs. Answers [`Response::Epoch`].
@@ -147,7 +147,7 @@ pub enum Command {
     /// Changes the quotas of a tenant.
     SetQuotas {
         tenant: TenantId,
-        /// The new limits; `None` removes a limit. Quotas that are not named stay.
+        /// The new limits; `None` removes a limit. Other quotas are unchanged.
         quotas: BTreeMap<Quota, Option<u64>>,
     },
     AddToken {

@@ -23,7 +23,7 @@ pub const NAME_BYTES_MAX: usize = 1_024;
 /// Maximum number of a tenant's uploads in progress.
 pub const UPLOADS_PER_TENANT_MAX: usize = 64;
 
-/// Maximum number of a tenant's blobs that wait for deletion. Beyond it, uploads are refused.
+/// Maximum number of a tenant's blobs that wait for deletion. At this limit, uploads are refused.
 pub const CONDEMNED_PER_TENANT_MAX: usize = 10_000;
 
 /// Maximum number of a tenant's jobs that have not ended.

@@ -27,7 +27,7 @@ pub struct BundleRecord {
     pub components: BTreeMap<String, Digest>,
 }
 
-/// A submitted job, with all that a new leader needs to run it.
+/// A submitted job. A new leader can run the job from this record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobSubmission {
     pub id: JobId,
@@ -119,7 +119,7 @@ pub struct JobRecord {
     pub failure: Option<Failure>,
     /// Details that are shown once the job has ended. Encoded; this crate does not read them.
     pub details: Option<Bytes>,
-    /// Retained checkpoints, the oldest first. They outlast the job until their files are deleted.
+    /// Retained checkpoints, oldest first. After the job ends, they stay listed until their files are deleted.
     pub checkpoints: Vec<CheckpointPointer>,
     /// Highest checkpoint id used so far. A new leader continues with higher ids.
     pub highest_checkpoint: u64,

@@ -34,7 +34,7 @@ pub enum Rejection {
     TenantExists(TenantId),
     #[error("the tenant {0} has running jobs or bundles: cancel and delete them first")]
     TenantInUse(TenantId),
-    /// The default tenant and the tokens of the first admins cannot be removed.
+    /// The default tenant cannot be removed, because it owns the tokens of the first admins.
     #[error("the tenant {0} is built in and cannot be removed")]
     TenantStays(TenantId),
     #[error("there is no token {0}: `millrace token list` lists the tokens")]
@@ -44,8 +44,8 @@ pub enum Rejection {
     /// A newer leader exists.
     #[error("the leader of epoch {} has been replaced by that of epoch {}", stale.0, newest.0)]
     StaleEpoch { stale: LeaderEpoch, newest: LeaderEpoch },
-    /// A checkpoint to retain does not exist, or another one has its id.
-    #[error("the job {job} has no such checkpoint {checkpoint} to retain")]
+    /// A checkpoint to retain does not exist, or the new checkpoint reuses the id of a different checkpoint.
+    #[error("the job {job} has no checkpoint {checkpoint} to retain")]
     NoSuchCheckpoint { job: JobId, checkpoint: CheckpointId },
     #[error("the job {job} has a later checkpoint than {checkpoint}")]
     OlderCheckpoint { job: JobId, checkpoint: CheckpointId },

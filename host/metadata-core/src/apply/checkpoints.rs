@@ -100,7 +100,7 @@ impl MetadataState {
     }
 }
 
-/// Returns the retained checkpoints after the command, which are exactly those that it names.
+/// Returns the job's new list of checkpoints: exactly those in `retained`, which may include `add`.
 fn next_checkpoints(
     job: &JobRecord,
     add: Option<CheckpointPointer>,

@@ -166,7 +166,7 @@ impl MetadataState {
     }
 }
 
-/// Cuts long lines of a failure, since a guest wrote parts of it.
+/// Truncates long lines of a failure. Parts of the text come from a guest and may have any length.
 fn clipped(mut failure: Failure) -> Failure {
     clip(&mut failure.message, Failure::MESSAGE_BYTES_MAX + '…'.len_utf8());
     failure.backtrace.truncate(Failure::BACKTRACE_FRAMES_MAX);

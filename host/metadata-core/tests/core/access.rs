@@ -44,7 +44,8 @@ fn a_token_is_of_a_tenant_that_is_known_and_goes_with_it() {
     assert_eq!(state.apply(Command::RemoveTenant { tenant: owner.clone() }), Err(Rejection::NoSuchTenant(owner)));
 }
 
-/// Quotas create a record for the tenant. Removing that record must not remove the tokens of all admins.
+/// Setting quotas creates a record for the default tenant. Removing the tenant must still fail, or the admins would
+/// lose their tokens.
 #[test]
 fn the_default_tenant_stays_with_its_tokens() {
     let mut state = MetadataState::default();
@@ -112,7 +113,7 @@ fn usage_is_kept_by_month_and_by_job_while_that_is_remembered() {
     let job = JobId::from_bytes([1; 16]);
     let used = Usage { records: 5, ..Usage::default() };
     let record = |at| Command::RecordUsage { at: Timestamp(at), used: vec![(owner.clone(), job, used)] };
-    // The last millisecond of a November and the first one of December, and then many months.
+    // Record usage on both sides of the boundary between November and December.
     done(&mut state, record(1_796_083_199_999));
     done(&mut state, record(1_796_083_200_000));
     done(&mut state, record(1_796_083_200_001));

@@ -336,7 +336,7 @@ fn the_history_bounds_itself() {
     let count = limits::HISTORY_JOBS_PER_TENANT_MAX as u32 + 1;
     for job in 0..count {
         done(&mut state, Command::AddJob { tenant: tenant.clone(), job: Box::new(submission(job, 1)) });
-        // The clock runs backwards, but the order of the commands counts.
+        // The clock runs backwards. The history follows the order of the commands, not their timestamps.
         let ended = set_status(&mut state, &tenant, job, JobStatus::Canceled, u64::from(count - job));
         let expected = if job + 1 == count { vec![(tenant.clone(), job_id(0))] } else { vec![] };
         assert_eq!(ended.expired, expected);

@@ -90,7 +90,7 @@ pub fn status_command(tenant: &TenantId, job: u32, status: JobStatus, at: u64) -
     Command::SetJobStatus { tenant: tenant.clone(), job: job_id(job), status, at, failure: None }
 }
 
-/// Completes an upgrade to a bundle with a checkpoint, which is the only one retained.
+/// Returns a command that completes an upgrade to `bundle` and retains only `checkpoint`.
 pub fn complete_upgrade(tenant: &TenantId, job: u32, epoch: u64, checkpoint: u64, bundle: u32) -> Command {
     let Command::SetCheckpoints { tenant, job, epoch, add: Some(add), retained } =
         set_checkpoints(tenant, job, epoch, Some(checkpoint), &[checkpoint])
@@ -108,7 +108,7 @@ pub fn complete_upgrade(tenant: &TenantId, job: u32, epoch: u64, checkpoint: u64
     Command::CompleteUpgrade { tenant, job, epoch, add, retained, code: Box::new(code) }
 }
 
-/// Adds a checkpoint, and retains exactly the listed ones.
+/// Returns a command that may add a checkpoint, and retains exactly the listed checkpoints.
 pub fn set_checkpoints(tenant: &TenantId, job: u32, epoch: u64, add: Option<u64>, retained: &[u64]) -> Command {
     let pointer = |id| CheckpointPointer {
         id: CheckpointId(id),
