@@ -41,7 +41,7 @@ struct Inner {
     /// Calls sent before this time do not count: this member may have voted for another one since.
     floor: Option<Instant>,
     lease: Option<Lease>,
-    /// Whether other members were invited to vote. If so, this leader is not alone, even before it hears from them.
+    /// Whether other members are being added as voters. If so, the long lease [`ALONE`] no longer applies.
     invited: bool,
 }
 
@@ -98,8 +98,8 @@ impl Acks {
         until.map(|_| lease)
     }
 
-    /// Announces that other members are about to become voters. From here on this leader can be replaced, and its lease
-    /// accounts for that.
+    /// Records that other members are about to become voters. They could replace this leader, so the lease is shortened
+    /// to its normal duration.
     pub(crate) fn invite(&self) {
         let mut inner = self.lock();
         inner.invited = true;
@@ -114,8 +114,8 @@ impl Acks {
         self.lock().end();
     }
 
-    /// Returns a guard under which Raft may process a vote request, or `None` while the lease is valid. Calls that
-    /// followers accepted before the guard is dropped no longer extend a lease.
+    /// Returns a guard that lets Raft process a vote request, or `None` while the lease is valid. Only calls sent after
+    /// the guard is dropped can extend a lease again.
     pub(crate) fn admit_election(&self) -> Option<Election<'_>> {
         let mut inner = self.lock();
         if inner.lease.as_ref().is_some_and(Lease::is_valid) {
@@ -147,7 +147,7 @@ impl Drop for Election<'_> {
     }
 }
 
-/// Returns the newest time that a majority of each set of voters has reached.
+/// Returns the latest time `t` such that, in each set of voters, a majority has a `time` of `t` or later.
 fn quorum_time(voters: &[BTreeSet<MemberId>], time: impl Fn(&MemberId) -> Option<Instant>) -> Option<Instant> {
     let of_set = |set: &BTreeSet<MemberId>| {
         let mut times: Vec<Instant> = set.iter().filter_map(&time).collect();

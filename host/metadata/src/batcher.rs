@@ -28,7 +28,7 @@ pub(crate) async fn run(group: Group, mut queue: mpsc::Receiver<Proposal>) {
     let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT_MAX));
     let mut kept_back = None;
     loop {
-        // Commands that arrive while this waits for a permit share the next entry.
+        // Commands that arrive during the wait for a permit share the next entry.
         let Ok(place) = Arc::clone(&in_flight).acquire_owned().await else { return };
         let Some(first) = (match kept_back.take() {
             Some(proposal) => Some(proposal),
@@ -123,7 +123,7 @@ impl Waiting {
             let answer = if is_command { answers.next() } else { Some(Ok(Applied::nothing())) };
             let missing = || MetadataError::Internal("a command was committed but returned no result".to_owned());
             let answer = answer.map_or_else(|| Err(missing()), |answer| answer.map_err(MetadataError::from));
-            // The caller may have gone. The decision stands.
+            // The caller may have stopped waiting. That does not undo the command.
             let _ = reply.send(answer);
         }
     }

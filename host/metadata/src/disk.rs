@@ -77,7 +77,7 @@ impl Disk {
         let thread = std::thread::Builder::new().name("metadata-log".to_owned());
         let thread = thread.spawn(move || {
             while let Some(Job { write, reply }) = queue.blocking_recv() {
-                // The caller may have gone.
+                // The caller may have stopped waiting.
                 let _ = reply.send(writer.write(&write));
             }
         })?;

@@ -84,7 +84,7 @@ pub enum MetadataError {
         /// The leader, if it is known.
         leader: Option<(MemberId, MemberAddresses)>,
     },
-    /// It is unknown whether the command is stored. [`crate::MetadataHandle::barrier`] finds out.
+    /// The command may or may not be stored. Call [`crate::MetadataHandle::barrier`] to find out.
     #[error("the outcome of a metadata command is unknown: {0}")]
     OutcomeUnknown(String),
     /// The requested change of the group's members is not possible.
@@ -96,7 +96,7 @@ pub enum MetadataError {
          the JobManager again", path.display()
     )]
     WriteFailed { path: PathBuf, cause: Arc<redb::Error> },
-    /// The file could be read before, but not any more.
+    /// A read failed after the file was opened successfully.
     #[error(
         "cannot read the metadata file {}: {cause}. Check the disk, then start the JobManager again",
         path.display()

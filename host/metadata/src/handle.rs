@@ -111,8 +111,8 @@ impl MetadataHandle {
         answer.await.map_err(|_| MetadataError::Closed)?
     }
 
-    /// Begins a new epoch. All earlier ones are fenced, including those of this member, and the uploads of earlier
-    /// leaders end. When this returns, [`MetadataHandle::state`] has everything that was stored before.
+    /// Begins a new epoch. This fences all earlier epochs, even this member's own, and ends their uploads. Afterwards,
+    /// [`MetadataHandle::state`] includes every command that was stored before.
     ///
     /// # Errors
     /// As [`MetadataHandle::propose`].
@@ -188,7 +188,7 @@ impl MetadataHandle {
         self.group.add(id, addresses).await
     }
 
-    /// Removes a member; it may be dead. The leader may remove itself: another one takes over.
+    /// Removes a member, even a dead one. If the leader removes itself, another member takes over.
     ///
     /// # Errors
     /// As [`MetadataHandle::add_member`].

@@ -25,7 +25,7 @@ struct View {
     last_contact: Option<tokio::time::Instant>,
 }
 
-/// Publishes who leads, as one member knows it.
+/// Publishes this member's view of who leads.
 pub(crate) struct Follower {
     pub(crate) member: MemberId,
     pub(crate) raft: Raft,

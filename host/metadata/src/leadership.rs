@@ -22,12 +22,12 @@ pub struct Tenure {
 pub enum Leadership {
     /// This member leads, and a quorum has answered within the lease.
     ///
-    /// Another variant replaces this one before a successor can act. If `Leader` returns with the same tenure, no other
-    /// member has led in between, and that tenure's epoch is still the newest.
+    /// The state leaves `Leader` before a successor can act. If the state becomes `Leader` again with the same tenure,
+    /// no other member has led in between, and the tenure's epoch is still the newest.
     Leader {
         /// A new tenure needs a new epoch ([`crate::MetadataHandle::begin_epoch`]).
         tenure: Tenure,
-        /// For how long this member may act. The lease is exact, while a change of this enum arrives a moment late.
+        /// Limits how long this member may act. The lease expires on time, whereas this enum is updated slightly later.
         lease: Lease,
     },
     Follower {

@@ -22,7 +22,7 @@ use crate::types::{Entry, LogId, MemberId, RaftTypes, Vote};
 
 type Result<T> = std::result::Result<T, StorageError<MemberId>>;
 
-/// Reads the log. Clones read the same one.
+/// Reads the log. Clones share the log.
 #[derive(Debug, Clone)]
 pub(crate) struct LogReader {
     disk: Disk,

@@ -23,7 +23,7 @@ pub(crate) const BATCH_COMMANDS_MAX: usize = 256;
 /// Maximum total size of the commands in one log entry, in bytes. A single command may be larger.
 pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Maximum number of log entries in progress: one is written here while another travels to the followers.
+/// Maximum number of log entries in flight. The leader writes one entry while it replicates another.
 pub(crate) const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 
 /// Log growth that triggers the next snapshot, in bytes. If the last snapshot is larger, its size is the threshold.
@@ -65,7 +65,7 @@ pub struct MetadataOptions {
     /// How the group is formed if the file is new; ignored later.
     pub formation: Formation,
     pub timing: Timing,
-    /// How long a caller waits for the outcome of a command before that is reported as unknown.
+    /// How long a caller waits for a command. After this time, the outcome is reported as unknown.
     pub proposal_timeout: Duration,
     /// Indexes of unreadable log entries to skip. All members have to skip the same ones.
     pub skipped_entries: BTreeSet<u64>,
@@ -96,13 +96,13 @@ impl MetadataOptions {
 /// How a member joins a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Formation {
-    /// These are the first members. Each of them may be started with this same list: the group is formed only once.
+    /// The initial members. Each may be started with the same list: the group is formed only once.
     Bootstrap(BTreeMap<MemberId, MemberAddresses>),
     /// An existing group will add this member ([`crate::MetadataHandle::add_member`]).
     Join,
 }
 
-/// Heartbeats and election timeouts. All members of a group need the same ones.
+/// The heartbeat interval and election timeouts. All members of a group must use the same values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
     /// Longest interval between a leader's messages. openraft checks its clock every one and a half intervals.
@@ -126,8 +126,8 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// Returns how long a leader may act after a quorum last accepted its call. This is a fifth shorter than the
-    /// followers' wait, to allow for clock drift.
+    /// Returns how long a leader may act after a quorum last accepted its call. The lease is 20% shorter than
+    /// [`Timing::election_timeout_max`], to allow for clock drift.
     pub fn lease(&self) -> Duration {
         self.election_timeout_max.mul_f64(0.8)
     }

@@ -11,12 +11,12 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// time.
 pub(crate) const VERSION: u8 = 9;
 
-/// The oldest version that can be read. Its entries are still valid as they are, while its state lacks the last fields
+/// The oldest version that can be read. Its log entries need no conversion, but its state lacks the newest fields
 /// ([`missing_fields`]).
 const VERSION_MIN: u8 = 6;
 
-/// Returns the bytes to append to a state of an older version: empty maps for the fields it lacks. Version 6 had no
-/// access data, 7 neither usage nor grants, and 8 no brokers.
+/// Returns the bytes to append to a state of an older version: empty maps for the missing fields. Version 7 added
+/// access data, version 8 usage and grants, and version 9 brokers.
 pub(crate) fn missing_fields(record: &[u8]) -> &'static [u8] {
     match record.first() {
         Some(6) => &[0, 0, 0, 0, 0],

@@ -111,14 +111,14 @@ impl MetadataService {
         Ok((Self { started, endpoint, fault, runtime: Some(runtime), writer: Some(writer) }, handle))
     }
 
-    /// Returns the endpoint that answers the other members. Serve it where they can reach this member: on a server of
-    /// the caller ([`crate::PEER_PATH`]), or by [`MetadataService::listen`].
+    /// Returns the endpoint that answers the other members. Either mount it at [`crate::PEER_PATH`] on a server that
+    /// they can reach, or call [`MetadataService::listen`].
     pub fn endpoint(&self) -> PeerEndpoint {
         self.endpoint.clone()
     }
 
-    /// Serves the other members at an address of its own, from the metadata store's own threads, until the service is
-    /// closed. Returns the address; port 0 selects a free one.
+    /// Listens for the other members on a dedicated address until the service is closed. The server runs on the
+    /// metadata store's threads. Returns the bound address; port 0 selects a free port.
     ///
     /// # Errors
     /// The address cannot be listened on.

@@ -48,7 +48,7 @@ const PURGED_PLACE: u64 = 3;
 const SNAPSHOT_PLACE: u64 = 4;
 const MEMBER_PLACE: u64 = 5;
 
-/// The version of the tables' layout. The first one had no vote and no members.
+/// The version of the table layout. Version 1 stored no vote and no members.
 const FORMAT: u8 = 2;
 
 /// An open file. Reads do not wait for writes.

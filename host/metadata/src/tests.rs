@@ -22,7 +22,7 @@ use crate::peers::GrpcTransport;
 use crate::store::Store;
 use crate::{MetadataError, MetadataHandle, MetadataOptions, MetadataService, Timing};
 
-/// Returns options with a small log, so that a few commands use all its features, and with fast elections.
+/// Returns options with fast elections and a short log, so that a few commands trigger a snapshot.
 fn options(path: impl Into<std::path::PathBuf>) -> MetadataOptions {
     let timing = Timing {
         heartbeat_interval: Duration::from_millis(4),
@@ -90,7 +90,7 @@ fn state_of(commands: &[Command]) -> MetadataState {
     state
 }
 
-/// Starts a member on a disk in memory. Its timeouts are long, so that a busy machine leaves no outcome unknown.
+/// Starts a member on an in-memory disk. The timeouts are long, so that no proposal times out on a busy machine.
 fn start_on(disk: &disk::Disk) -> Result<(MetadataService, MetadataHandle), MetadataError> {
     let options = MetadataOptions { proposal_timeout: Duration::from_secs(60), ..options("disk") };
     let transport = std::sync::Arc::new(GrpcTransport::default());

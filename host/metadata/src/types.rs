@@ -58,7 +58,7 @@ pub(crate) struct Batch {
     pub(crate) commands: Vec<Proposed>,
 }
 
-/// The effects of an entry's commands. They never leave the process, but Raft requires a type that it could send.
+/// The effects of an entry's commands. They never leave the process, but Raft requires a serializable type.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Answers {
     #[serde(skip)]

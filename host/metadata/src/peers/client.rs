@@ -25,7 +25,7 @@ use crate::types::{LogId, MemberAddresses, MemberId, RaftTypes, Vote};
 /// Time limit for a call in the background.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Pause before the next call to a member that did not answer at all, so that elections do not wait for it.
+/// Backoff after a call to an unreachable member. It is short, so that it does not delay elections.
 const UNREACHABLE_PAUSE: Duration = Duration::from_millis(100);
 
 type CallResult<T, E = openraft::error::Infallible> =

@@ -26,7 +26,7 @@ pub const PEER_PATH: &str = "/millrace.metadata.Peer/Call";
 /// Time limit for connecting to a member.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Silence after which a connection to a member is closed.
+/// A connection is closed after the member has been silent for this long.
 const KEEPALIVE: Duration = Duration::from_secs(2);
 
 /// Maximum number of concurrent calls on one connection: a few of each kind.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{MemberId, RaftTypes};
 
-/// Version of these messages. A member refuses any other version and says so.
+/// Version of these messages. A member answers any other version with an error.
 pub(super) const PEER_VERSION: u32 = 2;
 
 /// The beginning of every request. It is read first, as another version may have changed the rest.

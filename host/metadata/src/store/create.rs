@@ -1,7 +1,7 @@
 //! Creates a new file.
 //!
-//! The file is created under another name and renamed when it is complete. redb refuses a file whose creation was
-//! interrupted, and a process that dies during its first start must not prevent the next one.
+//! The file is created under a temporary name and renamed when it is complete. Otherwise a crash during the first start
+//! would block all later starts, because redb refuses a partly created file.
 
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};

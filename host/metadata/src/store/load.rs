@@ -193,7 +193,7 @@ fn check_format(txn: &ReadTransaction, path: &Path) -> Result<(), MetadataError>
     }
 }
 
-/// Refuses the file of another member: two members voting as one would elect two leaders.
+/// Refuses the file of another member. If two members shared a vote, the group could elect two leaders.
 fn check_member(txn: &ReadTransaction, path: &Path, expected: MemberId) -> Result<(), MetadataError> {
     let sealed = read_sealed(txn, MEMBER_KEY).map_err(|cause| MetadataError::while_opening(path, cause))?;
     let sealed = sealed.ok_or_else(|| MetadataError::corrupt(path, "it has no member id"))?;

@@ -19,11 +19,11 @@ pub(crate) enum Write {
         entries: Vec<(u64, Vec<u8>)>,
         committed: Option<LogId>,
     },
-    /// Removes the entries from this index on, which were never committed.
+    /// Removes the entries from this index on. They were never committed.
     Truncate {
         from: u64,
     },
-    /// Removes the entries up to this one, which the snapshot includes.
+    /// Removes the entries up to and including `upto`. The snapshot already contains them.
     Purge {
         upto: LogId,
     },

@@ -97,8 +97,8 @@ impl Cluster {
     pub(super) fn of(members: &[MemberId], timing: Timing) -> Self {
         let mut cluster = Self::empty(timing);
         let formation = Formation::Bootstrap(members.iter().map(|member| (*member, addresses(*member))).collect());
-        // Only one member forms the group. If all did, as they do over sockets, they would compete at first, and the
-        // first leader might be replaced at once.
+        // Only one member bootstraps the group. In the socket tests all members do, but then they compete, and the
+        // first leader may be replaced at once.
         for member in &members[1..] {
             cluster.start(*member, &Formation::Join).unwrap();
         }
@@ -133,7 +133,7 @@ impl Cluster {
         self.start(member, &Formation::Join).unwrap();
     }
 
-    /// Stops a member as a signal does.
+    /// Stops a member gracefully, as on SIGTERM.
     pub(super) fn stop(&mut self, member: MemberId) {
         self.net.inner.lock().unwrap().members.remove(&member);
         if let Some(running) = self.running.remove(&member) {

@@ -58,7 +58,7 @@ fn snapshot() -> (SnapshotMeta, Vec<u8>) {
     (meta, postcard::to_stdvec(&state).unwrap())
 }
 
-/// Installs a snapshot while the log is purged up to it, as Raft does, and continues after it.
+/// Installs a snapshot and purges the log concurrently, as Raft does. Then appends the next entry.
 async fn install(disk: &TestDisk) -> bool {
     let Ok((mut log, mut machine, ..)) = parts(disk) else { return false };
     let (meta, bytes) = snapshot();
@@ -71,7 +71,8 @@ async fn install(disk: &TestDisk) -> bool {
     installed.is_ok() && purged.is_ok()
 }
 
-/// Raft purges as soon as it has begun to install. A crash at any step in between must leave the entries or the snapshot.
+/// Raft purges the log as soon as it begins to install a snapshot. After a crash at any step, the entries or the
+/// snapshot must still exist.
 #[tokio::test]
 async fn a_crash_while_a_snapshot_is_installed_leaves_the_log_or_the_snapshot() {
     let image = lagging().await;
@@ -80,8 +81,8 @@ async fn a_crash_while_a_snapshot_is_installed_leaves_the_log_or_the_snapshot() 
     let mut seen = [0; 3];
     for step in 0..whole.steps() {
         let disk = TestDisk::with_image(image.clone(), DiskFault::PowerLoss { step });
-        // The disk closes its file after it has answered, and concurrent writes share a transaction. So a late step may
-        // happen after the answer, or not at all. Every acknowledged write must be on disk.
+        // The installation may succeed despite the fault: a late step, such as closing the file, may happen after the
+        // last answer or not at all. Every acknowledged write must be on disk.
         let installed = install(&disk).await;
         for seed in 0..3 {
             let after = TestDisk::with_image(disk.image_after_power_loss(seed), DiskFault::Never);

@@ -22,7 +22,7 @@ use crate::store::create_on;
 use crate::types::Entry;
 use crate::{MetadataError, MetadataHandle, MetadataOptions, SKIPPED_ENTRIES_OPTION, record};
 
-/// Number of kinds of commands. Add a new one to [`story`].
+/// Number of `Command` variants. Add each new variant to [`story`].
 const KINDS: usize = 25;
 
 fn kind(command: &Command) -> usize {
@@ -208,7 +208,7 @@ fn story_of_access(wild: &Wild) -> Vec<Command> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
-    /// Writes, applies, snapshots and reads the commands. Each start finds the contents that the previous one left.
+    /// Proposes the commands across several restarts. Each restart must restore the state from before it.
     #[test]
     fn whatever_is_accepted_is_there_after_the_next_start(wild in wild(), restarts in 1usize..6) {
         let commands = [story(&wild), story_of_access(&wild)].concat();
@@ -239,7 +239,7 @@ async fn propose(handle: &MetadataHandle, command: &Command) {
     }
 }
 
-/// Version 6 of the records had no tenants and tokens, 7 neither usage nor grants, and 8 no brokers.
+/// Record version 7 added tenants and tokens, version 8 usage and grants, and version 9 brokers.
 #[test]
 fn states_of_earlier_versions_are_read() {
     let state = state_of(&history());
