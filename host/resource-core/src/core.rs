@@ -23,7 +23,7 @@ pub(crate) struct Request {
     pub count: u32,
     /// Whether the job can use fewer slots than it needs.
     pub partly: bool,
-    /// Position among all requests, by their first arrival.
+    /// The request's position in the order of arrival. Later updates of the request keep the position.
     pub sequence: u64,
     /// The (needed, free, total) slots that the job was last notified of.
     pub notified_shortage: Option<(u32, u32, u32)>,
@@ -37,7 +37,7 @@ pub struct ResourceCore {
     pub(crate) registry: Registry,
     /// One request per job; the Dispatcher bounds the number of jobs.
     pub(crate) requests: BTreeMap<JobId, Request>,
-    /// Slot quotas, of the tenants that have one.
+    /// The slot quota of each tenant that has a quota.
     pub(crate) quotas: BTreeMap<TenantId, u32>,
     /// Present in native mode only.
     pub(crate) workers: Option<Workers>,

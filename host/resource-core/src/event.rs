@@ -16,14 +16,13 @@ pub enum Input {
         task_manager: TaskManagerId,
         reason: String,
     },
-    /// The total number of slots that a job needs from now on. With 0 it needs no more, but keeps those it holds until
-    /// it releases them.
+    /// The total number of slots that a job needs from now on. 0 withdraws the request, but the job keeps its slots
+    /// until it releases them.
     SlotsRequested {
         job: JobId,
         tenant: TenantId,
         count: u32,
-        /// Whether the job can use fewer slots: it then gets the free ones at once, and the others when they become
-        /// free.
+        /// Whether the job can run with fewer slots. If so, it gets the free slots at once and the rest later.
         partly: bool,
     },
     /// The slot quota of each tenant that has one.
@@ -34,8 +33,8 @@ pub enum Input {
     },
     /// A job has taken a slot that was offered to it.
     SlotAccepted {
-        /// The job to notify if the grant is invalid. The offer may come from a TaskManager that was declared lost, and
-        /// nobody else would tell the job.
+        /// The job to notify if the grant is invalid. For example, the offer may come from a TaskManager that was
+        /// declared lost. The job has no other way to find out.
         job: JobId,
         slot: SlotId,
         allocation: AllocationId,
@@ -80,7 +79,7 @@ pub enum Command {
     FreeSlot { task_manager: TaskManagerId, allocation: AllocationId },
     /// Notifies a job that it lost a TaskManager, and with it the slots it held there.
     NotifyTaskManagerLost { job: JobId, task_manager: TaskManagerId, reason: String },
-    /// Notifies a job that it lost slots which it may have taken.
+    /// Notifies a job that these grants are void. The job may already have accepted them.
     NotifySlotsLost { job: JobId, allocations: Vec<AllocationId> },
     /// Notifies a job that its request cannot be met for now. Repeated when the numbers change.
     NotifyShortage {

@@ -52,8 +52,8 @@ impl ResourceCore {
         self.unplaced_changes = true;
     }
 
-    /// Returns the slots of a new TaskManager. Those that an earlier leader granted stay with their jobs, which keep or
-    /// release them.
+    /// Returns the slots of a new TaskManager. A slot that an earlier leader granted stays with its job until the job
+    /// releases it.
     fn granted_before(&mut self, registration: &TaskManagerRegistration) -> Vec<SlotState> {
         let mut slots = vec![SlotState::Free; registration.slots as usize];
         for (slot, allocation, job) in &registration.allocated {

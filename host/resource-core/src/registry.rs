@@ -15,8 +15,8 @@ const LOST_REMEMBERED_MAX: usize = 1_024;
 pub(crate) struct TaskManager {
     pub registration: TaskManagerRegistration,
     pub last_heartbeat: Timestamp,
-    /// When the heartbeat timeout was restarted because this process had been paused and may have unread messages. The
-    /// timeout counts from this time or the last heartbeat, whichever is later.
+    /// When the heartbeat timeout was last restarted. It restarts after a pause of this process, because heartbeats may
+    /// still be unread. The timeout counts from this time or the last heartbeat, whichever is later.
     pub timeout_reset_at: Option<Timestamp>,
     pub memory_free_bytes: u64,
     pub metrics: Arc<BTreeMap<String, u64>>,

@@ -27,9 +27,9 @@ pub(crate) enum SlotState {
     /// The TaskManager was asked to free the slot.
     Freeing {
         grant: Grant,
-        /// From this time on, a heartbeat without the grant means that the slot is free. There is no delay if the
-        /// TaskManager is known to have granted the slot or to have missed the request. Otherwise the delay lets all
-        /// heartbeats from before the grant arrive.
+        /// From this time on, a heartbeat without the grant proves that the slot is free. If a slot request may still
+        /// be in transit, this time lies in the future, so that heartbeats from before the grant are ignored. There is
+        /// no delay if the TaskManager is known to have granted the slot or missed the request.
         silence_counts_from: Timestamp,
         retry_at: Timestamp,
     },

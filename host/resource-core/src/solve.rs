@@ -25,7 +25,7 @@ pub struct Demand {
 /// The input of [`solve`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Problem {
-    /// Requests, by their first arrival.
+    /// Requests, in the order in which they first arrived.
     pub demands: Vec<Demand>,
     pub free: BTreeSet<SlotId>,
     /// Limits on the total slots of several jobs.
@@ -51,7 +51,7 @@ impl SharedQuota {
 /// The job that holds each slot.
 pub type Assignment = BTreeMap<SlotId, JobId>;
 
-/// Extends the previous assignment by free slots.
+/// Assigns free slots to jobs, and keeps the previous assignments.
 pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
     let mut assignment = previous.clone();
     let mut free = problem.free.clone();

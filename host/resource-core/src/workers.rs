@@ -80,7 +80,7 @@ struct Worker {
     /// Whether the worker's TaskManager is registered now.
     registered: bool,
     was_registered: bool,
-    /// When its TaskManager was last registered, or the worker was started.
+    /// When the worker's TaskManager was lost; the worker's start time if it never registered.
     absent_since: Timestamp,
     /// Since when all slots of the worker have been unused.
     idle_since: Option<Timestamp>,
@@ -231,7 +231,8 @@ impl Workers {
         u32::try_from(expected).unwrap_or(u32::MAX).saturating_mul(self.options.slots_per_worker)
     }
 
-    /// Returns workers to stop regardless of demand, including those for which the request has to be repeated.
+    /// Marks overdue workers as stopping and returns them. A worker is overdue if its TaskManager did not register in
+    /// time, or if it still runs long after a stop request.
     pub fn stop_overdue(&mut self, now: Timestamp) -> Vec<WorkerId> {
         let due = |worker: &Worker| match worker.stage {
             Stage::Stopping { requested_at } => requested_at.plus_ms(STOP_RETRY_MS) <= now,

@@ -1,4 +1,4 @@
-//! Options of native mode. Names are Flink's, and so are defaults unless stated otherwise.
+//! Options of native mode. They have Flink's names and, unless stated otherwise, Flink's defaults.
 
 use millrace_types::{QuantityError, parse_duration_ms};
 
@@ -53,7 +53,7 @@ pub enum WorkerOptionError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WorkerOptions {
     pub slots_per_worker: u32,
-    /// Minimum number of slots, which stay when no job needs them.
+    /// Minimum number of slots to keep, even if no job needs them.
     pub slots_min: u32,
     /// Maximum number of slots.
     pub slots_max: u32,

@@ -65,7 +65,7 @@ pub(crate) fn wanted(situation: &Situation, options: &WorkerOptions) -> Wanted {
     for lacking in &situation.lacking {
         let missing = lacking.slots.saturating_sub(balance.unclaimed);
         if balance.workers_for(missing) > balance.room && !lacking.partly {
-            // The job would lack slots even with new workers, so they would stay idle.
+            // Even with new workers the job would lack slots, and the workers would sit idle.
             continue;
         }
         balance.add(missing);

@@ -125,7 +125,7 @@ fn a_slot_that_its_task_manager_frees_by_itself_is_replaced_and_told() {
 fn a_slot_that_a_lost_task_manager_offered_is_lost_to_whoever_took_it() {
     let mut harness = allocated();
     harness.step(Input::TaskManagerLost { task_manager: tm("a"), reason: "it was silent".to_owned() });
-    // The TaskManager wakes up, and its offer reaches the job before the job learns that it was declared lost.
+    // The lost TaskManager wakes up. Its offer reaches the job before the notification of the loss does.
     let commands = harness.step(Input::SlotAccepted { job: job(1), slot: slot("a", 0), allocation: grant(2) });
     assert_eq!(commands, [Command::NotifySlotsLost { job: job(1), allocations: vec![grant(2)] }]);
 }

@@ -90,7 +90,7 @@ impl Harness {
     }
 }
 
-/// Returns the slot requests among commands, as (slot, number of the grant, job).
+/// Returns the slot requests among the commands, as (slot, grant id, job).
 pub fn requests(commands: &[Command]) -> Vec<(SlotId, AllocationId, JobId)> {
     let request = |command: &Command| match command {
         Command::RequestSlotFromTaskManager { request, .. } => {

@@ -117,7 +117,7 @@ fn the_address_of_records_is_one_task_managers() {
     harness.accept(slot("a", 0), grant(1));
     refused(&harness.step(at("a2", 99, Some("host1:1"))), "a2", "99 slots");
     assert!(harness.core.task_manager(&tm("a")).is_some(), "one that is refused replaces nobody");
-    // Three TaskManagers are allowed and registered: the new one replaces the old one.
+    // The limit of three TaskManagers is reached, but a2 may register because it replaces a.
     let commands = harness.step(at("a2", 2, Some("host1:1")));
     let Command::NotifyTaskManagerLost { job: notified, task_manager, reason } = &commands[0] else {
         panic!("{commands:?}")

@@ -211,7 +211,7 @@ impl World {
     /// Delivers all messages and heartbeats until nothing changes any more.
     fn settle(&mut self) {
         for which in 0..3 {
-            // A machine that was declared lost is replaced, as its operator would do.
+            // Replace a machine that was declared lost, as an administrator would.
             if self.core.task_manager(&tm(&self.machines[which].id)).is_none() {
                 self.machines[which] = self.machine();
             }

@@ -122,7 +122,7 @@ fn an_idle_worker_is_stopped_and_nobody_gets_its_slots() {
     assert_eq!(harness.wait_ms(29_999), []);
     assert_eq!(harness.wait_ms(1), [Command::StopWorker { worker: WorkerId("taskmanager-4-1".into()) }]);
     assert_eq!(harness.core.slots_total(), 0);
-    // A restarted TaskManager that registers before its process was seen to end is refused.
+    // The TaskManager registers again before the driver reports that its worker has ended. It is refused.
     let commands = harness.step(Input::Registered(registration("taskmanager-4-1-b", 2)));
     assert!(matches!(&commands[..], [Command::RefuseTaskManager { reason, .. }] if reason.contains("told to stop")));
     assert_eq!(starts(&harness.request(1, 2)), ["taskmanager-5-1"]);
