@@ -98,8 +98,8 @@ pub struct TenantInfo {
     pub grants: TenantGrants,
 }
 
-/// The resources that a tenant's code may access. A bundle must also request them, but a connector need not. Body of
-/// `PUT /tenants/:tenant/grants`.
+/// Body of `PUT /tenants/:tenant/grants`: the resources that a tenant's code may access. Guest code can use a resource
+/// only if its bundle also requests it. Connectors need only the grant.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct TenantGrants {
@@ -140,7 +140,7 @@ pub struct MonthUsage {
     pub used: UsedAmounts,
 }
 
-/// Resources used by a job, listed as long as the job is remembered.
+/// Resources used by a job. The entry is removed when the job leaves the history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub struct JobUsage {

@@ -74,7 +74,7 @@ pub struct TaskManagerList {
 pub struct TaskManagerInfo {
     /// Its id.
     pub id: String,
-    /// A URL made of its id, in place of Flink's RPC address.
+    /// A URL that contains the TaskManager's id. Flink reports the RPC address here.
     pub path: String,
     /// The port where it receives records; 0 if the cluster is a single process.
     pub data_port: u16,

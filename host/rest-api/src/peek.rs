@@ -28,8 +28,8 @@ pub struct PeekedRecord {
     /// For `bytes`: the printable characters, with `.` in place of the others.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub printable: Option<String>,
-    /// The key that the record is partitioned by, if any, in hexadecimal digits and cut off if it is long. If the whole
-    /// record is the key, `value` is empty.
+    /// The record's partitioning key, if any, in hexadecimal. A long key is truncated. If the whole record is the key,
+    /// `value` is empty.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub key: Option<String>,
     /// The printable characters of the key, with `.` in place of the others.

@@ -91,7 +91,7 @@ pub enum OperatorKind {
 pub struct PlanInput {
     /// The vertex that sends the records.
     pub id: String,
-    /// The number of this input at its vertex.
+    /// The index of this input among the vertex's inputs, from 0.
     pub num: usize,
     /// Always `pipelined_bounded`.
     pub exchange: String,

@@ -15,13 +15,13 @@ pub struct ConfigEntry {
 /// `GET /jobmanager/environment`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EnvironmentInfo {
-    /// Describes the Millrace binary, where Flink describes its JVM.
+    /// The Millrace binary. Flink describes its JVM here.
     pub jvm: JvmInfo,
     /// Present for Flink compatibility; always empty.
     pub classpath: Vec<String>,
 }
 
-/// Describes the Millrace binary, where Flink describes its JVM.
+/// The Millrace binary. Flink describes its JVM here.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JvmInfo {
     /// Millrace's version.

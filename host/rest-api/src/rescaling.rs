@@ -22,9 +22,9 @@ pub struct VertexRequirements {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ParallelismRange {
-    /// Minimum number. With fewer slots the job waits.
+    /// The minimum parallelism. The job waits if there are too few slots for it.
     pub lower_bound: i64,
-    /// The number that the job uses if there are enough slots.
+    /// The parallelism that the job uses if there are enough slots.
     pub upper_bound: i64,
 }
 

@@ -38,7 +38,7 @@ pub const UPGRADED_AT_A_BARRIER: &str = "barrier";
 /// stopped with a savepoint, and a new job runs the bundle from that savepoint. Otherwise nothing was changed.
 pub const UPGRADE_BY_RESTART: &str = "savepoint-and-restart";
 
-/// Result of an upgrade: either a mode, or why the job was not upgraded.
+/// Result of an upgrade: either how the job was upgraded, or why it was not.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct UpgradeOutcome {
