@@ -17,7 +17,7 @@ const DIST: &str = "../../web-ui/dist";
 const SOURCES: [&str; 6] = ["index.html", "package-lock.json", "tsconfig.json", "vite.config.ts", "src", "public"];
 
 fn main() -> std::io::Result<()> {
-    // Watch the sources. The built page is newer than this run, so watching it would trigger a rebuild every time.
+    // Watch the sources, not the output folder. This script writes to that folder, so Cargo would rerun it every time.
     for source in SOURCES {
         println!("cargo::rerun-if-changed=../../web-ui/{source}");
     }

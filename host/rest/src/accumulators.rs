@@ -1,4 +1,4 @@
-//! The accumulators of jobs, vertices and subtasks: values that operators have accumulated.
+//! The accumulators of jobs, vertices and subtasks.
 //!
 //! Running tasks are asked for their values. The values of an ended task come from its last report. Accumulators with
 //! the same name are merged over all subtasks and operators. If two kinds share a name, both are shown.
@@ -112,7 +112,7 @@ pub(crate) fn results(job: &JobInfo) -> BTreeMap<String, String> {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct JobQuery {
-    /// Whether to add the values as Flink's clients read them.
+    /// Whether to also return the values as serialized Java objects, for Flink's clients.
     #[serde(rename = "includeSerializedValue", default)]
     serialized: bool,
 }
@@ -194,7 +194,7 @@ async fn attempt(
     let present = subject.subtask.attempt;
     let found = subject.subtask.attempt(attempt).ok_or_else(|| {
         RestError::not_found(format!(
-            "Could not find execution {attempt} of subtask {subtask}: the present one is {present}"
+            "Could not find execution {attempt} of subtask {subtask}: the current attempt is {present}"
         ))
     })?;
     let mut merged = Merged::default();

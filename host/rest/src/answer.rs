@@ -79,7 +79,7 @@ impl OperationOutput for EventStream {
             "properties": { "event": { "type": "string" }, "data": { "type": "string", "description": "JSON." } },
             "required": ["event", "data"],
         });
-        answer("text/event-stream", "Server-sent events, without an end.", event)
+        answer("text/event-stream", "An open-ended stream of server-sent events.", event)
     }
 }
 

@@ -16,7 +16,7 @@ use crate::path::Path;
 use crate::state::RestState;
 use crate::tenant::{Tenant, VIEWER};
 
-/// Maximum backpressured share of time for the level `ok`. The next constant is the maximum for `low`.
+/// Upper bounds of the backpressure ratio for the levels `ok` and `low`.
 const OK_MAX: f64 = 0.1;
 const LOW_MAX: f64 = 0.5;
 

@@ -122,7 +122,7 @@ pub(crate) fn capability_names(asked: Vec<AskedCapability>) -> (Vec<String>, Vec
     (asked.into_iter().map(|capability| capability.name).collect(), granted)
 }
 
-/// Query parameters that can replace fields of the body in requests for a run.
+/// Query parameters of a run request. They are an alternative to the fields of the body.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", default)]
 pub(crate) struct RunQuery {
@@ -204,7 +204,7 @@ pub(crate) fn bundle_id(id: &str) -> Result<BundleId, RestError> {
     id.parse().map_err(|_| RestError::not_found(format!("Bundle {id} does not exist: GET /jars lists those that do")))
 }
 
-/// Returns the options of a run. Fields and parameters for restoring state override the options.
+/// Returns the options of a run. Restore settings such as `savepointPath` override the equivalent options.
 fn options_of(request: &RunRequest, query: &RunQuery) -> Result<BTreeMap<String, String>, RestError> {
     let mut options = request.flink_configuration.clone().unwrap_or_default();
     let path = request.savepoint_path.as_ref().or(query.savepoint_path.as_ref()).filter(|path| !path.is_empty());

@@ -128,7 +128,7 @@ pub(crate) fn subtasks_summary(view: &CheckpointView, part: &VertexFigures) -> S
     }
 }
 
-/// Returns statistics without percentiles: Flink has none over subtasks.
+/// Returns statistics without percentiles, because Flink reports no percentiles for subtasks.
 fn spread(values: impl Iterator<Item = u64>) -> Spread {
     let mut min = u64::MAX;
     let mut max = 0u64;

@@ -14,7 +14,7 @@ use millrace_rest_api::Errors;
 pub(crate) struct RestError {
     status: StatusCode,
     errors: Vec<String>,
-    /// The request had no effect because there was no leader. There will be one soon.
+    /// Whether the request had no effect because there was no leader. If so, the client should retry.
     undone: bool,
 }
 
@@ -33,7 +33,7 @@ impl RestError {
 
     /// Returns the error for a response that cannot be serialized as JSON.
     pub(crate) fn unserializable(error: &serde_json::Error) -> Self {
-        Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the answer cannot be shown: {error}"))
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the response cannot be serialized: {error}"))
     }
 
     pub(crate) fn bad_request(error: impl Into<String>) -> Self {

@@ -23,7 +23,7 @@ use crate::tenant::{ADMIN, OPERATOR, Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
-        .api_route("/cluster", delete(ADMIN, shut_down, "Shut the cluster down, which is refused"))
+        .api_route("/cluster", delete(ADMIN, shut_down, "Shut the cluster down (always refused)"))
         .api_route("/datasets/{datasetid}", delete(OPERATOR, delete_data_set, "Delete a cached result (never found)"))
         .api_route(
             "/datasets/delete/{triggerid}",
@@ -38,12 +38,12 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
             patch(
                 OPERATOR,
                 rescale,
-                "Rescale a job by a savepoint, which is refused: change its requested parallelism instead",
+                "Rescale a job with a savepoint (always refused): change its requested parallelism instead",
             ),
         )
         .api_route(
             "/jobs/{jobid}/rescaling/{triggerid}",
-            get(VIEWER, rescaling_outcome, "Get the status of a rescale by a savepoint, which is refused"),
+            get(VIEWER, rescaling_outcome, "Get the status of a rescale with a savepoint (always refused)"),
         )
         .api_route(
             "/jobs/{jobid}/jobmanager/log-url",
@@ -57,14 +57,14 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
             "/jobmanager/profiler",
             get(ADMIN, job_manager_profiles, "List profiles of the JobManager (always empty, as there is no JVM)"),
         )
-        .api_route("/jobmanager/profiler", post(ADMIN, profile_job_manager, "Profile the JobManager, which is refused"))
+        .api_route("/jobmanager/profiler", post(ADMIN, profile_job_manager, "Profile the JobManager (always refused)"))
         .api_route(
             "/taskmanagers/{taskmanagerid}/profiler",
             get(ADMIN, task_manager_profiles, "List profiles of a TaskManager (always empty, as there is no JVM)"),
         )
         .api_route(
             "/taskmanagers/{taskmanagerid}/profiler",
-            post(ADMIN, profile_task_manager, "Profile a TaskManager, which is refused"),
+            post(ADMIN, profile_task_manager, "Profile a TaskManager (always refused)"),
         )
 }
 

@@ -163,13 +163,13 @@ impl Gate {
                 let epoch = dispatcher.epoch();
                 self.bounded(response, move |lead| matches!(lead, Lead::Here(leader) if leader.epoch() == epoch))
             }
-            // Routes never fail, as their type says.
+            // The router's error type is `Infallible`.
             Some(Err(never)) => match never {},
             None => unknown("this JobManager lost leadership while handling the request"),
         }
     }
 
-    /// Makes an event stream end when its sender loses leadership or the server stops.
+    /// Ends an event stream when the JobManager that produces it loses leadership, or when this server stops.
     fn bounded(&self, answer: Response, is_led_still: impl Fn(&Lead) -> bool + Send + Sync + 'static) -> Response {
         if !is_event_stream(&answer) {
             return answer;

@@ -80,7 +80,7 @@ pub struct Oidc {
     options: Arc<OidcOptions>,
     http: reqwest::Client,
     keys: Arc<Mutex<Keys>>,
-    /// Held while keys are fetched. Tokens with a known key do not wait for it.
+    /// Held while keys are fetched. A request does not take this lock if its key is cached and fresh.
     asking: Arc<tokio::sync::Mutex<()>>,
 }
 

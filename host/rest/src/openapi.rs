@@ -27,7 +27,7 @@ use crate::query;
 use crate::state::RestState;
 use crate::tenant::{Access, restricted};
 
-/// Routes of one method: the required role, a handler, and a short summary.
+/// Defines a route constructor for each HTTP method. Each takes the required role, a handler and a short summary.
 macro_rules! methods {
     ($($name:ident $with:ident)*) => {$(
         pub(crate) fn $name<H, I, O, T>(access: Access, handler: H, summary: &str) -> ApiMethodRouter<RestState>
@@ -49,10 +49,10 @@ macro_rules! methods {
 
 methods! { get get_with post post_with put put_with patch patch_with delete delete_with }
 
-/// The extension with the minimum role for an operation. Operations without it are open to everyone.
+/// The OpenAPI extension field that holds an operation's minimum role. Operations without it are open to everyone.
 const LEAST_ROLE: &str = "x-millrace-role";
 
-/// How clients authenticate.
+/// The name of the OpenAPI security scheme.
 const TOKEN_SCHEME: &str = "token";
 
 fn stating(mut operation: TransformOperation<'_>, access: Access) -> TransformOperation<'_> {
@@ -61,7 +61,7 @@ fn stating(mut operation: TransformOperation<'_>, access: Access) -> TransformOp
     operation.security_requirement(TOKEN_SCHEME)
 }
 
-/// Names an operation after its handler, which is unique: `jobs::details` becomes `jobs_details`, with the tag `jobs`.
+/// Derives a unique operation id from the handler's path: `jobs::details` becomes `jobs_details`, with the tag `jobs`.
 fn named<'a, H>(operation: TransformOperation<'a>, summary: &str) -> TransformOperation<'a> {
     let path = std::any::type_name::<H>();
     let path = path.split_once("::").map_or(path, |(_, path)| path);
@@ -80,7 +80,7 @@ fn described(api: ApiRouter<RestState>, options: &RestOptions) -> OpenApi {
     let mut document = OpenApi {
         info: Info {
             title: "Millrace".to_owned(),
-            summary: Some("Flink's REST API, and what Millrace adds to it.".to_owned()),
+            summary: Some("Flink's REST API, with Millrace's extensions.".to_owned()),
             version: options.version.clone(),
             ..Info::default()
         },

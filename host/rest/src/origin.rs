@@ -1,5 +1,4 @@
-//! Restricts which web pages may use the API: those of this server, and those whose origins `rest.allowed-origins`
-//! names.
+//! Restricts which web pages may use the API. Only this server's pages and the origins in `rest.allowed-origins` may.
 //!
 //! A browser sends a page's requests to any server, even to a server that only this machine can reach. The headers
 //! `Sec-Fetch-Site` and `Origin` identify the page, and a page cannot forge them. Only browsers send these headers.

@@ -110,7 +110,7 @@ mod tests {
 
     use super::*;
 
-    /// Maximum transfer size of the page in bytes, which a browser loads at its first visit.
+    /// Maximum number of bytes that a browser downloads on its first visit.
     const PAGE_BYTES_MAX: usize = 600_000;
 
     fn asked(method: Method, path: &str, headers: &[(HeaderName, &str)]) -> Option<Response> {

@@ -79,7 +79,7 @@ fn shown(found: &Found, format: Format) -> PeekedRecord {
     }
 }
 
-/// Returns a record that is text. If the record was cut off, an incomplete last character is dropped.
+/// Returns a record as text; `None` if it is not UTF-8. Drops an incomplete last character of a truncated record.
 fn text(found: &Found) -> Option<String> {
     match std::str::from_utf8(&found.payload) {
         Ok(text) => Some(text.to_owned()),
@@ -91,7 +91,7 @@ fn text(found: &Found) -> Option<String> {
     }
 }
 
-/// Returns a record of byte strings as JSON, if all of them are text.
+/// Returns a record's fields as a JSON array; `None` unless all fields are UTF-8.
 fn fields(payload: &[u8]) -> Option<String> {
     let fields = Fields::parse(payload).ok()?;
     let texts: Option<Vec<&str>> = fields.iter().map(|field| std::str::from_utf8(field).ok()).collect();

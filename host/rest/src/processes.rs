@@ -142,7 +142,7 @@ fn check_log(name: &str, known: &str) -> Result<(), RestError> {
         return Ok(());
     }
     let name: String = name.chars().take(200).collect();
-    Err(RestError::not_found(format!("The file {name} does not exist: there is {known}")))
+    Err(RestError::not_found(format!("The file {name} does not exist: the only log file is {known}")))
 }
 
 /// `GET /jobmanager/stdout`: empty, since a JobManager prints little more than its addresses.
@@ -164,7 +164,7 @@ async fn task_manager_logs(
     let id = TaskManagerId(id);
     let found = state.dispatcher.task_manager(&id)?;
     let size = state.dispatcher.process_log(&id, LOG_TAIL_BYTES_MAX as u64).await?.len() as u64;
-    // Uses the time of the last heartbeat, because the time of the last log line is known only as text in that line.
+    // Use the time of the last heartbeat. The time of the last log line would have to be parsed from its text.
     let mtime = millis(found.last_heartbeat);
     Ok(Json(LogList { logs: vec![LogInfo { name: TASK_MANAGER_LOG.to_owned(), size, mtime }] }))
 }

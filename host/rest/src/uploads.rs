@@ -28,7 +28,7 @@ use crate::options::RestOptions;
 /// Maximum number of uploads in progress; more are refused.
 const UPLOADS_MAX: usize = 32;
 
-/// Maximum number of uploads per tenant, which leaves room for others. A tenant's quota can only lower it.
+/// Maximum number of uploads per tenant, so that other tenants can still upload. A quota can only lower this limit.
 const UPLOADS_PER_TENANT_MAX: u64 = 24;
 
 /// Maximum number of complete uploads that are processed at the same time; others wait on disk.
@@ -171,7 +171,7 @@ impl Uploads {
 
     fn storage_error(&self, error: &Error) -> RestError {
         let folder = self.folder.display();
-        let text = format!("The upload cannot be kept in {folder}, where data.dir is: {error}");
+        let text = format!("The upload cannot be stored in {folder} (see data.dir): {error}");
         RestError::new(StatusCode::INSUFFICIENT_STORAGE, text)
     }
 }
@@ -222,7 +222,7 @@ mod tests {
         Uploads { folder: folder.into(), bytes_max, under_way, by_tenant: Arc::default(), whole }
     }
 
-    /// Returns a form whose parts have these headers, with a body after the last.
+    /// Returns a form with one part for each disposition. `body` is the content of the last part.
     async fn form(dispositions: &[&str], body: Body) -> Form {
         let parts: Vec<_> =
             dispositions.iter().map(|part| format!("--x\r\nContent-Disposition: form-data; {part}\r\n\r\n")).collect();

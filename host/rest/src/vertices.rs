@@ -125,7 +125,7 @@ async fn attempt(
     let found = subtask.attempt(attempt).ok_or_else(|| {
         let present = subtask.attempt;
         RestError::not_found(format!(
-            "Could not find execution {attempt} of subtask {index}: the present one is {present}"
+            "Could not find execution {attempt} of subtask {index}: the current attempt is {present}"
         ))
     })?;
     Ok(Json(subtask_details(found, index, now())))

@@ -84,7 +84,7 @@ mod tests {
         assert_eq!(text(Accumulated::LongCounter(-5)), "-5");
     }
 
-    /// Flink 2.3 writes the expected values for `OptionalFailure.of(5L)` and `OptionalFailure.of(3.5)`.
+    /// The expected bytes are Flink 2.3's serialization of `OptionalFailure.of(5L)` and `OptionalFailure.of(3.5)`.
     #[test]
     fn objects_are_those_of_flink() {
         let long = "rO0ABXNyACVvcmcuYXBhY2hlLmZsaW5rLnV0aWwuT3B0aW9uYWxGYWlsdXJlAAAAAAAAAAEDAAFMAAxmYWlsdXJlQ2F1c2V0ABVM\

@@ -69,7 +69,7 @@ impl Picture {
         Ok(())
     }
 
-    /// Adds the previous body of an event. Returns whether there is one.
+    /// Copies an event's body from `before`. Returns false if `before` has no such event.
     pub(super) fn keep(&mut self, before: &Self, name: &'static str) -> bool {
         let before = before.bodies.iter().find(|(known, _)| *known == name);
         self.bodies.extend(before.cloned());

@@ -39,9 +39,9 @@ pub(crate) fn meaning(metric: &str) -> Option<&'static str> {
         }
         "sandbox.linearMemory" => "bytes of an instance, reported for the first operator that runs in it",
         "sandbox.compileTimeMs" | "sandbox.cacheHits" | "sandbox.cacheMisses" => {
-            "of the component of an instance, reported for the first operator that runs in it"
+            "covers the component of an instance, reported for the first operator that runs in it"
         }
-        "sandbox.instantiateTimeMs" => "of an instance, reported for the first operator that runs in it",
+        "sandbox.instantiateTimeMs" => "covers an instance, reported for the first operator that runs in it",
         "sandbox.flushBytes" => "bytes of the operator's state that its instance flushed to the host",
         "sandbox.stateReads" => "keys of the operator whose state was not cached in its instance",
         "sandbox.traps" | "sandbox.deadlinesExceeded" => {
@@ -163,9 +163,8 @@ impl Subject<'_> {
         put_faults(metrics, faults(self.subtask, |_| true));
     }
 
-    /// Returns the metrics of each operator that the task has reported or in which an attempt has failed. The host
-    /// cannot count records within an instance, so the first fused operator reports the input and the last reports the
-    /// output.
+    /// Returns the metrics of each operator that has a report or caused an attempt to fail. The host cannot count
+    /// records within an instance. So the first fused operator reports the input, and the last reports the output.
     pub(crate) fn operator_metrics(&self) -> Vec<(NodeId, &str, Metrics)> {
         let of_node = self.of_vertex().nodes.iter().map(|(id, node)| {
             let mut metrics = Metrics::new();
