@@ -49,7 +49,7 @@ function withPage(name, act) {
   }));
 }
 
-/** Adds a test of a running job, which starts on the job's page. */
+/** Adds a test that begins on the page of a running job. */
 function withJob(name, act) {
   withPage(name, async (page) => {
     const job = await cluster.run(await cluster.example("nexmark"), { args: AUCTIONS, parallelism: 2, options: OPTIONS });

@@ -1,6 +1,6 @@
 /**
- * Routes are in the URL's hash, so that the server needs only one page: `#/job/ID/checkpoints?vertex=V`. They also hold
- * what is selected on a page, so that a link leads to the same view.
+ * Routes are in the URL's hash, so that the server needs only one page: `#/job/ID/checkpoints?vertex=V`. A route also
+ * holds the page's selection, so that a link leads to the same view.
  */
 import { type AnchorHTMLAttributes, type ReactNode, useMemo, useSyncExternalStore } from "react";
 

@@ -55,7 +55,7 @@ async function serveFrom(folder, context, { origin }) {
   });
 }
 
-/** Returns whether the browser itself logged a failed request. Tests check how pages handle those. */
+/** Returns whether a console message is the browser's own report of a failed request. Tests provoke such failures. */
 function isOfNetwork(text) {
   return text.startsWith("Failed to load resource");
 }
@@ -74,7 +74,7 @@ export async function accessibility(page) {
   return found;
 }
 
-/** Drops bytes as a file onto an element, as a user drags it there. */
+/** Simulates dragging a file with these bytes onto an element. */
 export async function drop(page, target, bytes, name) {
   const transfer = await page.evaluateHandle(
     ([text, name]) => {

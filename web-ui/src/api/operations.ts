@@ -22,7 +22,7 @@ async function outcomeOf<T>(path: string): Promise<T> {
       if (status.id === "COMPLETED" && operation != null) return operation;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      // Only the leader that started an operation knows it.
+      // A new leader does not know the operations that its predecessor started.
       if (error.status === 404) throw new ApiError(404, LEADER_GONE);
       if (!error.isUnreachable && error.status !== 502 && error.status !== 503) throw error;
     }

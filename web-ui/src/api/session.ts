@@ -11,7 +11,7 @@ export function useSession() {
   return useQuery({ queryKey: keys.session, queryFn: () => getJson<SessionInfo>("/session"), staleTime: Infinity });
 }
 
-/** Returns whether the cluster requires a valid token. */
+/** Returns whether a request failed because it had no valid token. */
 export function isUnknown(error: Error | null): boolean {
   return error instanceof ApiError && error.status === 401;
 }
@@ -22,7 +22,7 @@ export function isUnknown(error: Error | null): boolean {
  */
 export function whyNot(session: SessionInfo | undefined, least: Role): string | null {
   if (session === undefined || ROLES.indexOf(session.role) >= ROLES.indexOf(least)) return null;
-  return `This takes the role ${least}, and yours is ${session.role}.`;
+  return `This requires the role ${least}, but your role is ${session.role}.`;
 }
 
 export async function signIn(token: string): Promise<void> {

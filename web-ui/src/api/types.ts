@@ -16,7 +16,7 @@ export type ResourceRequirements = Record<string, VertexRequirements>;
 
 /** A job in the list that events keep current. */
 export interface ListedJob extends JobSummary {
-  /** Records per second that it reads from its sources: null until known, absent if no event sent the entry. */
+  /** Records per second that the job reads from its sources. Null until known; absent if the list was polled. */
   "records-per-second"?: number | null;
 }
 

@@ -40,10 +40,10 @@ export function FlameCanvas({ root, focus, onFocus, search }: FlameCanvasProps) 
   return (
     <div className="flame">
       <p className="flame-under mono small ellipsis" aria-live="off">
-        {under === null ? <span className="dim">Click a frame to look closer.</span> : `${under.name} · ${formatCount(under.value)} samples, ${formatShare(under.value / Math.max(1, root.value))}`}
+        {under === null ? <span className="dim">Click a frame to zoom in.</span> : `${under.name} · ${formatCount(under.value)} samples, ${formatShare(under.value / Math.max(1, root.value))}`}
       </p>
       <div ref={box} style={{ height }}>
-        <canvas ref={canvas} role="img" aria-label={`Flame graph of ${formatCount(root.value)} samples; the list of functions says the same`} data-testid="flamegraph" data-frames={frames.length}
+        <canvas ref={canvas} role="img" aria-label={`Flame graph of ${formatCount(root.value)} samples; the list of functions has the same data as text`} data-testid="flamegraph" data-frames={frames.length}
           style={{ display: "block", width: "100%", height, cursor: under === null ? "default" : "pointer" }}
           onMouseMove={(event) => setUnder(frameOf(event))} onMouseLeave={() => setUnder(null)}
           onClick={(event) => {

@@ -6,8 +6,8 @@ export function groupHex(hex: string): string {
 }
 
 /**
- * Returns `printable`, which has a dot for each unprintable byte, or null if fewer than three readable characters are
- * adjacent.
+ * Returns `printable` if it has at least three readable characters in a row, else null. In `printable`, a dot stands
+ * for each unprintable byte.
  */
 export function readablePart(printable: string | null | undefined): string | null {
   return printable != null && /[^.\s]{3}/.test(printable) ? printable : null;

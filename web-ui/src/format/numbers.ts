@@ -28,8 +28,8 @@ export function formatShort(value: number | null | undefined): string {
 }
 
 /**
- * Returns three significant digits if the value has a unit prefix; else a whole number, or one decimal for small
- * fractions.
+ * Formats a value with three significant digits if it has a unit prefix. Without a prefix, fractions below 100 get one
+ * decimal, and all other values get none.
  */
 function digits(value: number, scaled: boolean): string {
   if (scaled) return value >= 100 ? value.toFixed(0) : value >= 10 ? value.toFixed(1) : value.toFixed(2);
@@ -55,7 +55,7 @@ export function formatBytes(value: number | null | undefined): string {
   return `${digits(rest, unit > 0)} ${units[unit] ?? ""}`;
 }
 
-/** Formats a share from 0 to 1: 0.739 → "74 %"; above 0 but below half a percent is "<1 %". */
+/** Formats a share from 0 to 1: 0.739 → "74 %". A positive share below 0.005 becomes "<1 %". */
 export function formatShare(value: number | null | undefined): string {
   if (!isNumber(value)) return NONE;
   const percent = Math.min(1, Math.max(0, value)) * 100;

@@ -44,7 +44,7 @@ export function edgeWidth(rate: number | null): number {
   return 1.6 + Math.min(3, Math.log10(rate) * 0.55);
 }
 
-/** Returns what a vertex mainly spends its time on; shares below a tenth do not count. */
+/** Returns "busy" or "backpressured", whichever takes more of a vertex's time; null if both are below 10%. */
 export function loadWord(figures: VertexRates | undefined): string | null {
   if (figures === undefined) return null;
   if (figures.backPressured >= 0.1 && figures.backPressured >= figures.busy) return "backpressured";

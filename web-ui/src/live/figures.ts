@@ -13,7 +13,7 @@ const GAP_MS_MIN = 500;
 
 export type FiguresHistory = readonly FiguresEvent[];
 
-/** Appends an event. It replaces the last one if both have the same time, and is ignored if it is older. */
+/** Appends an event. An event with the same time as the last entry replaces it. An older event is ignored. */
 export function pushFigures(history: FiguresHistory, event: FiguresEvent): FiguresHistory {
   const last = history[history.length - 1];
   if (last !== undefined && event.timestamp < last.timestamp) return history;

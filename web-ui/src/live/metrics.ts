@@ -30,7 +30,7 @@ export function appendMetrics(history: MetricHistory, at: number, seen: Readonly
   return next;
 }
 
-/** Returns the wanted names that exist, or else the first names. */
+/** Returns the `wanted` metrics that exist. If none exists, returns the first names in sorted order. */
 export function defaultMetrics(names: readonly string[], wanted: readonly string[], most: number): string[] {
   const known = new Set(names);
   const found = wanted.filter((name) => known.has(name));

@@ -5,7 +5,7 @@
 import { eventsUrl } from "../api/client";
 import { reportAnswer } from "./status";
 
-/** The server sends something at least every 15 s, but the browser does not report comments. */
+/** Two keep-alive intervals: the server sends an `alive` event after 15 s of silence. */
 const SILENCE_MS_MAX = 2 * 15_000;
 
 /** Maximum wait for the first event: a stream starts with a full snapshot. */

@@ -48,7 +48,7 @@ export function Header({ current }: { current: string }) {
   );
 }
 
-/** Returns Millrace's version, which is in the field for Flink's revision: "millrace 0.1.0". */
+/** Returns Millrace's version. The server sends it as `flink-revision`: "millrace 0.1.0". */
 function versionOf(config: ClusterConfig | undefined): string {
   return /^millrace (\S+)$/.exec(config?.["flink-revision"] ?? "")?.[1] ?? "";
 }
@@ -67,7 +67,7 @@ function Account({ session }: { session: SessionInfo }) {
 }
 
 function Connection() {
-  // Polls on every page while there is no stream, to notice when the cluster is lost or back.
+  // Without a stream, every page polls, to notice when the connection to the cluster is lost or restored.
   useOverview();
   const { reachable, streaming } = useConnection();
   const [tone, label, meaning] = !reachable

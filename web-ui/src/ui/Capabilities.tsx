@@ -9,7 +9,7 @@ export function Capabilities({ asked, granted }: { asked: readonly string[]; gra
         ))}
       </ul>
       {asked.some((name) => !granted.includes(name)) && (
-        <p className="dim small">Calls that need a capability that is not granted fail. An admin grants hosts and variables
+        <p className="dim small">A call fails if its capability is not granted. An admin grants hosts and variables
           with <code>millrace tenant allow</code>; they apply from the job's next start.</p>
       )}
     </>

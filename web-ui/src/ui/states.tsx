@@ -42,7 +42,7 @@ interface Answer<T> {
   refetch?: () => unknown;
 }
 
-/** Shows a query's data. Earlier data is preferred to an error, since the header shows a lost connection anyway. */
+/** Shows a query's data. After an error it keeps the stale data, since the header already reports a lost connection. */
 export function Shown<T>({ of, what, children }: { of: Answer<T>; what: string; children: (data: T) => ReactNode }) {
   if (of.data !== undefined) return <>{children(of.data)}</>;
   if (of.error !== null) return <Failed error={of.error} what={what} retry={of.refetch} />;

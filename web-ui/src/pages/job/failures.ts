@@ -1,7 +1,7 @@
 /** Decides whether a job's last failure is still relevant. */
 import type { ExceptionEntry, JobStatus } from "../../api/types";
 
-/** A job that runs this long after a failure has recovered. */
+/** A running job counts as recovered once its last failure is older than this. */
 const RECENT_MS = 10 * 60_000;
 
 export interface LastFailure {
@@ -10,7 +10,7 @@ export interface LastFailure {
   times: number;
 }
 
-/** Returns the newest failure if it ended the job, keeps it from running or may soon recur; else null. */
+/** Returns the newest failure; null if the job has finished, was cancelled or has recovered. */
 export function lastFailure(state: JobStatus, failures: readonly ExceptionEntry[], now: number): LastFailure | null {
   const newest = failures[0];
   if (newest === undefined || state === "FINISHED" || state === "CANCELED") return null;

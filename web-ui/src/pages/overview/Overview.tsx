@@ -50,7 +50,8 @@ function Figures({ overview, running }: FiguresProps) {
   const restarting = running.filter((job) => job.state === "RESTARTING" || job.state === "FAILING").length;
   const used = total - free;
   const rate = rateOf(running);
-  // `null`: not known yet. The field is absent if the server, or polling, does not provide it.
+  // A `null` rate is not known yet. An absent rate will not arrive: the list was polled, or the server reports no
+  // rates.
   const isAwaited = rate === null && running.some((job) => job.state === "RUNNING" && job["records-per-second"] === null);
   return (
     <dl className="stats" style={{ margin: 0 }}>

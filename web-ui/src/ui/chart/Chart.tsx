@@ -1,5 +1,6 @@
 /**
- * A chart with a legend, which shows the values under the pointer or else the newest. Screen readers get them as text.
+ * A chart with a legend. The legend shows the values under the pointer, or else the newest values. Screen readers get
+ * the values as text.
  */
 import { useComputedColorScheme } from "@mantine/core";
 import { lazy, Suspense, useState } from "react";

@@ -68,7 +68,7 @@ export function optionsOf(spec: ChartSpec, width: number, height: number): uPlot
   return {
     width,
     height,
-    // The last label may be centred on the right edge, so half of it lies beyond.
+    // Leaves room for the last label, which may overhang the right edge by half its width.
     padding: [8, spec.axis === "time" ? 26 : 8, 0, 0],
     legend: { show: false },
     cursor: { y: false, points: { size: 6 } },
@@ -90,7 +90,7 @@ function bars(): uPlot.Series.PathBuilder {
   return build === undefined ? () => null : build({ size: [0.7, 24, 2] });
 }
 
-/** Ticks are round: "32.0 KiB/s" → "32 KiB/s". */
+/** Drops trailing zeros from a tick label: "32.0 KiB/s" → "32 KiB/s". */
 function asTick(figure: string): string {
   return figure.replace(/\.0+(?= |$)/, "");
 }

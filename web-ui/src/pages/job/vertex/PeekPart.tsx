@@ -33,7 +33,7 @@ export function PeekPart(props: PartProps) {
 
 function Answer({ answer, error }: { answer: PeekedRecords | undefined; error: Error | null }) {
   if (error !== null) return <Failed error={error} what="Records" />;
-  if (answer === undefined) return <Notice title="See which records pass">A copy of the next {RECORDS_MAX} records is shown; the job does not wait for it.</Notice>;
+  if (answer === undefined) return <Notice title="Sample the output">Shows a copy of the next {RECORDS_MAX} records. Sampling does not block the job.</Notice>;
   if (answer.records.length === 0) return <Notice title="No records">No record passed within five seconds.</Notice>;
   return (
     <>
