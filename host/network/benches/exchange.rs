@@ -10,7 +10,7 @@ use millrace_types::{JobId, TaskManagerId};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use tokio::runtime::{Builder, Handle, Runtime};
 
-/// Batches that one sample moves through each channel.
+/// Number of batches that one sample sends through each channel.
 const CHUNK: u64 = 256;
 
 fn channel(source_subtask: u32) -> ChannelId {

@@ -34,7 +34,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use millrace_types::BATCH_BYTES;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Batches assumed for each channel: one in transit, and one that its writer is filling.
+/// Number of batches budgeted per channel: one in transit, and one that the writer is filling.
 const BATCHES_PER_CHANNEL: usize = 2;
 
 /// Remote producers may be granted `1 / WINDOWS_PART` of the budget in advance.
@@ -110,7 +110,7 @@ impl BufferBudget {
         self.shared.total_bytes as usize
     }
 
-    /// Returns the unused bytes, apart from exclusive credits.
+    /// Returns the number of unused bytes. Exclusive credits do not count.
     pub fn free_bytes(&self) -> usize {
         self.shared.floating.available_permits()
     }
@@ -129,7 +129,8 @@ impl BufferBudget {
         Arc::clone(&self.shared.floating).try_acquire_many_owned(self.permits(bytes)).ok()
     }
 
-    /// Waits for the bytes. `None` cannot happen, since the semaphore is never closed. Cancel-safe.
+    /// Waits until the bytes are free, and takes them. Never returns `None`, since the semaphore is never closed.
+    /// Cancel-safe.
     pub(crate) async fn take(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.shared.floating).acquire_many_owned(self.permits(bytes)).await.ok()
     }

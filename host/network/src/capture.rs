@@ -29,7 +29,7 @@ pub enum CaptureError {
         /// The limit, in bytes.
         bytes_max: usize,
     },
-    /// A channel has delivered a newer barrier instead.
+    /// A channel has delivered the barrier of a newer checkpoint instead of the expected barrier.
     #[error("checkpoint {checkpoint} was abandoned by a producer, which has forwarded checkpoint {newer} instead")]
     Subsumed { checkpoint: CheckpointId, newer: CheckpointId },
 }
@@ -55,8 +55,8 @@ impl Capture {
         Self { checkpoint, open, left, bytes: 0, bytes_max, batches: Vec::new(), error: None }
     }
 
-    /// Examines an item that leaves the queue. Returns whether it was this checkpoint's barrier, which is then no
-    /// longer needed.
+    /// Captures an item that leaves the queue, if it is in-flight data. Returns whether the item is this checkpoint's
+    /// barrier, which the caller then drops.
     pub(crate) fn see(&mut self, channel: usize, item: &Item) -> bool {
         if !self.open[channel] || self.error.is_some() {
             return matches!(item, Item::Barrier(barrier) if barrier.checkpoint == self.checkpoint);

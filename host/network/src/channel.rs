@@ -119,7 +119,7 @@ impl ChannelSender {
     /// Sends an item with the credit reserved for its size. Never waits.
     ///
     /// # Errors
-    /// If the gate is gone, or the connection to its TaskManager.
+    /// If the gate is gone, or the connection to its TaskManager is lost.
     pub fn send(&mut self, credit: Credit, item: Item) -> Result<(), ChannelClosed> {
         self.put(item, Some(credit))
     }

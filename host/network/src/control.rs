@@ -1,9 +1,8 @@
 //! The control RPC between JobManager and TaskManagers. It uses tonic for gRPC, and serde for the messages.
 //!
-//! A TaskManager connects to the JobManager and keeps one bidirectional stream open while it is registered. The
-//! messages of [`millrace_protocol`] travel on it in both directions, in order; when the stream ends, so does the
-//! registration. Components are fetched by separate calls on the same connection, so that a large one delays no
-//! message.
+//! A TaskManager connects to the JobManager and keeps one bidirectional stream open while it is registered. The stream
+//! carries the messages of [`millrace_protocol`] in order. The registration ends with the stream. Separate calls on the
+//! same connection fetch components, so that a large component delays no message.
 //!
 //! Invariants:
 //! - The first message states the version and the TaskManager's id; nothing else is accepted before the welcome.

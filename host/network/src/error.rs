@@ -1,4 +1,4 @@
-//! Errors between two tasks.
+//! Errors of the channels between tasks.
 
 use std::fmt;
 use std::io;

@@ -23,7 +23,7 @@ use crate::priority::Priority;
 /// end may have to wait for its TaskManager.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A TaskManager's channels that wait for one of their ends. Cheap to clone; all clones share one registry.
+/// The registry of channels that wait for their second end. Cheap to clone; all clones share one registry.
 #[derive(Debug, Clone)]
 pub struct Exchange {
     meetings: Arc<Mutex<BTreeMap<ChannelId, Meeting>>>,
@@ -122,7 +122,7 @@ impl Exchange {
     /// Waits for all consumers, up to the connect timeout, and returns the channels' senders in order. Dropping the
     /// future drops the senders obtained so far, which notifies their gates.
     pub async fn connect(&self, ids: &[ChannelId]) -> Result<Vec<ChannelSender>, ExchangeError> {
-        // Declared before the receivers, so that it is dropped after them and finds them closed.
+        // Declare the guard before the receivers: they must already be closed when the guard is dropped.
         let waiting = Waiting { exchange: self, ids };
         let mut receivers = Vec::with_capacity(ids.len());
         {
@@ -154,7 +154,7 @@ impl Exchange {
         match meetings.remove(&id) {
             Some(Meeting::Offered(offer)) => {
                 offer.connected.add_permits(1);
-                // This function holds the receiver, so it cannot be closed.
+                // The send cannot fail, since this function holds the receiver.
                 let _ = promise.send(offer.sender);
             }
             Some(awaited @ Meeting::Awaited(_)) => {

@@ -36,7 +36,7 @@ pub struct Gate {
     blocked: Vec<bool>,
     /// Entries taken from the queue but not returned yet, in the order of arrival. Credits bound their number.
     aside: VecDeque<Queued>,
-    /// Whether an entry that was set aside may belong to a channel that is not blocked.
+    /// Whether `aside` may contain an entry of an unblocked channel.
     aside_may_go: bool,
     priority: Arc<Priority>,
     capture: Option<Capture>,
@@ -184,8 +184,8 @@ impl Gate {
         dropped
     }
 
-    /// Returns the captured batches once all barriers have arrived, or why the capture is incomplete. Has to be called
-    /// before each wait.
+    /// Returns the captured batches once all barriers have arrived, or an error if the capture failed. Call this before
+    /// each wait for input.
     pub fn take_capture(&mut self) -> Option<(CheckpointId, Result<Vec<InFlight>, CaptureError>)> {
         self.scan_queue();
         let capture = self.capture.take_if(|capture| capture.is_over())?;

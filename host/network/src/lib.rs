@@ -13,9 +13,9 @@
 //! - When either end of a channel is lost, the other end learns of it, and nothing of the channel remains.
 //!
 //! A channel leads from a [`ChannelSender`] to a [`Gate`]. Within one process, the two share a queue. Between
-//! processes, the ends are the same, and a [`DataPlane`] on each side connects them. The receiving data plane gets a
-//! sender from the [`Exchange`] and passes arriving frames through it to the gate. It grants the producer the credits
-//! that the gate returns.
+//! processes, tasks use the same two types, and a [`DataPlane`] on each side connects them. The receiving data plane
+//! gets a sender from the [`Exchange`] and uses it to pass arriving frames to the gate. When the gate returns credits,
+//! that data plane grants them to the producer.
 
 mod budget;
 mod capture;

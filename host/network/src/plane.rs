@@ -7,7 +7,7 @@
 //! - A slow channel never delays another one on its connection.
 //! - All input from outside is checked before memory is allocated for it. Invalid input is counted by its reason, and
 //!   ends its connection.
-//! - When a connection ends, every channel on it has ended; when the last channel has ended, so has the connection.
+//! - The end of a connection ends all its channels. The end of the last channel closes the connection.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -180,7 +180,7 @@ impl DataPlane {
     }
 }
 
-/// Returns the address to give to others.
+/// Returns the address to advertise to other TaskManagers.
 fn advertised(bound: SocketAddr, host: Option<&str>) -> Result<String, DataPlaneError> {
     let port = bound.port();
     match host {

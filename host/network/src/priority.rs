@@ -26,7 +26,7 @@ pub(crate) struct Priority {
 #[derive(Debug, Default)]
 struct State {
     announced: Option<Announced>,
-    /// The newest checkpoint ever announced, and whether its barrier had overtaken.
+    /// The newest checkpoint announced so far, and whether its barrier was overtaking.
     newest: Option<(CheckpointId, bool)>,
 }
 

@@ -1,4 +1,4 @@
-//! The writing end of an exchange: distributes records over channels and regroups them into batches worth sending.
+//! The writing end of an exchange: distributes records over channels and regroups them into batches of the target size.
 //!
 //! Invariants:
 //! - Adding items ([`OutputEdgeWriter::push_batch`] and similar) never waits; sending ([`OutputEdgeWriter::drain`])
@@ -94,7 +94,7 @@ impl OutputEdgeWriter {
     }
 
     /// Adds a batch. If [`Self::is_ready`] is then true, the caller must drain before the next push. This limits the
-    /// pending data to a few batches, plus the parts of one more.
+    /// pending data to a few batches plus the rows of the last push.
     pub fn push_batch(&mut self, batch: &BatchView, now: Instant) -> Result<(), WriteError> {
         if batch.is_empty() {
             return Ok(());

@@ -306,7 +306,7 @@ async fn silence_ends_a_connection_on_either_side() {
     let options = ControlClientOptions { heartbeat_timeout: SILENCE, ..fixture.options("b") };
     let (_outbound, messages) = mpsc::channel(1);
     let mut client = ControlClient::connect(&options, messages).await.unwrap();
-    // The first heartbeat arrives at once. The waiting side has other work meanwhile.
+    // The first heartbeat arrives at once. This interval simulates other work that interrupts the client's wait.
     let mut others = tokio::time::interval(Duration::from_millis(20));
     let silent = async {
         loop {

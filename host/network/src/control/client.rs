@@ -31,7 +31,7 @@ pub struct ControlClientOptions {
     pub jobmanager: String,
     /// This TaskManager's id, which changes when its process restarts.
     pub id: TaskManagerId,
-    /// Timeout for the connection, and for the welcome.
+    /// Timeout for connecting, and for the JobManager's `Welcome` message.
     pub connect_timeout: Duration,
     /// The JobManager counts as lost after this long without a message.
     pub heartbeat_timeout: Duration,
@@ -43,7 +43,7 @@ pub struct ControlClientOptions {
 pub enum ControlEvent {
     /// A message for the TaskManager.
     Message(Box<ToTaskManager>),
-    /// Addresses at which the leader's group accepts TaskManagers, `HOST:PORT`.
+    /// The `HOST:PORT` at which each JobManager of the leader's group accepts TaskManagers.
     JobManagers(Vec<String>),
     /// The JobManager requests a log: answer with [`LogAnswers::answer`].
     FetchLog {
@@ -131,7 +131,7 @@ impl ControlClient {
     /// Returns the next message or request from the JobManager. Cancel-safe.
     ///
     /// # Errors
-    /// If the connection has ended, the JobManager has been silent for too long, or refuses this TaskManager.
+    /// If the connection has ended, or if the JobManager has been silent for too long or refuses this TaskManager.
     pub async fn recv(&mut self) -> Result<ControlEvent, ControlError> {
         loop {
             let waited = self.heartbeat_timeout;

@@ -1,4 +1,4 @@
-//! The gRPC codec: each message is encoded by postcard. See docs/decisions/010 for why not protobuf.
+//! The gRPC codec, which encodes messages with postcard. docs/decisions/010 explains why it does not use protobuf.
 
 use std::marker::PhantomData;
 

@@ -115,7 +115,7 @@ impl TaskManagerLink {
     pub(crate) async fn closed(&self) -> String {
         let mut closing = self.closing.subscribe();
         let reason = closing.wait_for(Option::is_some).await;
-        // The sender lives in `self`.
+        // The wait cannot fail, since `self` holds the sender.
         reason.ok().and_then(|reason| reason.clone()).unwrap_or_default()
     }
 
@@ -131,12 +131,12 @@ impl TaskManagerLink {
         self.outgoing.try_send(message).is_ok()
     }
 
-    /// Delivers an answer to a log request. Returns whether somebody waits for it.
+    /// Delivers an answer to a log request. Returns whether a caller was waiting for it.
     pub(crate) fn log_answered(&self, request: u64, text: Result<String, String>) -> bool {
         self.waiters().remove(&request).is_some_and(|waiter| waiter.send(text).is_ok())
     }
 
-    /// Delivers an answer to [`Self::ask`]. Returns whether somebody waits for it.
+    /// Delivers an answer to [`Self::ask`]. Returns whether a caller was waiting for it.
     pub(crate) fn answered(&self, request: u64, answer: Answer) -> bool {
         self.questions.answered(request, answer)
     }

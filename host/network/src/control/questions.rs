@@ -31,7 +31,7 @@ impl Questions {
         Ok((request, answered))
     }
 
-    /// Delivers an answer. Returns whether somebody waits for it.
+    /// Delivers an answer. Returns whether a caller was waiting for it.
     pub(crate) fn answered(&self, request: u64, answer: Answer) -> bool {
         self.lock().remove(&request).is_some_and(|waiter| waiter.send(answer).is_ok())
     }

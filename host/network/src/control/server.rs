@@ -22,7 +22,7 @@ use crate::control::messages::{
 };
 use crate::control::session;
 
-/// Maximum number of concurrent calls on one connection: the message stream, and components.
+/// Maximum number of concurrent calls on one connection. The message stream and each component download are one call.
 const CALLS_PER_CONNECTION_MAX: u32 = 64;
 
 /// A listening server; it stops when dropped.

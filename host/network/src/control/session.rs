@@ -40,8 +40,8 @@ pub(crate) fn open(shared: Arc<Shared>, incoming: Streaming<FromTaskManager>) ->
     Ok(Box::pin(until_refused(receiver, cut_off)))
 }
 
-/// Streams the messages up to and including the refusal. Ends early if the sender of `cut_off` is dropped before the
-/// refusal was taken.
+/// Streams the messages up to and including the refusal (`Refused` or `NotLeader`). Also ends if the queue is empty and
+/// the sender of `cut_off` was dropped.
 fn until_refused(
     receiver: mpsc::Receiver<FromJobManager>,
     cut_off: oneshot::Receiver<()>,
@@ -74,7 +74,7 @@ async fn run(shared: &Shared, mut incoming: Streaming<FromTaskManager>, link: &T
             return FromJobManager::NotLeader { leader };
         }
     };
-    // Queued before anything that others send through the link.
+    // `Welcome` is queued first, before other holders of the link can send.
     link.try_push(FromJobManager::Welcome { epoch: leader.epoch() });
     if let Err(reason) = leader.connected(&id, link.clone()) {
         shared.refuse("not-wanted");

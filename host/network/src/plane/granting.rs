@@ -24,7 +24,7 @@ pub(crate) struct Outstanding {
     barriers: Option<OwnedSemaphorePermit>,
     /// Bytes of the budget.
     window: Option<OwnedSemaphorePermit>,
-    /// If the window has fewer bytes than this, more should be granted.
+    /// The window needs a refill when it has fewer bytes than this.
     low_bytes: usize,
 }
 

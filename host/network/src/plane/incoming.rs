@@ -3,7 +3,7 @@
 //! Invariants:
 //! - The reader waits only for the socket: each arriving item has a reserved place, or violates the protocol.
 //! - A handle is valid from the producer's `open` to its final frame. This side sends one final frame for it too.
-//! - A protocol violation ends the connection. Only an `open` that cannot be served gets an answer instead.
+//! - A protocol violation ends the connection. An `open` that cannot be served does not: it gets a `refused` frame.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -52,7 +52,7 @@ struct Channel {
 
 #[derive(Debug)]
 enum Stage {
-    /// The consumer is not there yet.
+    /// The consumer has not connected yet.
     Opening,
     Open(Open),
     /// This side has sent its final frame.
@@ -160,8 +160,8 @@ impl Incoming {
         channels.insert(handle, channel);
     }
 
-    /// Opens the channel after its consumer has connected. Returns the notification that granted bytes run low; `None`
-    /// if the producer has left.
+    /// Opens the channel after its consumer has connected. Returns a `Notify` that fires when the granted bytes run
+    /// low; `None` if the producer has left.
     fn opened(&self, handle: u32, sender: ChannelSender) -> Option<Arc<Notify>> {
         let mut channels = self.lock();
         let channel = channels.get_mut(&handle)?;

@@ -12,7 +12,7 @@ pub struct DataPlaneOptions {
     pub advertised_host: Option<String>,
     /// Time limit for a connection to identify itself.
     pub handshake_timeout: Duration,
-    /// Maximum number of connections in the handshake; more wait.
+    /// Maximum number of concurrent handshakes. Further connections wait.
     pub half_open_max: usize,
     /// Maximum number of connections; more are refused.
     pub connections_max: usize,

@@ -68,7 +68,7 @@ pub(crate) struct RemoteLink {
 impl RemoteLink {
     pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Option<Granted>> {
         match self.grants.closed() {
-            // Sending reports the cause.
+            // The channel is closed. Let the caller continue, so that `send` reports the cause.
             Some(_) => Some(None),
             None => self.grants.try_reserve(bytes).map(Some),
         }
@@ -82,7 +82,7 @@ impl RemoteLink {
     /// Queues an item. Never waits.
     pub(crate) fn send(&self, item: Item, credit: Option<Credit>) -> Result<(), Cause> {
         let handle = self.handle;
-        // Checked before anything is sent: the consumer answers an end by closing the channel, perhaps at once.
+        // Check before sending: the consumer closes the channel when it receives `End`, and may do so at once.
         let closed = self.grants.closed().cloned();
         if item == Item::EndOfInput {
             self.connection.send_final(handle, Frame::End { handle });

@@ -15,7 +15,7 @@ use crate::credit::Credit;
 /// Maximum number of frames that are written at once.
 const ROUND_FRAMES_MAX: usize = 64;
 
-/// A round of writes takes no more frames once its batches reach this many bytes, so that buffers are freed soon.
+/// Target size of one round of writes, in bytes of batches. Short rounds free their buffers sooner.
 const ROUND_BYTES: usize = 512 * 1024;
 
 /// A frame, and the credit that covers its memory until it is written.
@@ -71,7 +71,7 @@ impl FrameQueue {
         self.ready.notify_one();
     }
 
-    /// Waits for frames and takes as many as should be written at once. Returns `false` once the queue is closed and
+    /// Waits for frames and moves the next round of writes into `round`. Returns `false` once the queue is closed and
     /// empty.
     pub(crate) async fn next_round(&self, round: &mut Vec<Outbound>) -> bool {
         loop {

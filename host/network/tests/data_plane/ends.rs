@@ -125,7 +125,7 @@ async fn relay(to: String) -> (String, JoinHandle<()>) {
     let relay = tokio::spawn(async move {
         let (mut near, _) = listener.accept().await.unwrap();
         let mut far = TcpStream::connect(to).await.unwrap();
-        // Ends with an error when one side does, which is not tested here.
+        // The copy fails if either side fails. The test ignores that error.
         let _ = tokio::io::copy_bidirectional(&mut near, &mut far).await;
     });
     (address, relay)
