@@ -4,23 +4,24 @@
 //! Invariants:
 //! - Aligned: a snapshot is taken when exactly the items before the barrier were read from every channel. Reading a
 //!   channel after its [`AlignerCommand::Block`] breaks this.
-//! - Unaligned: it is taken earlier, and the items that the channels still hold ahead of the barrier (`in_flight` of
-//!   [`AlignerCommand::TakeSnapshot`]) are captured as they arrive.
-//! - Not aligned (at least once): it is taken after the last barrier, and no channel is ever blocked.
-//! - A checkpoint is taken, declined or aborted once. Its later barriers are counted and have no effect.
+//! - Unaligned: the snapshot is taken earlier. Items that are still ahead of the barrier are captured as they arrive
+//!   (`in_flight` of [`AlignerCommand::TakeSnapshot`]).
+//! - No alignment (at least once): the snapshot is taken after the last barrier, and no channel is ever blocked.
+//! - A checkpoint is *settled* once: it is taken, declined or aborted. Its later barriers are counted and ignored.
 //!
-//! An ended channel counts as having delivered all barriers. A barrier of a newer checkpoint declines an older one that
-//! waits, unless neither of them aligns. Deadlines compare the JobMaster's clock with the task's: a clock that is off
-//! makes a checkpoint overtake too early or too late, but never makes it wrong.
+//! An ended channel counts as having delivered all barriers. When the barrier of a newer checkpoint arrives, the
+//! aligner declines an older waiting checkpoint, unless neither checkpoint uses alignment. Deadlines compare the
+//! JobMaster's clock with the task's. Clock skew can make a checkpoint switch to unaligned too early or too late, but
+//! the checkpoint stays correct.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_types::{Alignment, Barrier, CheckpointId, SnapshotKind, Timestamp};
 
-/// Maximum number of checkpoints that wait at the same time; beyond it the oldest is declined. Several can wait only
-/// without alignment. The same limit applies to aborted checkpoints whose barriers have not arrived; beyond it the
-/// oldest is forgotten.
+/// Maximum number of checkpoints that wait for barriers. Above the limit, the aligner declines the oldest. With
+/// alignment, only one checkpoint can wait. The limit also applies to aborted checkpoints whose barriers have not
+/// arrived: the aligner forgets the oldest of them.
 pub const CHECKPOINTS_TRACKED_MAX: usize = 32;
 
 /// A command for the runner. Commands are executed in order.
@@ -39,10 +40,10 @@ pub enum AlignerCommand {
         /// of the channel. Empty unless `unaligned`.
         in_flight: Vec<usize>,
     },
-    /// Decline the checkpoint: a newer one came before it was complete.
+    /// Decline the checkpoint: a newer checkpoint arrived before the last barrier.
     Decline {
         checkpoint: CheckpointId,
-        /// The newer one.
+        /// The newer checkpoint.
         subsumed_by: CheckpointId,
     },
 }
@@ -69,7 +70,7 @@ fn aligns(barrier: &Barrier) -> bool {
     barrier.alignment != Alignment::None
 }
 
-/// Returns when the barrier starts to overtake, if it ever does. Savepoints do not.
+/// Returns when the checkpoint switches to unaligned; `None` if it never does, as with savepoints.
 fn deadline(barrier: &Barrier) -> Option<Timestamp> {
     match (barrier.kind, barrier.alignment) {
         (SnapshotKind::Checkpoint, Alignment::Unaligned { timeout_ms }) => {
@@ -84,7 +85,7 @@ fn deadline(barrier: &Barrier) -> Option<Timestamp> {
 pub struct BarrierAligner {
     ended: Vec<bool>,
     waiting: BTreeMap<CheckpointId, Waiting>,
-    /// Checkpoints up to this one are settled, except those that wait.
+    /// All checkpoints up to this id are settled, except those in `waiting`.
     settled: Option<CheckpointId>,
     /// Checkpoints aborted before their first barrier.
     aborted: BTreeSet<CheckpointId>,
@@ -221,7 +222,7 @@ impl BarrierAligner {
         true
     }
 
-    /// Declines the older checkpoints that give way to this one.
+    /// Declines the waiting checkpoints that are older than `to` and satisfy `gives_way`.
     fn decline(&mut self, to: CheckpointId, gives_way: impl Fn(&Waiting) -> bool, out: &mut Vec<AlignerCommand>) {
         let older = self.waiting.extract_if(..to, |_, waiting| gives_way(waiting));
         for (checkpoint, waiting) in older {
@@ -243,7 +244,7 @@ impl BarrierAligner {
         waiting.into_iter().for_each(|checkpoint| self.settle(checkpoint, now, out));
     }
 
-    /// Takes a waiting checkpoint if it is complete or its timeout has passed.
+    /// Takes the snapshot of a waiting checkpoint if all barriers have arrived or the alignment timeout has passed.
     fn settle(&mut self, checkpoint: CheckpointId, now: Timestamp, out: &mut Vec<AlignerCommand>) {
         let Some(waiting) = self.waiting.get(&checkpoint) else { return };
         let is_due = deadline(&waiting.barrier).is_some_and(|deadline| deadline <= now);
@@ -254,7 +255,7 @@ impl BarrierAligner {
     }
 
     fn take(&mut self, checkpoint: CheckpointId, unaligned: bool, out: &mut Vec<AlignerCommand>) {
-        // An older checkpoint cannot complete after this one, or only when it is useless.
+        // Decline all older checkpoints. Even if they could still complete, this checkpoint subsumes them.
         self.decline(checkpoint, |_| true, out);
         let Some(Waiting { barrier, arrived }) = self.waiting.remove(&checkpoint) else { return };
         let missing = |channel: &usize| !arrived[*channel] && !self.ended[*channel];

@@ -18,7 +18,7 @@ pub enum ProgressError {
     /// A node emitted a watermark or became idle, although the graph does not say that it generates watermarks.
     #[error("operator \"{uid}\" emitted a watermark, but the graph does not declare it as a watermark generator")]
     NotGenerating { uid: String },
-    /// The end of a source, for a node that is not a source.
+    /// The end of a source was reported for a node that is not a source.
     #[error("operator \"{uid}\" is not a source")]
     NotASource { uid: String },
 }
@@ -36,7 +36,7 @@ impl From<ProgressError> for Failure {
 /// Why a timer was not set.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TimerError {
-    /// Too many timers, or timers with too long keys.
+    /// There are too many timers, or their keys are too long.
     #[error("operator {node} set a timer that makes the timers of one task exceed {}", format_bytes(*max))]
     TooLarge {
         node: NodeId,

@@ -21,7 +21,7 @@ pub trait GatedBody: TaskBody {
     /// Applies a change of a gate to the operators.
     fn apply(&mut self, input: Input) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
-    /// Declines a checkpoint because a newer one has come.
+    /// Declines a checkpoint that a newer checkpoint has subsumed.
     fn decline(
         &mut self,
         checkpoint: CheckpointId,
@@ -61,7 +61,7 @@ pub enum Signal {
 #[derive(Debug)]
 pub struct Gates {
     valves: Vec<WatermarkValve>,
-    /// The gate of each channel of the task, and the channel's index in it.
+    /// For each channel of the task: its gate, and its index within that gate.
     channels: Vec<(usize, usize)>,
     aligner: BarrierAligner,
 }
@@ -165,7 +165,7 @@ impl Gates {
         if progress.ended {
             body.apply(Input::GateEnded { gate }).await?;
         }
-        // A task that is ending takes part in no checkpoint: the JobMaster starts another one without it.
+        // A task that is ending skips checkpoints. The JobMaster starts a new checkpoint without this task.
         if matches!(signal, Signal::End) && (!body.has_ended() || body.ends_by_checkpoint()) {
             self.aligner.ended(channel, now, &mut commands);
             execute(commands, protocol, body).await?;
@@ -186,7 +186,7 @@ async fn execute<B: GatedBody>(
             AlignerCommand::Decline { checkpoint, subsumed_by } => body.decline(checkpoint, subsumed_by).await?,
             AlignerCommand::TakeSnapshot { barrier, unaligned, in_flight } => {
                 if barrier.drain {
-                    // The task stops after this savepoint, so the output of the last results has to precede it.
+                    // The task stops after this savepoint, so it must emit its asynchronous results first.
                     body.finish_answers().await?;
                     if body.has_ended() && !body.ends_by_checkpoint() {
                         // The task is ending: the savepoint is taken without it.

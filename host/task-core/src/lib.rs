@@ -2,15 +2,15 @@
 //!
 //! Invariants:
 //! - A watermark never decreases. It passes an operator only after all timers up to that watermark have fired.
-//! - An operator finishes once: after the end of all its inputs and after its last watermark. What it emits while it
-//!   finishes still precedes the last watermark of downstream operators.
+//! - An operator finishes once: after the end of all its inputs and after its last watermark. Rows that it emits while
+//!   finishing reach downstream operators before their last watermark.
 //! - No clock and no IO: the runner passes events in and executes the resulting commands.
 //!
-//! The runner passes the events of each gate's channels to a [`WatermarkValve`], and the watermarks that guests emit
-//! for the splits of a source to [`SplitWatermarks`]. It applies their results to [`ChainProgress`], and executes the
-//! [`Command`]s that this returns. [`TimerService`] holds the timers that watermarks make due. [`BarrierAligner`]
-//! decides when a snapshot is taken. [`Orders`] holds the JobMaster's pending orders for the task. [`TaskProtocol`] and
-//! [`Gates`] combine these: they decide how a task handles each order, barrier and end, independently of its operators.
+//! The runner passes the events of each gate's channels to a [`WatermarkValve`]. It passes the per-split watermarks of
+//! a source to [`SplitWatermarks`]. It applies the results of both to [`ChainProgress`], and executes the returned
+//! [`Command`]s. [`TimerService`] holds the timers. [`BarrierAligner`] decides when a snapshot is taken. [`Orders`]
+//! holds the JobMaster's pending orders for the task. [`TaskProtocol`] and [`Gates`] combine these parts: they decide
+//! how a task handles each order, barrier and end of input, independently of its operators.
 
 mod aligner;
 mod error;

@@ -1,17 +1,17 @@
 //! Orders that a task has not executed yet.
 //!
-//! Invariant: no order is lost, and the size is bounded. Duplicates, and orders replaced by newer ones, take one entry.
+//! Invariant: the size is bounded, and no relevant order is lost. Duplicate and superseded orders take no extra space.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_protocol::{TaskOrder, UpgradeOrder};
 use millrace_types::{Barrier, CheckpointId, EventTime, NodeId};
 
-/// Maximum number of pending triggers, and of aborts. Beyond it the oldest are forgotten: a JobMaster has fewer
-/// checkpoints in progress, and aborts one that is not acknowledged.
+/// Maximum number of pending triggers, and of pending aborts. Above the limit, the oldest are dropped. This is safe: a
+/// JobMaster has fewer checkpoints in progress, and aborts any checkpoint that is not acknowledged.
 pub const ORDERED_CHECKPOINTS_MAX: usize = 64;
 
-/// All orders since they were last taken.
+/// The orders that have arrived since the task last took its orders.
 #[derive(Debug, Default)]
 pub struct Orders {
     /// Checkpoints to trigger, in order.
@@ -24,7 +24,7 @@ pub struct Orders {
     pub aborted_upto: Option<CheckpointId>,
     /// The source has to end.
     pub drain: bool,
-    /// Maximum watermarks of sources that wait for others.
+    /// The maximum watermark of each source that uses watermark alignment.
     pub limits: BTreeMap<NodeId, EventTime>,
     /// The newest order about an upgrade, which replaces earlier ones.
     pub upgrade: Option<UpgradeOrder>,

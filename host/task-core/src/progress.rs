@@ -1,17 +1,17 @@
 //! Propagates watermarks and the end of input through a chain.
 //!
-//! [`ChainProgress`] takes events ([`Input`]) and returns what to do next ([`Command`]), one command at a time: a
-//! command may make a guest emit a watermark, which affects the following commands. Operators are served in topological
-//! order, so that everything that one of them emits at a watermark reaches downstream operators before the watermark
-//! does.
+//! [`ChainProgress`] takes events ([`Input`]) and returns one [`Command`] at a time. It cannot plan ahead, because a
+//! command may make a guest emit a watermark. It serves operators in topological order. So the rows that a watermark
+//! triggers reach downstream operators before that watermark.
 //!
-//! For each operator the order is: fire timers, which see the new watermark, deliver it, then forward it. The last
-//! watermark, [`MAX_EVENT_TIME`], is forwarded only when the operator has finished, since it may emit rows until then.
-//! Flink forwards it earlier, which makes such rows late.
+//! Each operator handles a new watermark in three steps: its timers fire and see the watermark, it receives the
+//! watermark, and the watermark is forwarded. The final watermark, [`MAX_EVENT_TIME`], is forwarded only after the
+//! operator has finished, since the operator may emit rows until then. Flink forwards it earlier, which makes such rows
+//! late.
 //!
-//! Idleness propagates with the watermarks, like Flink's `WatermarkStatus`: an operator is idle while all its inputs
-//! that have not ended are idle. One that generates watermarks is idle while it says so itself. Idle inputs hold no
-//! watermark back. The watermark that an input reached before it became idle still counts.
+//! Idleness propagates with the watermarks, like Flink's `WatermarkStatus`: an operator is idle while all its open
+//! inputs are idle. A watermark generator instead declares its own idleness. Idle inputs hold no watermark back. The
+//! watermark that an input reached before it became idle still counts.
 //!
 //! An asynchronous operator waits for external results. It receives watermarks like a guest, but forwards a watermark
 //! only after the runner reports that all earlier rows were emitted. So it forwards the last watermark when no row is
@@ -56,10 +56,10 @@ pub enum Input {
     /// A guest called `emit-watermark`, or an asynchronous operator emitted all rows before a watermark that it
     /// received. A watermark that does not exceed the last one has no effect.
     Emitted { node: NodeId, watermark: EventTime },
-    /// An asynchronous operator has pending rows or watermarks, or no longer has any.
+    /// Reports whether an asynchronous operator has pending rows or watermarks.
     Pending {
         node: NodeId,
-        /// Whether it has any.
+        /// `false` once the operator has emitted all of them.
         pending: bool,
     },
 }
@@ -69,30 +69,30 @@ pub enum Input {
 pub enum Command {
     /// Fire the operator's event-time timers up to and including `upto`, including those that are set meanwhile.
     FireTimers {
-        /// The operator; a guest.
+        /// A guest operator.
         node: NodeId,
         /// The new watermark.
         upto: EventTime,
     },
-    /// Call the operator's `watermark`. For an asynchronous operator, queue it after its rows.
+    /// Call the operator's `watermark`. For an asynchronous operator, queue the watermark after the pending rows.
     DeliverWatermark {
-        /// The operator; a guest or asynchronous.
+        /// A guest operator or an asynchronous operator.
         node: NodeId,
         watermark: EventTime,
     },
-    /// Call the operator's `finish`, or close the native operator. Its timers of both clocks are void afterwards.
+    /// Call the operator's `finish`, or close the native operator. None of its timers fires afterwards.
     Finish { node: NodeId },
-    /// Send the watermark to all channels of all outputs of the operator, after everything that it emitted.
+    /// Send the watermark on all output channels of the operator, after the rows emitted so far.
     ForwardWatermark {
-        /// The operator; it has outputs outside the chain.
+        /// An operator with outputs outside the chain.
         node: NodeId,
         watermark: EventTime,
     },
-    /// Tell all channels of all outputs of the operator whether they are idle, after everything that it emitted.
+    /// Send the idle status on all output channels of the operator, after the rows emitted so far.
     ForwardStatus {
-        /// The operator; it has outputs outside the chain.
+        /// An operator with outputs outside the chain.
         node: NodeId,
-        /// Whether they are idle from here on.
+        /// Whether the operator is idle from now on.
         idle: bool,
     },
     /// End all channels of all outputs: the task is done. This is the last command.
@@ -110,8 +110,8 @@ pub struct ChainProgress {
 }
 
 impl ChainProgress {
-    /// Returns the progress of a chain. `gates` has the operator that each gate of the task leads to, in the task's
-    /// order; `outputs` has the operators that are read from outside the chain.
+    /// Creates the progress of a chain. `gates` lists the target operator of each gate, in the task's order. `outputs`
+    /// lists the operators with outputs outside the chain.
     pub fn new(vertex: &JobVertex, gates: &[NodeId], outputs: &[NodeId]) -> Result<Self, ProgressError> {
         let mut operators = topology::operators(vertex, outputs);
         let gates = gates
@@ -156,8 +156,8 @@ impl ChainProgress {
 
     /// Returns the next command; `None` if there is nothing to do until another event.
     ///
-    /// Call this only after the last command was executed completely: downstream operators in the chain have processed
-    /// everything that it made operators emit, and the emitted watermarks were [applied](Self::apply).
+    /// Call this only after the previous command is complete. Downstream operators in the chain must have processed its
+    /// output, and the emitted watermarks must have been [applied](Self::apply).
     pub fn next_command(&mut self) -> Option<Command> {
         while let Some(operator) = self.operators.get_mut(self.first_changed) {
             if let Some(idle) = operator.pass_status() {
@@ -241,7 +241,7 @@ impl ChainProgress {
         Ok(())
     }
 
-    /// Returns the position of an operator that may emit watermarks, by the given condition.
+    /// Returns the position of an operator. Fails unless the predicate `is` allows the operator to emit watermarks.
     fn emitter(&self, node: NodeId, is: impl Fn(&Operator) -> bool) -> Result<usize, ProgressError> {
         let at = self.position(node)?;
         match &self.operators[at] {

@@ -1,11 +1,12 @@
 //! The protocol of a task for checkpoints, savepoints and its own end.
 //!
-//! The TaskManager runs this code with real operators, the simulation with small ones of its own: the simulation tests
-//! the code that ships. It is asynchronous because real operators are. It waits for nothing but its body.
+//! The TaskManager runs this code with real operators, and the simulation runs it with small stand-ins. So the
+//! simulation tests the production code. The protocol is asynchronous because real operators are. It awaits only its
+//! [`TaskBody`].
 //!
 //! Invariants:
-//! - A task commits prepared output only when the JobMaster says so. A task with such sinks ends only after it has
-//!   committed a snapshot taken after the end of its input.
+//! - A task commits prepared output only when the JobMaster says so. A task with transactional sinks ends only after it
+//!   has committed a snapshot taken after the end of its input.
 //! - After the barrier of a savepoint that stops the job, nothing is processed unless the savepoint is aborted.
 
 use std::sync::Arc;
@@ -20,11 +21,11 @@ use crate::orders::Orders;
 pub struct Alignment {
     /// The barrier did not wait for all channels.
     pub unaligned: bool,
-    /// The channels whose barrier has yet to arrive: their items ahead of it belong to the snapshot.
+    /// The channels whose barrier has yet to arrive. Items ahead of the barrier belong to the snapshot.
     pub in_flight: Vec<usize>,
 }
 
-/// The part of a task that checkpoints involve.
+/// The operations that the checkpoint protocol needs from a task.
 pub trait TaskBody: Send {
     /// Reason why the task cannot continue.
     type Error: Send;
@@ -35,13 +36,13 @@ pub trait TaskBody: Send {
     /// Returns whether there are sinks whose output waits for checkpoints.
     fn ends_by_checkpoint(&self) -> bool;
 
-    /// Prepares to run other code, or discards the preparations.
+    /// Prepares a code upgrade, or discards a prepared upgrade.
     fn upgrade(&mut self, order: &UpgradeOrder) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
     /// Commits the output that was prepared up to a checkpoint, which makes the output visible.
     fn commit(&mut self, completed: CheckpointId) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
-    /// Stops processing: the savepoint after which the job stops is complete.
+    /// Stops processing, because the stop savepoint is complete.
     fn stop(&mut self, savepoint: CheckpointId) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
     /// Takes a snapshot, forwards the barrier, and starts to make the snapshot durable.
@@ -65,7 +66,7 @@ pub struct TaskProtocol {
     newest: Option<CheckpointId>,
     /// The first snapshot that was taken after the end of all input.
     last: Option<CheckpointId>,
-    /// The savepoint after which the task stops, until it is complete or aborted.
+    /// The stop savepoint that the task took part in. Cleared if the savepoint is aborted.
     stopping: Option<CheckpointId>,
     /// The task has stopped after a savepoint.
     has_stopped: bool,
@@ -79,8 +80,8 @@ impl TaskProtocol {
         self.newest.is_none_or(|newest| checkpoint > newest)
     }
 
-    /// Returns whether the task waits for the savepoint after which the job stops. Meanwhile it processes nothing, and
-    /// passes its orders to [`Self::handle_orders_paused`].
+    /// Returns whether the task waits for the outcome of a stop savepoint. A paused task processes nothing, and passes
+    /// its orders to [`Self::handle_orders_paused`].
     pub fn is_paused(&self) -> bool {
         self.stopping.is_some() && !self.has_stopped
     }
@@ -95,7 +96,7 @@ impl TaskProtocol {
         body: &mut B,
     ) -> Result<Option<Orders>, B::Error> {
         self.handle_orders(&orders, body).await?;
-        // These were executed.
+        // `handle_orders` has executed these two, so do not postpone them.
         (orders.completed, orders.upgrade) = (None, None);
         self.put_aside.join(orders);
         Ok((!self.is_paused()).then(|| std::mem::take(&mut self.put_aside)))
@@ -158,12 +159,12 @@ impl TaskProtocol {
         if orders.drain { body.drain().await } else { Ok(()) }
     }
 
-    /// Returns whether a task whose input has ended has to wait for the checkpoint that makes its output visible.
+    /// Returns whether the task must wait for a final checkpoint to commit its output after the end of input.
     pub fn awaits_checkpoint<B: TaskBody>(&self, body: &B) -> bool {
         body.ends_by_checkpoint() && !self.has_stopped
     }
 
-    /// Executes orders after the end of all input. Returns whether the task no longer has to wait.
+    /// Executes orders after the end of all input. Returns whether the task may end now.
     ///
     /// # Errors
     /// If the body fails.

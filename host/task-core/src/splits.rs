@@ -2,12 +2,12 @@
 //! `WatermarkOutputMultiplexer`.
 //!
 //! Invariants:
-//! - The operator's watermark never decreases. A new split, or one that becomes active again with a lower watermark,
-//!   holds it at its value until that split has caught up.
-//! - Idle splits hold nothing back, and ended splits are removed. The operator is idle while all its splits are.
-//!   Without splits, it is idle once it has had none for the timeout.
-//! - A split is idle when it was read for the timeout without any output. While it has more records but is not being
-//!   read, its timeout is paused.
+//! - The operator's watermark never decreases. If a new or reactivated split has a lower watermark, the operator's
+//!   watermark stays unchanged until that split has caught up.
+//! - Idle splits hold nothing back, and ended splits are removed. The operator is idle while all its splits are idle.
+//!   An operator without splits becomes idle after the idle timeout.
+//! - A split becomes idle if reading it yields no output for the idle timeout. The timeout is paused while the split
+//!   has more records but waits for its turn.
 //!
 //! Times are milliseconds of any monotonic clock.
 
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use millrace_types::{EventTime, MIN_EVENT_TIME};
 
-/// Effect of an event on the operator. It becomes active before its watermark advances, and idle after that.
+/// Effect of an event on the operator. Apply a change to active before the watermark, and a change to idle after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SplitProgress {
     /// The operator's watermark, if it has advanced.
@@ -69,7 +69,7 @@ impl SplitWatermarks {
         watermarks
     }
 
-    /// Adds a split without a watermark, which waits to be read. A known split does not change.
+    /// Adds a split that has no watermark yet and waits for its first read. Has no effect on a known split.
     pub fn add(&mut self, split: u32) -> SplitProgress {
         let idle_timer = self.idle_timeout_ms.map_or(IdleTimer::Endless, IdleTimer::Paused);
         self.splits.entry(split).or_insert(Split { watermark: MIN_EVENT_TIME, idle_timer });
@@ -85,7 +85,7 @@ impl SplitWatermarks {
         self.combine()
     }
 
-    /// Marks an operator without splits as idle until some arrive, since it is unknown whether any will.
+    /// Marks the operator as idle at once if it has no splits, since it may never get any. A new split reactivates it.
     pub fn rest(&mut self) -> SplitProgress {
         if self.splits.is_empty() {
             self.without_splits = IdleTimer::Over;
@@ -93,7 +93,7 @@ impl SplitWatermarks {
         self.combine()
     }
 
-    /// Notes that reading a split begins.
+    /// Resumes a split's idle timeout, because the reader starts to read the split.
     pub fn read_begins(&mut self, split: u32, now_ms: u64) {
         if let Some(Split { idle_timer, .. }) = self.splits.get_mut(&split)
             && let IdleTimer::Paused(left_ms) = *idle_timer
@@ -102,7 +102,7 @@ impl SplitWatermarks {
         }
     }
 
-    /// Notes that reading a split pauses while it has more records.
+    /// Pauses a split's idle timeout, because the reader stops reading although the split has more records.
     pub fn read_ends(&mut self, split: u32, now_ms: u64) {
         if let Some(Split { idle_timer, .. }) = self.splits.get_mut(&split)
             && let IdleTimer::Until(at_ms) = *idle_timer
@@ -146,7 +146,7 @@ impl SplitWatermarks {
         self.splits.values().filter_map(|split| until(&split.idle_timer)).min()
     }
 
-    /// Marks splits as idle whose timeout has passed.
+    /// Marks each split as idle if its timeout has passed.
     pub fn on_time(&mut self, now_ms: u64) -> SplitProgress {
         let expire = |idle_timer: &mut IdleTimer| {
             if matches!(*idle_timer, IdleTimer::Until(at_ms) if at_ms <= now_ms) {

@@ -37,7 +37,7 @@ impl Default for TimerLimits {
 pub struct TimerService {
     limits: TimerLimits,
     queues: BTreeMap<(NodeId, TimerClock), Queue>,
-    /// Operators that have finished: their timers are void.
+    /// Operators that have finished. Their timers never fire.
     closed: BTreeSet<NodeId>,
     bytes: u64,
     /// Whether changes are tracked.
@@ -123,20 +123,19 @@ impl TimerService {
         chunk
     }
 
-    /// Starts to track changes, or stops it. Changes tracked so far are forgotten.
+    /// Turns change tracking on or off, and discards the changes tracked so far.
     pub fn set_tracking(&mut self, tracking: bool) {
         self.tracking = tracking;
         self.queues.values_mut().for_each(Queue::forget_changes);
     }
 
-    /// Takes the changes of each operator's timers since they were last taken, or since tracking began. A timer that
-    /// was set and has fired in the meantime is no change.
+    /// Takes each operator's timer changes since the last call, or since tracking began. Omits timers that were both
+    /// set and fired in that period.
     pub fn take_changes(&mut self) -> BTreeMap<NodeId, Vec<TimerUpdate>> {
         self.updates(Queue::take_changes)
     }
 
-    /// Returns all timers that are set, by operator, for a snapshot that does not build on an earlier one. Forgets the
-    /// changes so far.
+    /// Returns all timers by operator, for a full snapshot. Discards the tracked changes.
     pub fn take_all(&mut self) -> BTreeMap<NodeId, Vec<TimerUpdate>> {
         self.updates(|queue| {
             queue.forget_changes();
@@ -154,15 +153,15 @@ impl TimerService {
         updates
     }
 
-    /// Returns the operator with the earliest processing-time timer, and its time. Of several with the same time,
-    /// returns the first operator.
+    /// Returns the operator with the earliest processing-time timer, and the timer's time. The first operator wins a
+    /// tie.
     pub fn next_processing_time(&mut self) -> Option<(NodeId, EventTime)> {
         let queues = self.queues.iter_mut().filter(|((_, clock), _)| *clock == TimerClock::ProcessingTime);
         let firsts = queues.filter_map(|((node, _), queue)| Some((*node, queue.first()?)));
         firsts.min_by_key(|(_, timestamp)| *timestamp)
     }
 
-    /// Drops all timers of an operator that has finished, and ignores those that it still sets.
+    /// Drops all timers of a finished operator, and ignores any timers that it sets later.
     pub fn close(&mut self, node: NodeId) {
         self.closed.insert(node);
         for clock in [TimerClock::EventTime, TimerClock::ProcessingTime] {

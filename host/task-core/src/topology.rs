@@ -3,7 +3,7 @@
 use millrace_graph::{JobVertex, NodeKind};
 use millrace_types::{EventTime, MAX_EVENT_TIME, MIN_EVENT_TIME, NodeId};
 
-/// One input of an operator: a gate, an operator of the chain, or what a source reads.
+/// One input of an operator: a gate, another operator of the chain, or a source's splits.
 #[derive(Debug, Clone)]
 pub(crate) struct InputSlot {
     pub(crate) watermark: EventTime,
@@ -31,13 +31,13 @@ pub(crate) struct Operator {
     pub(crate) uid: String,
     /// Guests have timers and receive watermarks. Of the native operators, only asynchronous ones receive watermarks.
     pub(crate) guest: bool,
-    /// It emits rows and watermarks later than it receives them, and the runner reports when.
+    /// The operator emits rows and watermarks with a delay. The runner reports when they are emitted.
     pub(crate) asynchronous: bool,
     /// It has pending rows or watermarks.
     pub(crate) pending: bool,
     pub(crate) source: bool,
     pub(crate) generates_watermarks: bool,
-    /// Whether anything outside the chain reads it.
+    /// Whether the operator has outputs outside the chain.
     pub(crate) feeds_outputs: bool,
     pub(crate) inputs: Vec<InputSlot>,
     pub(crate) targets: Vec<Target>,
@@ -59,7 +59,7 @@ pub(crate) struct Operator {
 }
 
 impl Operator {
-    /// Returns the combined watermark of the inputs; the last one if there is no input at all.
+    /// Returns the combined watermark of the inputs, or `MAX_EVENT_TIME` if there are no inputs.
     pub(crate) fn input_watermark(&self) -> EventTime {
         if self.inputs.is_empty() { MAX_EVENT_TIME } else { self.reached }
     }
@@ -71,12 +71,12 @@ impl Operator {
         self.reached = self.reached.max(least.unwrap_or(self.reached));
     }
 
-    /// Returns whether it forwards the watermarks that it emits itself, not those of its inputs.
+    /// Returns whether the operator forwards its own watermarks instead of its input watermarks.
     pub(crate) fn emits_watermarks(&self) -> bool {
         self.generates_watermarks || self.asynchronous
     }
 
-    /// Returns whether it is idle, so that downstream operators do not wait for it.
+    /// Returns whether the operator is idle. Downstream operators do not wait for an idle operator.
     pub(crate) fn is_idle(&self) -> bool {
         let inputs_idle = || !self.input_ended() && self.inputs.iter().all(|slot| slot.idle || slot.ended);
         !self.finished && if self.generates_watermarks { self.generates_none } else { inputs_idle() }

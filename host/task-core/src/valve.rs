@@ -3,8 +3,8 @@
 //! Invariants:
 //! - The gate's watermark never decreases. If a channel becomes active again with a lower watermark, the gate ignores
 //!   that watermark until the channel has caught up.
-//! - Idle channels hold nothing back; watermarks that they send before they are active again are outdated. A gate is
-//!   idle while all channels that have not ended are idle. Ended channels are ignored until all have ended.
+//! - Idle channels hold nothing back, and the gate ignores their watermarks until they are active again. A gate is idle
+//!   while all its open channels are idle. Ended channels are ignored until all have ended.
 
 use millrace_types::{EventTime, MAX_EVENT_TIME, MIN_EVENT_TIME};
 
@@ -37,7 +37,7 @@ pub struct WatermarkValve {
 #[derive(Debug, Clone)]
 struct Channel {
     watermark: EventTime,
-    /// The channel is neither idle, nor ended, nor behind the gate.
+    /// Whether the channel counts toward the minimum: it is active, and its watermark is at least the gate's.
     takes_part: bool,
     idle: bool,
     ended: bool,
@@ -58,8 +58,8 @@ impl WatermarkValve {
         }
     }
 
-    /// Applies a watermark from a channel. One that does not exceed the channel's last one, or that arrives while the
-    /// channel is idle or after its end, is counted and has no effect.
+    /// Applies a watermark from a channel. The watermark is stale if it does not exceed the channel's previous one, or
+    /// if the channel is idle or has ended. Stale watermarks are counted and ignored.
     ///
     /// # Panics
     /// If there is no such channel.
@@ -78,7 +78,7 @@ impl WatermarkValve {
         GateProgress { watermark: self.advance(), ..GateProgress::default() }
     }
 
-    /// Sets whether a channel is idle. Has no effect if that is no change, or after the channel's end.
+    /// Sets whether a channel is idle. Has no effect if the status is unchanged or the channel has ended.
     ///
     /// # Panics
     /// If there is no such channel.
@@ -110,7 +110,7 @@ impl WatermarkValve {
         state.ended = true;
         self.open -= 1;
         if self.open > 0 {
-            // An idle channel no longer takes part.
+            // An idle channel is already excluded from the minimum.
             return if state.idle { GateProgress::default() } else { self.leave(channel) };
         }
         let rises = std::mem::replace(&mut self.watermark, MAX_EVENT_TIME) < MAX_EVENT_TIME;
@@ -123,7 +123,7 @@ impl WatermarkValve {
         self.stale
     }
 
-    /// Makes an active channel take part if it is not behind.
+    /// Includes an active channel in the minimum if its watermark has reached the gate's.
     fn admit(&mut self, channel: usize) {
         let state = &mut self.channels[channel];
         state.takes_part = state.watermark >= self.watermark;
@@ -140,7 +140,7 @@ impl WatermarkValve {
             return GateProgress { watermark: self.advance(), ..GateProgress::default() };
         }
         self.idle = true;
-        // No active channel is left that could be behind, so the highest watermark holds for the gate.
+        // All open channels are idle. If this channel held the gate back, advance to their highest watermark.
         let most = self.channels.iter().filter(|channel| !channel.ended).map(|channel| channel.watermark).max();
         let watermark = most.filter(|most| held_back && *most > self.watermark);
         self.watermark = watermark.unwrap_or(self.watermark);
@@ -157,7 +157,7 @@ impl WatermarkValve {
         debug_assert!(least > self.watermark, "a gate's watermark rises");
         self.at_least = taking_part().filter(|channel| channel.watermark == least).count();
         self.watermark = least;
-        // An active channel that was behind may equal the gate's new watermark only if it takes part.
+        // At least one active channel is at the new watermark.
         debug_assert!(self.at_least > 0 && self.active > 0);
         Some(least)
     }

@@ -115,7 +115,7 @@ pub(super) struct Queue {
     buckets: BTreeMap<EventTime, Bucket>,
     /// Slots that received a timer since changes were last taken.
     added: Vec<u32>,
-    /// Removals of the timers that were set when changes were last taken.
+    /// Removals of timers that already existed at the last call of `take_changes`.
     removed: Vec<TimerUpdate>,
     /// The bytes of the timer that is being looked up.
     wanted: Vec<u8>,
@@ -229,7 +229,7 @@ impl Queue {
         }
     }
 
-    /// Lets the next timers fill the slots from the front, which is faster than the order in which they became free.
+    /// Resets an empty queue, so that new timers fill the slots sequentially. That is faster than using the free list.
     fn reset_if_empty(&mut self) {
         if self.buckets.is_empty() {
             self.slots.clear();

@@ -1,4 +1,4 @@
-//! Tests when snapshots are taken: Flink's cases by hand, then all orders of several channels.
+//! Tests when snapshots are taken: first Flink's test cases, then random interleavings of several channels.
 
 use std::sync::Arc;
 
@@ -244,7 +244,7 @@ fn channel(skips: bool) -> impl Strategy<Value = Vec<Sent>> {
     })
 }
 
-/// A task: the items that it read of each channel, and those that it captures.
+/// A model task that tracks the items read and captured on each channel.
 struct Task {
     aligner: BarrierAligner,
     alignment: Alignment,
@@ -274,7 +274,8 @@ impl Task {
         }
     }
 
-    /// Returns the number of items ahead of a barrier, or of the end of a channel without it.
+    /// Returns the number of items ahead of a barrier. If the channel lacks the barrier, counts up to the channel's
+    /// end, or returns `None` if the channel has a newer barrier.
     fn in_front(&self, channel: usize, checkpoint: u64) -> Option<usize> {
         let sent = &self.sent[channel];
         sent.iter().position(|item| *item == Sent::Barrier(checkpoint)).or_else(|| {
@@ -292,7 +293,7 @@ impl Task {
         {
             match item {
                 Sent::Record => counted[channel] += 1,
-                // A late barrier of an older checkpoint is no record, and is skipped.
+                // Skip a late barrier of an older checkpoint: it is not a record.
                 Sent::Barrier(other) if other < *checkpoint => counted[channel] += 1,
                 Sent::Barrier(_) | Sent::End => capturing[channel] = false,
             }

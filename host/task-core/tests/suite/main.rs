@@ -1,4 +1,4 @@
-//! Tests one subtask's core: commands by hand, then properties over random chains, channels and timers.
+//! Tests one subtask's core with fixed examples, and with properties over random chains, channels and timers.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
 
 mod aligner;

@@ -104,7 +104,7 @@ fn a_generating_operator_hears_watermarks_and_passes_its_own() {
     let mut progress = chain(&[Kind::Generating, Kind::Guest], &[(0, 1)], &[0], &[]);
     assert_eq!(after(&mut progress, gate(0, 100)), ["fire 0 100", "watermark 0 100"]);
     assert_eq!(after(&mut progress, emitted(0, 40)), ["fire 1 40", "watermark 1 40"]);
-    // The end that a generator declares early is held back until its last row.
+    // A generator emits the final watermark early. The chain holds it back until the generator's last row.
     assert!(after(&mut progress, emitted(0, MAX)).is_empty());
     let commands = after(&mut progress, Input::GateEnded { gate: 0 });
     assert_eq!(
@@ -128,8 +128,8 @@ fn an_asynchronous_operator_passes_what_it_has_handed_on_and_ends_after_that() {
     assert_eq!(commands, ["finish 0", "fire 1 max", "watermark 1 max", "finish 1", "forward 1 max", "end"]);
 }
 
-/// A generator (0) and an ordinary operator (1) of one gate feed a third one. What the generator emits at a watermark must
-/// not overtake the timers that the same watermark fires in the ordinary operator.
+/// A generator (0) and an ordinary operator (1) share a gate and feed a third operator. When a watermark arrives, the
+/// generator's output must not overtake the timers that fire in the ordinary operator.
 #[test]
 fn an_emitted_watermark_waits_for_the_operators_beside() {
     let edges = [(0, 2), (1, 2)];
@@ -156,7 +156,7 @@ fn an_idle_input_holds_nothing_back_and_falls_nowhere() {
     let commands = after(&mut progress, Input::GateIdle { gate: 1 });
     assert_eq!(commands, ["fire 0 10", "watermark 0 10", "forward 0 10"]);
     assert_eq!(after(&mut progress, gate(0, 20)), ["fire 0 20", "watermark 0 20", "forward 0 20"]);
-    // Active again and behind: the watermark stays, and advances only once the input has caught up.
+    // The input is active again but lags. The watermark advances only after the input has caught up.
     assert!(after(&mut progress, Input::GateActive { gate: 1 }).is_empty());
     assert!(after(&mut progress, gate(0, 30)).is_empty());
     assert_eq!(after(&mut progress, gate(1, 25)), ["fire 0 25", "watermark 0 25", "forward 0 25"]);

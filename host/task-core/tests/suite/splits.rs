@@ -84,7 +84,7 @@ fn the_end_of_the_one_ahead_takes_nothing_back() {
     assert_eq!(watermarks.emitted(Some(1), 6), advanced(6));
 }
 
-/// Flink's `testNotEmittingIdleAfterAllSplitsRemoved`; without any split for the timeout it is idle here.
+/// Flink's `testNotEmittingIdleAfterAllSplitsRemoved`. Here, an operator without splits becomes idle after the timeout.
 #[test]
 fn the_end_of_all_splits_is_no_idleness_yet() {
     let mut watermarks = with_splits(&[1]);

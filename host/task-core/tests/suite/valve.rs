@@ -71,12 +71,12 @@ fn channels_that_become_idle_or_active_unblock_the_others() {
     assert_eq!(valve.status(2, true), advanced(10));
     assert_eq!(valve.watermark(1, 18), advanced(15));
     assert_eq!(valve.watermark(0, 20), advanced(18));
-    // Active again and behind: no effect until it has caught up.
+    // The channel is active again but lags. It has no effect until it has caught up.
     assert_eq!(valve.status(2, false), NOTHING);
     assert_eq!(valve.watermark(1, 22), advanced(20));
     assert_eq!(valve.watermark(2, 10), NOTHING);
     assert_eq!(valve.watermark(0, 25), advanced(22));
-    // It has reached the gate's watermark, so it takes part and holds it back.
+    // The channel has reached the gate's watermark, so it counts toward the minimum again.
     assert_eq!(valve.watermark(2, 22), NOTHING);
     assert_eq!(valve.watermark(1, 30), NOTHING);
     assert_eq!(valve.watermark(2, 28), advanced(25));
@@ -98,7 +98,8 @@ fn when_all_become_idle_the_greatest_watermark_holds() {
     assert_eq!(valve.watermark(1, 11), advanced(11));
 }
 
-/// Flink's `testMultipleInputWatermarkStatusIdleAndActiveToggle...`: the last one was behind, so it held nothing back.
+/// Flink's `testMultipleInputWatermarkStatusIdleAndActiveToggle...`. The last active channel lagged the gate, so it
+/// held nothing back.
 #[test]
 fn when_the_last_active_channel_was_behind_nothing_is_flushed() {
     let mut valve = WatermarkValve::new(2);
