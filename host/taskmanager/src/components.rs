@@ -1,5 +1,5 @@
-//! The compiled components of the tasks that run here. Each is fetched and compiled once, however many tasks need it,
-//! and ahead of its tasks if the JobManager names it as likely to be needed.
+//! The compiled components of this TaskManager's tasks. Each component is fetched and compiled once, however many tasks
+//! need it. The JobManager can request compilation before the tasks arrive.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -30,7 +30,7 @@ type Known = Weak<OnceCell<CompiledComponent>>;
 pub(crate) struct Components {
     source: Arc<dyn ComponentSource>,
     sandbox: Sandbox,
-    /// Components that a task holds, and stale entries of others.
+    /// The components that tasks hold. May also contain stale entries for released components.
     known: Mutex<BTreeMap<(TenantId, Digest), Known>>,
 }
 
@@ -53,7 +53,7 @@ impl Components {
         Ok((held, component))
     }
 
-    /// Compiles a component that no task needs yet, unless others would be evicted for it. Returns whether it is ready.
+    /// Compiles a component in advance, unless that would evict other components. Returns whether it is ready.
     pub(crate) async fn prefetch(&self, tenant: &TenantId, digest: Digest) -> Result<bool, Failure> {
         if self.sandbox.compiled(tenant, &digest).is_some() {
             return Ok(true);

@@ -11,7 +11,7 @@ use crate::inquiry::LiveTasks;
 use crate::log::TaskLogs;
 use crate::stale::StaleCounts;
 
-/// Current resources of a TaskManager, and counts of what it dropped.
+/// A TaskManager's current resources, and its counts of dropped messages, frames and log lines.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskManagerFigures {
     /// Tasks that run or are being cleaned up.

@@ -72,7 +72,7 @@ impl TaskManagerHandle {
         self.0.gauges.tasks.answer(question).await
     }
 
-    /// Returns the address that other TaskManagers send records to, as `host:port`, if it exchanges any.
+    /// Returns the `host:port` at which this TaskManager receives records; `None` if it has no data plane.
     pub fn data_address(&self) -> Option<&str> {
         self.0.gauges.data.as_ref().map(DataPlane::address)
     }
@@ -91,7 +91,7 @@ impl TaskManagerHandle {
         // A stopped TaskManager accepts no message.
         let _ = self.0.inbound.send(Inbound::Shutdown).await;
         let mut stopped = self.0.stopped.clone();
-        // An error means that the loop has ended, which is the condition.
+        // An error also means that the control loop has ended.
         let _ = stopped.wait_for(|stopped| *stopped).await;
     }
 }

@@ -1,7 +1,7 @@
 //! Finds the leader among several JobManagers.
 //!
 //! Invariants:
-//! - Each round asks every JobManager, regardless of whom others name as leader: their information may be outdated.
+//! - Each round asks every JobManager, even after a referral to the leader: the referral may be outdated.
 //! - A referral from one JobManager to another is followed for one hop only. This rules out cycles.
 
 use std::collections::VecDeque;
@@ -22,7 +22,7 @@ pub(crate) const OUTBOUND_MAX: usize = 1024;
 /// Maximum number of JobManagers that a leader may name.
 const JOB_MANAGERS_MAX: usize = 64;
 
-/// Wait after the first round without a leader. It doubles after each later one.
+/// Delay after the first round that finds no leader. The delay doubles after each further round.
 const RETRY_MIN: Duration = Duration::from_millis(50);
 
 /// A connection to a leader.
@@ -32,7 +32,7 @@ pub(crate) struct Connection {
     pub to_leader: mpsc::Sender<ToJobManager>,
 }
 
-/// The JobManagers among which the leader is looked for.
+/// The JobManagers that may be the leader.
 pub(crate) struct Leaders {
     remote: RemoteOptions,
     /// Addresses to ask, in order. Each address moves to the end when it is asked, so that a lost leader is asked last.
@@ -44,8 +44,8 @@ impl Leaders {
         Self { remote: remote.clone(), candidates: remote.jobmanagers.iter().cloned().collect() }
     }
 
-    /// Replaces the known addresses by those that a leader names. The addresses from the options stay: a group may be
-    /// replaced as a whole.
+    /// Replaces the known addresses with the leader's list. Keeps the configured addresses, in case the whole group of
+    /// JobManagers is replaced.
     pub(crate) fn learn(&mut self, mut addresses: Vec<String>) {
         addresses.truncate(JOB_MANAGERS_MAX);
         for stated in &self.remote.jobmanagers {
@@ -57,8 +57,8 @@ impl Leaders {
         self.candidates = addresses.into();
     }
 
-    /// Connects to the leader, asking all JobManagers in turn until the timeout. A leader of an epoch before `newest`
-    /// has been replaced without knowing it yet, and is skipped.
+    /// Connects to the leader, asking all JobManagers in turn until the timeout. Skips a leader whose epoch is older
+    /// than `newest`: that leader has been replaced but does not know it yet.
     pub(crate) async fn find(
         &mut self,
         id: &TaskManagerId,

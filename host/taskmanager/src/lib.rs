@@ -1,10 +1,10 @@
 //! One TaskManager: its slots, the tasks that run in them, their logs and metrics.
 //!
 //! Invariants:
-//! - Control never waits for data: the loop that receives messages and sends heartbeats runs apart from the tasks,
-//!   which have a runtime of their own, and it never blocks on sending.
-//! - A message of an older leader, for a slot with another grant or for an unknown attempt is dropped, and counted by
-//!   reason.
+//! - Control never waits for data. The control loop receives messages and sends heartbeats, and never blocks on
+//!   sending. Tasks run on a separate runtime.
+//! - Stale messages are dropped and counted by reason. A message is stale if it comes from an older leader, or names an
+//!   outdated slot grant or an unknown attempt.
 //! - A task's end is reported once, after all its resources are released.
 //! - A guest's fault fails its task's attempt and affects no other.
 //!

@@ -1,8 +1,8 @@
-//! The logs of tasks: what guests and `print` sinks write, by job, vertex and subtask.
+//! The logs of tasks: the output of guests and `print` sinks, by job, vertex and subtask.
 //!
 //! Invariants:
-//! - Writers never wait for a disk: lines go through a bounded queue. Lines that find it full are dropped, and the log
-//!   says how many.
+//! - Writers never wait for a disk: lines go through a bounded queue. If the queue is full, lines are dropped, and the
+//!   log says how many.
 //! - A subtask's log has at most two files of [`LOG_FILE_BYTES_MAX`]. Logs of at most [`LOG_JOBS_MAX`] jobs are kept,
 //!   in addition to those of running jobs.
 //! - A reader sees every line that was queued before it asked.
@@ -23,7 +23,7 @@ use crate::error::TaskManagerError;
 use files::LogFiles;
 pub(crate) use time::rfc3339;
 
-/// Maximum size of one file of a subtask's log, in bytes. A full file becomes the older one of two.
+/// Maximum size of one file of a subtask's log, in bytes. A full file is rotated, and one rotated file is kept.
 pub const LOG_FILE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 /// Maximum number of jobs whose logs are kept.
@@ -67,7 +67,7 @@ impl Level {
 
 /// A command for the writing thread.
 enum Order {
-    /// A task has started: its job's log is kept as long as it runs.
+    /// A task has started. The job's logs are kept while the task runs.
     Open(Arc<LogKey>),
     Line(Arc<LogKey>, String),
     /// The task has ended.
@@ -145,7 +145,7 @@ impl TaskLog {
         self.queue(now, level, operator, text, 0);
     }
 
-    /// Queues a line that reports `counted` dropped ones, or an ordinary line if it is 0.
+    /// Queues a line. `counted` is the number of dropped lines that this line reports, or 0 for an ordinary line.
     fn queue(&self, now: Timestamp, level: Level, operator: &str, text: &str, counted: u64) {
         let text = if text.len() > LINE_BYTES_MAX { &text[..text.floor_char_boundary(LINE_BYTES_MAX)] } else { text };
         // A tab marks continuation lines, so that readers can tell them from new entries.

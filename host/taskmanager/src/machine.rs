@@ -9,8 +9,8 @@ pub(crate) fn memory_bytes() -> (u64, u64) {
     memory_below(Path::new("/"))
 }
 
-/// Returns the hard limit of a task's state in memory, in bytes. Options cannot raise it, since the system kills a
-/// process that runs out of memory without an error message.
+/// Returns the hard limit of a task's state in memory, in bytes. Options cannot raise it: if the process runs out of
+/// memory, the system kills it and the user gets no error message.
 pub(crate) fn state_bytes_max() -> u64 {
     match memory_bytes() {
         (0, _) => u64::MAX,
@@ -18,12 +18,12 @@ pub(crate) fn state_bytes_max() -> u64 {
     }
 }
 
-/// Returns free memory of glibc's heaps to the system. Keyed state consists of small blocks, which glibc keeps after they
-/// are freed. Allocations of the whole process may wait meanwhile.
+/// Returns free memory of glibc's heaps to the system. Keyed state consists of small blocks, which glibc keeps after
+/// they are freed. The call may block allocations in the whole process.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub(crate) fn release_free_memory() {
     #[expect(unsafe_code, reason = "only C has a function for it")]
-    // SAFETY: it takes the allocator's locks, and changes pages without allocated blocks only.
+    // SAFETY: `malloc_trim` takes the allocator's locks, and changes only pages that hold no allocated blocks.
     unsafe {
         libc::malloc_trim(0);
     }
@@ -38,7 +38,7 @@ struct ControlGroups {
     folder: &'static str,
     limit: &'static str,
     usage: &'static str,
-    /// Name in `memory.stat` of the part of the usage that is reclaimable file cache.
+    /// The key in `memory.stat` for the reclaimable file cache.
     files: &'static str,
 }
 
@@ -67,7 +67,7 @@ fn memory_below(root: &Path) -> (u64, u64) {
     (total, available)
 }
 
-/// Returns the limit of each of this process's control groups, and what is left of it.
+/// Returns the memory limit and the remaining memory for each of this process's control groups.
 fn limits(root: &Path) -> Vec<(u64, u64)> {
     let groups = fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     let mut found = Vec::new();
@@ -129,7 +129,7 @@ mod tests {
     fn without_a_limit_it_is_the_machines() {
         check(&[], (2048, 1024));
         check(&[("proc/self/cgroup", "0::/"), ("sys/fs/cgroup/memory.max", "max\n")], (2048, 1024));
-        // The value of version 1 for no limit.
+        // Version 1 uses this value to mean "no limit".
         let none =
             [("proc/self/cgroup", "3:memory:/"), ("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712")];
         check(&none, (2048, 1024));

@@ -194,8 +194,7 @@ impl TaskMetrics {
         }
     }
 
-    /// Updates the watermarks of the operators. `of` returns the last one delivered to an operator and the last one it
-    /// forwarded.
+    /// Updates the watermark metrics. `of` returns an operator's input and output watermarks.
     pub(crate) fn watermarks(&self, of: impl Fn(NodeId) -> (Option<EventTime>, Option<EventTime>)) {
         for (node, operator) in &self.operators {
             let (input, output) = of(*node);
@@ -224,7 +223,7 @@ impl TaskMetrics {
         }
     }
 
-    /// Returns what the task has used since the last call.
+    /// Returns the task's resource usage since the last call.
     pub(crate) fn take_usage(&self) -> Usage {
         let now = self.began.elapsed();
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);

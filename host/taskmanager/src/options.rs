@@ -16,13 +16,13 @@ use millrace_types::{
 /// The options of a TaskManager.
 #[derive(Debug, Clone)]
 pub struct TaskManagerOptions {
-    /// Its id, unique to this run of the process.
+    /// The TaskManager's id, unique to this run of the process.
     pub id: TaskManagerId,
     /// Number of slots.
     pub slots: u32,
     /// Number of threads that run tasks.
     pub cores: usize,
-    /// Data folder of the process. Logs of tasks are in `logs` below it.
+    /// Data folder of the process. Task logs go into its `logs` subfolder.
     pub data_dir: PathBuf,
     /// Files and hosts that native connectors may access.
     pub reach: Reach,
@@ -43,7 +43,7 @@ pub struct TaskManagerOptions {
     pub local_state: Option<LocalCopies>,
     /// Interval between heartbeats.
     pub heartbeat_interval: Duration,
-    /// Maximum time that a task waits for the tasks that it exchanges records with.
+    /// Maximum time that a task waits for its producers and consumers to connect.
     pub connect_timeout: Duration,
     /// Options for exchanging records with other TaskManagers; `None` to exchange none.
     pub data: Option<DataPlaneOptions>,
@@ -53,12 +53,12 @@ pub struct TaskManagerOptions {
 }
 
 impl TaskManagerOptions {
-    /// The options of a process that set one field each.
+    /// The process-level configuration keys. Each key sets one field.
     pub const SETTINGS: &[Setting<Self>] = &[
         Setting {
             key: STATE_HEAP_OPTION,
             default: "2 gb",
-            description: "memory for a task's state with hashmap; with redb for its non-keyed state",
+            description: "memory for a task's whole state (hashmap) or its non-keyed state (redb)",
             setter: Setter::Memory(|options, bytes| options.state_heap_bytes_max = bytes),
         },
         Setting {
@@ -108,7 +108,7 @@ impl TaskManagerOptions {
 /// Options for the connection to the JobManagers.
 #[derive(Debug, Clone)]
 pub struct RemoteOptions {
-    /// Their RPC addresses, `HOST:PORT`; one of them is the leader's.
+    /// The JobManagers' RPC addresses, as `HOST:PORT`.
     pub jobmanagers: Vec<String>,
     /// Timeout of one connection attempt.
     pub connect_timeout: Duration,

@@ -1,8 +1,8 @@
 //! Copies records that tasks send, for users who inspect them. Each such request is called a look.
 //!
 //! Invariants:
-//! - Without a look, a task pays one relaxed read per batch. During one it copies a bounded number of records, each to
-//!   a bounded length, and waits for nobody.
+//! - Without a look, a task pays one relaxed atomic load per batch. During a look, the task never waits, and copies a
+//!   bounded number of records of bounded length.
 //! - A look ends when it has enough records, when its time is over, or when its requester is gone.
 
 use std::sync::atomic::{AtomicBool, Ordering};

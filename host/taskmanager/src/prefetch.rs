@@ -1,5 +1,4 @@
-//! Compiles components before their tasks arrive, so that a TaskManager that takes over for another one does not have
-//! to compile first.
+//! Compiles components before their tasks arrive, so that a failover to this TaskManager does not wait for compilation.
 //!
 //! Invariants:
 //! - Components are compiled one at a time, at low priority: running tasks come first.

@@ -2,8 +2,8 @@
 //! leader contain all the data for this report. Pure.
 //!
 //! Invariants:
-//! - Messages to the JobManager are recorded before they are sent, and messages from it before the task gets them. So a
-//!   new leader learns everything that the old one may have acted on.
+//! - Outgoing messages are recorded before they are sent. Incoming messages are recorded before the task gets them. So
+//!   a new leader learns everything that the old leader may have acted on.
 //! - The size is bounded by the tasks and splits of occupied slots: freeing a slot removes its tasks, and deploying an
 //!   attempt removes the subtask's earlier attempts that have ended.
 
@@ -61,7 +61,7 @@ impl PresenceTracker {
                     }
                 }
             }
-            // Useless to another leader, or sent again anyway.
+            // A new leader either does not need these messages, or gets them again anyway.
             ToJobManager::Collected(_)
             | ToJobManager::CheckpointDeclined(_)
             | ToJobManager::WatermarkReached { .. }

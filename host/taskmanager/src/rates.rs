@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Minimum time that a rate covers, once that much has passed. The maximum is twice as long.
+/// A rate covers between one and two such windows, or less just after the start.
 pub(crate) const WINDOW: Duration = Duration::from_millis(2_500);
 
 /// Counter values at one time.

@@ -6,8 +6,8 @@
 //!   time.
 //! - For a leader, a closed connection means a dead TaskManager. If the TaskManager finds the same leader again, it
 //!   stops all tasks and registers anew under a new id.
-//! - No task waits for a leader: messages without a receiver are recorded ([`PresenceTracker`]) and dropped, and the
-//!   next leader gets a summary.
+//! - No task waits for a leader. While there is no leader, [`PresenceTracker`] records the tasks' messages, which are
+//!   then dropped. The next leader gets a summary.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -29,7 +29,7 @@ use crate::options::{RemoteOptions, TaskManagerOptions};
 use crate::presence_tracker::PresenceTracker;
 use crate::service::TaskManager;
 
-/// Maximum size of a component, in bytes. JobManagers accept less in a bundle.
+/// Maximum size of a component, in bytes. The JobManagers' limit for bundles is lower.
 const COMPONENT_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 /// Maximum wait between rounds in which no leader was found.

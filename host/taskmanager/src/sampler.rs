@@ -12,13 +12,13 @@ const SAMPLES_MAX: usize = 1_000;
 /// A guest's stack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct GuestSample {
-    /// The operator that was called; `None` for a call for all operators of the instance.
+    /// The called operator; `None` if the call was for the whole instance.
     pub node: Option<NodeId>,
     /// The functions, outermost first, beginning with the export.
     pub frames: Vec<String>,
 }
 
-/// The exchange between a task and whoever samples it.
+/// Passes sample requests to a task, and the sampled stacks back.
 #[derive(Debug, Default)]
 pub(crate) struct Sampler {
     wanted: AtomicBool,

@@ -55,7 +55,7 @@ pub struct TaskManager {
     outbox: VecDeque<ToJobManager>,
     link: Option<DataLink>,
     prefetches: Prefetches,
-    /// When to delete copies of state from an earlier run whose jobs have not requested a slot.
+    /// When to delete the local state copies of an earlier run, unless their jobs have requested a slot by then.
     claim_until: Option<Instant>,
     usage: UsageMeter,
 }
@@ -156,7 +156,7 @@ impl TaskManager {
         self.stop(&outbound).await;
     }
 
-    /// Cancels all tasks, and reports their ends as long as somebody receives them.
+    /// Cancels all tasks, and reports their final states while `outbound` has a receiver.
     async fn stop(&mut self, outbound: &mpsc::Sender<ToJobManager>) {
         self.tasks.cancel_all(None);
         let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
@@ -275,7 +275,7 @@ impl TaskManager {
                 local_state.retain_jobs(|other| other != job);
             }
             if self.slots.granted().next().is_none() {
-                // No task runs here now, so this delays little.
+                // Releasing memory can block allocations, but no task runs here now.
                 tokio::task::spawn_blocking(machine::release_free_memory);
             }
         }
@@ -296,7 +296,7 @@ impl TaskManager {
         if let Err(reason) = self.slots.admit(task.allocation, attempt.job, &task.tenant) {
             // The JobMaster waits for this attempt, and has to learn that it will not run.
             let message =
-                format!("the slot that the task was to run in is not granted to its job ({})", reason.as_str());
+                format!("the task cannot start because its slot is not granted to its job ({})", reason.as_str());
             let failure = Failure::new(FailureKind::NoResources, message);
             let report = task_report(attempt, ExecutionState::Failed, Some(failure), TaskFigures::default());
             self.outbox.push_back(ToJobManager::TaskReport(report));

@@ -12,8 +12,8 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use millrace_protocol::{ReaderSnapshot, SplitId, SplitPosition};
 
-/// Number of polls of a file before another ready one has its turn. It is high because a reader keeps only one file
-/// open, and a reopened compressed file is read from its beginning.
+/// Number of polls per turn for files. It is high because switching is costly: a reader keeps only one file open, and
+/// must read a reopened compressed file from its beginning.
 const POLLS_PER_TURN_FILE: u32 = 1024;
 
 /// Number of polls per turn for other sources, which keep nothing open. Each switch costs a call of every operator that
@@ -44,7 +44,7 @@ pub(crate) struct Split {
 pub(crate) enum Reading {
     /// One after the other, each to its end: files.
     Whole,
-    /// In turns. Whether the splits end is unknown: the reader requests more once they seem endless.
+    /// In turns. The splits may be bounded or not, so the reader requests more once they seem endless.
     InTurns,
     /// In turns, with all splits requested from the start: they are known to be endless, or their records belong
     /// together.
@@ -60,8 +60,8 @@ pub(crate) enum Step {
     Request(Vec<SplitId>),
     /// Wait until this time, in milliseconds, or until splits arrive.
     Wait(Option<u64>),
-    /// The readable splits are ahead of others and have to wait for them. Other splits may be read from this time on,
-    /// in milliseconds.
+    /// Watermark alignment holds back all readable splits. The value is the time at which the next idle split becomes
+    /// readable, in milliseconds.
     HeldBack(Option<u64>),
     /// All splits were read.
     Done,
@@ -148,8 +148,8 @@ impl SplitQueue {
         if self.active.is_empty() && self.no_more && !self.grows { Step::Done } else { Step::Wait(later) }
     }
 
-    /// Returns whether to request more splits although there are some to read: they have been read for so long that
-    /// they seem endless, or all are requested from the start.
+    /// Returns whether to request more splits while some are still readable. That is the case if the held splits seem
+    /// endless, or if the reader wants all splits from the start.
     fn is_request_due(&self, now_ms: u64) -> bool {
         let wait_ms = SPLIT_WAIT_MS.saturating_mul(self.active.len() as u64);
         match self.reading {
@@ -159,8 +159,8 @@ impl SplitQueue {
         }
     }
 
-    /// Returns whether more splits may arrive that start at the same time as the held splits, as with an endless
-    /// source. The reader soon finds out, when a split waits for records or ends.
+    /// Returns whether the reader expects more splits to read alongside its current ones, as with an unbounded source.
+    /// With [`Reading::InTurns`], it stops expecting them when a split ends, or after [`SPLIT_WAIT_MS`].
     pub(crate) fn expects_more(&self, now_ms: u64) -> bool {
         let is_new = self.began_at_ms.is_none_or(|began_at_ms| now_ms < began_at_ms + SPLIT_WAIT_MS);
         match self.reading {

@@ -48,7 +48,7 @@ pub(crate) struct TaskTable {
     tasks: BTreeMap<AttemptId, LiveTask>,
     futures: JoinSet<TaskEnd>,
     attempts: HashMap<Id, AttemptId>,
-    /// Their metrics, which others may read.
+    /// The tasks' metrics, shared with readers outside the control loop.
     live: LiveTasks,
     /// Dropped last, so that the futures end before their threads.
     runtime: Threads,
@@ -163,7 +163,7 @@ impl TaskTable {
         self.tasks.iter().map(|(attempt, task)| (*attempt, task.metrics.figures())).collect()
     }
 
-    /// Returns what each task has used since the last call.
+    /// Returns each task's resource usage since the last call.
     pub(crate) fn take_usage(&self) -> impl Iterator<Item = (JobId, Usage)> {
         self.tasks.iter().map(|(attempt, task)| (attempt.job, task.metrics.take_usage()))
     }

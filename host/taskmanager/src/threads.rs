@@ -6,8 +6,8 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::error::TaskManagerError;
 
-/// Number of threads that serve connections with other TaskManagers. They are separate from those that run tasks,
-/// because a guest's call occupies its thread for a while, and the records of other tasks should not wait for it.
+/// Number of threads that serve connections with other TaskManagers. They are separate from the task threads, so that a
+/// long guest call does not delay the records of other tasks.
 const DATA_THREADS: usize = 1;
 
 /// A runtime. Dropping it does not wait for its tasks, so it may be dropped where blocking is not allowed.

@@ -13,7 +13,8 @@ pub(crate) enum Activity {
     Backpressured,
 }
 
-/// Longer than a guest needs to resume and read the clock, and much shorter than a time slice.
+/// How long a switch of activity counts as recent. This is long enough for a guest to resume and read the clock, and
+/// much shorter than a time slice.
 const MOMENT: Duration = Duration::from_micros(20);
 
 /// Time that a subtask has spent on each activity. Times count from any fixed point of a monotonic clock.

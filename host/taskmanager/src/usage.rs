@@ -1,4 +1,4 @@
-//! Measures what the jobs of a TaskManager use, and reports it to the leader.
+//! Measures the resource usage of a TaskManager's jobs, and reports it to the leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

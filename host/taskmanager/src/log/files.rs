@@ -121,7 +121,7 @@ impl LogFiles {
         }
     }
 
-    /// Removes the logs of the jobs that ended longest ago, beyond the limit. Logs of running jobs stay.
+    /// Removes the oldest logs of ended jobs until the limit is met. Logs of running jobs stay.
     fn forget_old_jobs(&mut self) {
         while self.live.len() + self.idle.len() > self.jobs_max
             && let Some(folder) = self.idle.pop_front()

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use millrace_protocol::LogRequest;
 
-/// Maximum number of bytes read from all files together, apart from [`FILE_BYTES_MIN`] of each.
+/// Maximum number of bytes read from all files together. The limit per file is never below [`FILE_BYTES_MIN`].
 const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Number of bytes that may always be read from a file.

@@ -1,4 +1,4 @@
-//! Formats times for people. Pure.
+//! Formats timestamps for log lines. Pure.
 
 use millrace_types::Timestamp;
 

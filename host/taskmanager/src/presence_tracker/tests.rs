@@ -163,7 +163,7 @@ fn states_follow_the_reports_and_the_orders_to_stop() {
     assert_eq!(running.timestamps[&ExecutionState::Deploying], Timestamp(10), "as the leader stated it");
     tracker.record_received(&ToTaskManager::Cancel { epoch: EPOCH, attempt: attempt(1, 0) });
     assert_eq!(task(&tracker).state, ExecutionState::Canceling);
-    // A report that crossed the cancellation.
+    // The task sent this report before it received the cancellation.
     reports(&mut tracker, ExecutionState::Running, 13);
     assert_eq!(task(&tracker).state, ExecutionState::Canceling);
     reports(&mut tracker, ExecutionState::Failed, 14);

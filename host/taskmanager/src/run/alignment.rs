@@ -37,8 +37,8 @@ impl Alignments {
         self.processed_bytes += bytes as u64;
     }
 
-    /// Ends the wait of a checkpoint whose snapshot is taken now, and forgets earlier ones. Returns `None` if no
-    /// barrier arrived before.
+    /// Ends the alignment of a checkpoint at its snapshot, and forgets older checkpoints. Returns `None` if no barrier
+    /// of the checkpoint has arrived.
     pub(crate) fn taken(&mut self, checkpoint: CheckpointId) -> Option<Begun> {
         let begun = self.begun.remove(&checkpoint);
         self.begun.retain(|other, _| *other > checkpoint);

@@ -1,8 +1,8 @@
-//! A native operator that sends a request for each record: its requests, and their results.
+//! The native asynchronous operator: sends a request for each record and emits the results.
 //!
 //! Invariants:
-//! - A row is part of every snapshot from its arrival until its results are emitted. After a failure its request is
-//!   repeated, and none of its results has been emitted.
+//! - A row is part of every snapshot from its arrival until its results are emitted. After a restore, the operator
+//!   repeats the row's request. None of the row's results precedes that snapshot.
 //! - Rows do not queue in the operator while the task reads more input: the chain checks [`AsyncSegment::has_room`]
 //!   first.
 
@@ -25,7 +25,7 @@ use crate::run::snapshot::OperatorParts;
 /// Name of the list state with the rows whose results were not emitted.
 const STATE: &str = "requests";
 
-/// Fingerprint of its elements: rows in the encoding of the connectors.
+/// Fingerprint of the list state's elements, which are rows in the connectors' encoding.
 const FINGERPRINT: &str = "millrace-async-row-1";
 
 /// An asynchronous operator at run time.
@@ -43,7 +43,7 @@ pub(crate) struct AsyncSegment {
 #[derive(Debug, Default)]
 pub(crate) struct AsyncOutput {
     pub rows: bool,
-    /// Follows the rows.
+    /// The watermark that follows the rows.
     pub watermark: Option<EventTime>,
 }
 
@@ -129,7 +129,7 @@ impl AsyncSegment {
     }
 }
 
-/// Returns the rows that a subtask starts with: its share of those in the checkpoint.
+/// Returns this subtask's share of the pending rows in the restored checkpoint.
 pub(crate) async fn restored_rows(
     task: &TaskDeployment,
     storage: &StorageAccess,

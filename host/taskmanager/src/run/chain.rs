@@ -3,7 +3,7 @@
 //! Invariants:
 //! - The output of a call passes down the whole chain before anything else happens ([`Chain::settle`]).
 //! - Commands of [`ChainProgress`] are executed one at a time, each to completion.
-//! - Operators that emit while a split is read were told first which split it is ([`Chain::turn`]).
+//! - Before a split is read, the operators are told which split their records come from ([`Chain::turn`]).
 
 mod answers;
 mod periodic;
@@ -221,7 +221,7 @@ impl Chain {
         }
         self.metrics.add(TaskCounter::FiredTimers, due.len() as u64);
         let watermark = match clock {
-            // Timers see the watermark that made them due, though the operator receives it after them.
+            // Timers already see the watermark that made them due. The operator receives it afterwards.
             TimerClock::EventTime => upto,
             TimerClock::ProcessingTime => self.progress.input_watermark(node).unwrap_or(MIN_EVENT_TIME),
         };
@@ -231,7 +231,7 @@ impl Chain {
         Ok(true)
     }
 
-    /// Takes a snapshot of all operators and sends the barrier after everything that they emitted before it.
+    /// Takes a snapshot of all operators, and sends the barrier after their earlier output.
     pub(crate) async fn snapshot(
         &mut self,
         barrier: &Arc<Barrier>,
@@ -288,8 +288,7 @@ impl Chain {
         self.metrics.set(TaskGauge::StartDelayNs, figures.start_delay_ms.saturating_mul(1_000_000));
     }
 
-    /// Sets whether the task reads input from other tasks from now on. While it does not, no operator becomes idle for
-    /// lack of records.
+    /// Sets whether the task is reading input from other tasks. Idle timeouts are paused while the task is not reading.
     pub(crate) fn takes_input(&mut self, takes: bool) {
         if self.is_asynchronous {
             let now = Instant::now();
@@ -328,7 +327,7 @@ impl Chain {
         self.segments.iter().any(|segment| matches!(segment, Segment::Sink(sink) if sink.sink.transactional()))
     }
 
-    /// Finishes the sinks that did not finish with their input.
+    /// Finishes the sinks that stayed open after the end of their input.
     pub(crate) async fn publish(&mut self) -> Result<(), TaskError> {
         for segment in &mut self.segments {
             if let Segment::Sink(sink) = segment {
@@ -389,7 +388,7 @@ impl Chain {
             && let Some(node) = self.timer_due(now_ms)
         {
             self.fire_chunk(node, TimerClock::ProcessingTime, now_ms).await?;
-            // Notes activity before the periodic watermarks below, which do not show that an operator received records.
+            // Record activity now: the periodic watermarks below must not count as activity.
             self.note_watermarks(false)?;
         }
         if self.has_room() {
@@ -423,7 +422,7 @@ impl Chain {
     }
 }
 
-/// Returns the time until the wall clock shows `at`, or less if it is far away.
+/// Returns the time until the wall clock shows `at`, capped at `LOOK_AGAIN_MS`.
 fn wall_clock_until(at: EventTime) -> std::time::Duration {
     /// Maximum wait before a timer is checked again: the wall clock may be adjusted.
     const LOOK_AGAIN_MS: u64 = 60_000;

@@ -41,7 +41,7 @@ pub(crate) struct Snapshots {
 pub(crate) struct SnapshotExtras {
     /// The source's uid and the position of its reader.
     pub reader: Option<(String, ReaderSnapshot)>,
-    /// The wait for its barriers, if there was one.
+    /// The barrier alignment before the snapshot, if there was any.
     pub begun: Option<Begun>,
     pub unaligned: bool,
 }
@@ -71,7 +71,7 @@ impl Operators<'_> {
     }
 
     /// Takes a snapshot and forwards the barrier. An unaligned barrier waits until its timeout, then overtakes the
-    /// output that is still unsent, which becomes part of the snapshot.
+    /// unsent output. The overtaken output becomes part of the snapshot.
     pub(crate) async fn begin_snapshot(
         &mut self,
         barrier: &Arc<Barrier>,
@@ -95,7 +95,7 @@ impl Operators<'_> {
         Ok(snapshot)
     }
 
-    /// Takes a snapshot and pushes the barrier to the outputs. What cannot be sent yet is sent later.
+    /// Takes a snapshot and pushes the barrier to the outputs. Output without credit is sent later.
     async fn take(&mut self, barrier: &Arc<Barrier>, extras: SnapshotExtras) -> Result<Snapshot, TaskError> {
         let began = Instant::now();
         let mut operators = self.chain.snapshot(barrier).await?;
@@ -134,7 +134,7 @@ impl Snapshots {
         self.uploads.take(snapshot).await
     }
 
-    /// Declines a checkpoint because a newer one has come.
+    /// Declines a checkpoint that a newer checkpoint has subsumed.
     pub(crate) async fn decline(&self, checkpoint: CheckpointId, newer: CheckpointId, shared: &TaskShared) {
         let message = format!("checkpoint {newer} arrived before checkpoint {checkpoint} was complete");
         let failure = Failure::new(FailureKind::Checkpoint, message);
@@ -157,7 +157,7 @@ impl Participation {
         }
     }
 
-    /// Waits until the savepoint after which the job stops is complete or aborted, if the task has taken part in one.
+    /// If the task has taken part in a stop savepoint, waits until that savepoint is complete or aborted.
     pub(crate) async fn wait_while_paused<B: TaskBody<Error = TaskError>>(
         &mut self,
         body: &mut B,
@@ -171,7 +171,7 @@ impl Participation {
         Ok(())
     }
 
-    /// Waits, after the end of all input, for the checkpoint that makes the sinks' output visible, if they need one.
+    /// Waits for the final checkpoint after the end of input, if the sinks need it to commit their output.
     pub(crate) async fn await_last_checkpoint<B: TaskBody<Error = TaskError>>(
         &mut self,
         body: &mut B,
@@ -196,7 +196,7 @@ impl Participation {
 pub(crate) async fn end(chain: &mut Chain, snapshots: &mut Snapshots) -> Result<(), TaskError> {
     chain.end_outputs().await?;
     chain.publish().await?;
-    // Acknowledgements have to be sent before the end of the task is.
+    // The JobMaster must get the acknowledgements before it learns that the task has ended.
     snapshots.uploads.finished().await;
     Ok(())
 }

@@ -31,7 +31,7 @@ pub(crate) struct Generators {
     began: Instant,
 }
 
-/// Returns the changes of an operator that the chain's progress has to learn.
+/// Converts an operator's split progress to events for `ChainProgress`.
 fn inputs(node: NodeId, progress: SplitProgress) -> impl Iterator<Item = Input> {
     let active = (progress.idle == Some(false)).then_some(Input::NodeActive { node });
     let watermark = progress.watermark.map(|watermark| Input::Emitted { node, watermark });
@@ -102,12 +102,12 @@ impl Generators {
         self.each(|watermarks| watermarks.remove(split.0, now_ms))
     }
 
-    /// Marks the operators as idle until splits come, if there are none.
+    /// Marks the operators as idle if they have no splits. A new split reactivates them.
     pub(crate) fn rest(&mut self) -> Vec<Input> {
         self.each(SplitWatermarks::rest)
     }
 
-    /// Notes that reading the current split begins.
+    /// Resumes the current split's idle timeout, because reading begins.
     pub(crate) fn read_begins(&mut self, now: Instant) {
         let now_ms = self.since_ms(now);
         if let Some(current) = self.current.filter(|_| self.may_idle) {
@@ -115,7 +115,7 @@ impl Generators {
         }
     }
 
-    /// Notes that reading the current split pauses while it has more records.
+    /// Pauses the current split's idle timeout, because reading stops although the split has more records.
     pub(crate) fn read_ends(&mut self, now: Instant) {
         let now_ms = self.since_ms(now);
         if let Some(current) = self.current.filter(|_| self.may_idle) {
@@ -138,7 +138,7 @@ impl Generators {
         let current = self.current;
         match self.nodes.iter_mut().find(|(id, _)| *id == node) {
             Some((_, watermarks)) => inputs(node, watermarks.emitted(current, watermark)).collect(),
-            // The chain's progress refuses it.
+            // The operator is not a generator, so `ChainProgress` refuses this watermark.
             None => vec![Input::Emitted { node, watermark }],
         }
     }
@@ -167,7 +167,7 @@ impl Generators {
         asked
     }
 
-    /// Marks splits as idle whose timeout has passed.
+    /// Marks each split as idle if its timeout has passed.
     pub(crate) fn on_time(&mut self, now: Instant) -> Vec<Input> {
         let now_ms = self.since_ms(now);
         self.each(|watermarks| watermarks.on_time(now_ms))
@@ -282,7 +282,7 @@ mod tests {
         let asked = |splits: &[u32]| -> Vec<_> {
             splits.iter().flat_map(|split| [(SplitId(*split), A), (SplitId(*split), NodeId(3))]).collect()
         };
-        // This call is late: the next time counts from now.
+        // This call is late, so the next interval starts now.
         assert_eq!(generators.take_asked(began + ms(250)), asked(&[4, 7]));
         assert_eq!(
             (generators.next_asked(), generators.take_asked(began + ms(251))),

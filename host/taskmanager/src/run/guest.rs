@@ -82,7 +82,7 @@ impl GuestSegment {
         self.shared.guest_failed(error.into())
     }
 
-    /// Returns the operator that the costs of the whole instance are attributed to.
+    /// Returns the first operator. The metrics charge it with the costs of the whole instance.
     fn first(&self) -> Option<NodeId> {
         self.plan.spec.operators.iter().map(|operator| operator.node).min()
     }
@@ -112,7 +112,7 @@ impl GuestSegment {
         Ok(value)
     }
 
-    /// Announces a flush. The operators emit any output that should not wait for it.
+    /// Announces a flush, so that the operators can emit buffered output first.
     pub(crate) async fn pre_barrier(&mut self) -> Result<(), TaskError> {
         let result = self.instance().pre_barrier().await;
         self.count(None);
@@ -141,7 +141,7 @@ impl GuestSegment {
         self.ended(node, result).await
     }
 
-    /// Replaces the instance, which has flushed, by one that runs other code.
+    /// Replaces the instance with one that runs new code. The old instance must have flushed.
     pub(crate) async fn run_code(
         &mut self,
         code: &TaskCode,

@@ -25,7 +25,7 @@ pub(crate) struct SegmentHost {
     pub timers: TimerService,
     backend: KeyedBackend,
     states: SegmentStates,
-    /// The operator that owns each state, by the guest's number of the state.
+    /// The operator that owns each state, indexed by the guest's state number.
     state_owners: Vec<NodeId>,
     /// The segment's operators, by node: uid and name.
     operators: BTreeMap<NodeId, (String, String)>,
@@ -88,7 +88,7 @@ impl SegmentHost {
         Ok(())
     }
 
-    /// Returns the state of the segment's operators at a barrier, by uid. The guest has flushed.
+    /// Returns the state of the segment's operators at a barrier, by uid. The guest must have flushed.
     pub(crate) fn seal(&mut self) -> Result<BTreeMap<String, OperatorParts>, StateError> {
         let timers = if self.backend.base_due() { self.timers.take_all() } else { self.timers.take_changes() };
         let uid = |node: NodeId| self.operators.get(&node).map(|(uid, _)| uid.clone());
@@ -225,8 +225,8 @@ impl OperatorHost for SegmentHost {
 
     fn wants_sample(&self) -> bool {
         let metrics = &self.shared.metrics;
-        // A time slice that ended while the guest waited is noticed only now, when it resumes. A sample would say
-        // nothing about its work.
+        // Skip the sample just after backpressure. The time slice ended during the wait, so the stack would show where
+        // the guest waited, not where it works.
         metrics.sampler.is_wanted() && !metrics.has_just_waited_for_room()
     }
 

@@ -40,7 +40,7 @@ pub(crate) struct Inputs {
     is_local: Vec<bool>,
 }
 
-/// The records of all gates, and those that are captured for a snapshot.
+/// Receives the records of all gates, and captures in-flight records for snapshots.
 struct Intake {
     gate: Gate,
     entries: Vec<Entry>,
@@ -48,8 +48,7 @@ struct Intake {
     entry_of: Vec<usize>,
     /// The checkpoints that wait for more barriers.
     alignments: Alignments,
-    /// A snapshot that was taken before all barriers came. Records that arrive ahead of the missing barriers belong to
-    /// it.
+    /// An unaligned snapshot that still waits for barriers. It includes the records that arrive ahead of them.
     unfinished: Option<Snapshot>,
     subtask: u32,
 }
@@ -99,7 +98,7 @@ impl Inputs {
         Ok(self.intake.gate.connected().await?)
     }
 
-    /// Reads and discards everything, from producers that have only their end to send.
+    /// Discards all input until every channel has ended. Use this when the producers have no more records to send.
     pub(crate) async fn discard(&mut self) -> Result<(), TaskError> {
         let gate = &mut self.intake.gate;
         while !gate.is_finished() {
@@ -195,7 +194,7 @@ impl InputTask<'_> {
             return Ok(Some(received));
         }
         let deadline = [chain.next_deadline(), alignment.map(instant_of)].into_iter().flatten().min();
-        // A task without room for its input is not idle: it holds up others.
+        // A task that has no room for input counts as busy, since it causes backpressure.
         metrics.switch(if takes { Activity::Idle } else { Activity::Busy });
         let is_finished = gate.is_finished();
         let received = tokio::select! {

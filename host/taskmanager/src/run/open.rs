@@ -43,7 +43,7 @@ pub(crate) struct TaskEnvironment {
     pub sandbox: Sandbox,
     pub components: Components,
     pub exchange: Exchange,
-    /// Connections to other TaskManagers, if it exchanges records with any.
+    /// Connections to other TaskManagers; `None` if this TaskManager has no data plane.
     pub data: Option<DataPlane>,
     /// Files and hosts that connectors may access.
     pub reach: Reach,
@@ -71,7 +71,7 @@ pub(crate) struct Opener<'a> {
     pub acknowledged: &'a BTreeMap<NodeId, watch::Receiver<u64>>,
 }
 
-/// The log that a connector writes to: that of its task.
+/// Lets a connector write to its task's log.
 struct ConnectorLog {
     shared: Arc<TaskShared>,
     name: String,
@@ -162,7 +162,7 @@ impl Opener<'_> {
             let Some(name) = &segment.component else { continue };
             if !self.components.contains_key(name) {
                 let component = task.components.get(name).ok_or_else(|| {
-                    broken(format!("the deployment names the component \"{name}\" and does not describe it"))
+                    broken(format!("the deployment names the component \"{name}\" but does not describe it"))
                 })?;
                 let began = Instant::now();
                 let was_compiled = self.environment.sandbox.compiled(&task.tenant, &component.digest).is_some();
@@ -180,8 +180,8 @@ impl Opener<'_> {
         Ok(())
     }
 
-    /// Opens all segments in order and adds each to the chain at once, so that it can be aborted if a later one fails.
-    /// Returns the state that they were restored from.
+    /// Opens all segments in order, and returns the state that they were restored from. Adds each segment to the chain
+    /// at once, so that it can be aborted if a later segment fails to open.
     pub(crate) async fn open_segments(&self, writers: Vec<OpenEdge>, chain: &mut Chain) -> Result<Chains, TaskError> {
         let places = places(self.task);
         let mut outlets = self.outlets(writers, &places)?;

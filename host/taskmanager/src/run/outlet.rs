@@ -1,11 +1,11 @@
 //! Routes the output of one segment: to later segments of the chain, and to other tasks.
 //!
 //! Invariants:
-//! - A batch for a later segment of the chain is queued, and processed after the call that emitted it has returned. The
-//!   limit on what a call may emit bounds the queue.
+//! - A batch for a later segment of the chain is queued until the emitting call has returned. The output limit per call
+//!   bounds the queue.
 //! - A watermark may be reported later than it was emitted. It stays valid for the rows that overtake it.
-//! - `emit` accepts a batch for another task and returns once few enough batches are unsent. Waiting for that is
-//!   backpressure. The rest is sent with the next batches, or when the buffer timeout is over.
+//! - `emit` accepts a batch for another task, then waits while too many batches are unsent. This wait is backpressure.
+//!   The remaining rows are sent with later batches, or after the buffer timeout.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -51,7 +51,7 @@ pub(crate) struct Reader {
     pub uid: String,
     pub port: u32,
     pub rerouting: Rerouting,
-    /// Its subtask for each channel.
+    /// The consuming subtask of each channel.
     pub subtasks: Vec<u32>,
 }
 
@@ -71,11 +71,11 @@ pub(crate) struct Outlet {
     /// Reader of each edge.
     readers: Vec<Reader>,
     queue: VecDeque<(ChainTarget, BatchView)>,
-    /// The latest watermarks of operators that were not reported to the chain yet.
+    /// Each operator's latest watermark, until it is reported to the chain.
     watermarks: Vec<(NodeId, EventTime)>,
     /// When to report the watermarks to the chain; `None` if there are none.
     watermarks_due: Option<Instant>,
-    /// The operators that called `emit-watermark` since they were last taken; `None` if that is not tracked.
+    /// The operators that called `emit-watermark` since the last `take_emitters`; `None` if tracking is off.
     emitters: Option<Vec<NodeId>>,
     /// For operators that were switched to a split: that split, and its greatest watermark.
     turns: BTreeMap<NodeId, (SplitId, EventTime)>,
@@ -134,7 +134,7 @@ impl Outlet {
         if self.edges.iter().any(|(_, writer)| writer.is_ready()) { self.drain().await } else { Ok(()) }
     }
 
-    /// Counts what a source has read.
+    /// Counts the records and bytes that a source has read.
     pub(crate) fn count_read(&self, node: NodeId, records: usize, bytes: usize) {
         self.shared.metrics.operator_in(node, records, bytes);
     }
@@ -165,7 +165,7 @@ impl Outlet {
         self.watermarks_due = Some(self.watermarks_due.map_or(due, |known| known.min(due)));
     }
 
-    /// Takes the watermarks that are due to be reported to the chain; with `all`, also those that could wait.
+    /// Takes the watermarks to report to the chain. Unless `all` is set, takes them only if they are due.
     pub(crate) fn take_watermarks(&mut self, all: bool) -> Vec<(NodeId, EventTime)> {
         if self.watermarks_due.is_some_and(|due| all || due <= Instant::now()) {
             self.watermarks_due = None;
@@ -199,7 +199,7 @@ impl Outlet {
         self.queue.pop_front()
     }
 
-    /// Sends a watermark to all readers of an operator outside the chain.
+    /// Sends an operator's watermark to all its consumers outside the chain.
     pub(crate) async fn forward_watermark(&mut self, node: NodeId, timestamp: EventTime) -> Result<(), TaskError> {
         for (source, writer) in &mut self.edges {
             if *source == node {
@@ -209,11 +209,11 @@ impl Outlet {
         self.drain().await
     }
 
-    /// Appends a barrier to all channels, after everything that was emitted, and sends what can be sent at once.
+    /// Appends a barrier to all channels after the emitted output. Sends as much as possible without waiting.
     pub(crate) fn push_barrier(&mut self, barrier: &Arc<Barrier>) -> Result<(), TaskError> {
         for (_, writer) in &mut self.edges {
             writer.push_barrier(barrier);
-            // What cannot be sent yet is sent when the snapshot has been taken.
+            // Output without credit is sent after the snapshot.
             writer.try_drain()?;
         }
         Ok(())
@@ -243,7 +243,7 @@ impl Outlet {
         self.drain().await
     }
 
-    /// Tells all readers of an operator outside the chain whether it is idle.
+    /// Sends an operator's idle status to all its consumers outside the chain.
     pub(crate) async fn forward_status(&mut self, node: NodeId, idle: bool) -> Result<(), TaskError> {
         for (source, writer) in &mut self.edges {
             if *source == node {
@@ -295,8 +295,8 @@ impl Outlet {
 fn no_edge(node: NodeId, port: u32) -> Failure {
     let message = format!("emitted to port {port} of node {node}, which has no outgoing edge");
     Failure::new(FailureKind::Contract, message).with_remedy(
-        "emit only to ports that the graph has edges for, and not to those whose edges stay inside of the instance; \
-         with an SDK, build the component with a current one",
+        "emit only to ports that have an edge in the job graph; edges within the same instance do not count; \
+         if you use an SDK, rebuild the component with its current version",
     )
 }
 

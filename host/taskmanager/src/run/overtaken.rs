@@ -14,7 +14,7 @@ pub(crate) fn encode(batches: &[Bytes]) -> Bytes {
     out.freeze()
 }
 
-/// Reads what [`encode`] wrote.
+/// Decodes the output of [`encode`].
 pub(crate) fn decode(mut bytes: Bytes) -> Result<Vec<BatchView>, String> {
     let mut batches = Vec::new();
     while !bytes.is_empty() {

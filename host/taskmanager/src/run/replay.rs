@@ -1,4 +1,4 @@
-//! Replays the records of a restored checkpoint that its barrier overtook. They are processed before all others.
+//! Replays the in-flight records of a restored unaligned checkpoint, before any new input.
 
 use millrace_protocol::{Rerouting, TaskDeployment, TaskRestore};
 use millrace_storage::StorageAccess;

@@ -22,7 +22,7 @@ pub(crate) struct GuestState {
     pub chains: Chains,
 }
 
-/// Returns the folder that the paths of a restored checkpoint are relative to.
+/// Returns the base folder for the paths in a restored checkpoint.
 pub(crate) fn folder(restore: &TaskRestore, task: &TaskDeployment) -> String {
     restore.folder.clone().unwrap_or_else(|| task.settings.checkpoints.folder.clone())
 }

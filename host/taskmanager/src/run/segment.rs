@@ -16,7 +16,7 @@ use crate::run::outlet::{NATIVE_PORT, Outlet};
 use crate::run::shared::{TaskError, connector_failed};
 use crate::splits::{ReadStatus, Split};
 
-/// Number of bytes requested from a guest's source per call. It emits full batches meanwhile, and each call has a cost.
+/// Number of bytes requested from a guest's source per call. One call emits several batches, to amortize its cost.
 const POLL_BYTES: u32 = 4 * BATCH_BYTES;
 
 /// Maximum number of incomplete checkpoints whose offsets are kept. Older ones were aborted.
@@ -53,7 +53,7 @@ pub(crate) struct NativeSink {
 }
 
 pub(crate) enum Segment {
-    // All but the sink are boxed: they are several times its size.
+    // The other variants are boxed because they are several times as large as `Sink`.
     Guest(Box<GuestSegment>),
     Source(Box<NativeSource>),
     Async(Box<AsyncSegment>),
@@ -185,7 +185,7 @@ impl NativeSink {
 }
 
 impl NativeSource {
-    /// Keeps the current offsets for a checkpoint, whose barrier follows.
+    /// Records the current offsets for a checkpoint, just before its barrier is sent.
     pub(crate) fn snapshot(&mut self, checkpoint: CheckpointId) {
         let SourceProgress { offsets, at_barriers } = &mut self.progress;
         if self.reader.wants_checkpoints() {

@@ -71,13 +71,13 @@ impl TaskShared {
         Self { attempt, metrics, log, cause: Mutex::new(None) }
     }
 
-    /// Records the cause of a guest's failure that only the host knows. The first one counts.
+    /// Records the host-side cause of a guest's failure. Keeps only the first cause.
     pub(crate) fn blame(&self, cause: TaskError) {
         self.cause.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(cause);
     }
 
-    /// Returns the error of a guest's call: the host's own cause, if there is one, with the guest's stack. If the cause
-    /// names no operator, it is attributed to the one that was called.
+    /// Returns the error of a guest's call. Prefers the cause that the host recorded, and adds the guest's stack to it.
+    /// If that cause names no operator, the error names the called operator.
     pub(crate) fn guest_failed(&self, seen: Failure) -> TaskError {
         let cause = self.cause.lock().unwrap_or_else(PoisonError::into_inner).take();
         match cause {

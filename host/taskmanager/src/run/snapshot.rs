@@ -10,11 +10,11 @@ use tokio::time::Instant;
 
 #[derive(Debug, Default)]
 pub(crate) struct OperatorParts {
-    /// Changes of its keyed state and timers since the last barrier, or all of them if the task does not track changes.
+    /// Changes of keyed state and timers since the last barrier. Holds the full state if changes are not tracked.
     pub sealed: Vec<SealedSegment>,
-    /// Fingerprints of its states, by name.
+    /// Fingerprints of the operator's states, by name.
     pub fingerprints: BTreeMap<String, String>,
-    /// Its list, union and broadcast states, complete.
+    /// A full copy of the operator's list, union and broadcast states.
     pub operator_state: Option<Bytes>,
     /// Position of a source's reader.
     pub reader: Option<ReaderSnapshot>,
@@ -36,7 +36,7 @@ pub(crate) struct OvertakenRecords {
 #[derive(Debug)]
 pub(crate) struct Snapshot {
     pub barrier: Barrier,
-    /// It was taken after the end of all input: only the commit is left to do.
+    /// The snapshot was taken after the end of all input, so the task only has to commit.
     pub finished: bool,
     /// By operator uid.
     pub operators: BTreeMap<String, OperatorParts>,

@@ -52,7 +52,7 @@ struct SourceTask<'a> {
     operators: Operators<'a>,
 }
 
-/// Watermark alignment: the source waits for others whose watermarks are behind.
+/// Watermark alignment: the source waits for other sources with lower watermarks.
 struct Alignment {
     /// The operator that generates the watermarks.
     node: NodeId,
@@ -91,7 +91,7 @@ impl SourceDriver {
             alignment.next_report = Instant::now() + alignment.interval;
             let attempt = shared.attempt;
             let node = alignment.node;
-            // As in Flink, an idle source holds nobody back, and neither does one without a watermark.
+            // As in Flink, a source that is idle or has no watermark does not hold back other sources.
             let watermark = if chain.is_idle(node) { EventTime::MAX } else { chain.output_watermark(node) };
             if watermark > EventTime::MIN {
                 let message = ToJobManager::WatermarkReached { attempt, node, watermark };
@@ -294,7 +294,7 @@ impl SourceBody for SourceTask<'_> {
         let splits = self.reader.queue.drain();
         chain.drop_splits(splits.into_iter().chain([EXPECTED_SPLITS])).await?;
         self.reader.finish(chain).await?;
-        // The savepoint that follows stops the task, so the output of the last results has to precede it.
+        // The task stops after the next savepoint, so it must emit its asynchronous results first.
         chain.finish_answers().await
     }
 }
@@ -313,7 +313,7 @@ async fn arrived(arrivals: Option<&Arrived>) {
     }
 }
 
-/// Returns the split queue of a source. Whether the splits of a guest's source end is unknown.
+/// Returns the split queue of a source. For a guest's source, the host does not know whether the splits are bounded.
 fn queue_of(kind: Option<&NodeKind>) -> SplitQueue {
     let Some(NodeKind::NativeSource(connector)) = kind else { return SplitQueue::new(Reading::InTurns) };
     // A source with invalid options fails when it is opened.

@@ -27,7 +27,7 @@ pub(crate) fn stop_signal() -> (Stopper, StopSignal) {
 }
 
 impl Stopper {
-    /// Stops the task. The first reason counts.
+    /// Stops the task. Keeps only the first reason.
     pub(crate) fn stop(&self, reason: Stop) {
         self.0.send_if_modified(|present| {
             let is_first = present.is_none();

@@ -1,10 +1,10 @@
-//! The life of one task: INITIALIZING, RUNNING, and one of three ends.
+//! The lifecycle of one task: INITIALIZING, RUNNING, then FINISHED, CANCELED or FAILED.
 //!
 //! Invariants:
 //! - A stop signal ends the task no matter what it is waiting for: its future is dropped, including a guest's call.
 //! - A task's instances, unfinished output and channels are gone before its end is reported. Only channels to other
 //!   TaskManagers remain, until all data was received and both sides have closed them.
-//! - A task whose peer is gone leaves it to the peer to report the cause: it waits to be cancelled before it fails.
+//! - A task that loses its peer waits to be cancelled before it fails. This lets the peer report the root cause.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ use crate::run::uploads::{TaskCopies, UploadPlan, Uploads};
 /// Maximum time for removing unfinished output.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time that a task whose peer is gone waits to be cancelled, before it fails by itself.
+/// How long a task waits to be cancelled after it loses a peer. After this time, the task fails.
 const PEER_GRACE: Duration = Duration::from_secs(3);
 
 /// The channels between a task and its TaskManager.
@@ -209,7 +209,7 @@ impl Body {
         }
     }
 
-    /// Handles a task that had already finished at the restored checkpoint: commits what it had prepared, and ends.
+    /// Handles a task that had finished before the restored checkpoint: commits its prepared output, and ends.
     async fn end_again(&mut self, opener: &Opener<'_>, edges: Vec<OpenEdge>) -> Result<(), TaskError> {
         opener.open_sinks(&mut self.chain).await?;
         for mut edge in edges {
@@ -221,7 +221,7 @@ impl Body {
     }
 }
 
-/// Refuses deployments that no JobMaster of this version sends.
+/// Checks that the attempt and the parallelism fit the vertex. A JobMaster of this version always passes this check.
 fn check(task: &TaskDeployment) -> Result<(), Failure> {
     let vertex = &task.vertex;
     let fits = task.attempt.subtask < vertex.parallelism && vertex.parallelism <= vertex.max_parallelism;

@@ -23,7 +23,7 @@ use crate::run::shared::{TaskError, TaskShared};
 /// Compiled components, by name.
 type Compiled = BTreeMap<String, (Held, CompiledComponent)>;
 
-/// Code that the task is prepared for, or preparing for.
+/// The code of a pending upgrade, which may still be compiling.
 struct Prepared {
     id: UpgradeId,
     code: TaskCode,
@@ -43,7 +43,7 @@ pub(crate) struct Upgrades {
     tenant: TenantId,
     shared: Arc<TaskShared>,
     prepared: Option<Prepared>,
-    /// Components since the last upgrade, held in the cache while the task runs them.
+    /// The components of the last upgrade. Holding them keeps them in the cache.
     running: Compiled,
 }
 
@@ -92,7 +92,7 @@ impl Upgrades {
         Ok(())
     }
 
-    /// Replaces the instances, which have flushed at the barrier, by those of the prepared code.
+    /// Replaces the instances with instances of the prepared code. The old instances must have flushed at the barrier.
     pub(crate) async fn swap(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
         let prepared = self.prepared.take();
         let compiled = prepared.and_then(|mut prepared| Some((prepared.components.try_recv().ok()?, prepared)));
@@ -104,7 +104,7 @@ impl Upgrades {
         for (segment, guest) in code.vertex.segments.iter().zip(chain.segments_in_order()) {
             let (Some(name), Ok(guest)) = (&segment.component, guest.guest()) else { continue };
             let (Some(described), Some((_, component))) = (code.components.get(name), compiled.get(name)) else {
-                let message = format!("the upgrade names the component \"{name}\" and does not describe it");
+                let message = format!("the upgrade names the component \"{name}\" but does not describe it");
                 return Err(Failure::new(FailureKind::Internal, message).into());
             };
             guest.run_code(code, described, component.clone()).await?;

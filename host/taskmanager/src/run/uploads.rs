@@ -44,11 +44,11 @@ const UNWRITTEN_MAX: usize = 64;
 #[derive(Debug, Clone)]
 pub(crate) struct SegmentHandle {
     pub blob: StateBlob,
-    /// Folder that its path is relative to, if not the job's checkpoint folder.
+    /// The base folder of the segment's path; `None` for the job's checkpoint folder.
     pub folder: Option<Arc<str>>,
 }
 
-/// The state of the operators of a task in files, by uid.
+/// The stored state segments of each operator of a task, by uid.
 pub(crate) type Chains = BTreeMap<String, SegmentChain<SegmentHandle>>;
 
 /// Accepts the snapshots of a task.
@@ -114,7 +114,7 @@ impl Uploads {
         self.copies.completed(checkpoint);
     }
 
-    /// Waits until all snapshots were written and answered.
+    /// Waits until every snapshot is acknowledged or declined.
     pub(crate) async fn finished(&mut self) {
         self.snapshots = None;
         // A crashed worker has reported its failure already.
@@ -232,8 +232,8 @@ impl Worker {
             // An operator missing from the snapshot was not opened: its restored state is still current.
             operators.entry(uid.clone()).or_default();
         }
-        // Without periodic checkpoints, a savepoint's sealed segments hold the full state, and only it needs them.
-        // Otherwise the segments are kept, so that no change is lost if a step below fails.
+        // Without periodic checkpoints, a savepoint's sealed segments hold the full state, and no later snapshot needs
+        // them. Otherwise keep the segments, so that no change is lost if a step below fails.
         let tracked = self.settings.periodic || !savepoint;
         for (uid, parts) in operators.iter_mut().filter(|_| tracked) {
             let sealed = std::mem::take(&mut parts.sealed);
@@ -307,7 +307,7 @@ impl Worker {
         outcome.failure.map_or(Ok(bytes), Err)
     }
 
-    /// Returns the segments of an operator, after merging them into the job's own folder if any is elsewhere.
+    /// Returns an operator's segments. If any is outside the job's folder, first merges them into that folder.
     async fn own_segments(&mut self, uid: &str) -> Result<Vec<StateSegment>, Failure> {
         let Some(files) = self.operators.get_mut(uid) else { return Ok(Vec::new()) };
         if files.is_foreign() {

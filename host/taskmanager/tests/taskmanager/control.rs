@@ -80,7 +80,7 @@ async fn a_task_without_a_slot_is_refused_aloud_and_stale_messages_are_counted()
     cluster.send(ToTaskManager::Cancel { epoch: old, attempt: tasks[0].attempt }).await;
     cluster.send(ToTaskManager::Cancel { epoch: EPOCH, attempt: tasks[1].attempt }).await;
     cluster.send(ToTaskManager::FreeSlot { epoch: EPOCH, allocation: allocation(7) }).await;
-    // Its peers never connect: it waits for them and can be cancelled.
+    // The task's peers never connect. It can be cancelled while it waits for them.
     cluster.wait_for(tasks[0].attempt, ExecutionState::Initializing).await;
     cluster.cancel(tasks[0].attempt).await;
     cluster.wait_for(tasks[0].attempt, ExecutionState::Canceled).await;

@@ -10,7 +10,7 @@ mod relay;
 mod splits;
 mod support;
 
-/// The compile child of these tests: this program, when the environment requests it. Otherwise a test that passes.
+/// Acts as the compiler's child process if the environment requests it. Otherwise this test does nothing.
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the exit code has to pass the test harness")]
 fn compile_child() {

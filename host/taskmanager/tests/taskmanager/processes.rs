@@ -62,8 +62,8 @@ impl Two {
         Self { clusters, tasks, splits, last: BTreeMap::new(), rows: Vec::new() }
     }
 
-    /// Returns the next message of either TaskManager that is neither a registration nor a heartbeat. A stopped one
-    /// sends none.
+    /// Returns the next message of either TaskManager, skipping registrations and heartbeats. A stopped TaskManager
+    /// sends no messages.
     async fn next(&mut self) -> (usize, ToJobManager) {
         let [first, second] = &mut self.clusters;
         let next = async {

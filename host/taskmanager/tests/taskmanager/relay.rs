@@ -21,7 +21,7 @@ const TIMER: u32 = 512;
 const CHANGE: u32 = 1024;
 const KEYS: u32 = 1536;
 const HEAP: u32 = 65_536;
-/// The key `k` in the encoding of states: after its length, with an empty sub-key.
+/// The key `k`, encoded as a state key: the length, the key, and an empty sub-key.
 const STATE_KEY: [u8; 5] = *b"\x01\0\0\0k";
 
 fn timer() -> Vec<u8> {
@@ -66,9 +66,9 @@ impl Relay {
         Self { process, flush: put_to(0), turn: String::new(), timers }
     }
 
-    /// Returns a guest that forwards its input and emits a watermark of 10 after records of split 0, and of a million
-    /// after those of any other. It traps if it gets a record before it knows the split, or a watermark that the split
-    /// never had.
+    /// Returns a guest that forwards its input. It emits watermark 10 after records of split 0, and 1,000,000 after
+    /// records of other splits. It traps if a record arrives before it knows the split, or if it gets a watermark that
+    /// the split never had.
     pub fn of_splits() -> Self {
         let of_split = "(select (i64.const 10) (i64.const 1000000) (i32.eqz (global.get $split)))";
         let process = format!(

@@ -1,4 +1,4 @@
-//! A TaskManager for tests, which play its JobManager.
+//! A TaskManager for tests. Each test acts as its JobManager.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -42,7 +42,7 @@ impl Chain {
     /// Waits until there are results to [emit](Self::forward_results). Cancel-safe.
     pub(crate) async fn answered(&mut self) {
         std::future::poll_fn(|cx| {
-            // Polls all of them, so that each can wake the task.
+            // Polls every asynchronous operator, so that each can wake the task.
             let mut asked = Poll::Pending;
             for segment in self.asynchronous_mut() {
                 if segment.poll_answered(cx).is_ready() {
@@ -90,7 +90,7 @@ impl Chain {
         Ok(())
     }
 
-    /// Emits about one batch of each operator. Returns whether there was anything.
+    /// Emits about one batch of each operator. Returns whether any row or watermark was emitted.
     async fn forward_batch(&mut self) -> Result<bool, TaskError> {
         let mut any = false;
         for at in 0..self.segments.len() {
@@ -109,7 +109,7 @@ impl Chain {
         Ok(any)
     }
 
-    /// Reports to the progress which operators have pending output.
+    /// Tells `ChainProgress` which operators have pending output.
     pub(super) fn note_pending(&mut self) -> Result<(), TaskError> {
         for segment in &mut self.segments {
             if let Segment::Async(segment) = segment

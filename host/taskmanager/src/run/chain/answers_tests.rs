@@ -27,7 +27,7 @@ use crate::run::outlet::{ChainTarget, Outlet, Route};
 use crate::run::segment::NativeSink;
 use crate::run::shared::TaskShared;
 
-/// Answers a row when the test names it, and the row `bad` with an error.
+/// A fake service that answers a row once the test releases it. The row `bad` gets an error.
 struct Service(watch::Receiver<Vec<&'static str>>);
 
 #[async_trait]

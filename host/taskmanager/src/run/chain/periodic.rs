@@ -19,7 +19,7 @@ impl Chain {
             let watermark: EventTime = self.progress.input_watermark(node).unwrap_or(MIN_EVENT_TIME);
             let guest = self.segment(node)?.guest()?;
             guest.timers(node, TimerClock::ProcessingTime, watermark, &[]).await?;
-            // This answer does not show that the operator has records: it may still become idle.
+            // A periodic watermark does not count as activity: the operator may still become idle.
             guest.host().outlet.take_emitters();
             self.settle().await?;
         }

@@ -21,13 +21,13 @@ impl Chain {
         self.generators.read_begins(Instant::now());
         let polled = self.segment(node)?.read(node, split).await?;
         self.settle().await?;
-        // The last watermark of a split that ends belongs to that split.
+        // If the split has ended, report its last watermark now, while it is still the current split.
         self.note_watermarks(polled.1 == ReadStatus::Finished)?;
         match polled.1 {
             ReadStatus::More => self.generators.read_ends(Instant::now()),
             ReadStatus::IdleMs(_) => {}
-            // Once a split has ended, the watermarks no longer wait for expected splits. The split's last watermark
-            // counts before it is removed.
+            // Once a split has ended, the watermarks no longer wait for expected splits. Remove the placeholder first,
+            // so that the ended split's last watermark still counts.
             ReadStatus::Finished => {
                 for ended in [EXPECTED_SPLITS, split.id] {
                     self.note(|generators| generators.remove(ended, Instant::now()))?;
@@ -38,7 +38,7 @@ impl Chain {
         Ok(polled)
     }
 
-    /// Returns the signal that idle splits of a source may have more records; `None` if the source has none.
+    /// Returns the signal that idle splits may have more records; `None` if the source has no such signal.
     pub(crate) fn arrivals(&self, node: NodeId) -> Option<Arrived> {
         match self.places.get(&node).and_then(|place| self.segments.get(*place)) {
             Some(Segment::Source(source)) => source.reader.arrived(),
@@ -67,7 +67,7 @@ impl Chain {
         self.advance().await
     }
 
-    /// Removes splits that are not read to their end.
+    /// Removes splits that the reader abandons before their end.
     pub(crate) async fn drop_splits(&mut self, splits: impl IntoIterator<Item = SplitId>) -> Result<(), TaskError> {
         self.note_watermarks(true)?;
         for split in splits {

@@ -1,4 +1,4 @@
-//! Tests of the window.
+//! Tests the window of unacknowledged messages.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use super::*;

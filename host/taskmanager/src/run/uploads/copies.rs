@@ -30,7 +30,7 @@ pub(crate) struct TaskCopies {
     restored: Arc<Restored>,
 }
 
-/// Bytes that the task was restored from, by source.
+/// Number of restored bytes from local copies, and from checkpoint storage.
 #[derive(Debug, Default)]
 struct Restored {
     local_bytes: AtomicU64,
@@ -110,8 +110,8 @@ impl TaskCopies {
         Ok(opened)
     }
 
-    /// Opens a segment that the task is restored from: its copy if there is one, otherwise its file, which is then
-    /// copied. Blocks.
+    /// Opens a segment for a restore. Uses the local copy if there is one. Otherwise opens the checkpoint's file and
+    /// makes a local copy. Blocks.
     fn restore(&self, storage: &StorageAccess, handle: &SegmentHandle) -> Result<BlobReader, CheckpointStoreError> {
         if let Some(copy) = self.find(handle) {
             self.restored.local_bytes.fetch_add(handle.blob.byte_len(), Ordering::Relaxed);

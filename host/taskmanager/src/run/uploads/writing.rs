@@ -31,7 +31,7 @@ pub(super) enum Folder {
 /// Result of writing segments.
 #[derive(Debug, Default)]
 pub(super) struct SegmentsWritten {
-    /// Durable segments, each with whether it is a base.
+    /// The durable segments. The flag marks a base segment.
     pub written: Vec<(StateBlob, bool)>,
     /// Segments that were not written.
     pub left: Vec<SealedSegment>,
@@ -167,7 +167,7 @@ impl Writer {
         self.lost.load(Ordering::Relaxed)
     }
 
-    /// Writes bytes, inline if they are few.
+    /// Writes bytes as a blob. A small blob is stored inline.
     pub(super) async fn bytes(&self, folder: &Folder, bytes: Bytes) -> Result<StateBlob, Failure> {
         if bytes.len() <= self.inline_bytes_max {
             return Ok(StateBlob::Inline(bytes));
@@ -208,7 +208,7 @@ impl Writer {
         base: bool,
         runtime: &Handle,
     ) -> Result<StateBlob, Failure> {
-        // If there are more segments than can be read at once, merges the first ones into the job's folder, repeatedly.
+        // While there are too many segments to read at once, merge the first ones into a file in the job's folder.
         while segments.len() > MERGE_SEGMENTS_MAX {
             let first: Vec<_> = segments.drain(..MERGE_SEGMENTS_MAX).collect();
             let blob = self.merge_run(&Folder::Job, first, base, runtime)?;
