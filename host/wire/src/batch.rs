@@ -175,7 +175,7 @@ impl BatchView {
         self.bytes.len()
     }
 
-    /// Returns which parts every row has.
+    /// Returns the flags, which say whether rows have timestamps and keys.
     pub fn flags(&self) -> BatchFlags {
         self.flags
     }
@@ -203,7 +203,7 @@ impl BatchView {
     /// Returns the row at a position.
     ///
     /// # Panics
-    /// If there is no such row, as a slice does.
+    /// If `at` is out of bounds.
     pub fn row(&self, at: usize) -> Row<'_> {
         let ends = self.ends();
         let end = u32::from_le_bytes(ends[at]) as usize;
@@ -211,7 +211,7 @@ impl BatchView {
         Row::decode(self.bytes.get(start..end).unwrap_or_default(), self.flags)
     }
 
-    /// Returns the rows, in order. This is the fast way: a row costs a few comparisons.
+    /// Returns the rows, in order. This is the fastest way to read a batch: each row costs a few comparisons.
     #[inline]
     pub fn rows(&self) -> Rows<'_> {
         Rows { ends: self.ends().iter(), rest: self.row_bytes(), offset: HEADER_BYTES as u32, flags: self.flags }

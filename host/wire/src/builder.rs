@@ -38,7 +38,7 @@ impl BatchBuilder {
         Self { reserve_bytes: bytes.min(RESERVE_BYTES_MAX), ..Self::new(flags) }
     }
 
-    /// Returns which parts every row has.
+    /// Returns the flags, which say whether rows have timestamps and keys.
     pub fn flags(&self) -> BatchFlags {
         self.flags
     }
@@ -90,8 +90,8 @@ impl BatchBuilder {
         self.end_row();
     }
 
-    /// Appends the first of several encoded rows of a batch with the same flags: [`crate::Rows::encoded`]. A short row
-    /// is read together with the bytes after it, which is cheaper than stopping at its end.
+    /// Appends the row in the first `len` bytes of `rows`. `rows` must be [`crate::Rows::encoded`] of a batch with the
+    /// same flags. A short row is copied as a fixed-size block and then truncated, which is faster than an exact copy.
     ///
     /// # Panics
     /// If the batch grows beyond 4 GiB.

@@ -6,7 +6,7 @@ use crate::flags::{BatchFlags, HEADER_BYTES};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     /// The header is cut off.
-    #[error("the batch has {len} bytes, and its header alone has {HEADER_BYTES}")]
+    #[error("the batch has {len} bytes, but its header alone needs {HEADER_BYTES}")]
     Header {
         /// The batch's length, in bytes.
         len: usize,
@@ -18,7 +18,7 @@ pub enum BatchError {
         found: [u8; 4],
     },
     /// A flag that does not exist.
-    #[error("the batch has the flags {found:#010x} at offset 4, and only TIMESTAMPED (1) and KEYED (2) exist")]
+    #[error("the batch has the flags {found:#010x} at offset 4, but only TIMESTAMPED (1) and KEYED (2) exist")]
     UnknownFlags {
         /// All flags.
         found: u32,
@@ -41,20 +41,20 @@ pub enum BatchError {
     #[error("row {row} begins at offset {start} and ends, by the row index, at {end}; the rows end at {rows_end}")]
     RowEnd {
         row: usize,
-        /// Where it begins.
+        /// The row's start offset.
         start: u32,
-        /// Where it ends.
+        /// The row's end offset.
         end: u32,
-        /// Where all rows end.
+        /// The offset at which the row data ends.
         rows_end: u32,
     },
     /// A row has no room for its timestamp or the length of its key.
     #[error("row {row} at offset {start} has {len} bytes; with the batch's flags it needs at least {needed}")]
     RowTooShort {
         row: usize,
-        /// Where it begins.
+        /// The row's start offset.
         start: u32,
-        /// Its length, in bytes.
+        /// The row's length, in bytes.
         len: u32,
         /// The minimum length, in bytes.
         needed: u32,
@@ -63,7 +63,7 @@ pub enum BatchError {
     #[error("row {row} at offset {start} declares a key of {key_len} bytes but has only {room} for it")]
     Key {
         row: usize,
-        /// Where it begins.
+        /// The row's start offset.
         start: u32,
         /// The length of the key that the row states, in bytes.
         key_len: u32,
@@ -71,20 +71,20 @@ pub enum BatchError {
         room: u32,
     },
     /// There are extra bytes between the last row and the index.
-    #[error("the last row ends at offset {end} and the row index begins at {index}")]
+    #[error("the last row ends at offset {end}, but the row index begins at {index}")]
     LastRow {
         /// Where the last row ends.
         end: u32,
         /// Where the index begins.
         index: u32,
     },
-    /// A row is longer than a record may be.
-    #[error("row {row} at offset {start} has {len} bytes; a record may have {max}")]
+    /// A row exceeds the record size limit.
+    #[error("row {row} at offset {start} has {len} bytes; a record may have at most {max}")]
     RecordTooLong {
         row: usize,
-        /// Where it begins.
+        /// The row's start offset.
         start: u32,
-        /// Its length, in bytes.
+        /// The row's length, in bytes.
         len: u32,
         /// The limit, in bytes.
         max: u32,
@@ -94,20 +94,19 @@ pub enum BatchError {
     Flags {
         /// The function of the guest contract.
         call: &'static str,
-        /// The flags that it expects.
         expected: BatchFlags,
         /// The flags of the batch.
         found: BatchFlags,
     },
-    /// The payload of a row is not what the call expects.
+    /// A row's payload has the wrong format for the call.
     #[error("row {row}: {call} takes {expected}, and the payload {found}")]
     Payload {
         /// The function of the guest contract.
         call: &'static str,
         row: usize,
-        /// What the payload should be.
+        /// A description of the expected payload.
         expected: &'static str,
-        /// The actual payload, as the end of a sentence.
+        /// A description of the actual payload. It completes the sentence "the payload ...".
         found: String,
     },
 }

@@ -10,7 +10,7 @@
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FieldsError {
     /// The table is cut off.
-    #[error("the record has {len} bytes and no room for the table of its {fields} fields")]
+    #[error("the record has {len} bytes, too few for the table of its {fields} fields")]
     Table {
         /// The payload's length, in bytes.
         len: usize,
@@ -26,15 +26,15 @@ pub enum FieldsError {
         start: u32,
         /// Where it ends.
         end: u32,
-        /// The bytes after the table.
+        /// The number of bytes after the table.
         data_len: usize,
     },
-    /// Bytes lie after the last field.
+    /// There are extra bytes after the last field.
     #[error("the last field ends at {end} of {data_len} bytes")]
     Trailing {
         /// Where the last field ends, counted from the end of the table.
         end: u32,
-        /// The bytes after the table.
+        /// The number of bytes after the table.
         data_len: usize,
     },
     /// The record is longer than the table can describe.

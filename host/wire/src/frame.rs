@@ -12,7 +12,7 @@
 //! | offset | bytes | what |
 //! | --- | --- | --- |
 //! | 0 | 1 | the kind |
-//! | 1 | 1 | flags: EXCLUSIVE (1), at `batch` and `credit` alone |
+//! | 1 | 1 | flags: EXCLUSIVE (1), only for `batch` and `credit` |
 //! | 2 | 2 | zero |
 //! | 4 | 4 | the length of the body, in bytes |
 //! | 8 | 4 | the channel's handle |
@@ -37,15 +37,15 @@
 //! | 0 | 8 | the checkpoint |
 //! | 8 | 8 | when it was triggered, in milliseconds since 1970 |
 //! | 16 | 8 | the alignment's timeout in milliseconds; 0 unless the alignment is unaligned |
-//! | 24 | 1 | 0 checkpoint, 1 savepoint, 2 savepoint after which the tasks stop |
+//! | 24 | 1 | 0 checkpoint, 1 savepoint, 2 stop savepoint, 3 upgrade, 4 stop savepoint with drain |
 //! | 25 | 1 | alignment: 0 none, 1 aligned, 2 unaligned |
 //! | 26 | 1 | 1 if it has overtaken the producer's unsent batches, else 0 |
 //! | 27 | 1 | 1 if a folder follows, else 0 |
 //! | 28 | | the folder, as UTF-8, at most `SAVEPOINT_FOLDER_BYTES_MAX` |
 //!
-//! The producer numbers handles from 0, one for each `open`, and never reuses one on the connection. Each side sends
-//! one final frame for a handle: the producer `end` or `gone`, the consumer `refused` or `gone`. So each side knows
-//! when it may forget a handle, and any other frame for one is an error.
+//! The producer numbers handles from 0, one for each `open`, and never reuses a handle on the connection. Each side
+//! sends one final frame per handle. The producer sends `end` or `gone`, and the consumer sends `refused` or `gone`. So
+//! each side knows when it may forget a handle. A frame after its sender's final frame is an error.
 //!
 //! A batch, a watermark, a status or a barrier uses one granted item. An overtaking barrier uses a granted barrier
 //! instead. A batch also uses either granted bytes for its body, or the exclusive credit, which covers any length.

@@ -140,7 +140,7 @@ impl Hello {
     /// Returns the message from its checked head and the rest.
     ///
     /// # Errors
-    /// If the body has another length, or an id is not UTF-8.
+    /// If the body's length does not match the head, or an id is not UTF-8.
     pub fn from_parts(head: HelloHead, body: &[u8]) -> Result<Self, HelloError> {
         let ids = body.split_at_checked(head.sender_len).filter(|(_, rest)| rest.len() == head.receiver_len);
         let (sender, receiver) = ids.ok_or(malformed("the ids are truncated"))?;
@@ -216,7 +216,7 @@ impl HelloReply {
     /// Returns the message from its checked head and the rest.
     ///
     /// # Errors
-    /// If the body has another length or is not UTF-8.
+    /// If the body's length does not match the head, or the body is not UTF-8.
     pub fn from_parts(head: ReplyHead, body: &[u8]) -> Result<Self, HelloError> {
         if body.len() != head.reason_len {
             return Err(malformed("the reason is truncated"));

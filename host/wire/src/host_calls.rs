@@ -14,7 +14,7 @@ pub enum Change<'a> {
     Delete,
     /// Sets the value.
     Set(&'a [u8]),
-    /// Appends these bytes to the value; an absent one counts as empty.
+    /// Appends these bytes to the value. A missing value counts as empty.
     Append(&'a [u8]),
     /// Deletes all entries of the key whose sub-keys begin with this row's sub-key.
     DeletePrefix,
@@ -23,23 +23,22 @@ pub enum Change<'a> {
 /// A timer that is set or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimerChange<'a> {
-    /// Whether it is set; otherwise it is deleted.
+    /// `true` to set the timer, `false` to delete it.
     pub set: bool,
     /// When it is due, in milliseconds since 1970-01-01T00:00:00Z.
     pub timestamp: i64,
-    /// The key that it belongs to.
     pub key: &'a [u8],
     /// Distinguishes timers of one key and timestamp, such as those of windows.
     pub namespace: &'a [u8],
 }
 
 impl BatchBuilder {
-    /// Appends a row of a `get` answer or a batch of values; the builder is without flags.
+    /// Appends a row of a `get` answer or a batch of values. The builder must have no flags.
     pub fn push_value(&mut self, value: Option<&[u8]>) {
         self.push_tagged(None, None, u8::from(value.is_some()), value.unwrap_or_default());
     }
 
-    /// Appends a row of a `put` batch; the builder is KEYED.
+    /// Appends a row of a `put` batch. The builder must be KEYED.
     pub fn push_change(&mut self, key: &[u8], change: Change<'_>) {
         let (tag, bytes) = match change {
             Change::Delete => (0, &[][..]),
@@ -50,7 +49,7 @@ impl BatchBuilder {
         self.push_tagged(None, Some(key), tag, bytes);
     }
 
-    /// Appends a row of a `set-timers` batch; the builder is KEYED and TIMESTAMPED.
+    /// Appends a row of a `set-timers` batch. The builder must be KEYED and TIMESTAMPED.
     pub fn push_timer_change(&mut self, change: TimerChange<'_>) {
         self.push_tagged(Some(change.timestamp), Some(change.key), u8::from(change.set), change.namespace);
     }

@@ -44,7 +44,7 @@ pub(crate) fn put(barrier: &Barrier, overtaking: bool, out: &mut impl BufMut) {
     out.put_slice(folder(barrier).as_bytes());
 }
 
-/// Returns the barrier, and whether it has overtaken.
+/// Decodes a barrier and its `overtaking` flag.
 pub(crate) fn get(body: &[u8]) -> Result<(Barrier, bool), FrameError> {
     let kind = FrameKind::Barrier;
     let wrong = FrameError::Value { kind };

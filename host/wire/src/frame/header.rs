@@ -123,7 +123,7 @@ impl FrameKind {
     }
 }
 
-/// A checked header: its kind allows the length that it states.
+/// A checked header: the body length is valid for the frame's kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FrameHeader {
     pub kind: FrameKind,
