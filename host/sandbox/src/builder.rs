@@ -12,7 +12,7 @@ use crate::graph;
 use crate::guest::Guest;
 use crate::options::BuilderLimits;
 
-/// The input of `build`, recorded with the run so that it is the same every time.
+/// The input of `build`. It is recorded with the run, so every call gets the same input.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct BuildInput<'a> {
     pub args: &'a [String],

@@ -1,5 +1,5 @@
-//! The capabilities of guests, one per file. Each is linked once per engine, identically for all guests, and prepared
-//! for each instance and phase: a function that an instance is not granted is linked, but its calls fail.
+//! The capabilities of guests, one per file. Each is linked once per engine, identically for all guests. It is then
+//! prepared for each instance and phase. Functions that are not granted stay linked, but calls to them fail.
 //!
 //! Absent on purpose: a file system, arguments and sockets.
 
@@ -26,7 +26,7 @@ trait Capability {
     /// Links the functions, identically for all guests.
     fn link(&self, linker: &mut Linker<StoreData>) -> wasmtime::Result<()>;
 
-    /// Sets up the state of the functions for one instance and phase. Functions without it refuse calls.
+    /// Sets up the functions' state for one instance and phase. Without that state, the functions refuse calls.
     fn prepare(&self, _phase: Phase, _log: &SharedLog, _wasi: &mut WasiCtxBuilder) {}
 }
 

@@ -3,8 +3,8 @@
 //! Invariants:
 //! - A runaway compiler takes down only its child process, whose processor time, address space, running time and output
 //!   are limited.
-//! - Only files written by a child of this process are ever loaded: each process has its own directory, which only its
-//!   user can enter, and a list in memory of the files written there. Nothing outlives the process.
+//! - This process loads only files that its own children wrote. It lists them in memory, and keeps them in its own
+//!   directory, which only its user can enter. Nothing outlives the process.
 
 mod bulk;
 mod cache;

@@ -49,7 +49,7 @@ impl CompiledComponent {
         Ok(Self { digest, linked: Arc::new(Linked { tenant, info, instance, program, operator }), files: None })
     }
 
-    /// Returns the component with that digest, which has the same code and files of its own.
+    /// Returns a component that shares this component's code, but has the given digest and files.
     pub(crate) fn with_files(&self, digest: Digest, files: Files) -> Self {
         Self { digest, linked: Arc::clone(&self.linked), files: Some(files) }
     }

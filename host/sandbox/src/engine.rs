@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - Code generation is configured only in [`base_config`], so that the compile child's output fits this process.
-//! - The component model's own concurrency is off, which makes a call three times cheaper.
-//! - The engine does not inline: the guests' compilers have done so, and it made none of Nexmark's queries faster.
+//! - The component model's concurrency support is off, which makes a call three times cheaper.
+//! - The engine does not inline. The guests' compilers already do, and more inlining made no Nexmark query faster.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::num::NonZeroUsize;
@@ -18,7 +18,7 @@ const GUEST_STACK_BYTES: usize = 1024 * 1024;
 const STACK_BYTES: usize = 2 * 1024 * 1024;
 /// Maximum number of frames read from a guest's stack, innermost first.
 const FRAMES_MAX: NonZeroUsize = NonZeroUsize::MIN.saturating_add(127);
-/// Core instances of a typical component: toolchains create its module, an adapter and two for wiring.
+/// Core instances of a typical component: toolchains create a main module, an adapter and two glue modules.
 const CORE_INSTANCES_PER_INSTANCE: u32 = 8;
 /// Memories of a typical component.
 const MEMORIES_PER_INSTANCE: u32 = 2;
@@ -42,8 +42,8 @@ fn base_config() -> Config {
         .wasm_component_model(true)
         .wasm_memory64(false)
         .relaxed_simd_deterministic(true)
-        // Names come from the module's name section. For line numbers the host would have to parse the guest's debug
-        // information at a trap, outside of every limit.
+        // Names come from the module's name section. For line numbers, the host would have to parse the guest's debug
+        // information at a trap, and no limit would apply to that work.
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
         .wasm_backtrace_max_frames(Some(FRAMES_MAX));
     config
@@ -78,7 +78,7 @@ pub(crate) fn run_engine(instances_max: u32) -> wasmtime::Result<Engine> {
     Engine::new(&config)
 }
 
-/// Returns an id of the configuration that code is compiled for: code for another one does not load.
+/// Returns an id of the engine's configuration. Code that was compiled for another configuration does not load.
 pub(crate) fn compatibility(engine: &Engine) -> String {
     let mut hasher = DefaultHasher::new();
     engine.precompile_compatibility_hash().hash(&mut hasher);

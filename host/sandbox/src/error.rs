@@ -96,7 +96,7 @@ impl ComponentError {
             }
             Self::TooLarge { .. } => "strip debug information and names, or split the application",
             Self::ForeignImport { .. } => {
-                "remove what needs this import: a guest has the functions of millrace:app and WASI 0.2 and no others"
+                "remove the code that needs this import: a guest may import only millrace:app and WASI 0.2"
             }
             Self::UnknownVersion { .. } | Self::Link { .. } | Self::NoOperator => {
                 "build the component with the SDK of this Millrace's version"
@@ -157,7 +157,7 @@ pub enum GuestErrorKind {
     Discarded,
 }
 
-/// A failed call of a guest, whose instance is discarded.
+/// A failed call into a guest. The guest's instance is discarded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GuestError {
     pub kind: GuestErrorKind,

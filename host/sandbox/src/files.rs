@@ -1,7 +1,7 @@
 //! Files attached to a component, in a custom section at its end that is not compiled.
 //!
-//! Many applications use the same interpreter component and differ only in their files. It takes most of a minute to
-//! compile, and is compiled only once.
+//! Many applications use the same interpreter component and differ only in their files. The interpreter takes most of a
+//! minute to compile, so it is compiled only once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use bytes::Bytes;
 
 use crate::error::ComponentError;
 
-/// Name of the section, with the version of its layout: for each file the length of its name, the name, the length of
-/// its content and the content. Lengths are 32 bits, little-endian.
+/// Name of the section, including its layout version. Each file is stored as name length, name, content length and
+/// content. Lengths are 32 bits, little-endian.
 const SECTION: &str = "millrace-files-1";
 /// Size of a component's header, which precedes its sections.
 const HEADER_BYTES: usize = 8;
@@ -79,7 +79,7 @@ impl SplitChecked for Bytes {
     }
 }
 
-/// Returns where a component's last section and its content begin, if it is a custom section.
+/// Returns the offsets of a component's last section and of its content. `None` unless it is a custom section.
 fn last_section(component: &[u8]) -> Option<(usize, usize)> {
     let mut at = HEADER_BYTES;
     loop {
@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn damaged_and_oversized_files_are_refused() {
         let whole = with(&[("a", "bcd")]);
-        // The length of the content is the fourth number from the end.
+        // The section ends with the content's length (4 bytes) and the content (3 bytes).
         let mut damaged = whole.to_vec();
         let length = damaged.len() - 7;
         damaged[length] = 200;

@@ -1,4 +1,4 @@
-//! Converts a guest's graph to the host's own, within size limits. [`millrace_graph`] checks whether it makes sense.
+//! Converts a guest's graph to the host's types, within size limits. [`millrace_graph`] validates the result.
 
 use millrace_graph::{
     Chaining, Format, GuestCode, NativeConnector, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode,

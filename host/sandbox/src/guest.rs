@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - After a call that failed, or whose future was dropped, the instance is never entered again.
-//! - However a call ends, the lines that the guest wrote until then are in the log.
+//! - When a call ends for any reason, all lines that the guest has written are in the log.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -135,7 +135,7 @@ impl Guest {
         Err(failed)
     }
 
-    /// Discards the instance, and returns an error about the result of the last call, which itself succeeded.
+    /// Rejects the result of the last call: discards the instance, and returns an error that names the call.
     pub(crate) fn reject(&mut self, kind: GuestErrorKind, message: String) -> GuestError {
         self.alive = false;
         let call = self.store.data().call;

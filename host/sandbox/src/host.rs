@@ -41,7 +41,7 @@ pub enum LogSource {
     Stdout,
     /// The guest's standard error.
     Stderr,
-    /// The sandbox itself, about the guest's lines.
+    /// The sandbox's own notice about the guest's log lines.
     Host,
 }
 
@@ -86,6 +86,6 @@ pub trait OperatorHost: Any + Send {
     }
 
     /// Reports what the guest is doing: the called export, its node, and the names of the functions on the guest's
-    /// stack, outermost first. Of a very deep stack only the innermost ones are included.
+    /// stack, outermost first. A very deep stack is truncated to its innermost frames.
     fn sampled(&mut self, _call: &'static str, _node: Option<NodeId>, _functions: Vec<String>) {}
 }

@@ -28,7 +28,7 @@ impl Default for InspectLimits {
 pub struct ComponentInfo {
     /// Whether it has a builder.
     pub exports_program: bool,
-    /// Whether it has operators: always true, since others are refused.
+    /// Whether it has operators. Always true, since a component without operators is refused.
     pub exports_operator: bool,
     pub imports: Vec<String>,
     pub exports: Vec<String>,

@@ -44,7 +44,7 @@ pub struct OpenSpec {
     pub args: Vec<String>,
     /// The recorded default parallelism of the run, which is passed to the builder.
     pub default_parallelism: u32,
-    /// The digest that the builder's graph must have; `None` if the graph is not this component's.
+    /// The digest that the builder's graph must have; `None` if this component did not build the graph.
     pub graph_digest: Option<Digest>,
     /// The operators, in topological order.
     pub operators: Vec<OperatorSpec>,
@@ -96,8 +96,8 @@ pub struct Polled {
     pub status: PollStatus,
 }
 
-/// Operators in an instance of their component. Handles one call at a time. After an error, or a call that was dropped
-/// before its end, every further call fails. `H` is the type of the host that it was opened with.
+/// Operators in an instance of their component. Handles one call at a time. After a call fails or its future is
+/// dropped, every further call fails. `H` is the type of the instance's host.
 ///
 /// The host lives in wasmtime's store, because `emit` waits for buffers in the middle of a call, and a store cannot
 /// borrow. The store erases the host's type, so that one linker serves builders and operators. `H` restores the type.
@@ -168,7 +168,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
             let message = format!("the name or fingerprint of a state has more than {STATE_TEXT_BYTES_MAX} bytes");
             Some((GuestErrorKind::TooMuch, message))
         } else if let Some(state) = states.iter().find(|state| self.name_of(state.node).is_none()) {
-            Some((GuestErrorKind::Contract, format!("a state of node {}, which is not opened here", state.node)))
+            Some((GuestErrorKind::Contract, format!("a state names node {}, which is not opened here", state.node)))
         } else {
             let twice = names.windows(2).find(|pair| pair[0] == pair[1]);
             twice.map(|pair| (GuestErrorKind::Contract, format!("two states of one node are named \"{}\"", pair[0].1)))
@@ -206,8 +206,8 @@ impl<H: OperatorHost> OperatorInstance<H> {
         self.end(outcome)
     }
 
-    /// Reads about `max_bytes` from a split of a source. `offset` is empty at first, then the one that the last call
-    /// for the split returned.
+    /// Reads about `max_bytes` from a split of a source. `offset` is empty in the first call for a split. Later calls
+    /// pass the offset that the previous call returned.
     ///
     /// # Errors
     /// See [`OperatorInstance::process`].
@@ -230,8 +230,8 @@ impl<H: OperatorHost> OperatorInstance<H> {
         Ok(Polled { offset: Bytes::from(polled.offset), status })
     }
 
-    /// Tells a node that generates watermarks from which split of its source the next records come, and that split's
-    /// watermark, in milliseconds since 1970.
+    /// Tells a watermark generator which split the next records come from. `watermark` is that split's watermark, in
+    /// milliseconds since 1970.
     ///
     /// # Errors
     /// See [`OperatorInstance::process`].
@@ -325,7 +325,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         host
     }
 
-    /// Ends the instance and returns its host, for another instance in its place.
+    /// Ends the instance and returns its host, which a replacement instance can reuse.
     pub fn into_host(mut self) -> Box<H> {
         let host = self.guest.take_host().map(|host| host as Box<dyn Any>);
         let Some(Ok(host)) = host.map(<Box<dyn Any>>::downcast) else { unreachable!("an instance keeps its host") };

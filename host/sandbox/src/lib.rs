@@ -3,8 +3,8 @@
 //! # The life of an instance
 //!
 //! 1. **Inspected.** [`inspect_component`] validates a component's bytes and its imports, and compiles nothing.
-//!    `millrace build` calls it, and [`Sandbox::compile`] before it starts a compiler.
-//! 2. **Compiled.** [`Sandbox::compile`] lets a child process compile it, which runs only [`compile_child_main`], and
+//!    Both `millrace build` and [`Sandbox::compile`] call it, the latter before it starts a compiler.
+//! 2. **Compiled.** [`Sandbox::compile`] compiles the component in a child process ([`compile_child_main`]), and
 //!    loads the result. The imports are resolved then, once for all instances.
 //! 3. **Built.** [`Sandbox::build_graph`] and [`Sandbox::enumerate_splits`] run the application's builder in an
 //!    instance that is discarded afterwards: stopped clocks, constant random numbers, and no host functions except
@@ -22,8 +22,8 @@
 //! - Only code that a compile child of this process wrote is run, from a directory that only this process uses. A cache
 //!   never outlives its process, since it could not be trusted then.
 //! - A component, its code and its instances belong to one tenant; nothing that a guest can reach is shared.
-//! - Every call ends: its running time is limited by its own processor time, its waiting inside of WASI by the wall
-//!   clock, and `emit`, which is backpressure, by the task that waits.
+//! - Every call ends. A processor time limit bounds its running time, and a wall-clock limit bounds its waits in WASI.
+//!   A wait in `emit` is backpressure, and the task decides when it ends.
 //! - An instance is not entered again after a trap, an error or a call that was dropped before its end.
 //! - Memory, tables, stack, output of a call, handles, the bytes passed in one host call, and log lines are limited for
 //!   every instance. The error names what was refused, together with the setting.

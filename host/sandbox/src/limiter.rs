@@ -1,7 +1,7 @@
 //! Limits the linear memory and the tables of an instance.
 //!
-//! A refused growth is not an error by itself: the guest's allocator sees it fail and may cope. The refusal is
-//! remembered until the next call, so that it is reported as the cause if the guest aborts because of it.
+//! A refused growth is not an error by itself, because the guest's allocator may cope with it. The limiter remembers
+//! the refusal until the next call. If the guest aborts, the error names the refusal as the cause.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,8 +1,8 @@
 //! Turns a guest's output into lines for the task's log: cuts long ones, limits their rate and counts dropped ones.
 //!
 //! Invariants:
-//! - No line is longer than [`LINE_BYTES_MAX`], and no more lines per second pass than the limit.
-//! - Dropped lines are reported: by a line before the next one that passes, or at the end.
+//! - No line is longer than [`LINE_BYTES_MAX`], and the number of lines per second stays within the limit.
+//! - A notice reports dropped lines. It is written before the next accepted line, or at the end.
 
 use std::borrow::Cow;
 use std::time::Duration;

@@ -1,11 +1,11 @@
 //! Measures the processor time that a call used, and the time that it spent blocked.
 //!
 //! Invariants:
-//! - Running time counts only while the call's future is polled, and only as far as the thread really ran: time in
-//!   which the call, its task or its thread was descheduled does not count.
+//! - Running time counts only while the call's future is polled and the thread is on a processor. It excludes time in
+//!   which the call, its task or its thread was descheduled.
 //! - Waiting in `emit` is backpressure, and counts as neither running nor blocked.
-//! - A call that a WASI function blocks (a sleep, a poll) is ended when its limit of blocked time is reached, measured
-//!   by the wall clock: nobody can sleep forever.
+//! - A call that blocks in a WASI function (a sleep, a poll) ends when it reaches its wall-clock limit of blocked time.
+//!   So no guest can sleep forever.
 //!
 //! Reading a thread's CPU clock costs a microsecond on some machines, as much as a whole small call. So the meter uses
 //! the wall clock until a call's first slice ends, which takes at most two slice lengths. After that it uses the CPU
@@ -39,13 +39,13 @@ pub(crate) struct CallBudget {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BlockedTooLong;
 
-/// The usage of an instance. Shared between the call's future and the callbacks that run inside of it, all on the
-/// thread that polls the future: the atomics only satisfy the type checker, and are relaxed.
+/// The usage of an instance. The call's future and its callbacks share the meter, but all run on the polling thread.
+/// The atomics only satisfy the type checker, so they use relaxed ordering.
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
-    /// Whether the thread's own clock is used: after a call's first slice.
+    /// Whether the meter uses the thread's CPU clock. It does so after a call's first slice.
     precise: AtomicBool,
-    /// Time of the clock in use at the start of the poll, in nanoseconds.
+    /// Start of the poll by the current clock, in nanoseconds.
     poll_began_ns: AtomicU64,
     /// Running time of the call's finished polls, in nanoseconds.
     call_ns: AtomicU64,
@@ -165,8 +165,8 @@ impl BlockedTime {
     }
 }
 
-/// Runs a call on the processor that it claims, within its limit of blocked time, and measures it. The epoch callback
-/// enforces the limit of running time with [`Meter::is_exhausted`].
+/// Runs and measures a call. Claims a processor for the call, and enforces its limit of blocked time. The epoch
+/// callback enforces the limit of running time with [`Meter::is_exhausted`].
 pub(crate) async fn metered<F: Future>(
     meter: Arc<Meter>,
     budget: CallBudget,

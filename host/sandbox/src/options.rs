@@ -46,7 +46,7 @@ impl Default for CompileLimits {
 /// Limits of the cache of compiled components.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CacheLimits {
-    /// Components kept ready in memory; those in use may exceed it.
+    /// Number of components kept ready in memory. Components that are in use may exceed this limit.
     pub components_max: usize,
     /// Compiled code kept on disk, in bytes.
     pub file_bytes_max: u64,
@@ -93,7 +93,7 @@ impl Default for BuilderLimits {
 /// The options of a sandbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SandboxOptions {
-    /// The directory in which the sandbox creates a private one for compiled code.
+    /// The parent of the sandbox's private directory for compiled code.
     pub cache_dir: PathBuf,
     pub compiler: CompilerCommand,
     pub inspect: InspectLimits,

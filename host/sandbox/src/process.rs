@@ -53,8 +53,8 @@ struct Look {
 const LOOK_INTERVAL: Duration = Duration::from_millis(400);
 
 impl ProcessLoad {
-    /// Returns the process's share of the machine's processors up to the last sample, in millionths. Takes a new sample
-    /// if the last one is old enough. `cpu_ns` is the processor time that the process has used so far.
+    /// Returns the process's share of the machine's processors between the last two samples, in millionths. Takes a new
+    /// sample if the last one is old enough. `cpu_ns` is the processor time that the process has used so far.
     pub fn millionths(&self, cpu_ns: u64) -> u64 {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();

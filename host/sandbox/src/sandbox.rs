@@ -22,7 +22,7 @@ use crate::shared::Shared;
 use crate::shares::Shares;
 use crate::ticker::Ticker;
 
-/// Returns the number of instances reserved for tenants that have few, in case others use up the limit.
+/// Returns the number of reserve instances. Tenants with few instances use them if other tenants exhaust the limit.
 fn reserved_instances(instances_max: u32) -> u32 {
     instances_max / 10
 }
@@ -62,8 +62,8 @@ impl Sandbox {
         self.0.compiler.get(tenant, digest, bytes, CompileUrgency::Awaited).await
     }
 
-    /// Does the same with low priority, for a component that nobody waits for yet. If [`Sandbox::compile`] is called
-    /// for it meanwhile, a compiler with normal priority takes over.
+    /// Like [`Sandbox::compile`], but with low priority, for a component that nobody waits for yet. If a caller starts
+    /// to wait meanwhile, the compilation restarts with normal priority.
     ///
     /// # Errors
     /// As [`Sandbox::compile`].
@@ -100,8 +100,8 @@ impl Sandbox {
     /// Runs a component's builder in an instance of its own.
     ///
     /// # Errors
-    /// If the builder traps, returns an error, takes too long, or returns a graph beyond the limits. Whether the graph
-    /// makes sense is not checked here.
+    /// If the builder traps, returns an error, takes too long, or returns a graph beyond the limits. This function does
+    /// not validate the graph.
     pub async fn build_graph(
         &self,
         component: &CompiledComponent,

@@ -1,11 +1,10 @@
-//! Shares processor time between tenants: selects who runs next if more guests' calls want to run than there are
-//! processors.
+//! Shares processor time between tenants. Selects the next call to run when ready calls outnumber the processors.
 //!
 //! Invariants:
 //! - The waiting tenant that has run the least relative to its weight is next. Its longest-waiting call runs.
-//! - An idle tenant accumulates only little credit.
+//! - An idle tenant accumulates only a little credit.
 //! - A place is a permit to use a processor. If a call does not take its assigned place, the next call gets it.
-//! - While only one tenant has instances, nobody waits here, and a call costs one read of a number.
+//! - While only one tenant has instances, no call waits here, and the overhead is one atomic load.
 
 mod places;
 

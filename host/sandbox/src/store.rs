@@ -24,7 +24,7 @@ use crate::log_gate::{LogGate, LogLine};
 use crate::meter::Meter;
 use crate::trap;
 
-/// Maximum size of what a guest passes to the host in one call of a function, or returns from one, in bytes.
+/// Maximum size of the arguments or results that a guest passes to the host in one call, in bytes.
 const HOST_CALL_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Maximum number of resource handles of an instance.
 const RESOURCES_MAX: usize = 10_000;
@@ -100,7 +100,7 @@ impl WasiView for StoreData {
 }
 
 impl StoreData {
-    /// Enables the operators' functions, with WASI's state for them.
+    /// Enables the operators' host functions, and replaces the WASI state.
     pub(crate) fn begin_operating(&mut self, wasi: WasiCtx) {
         self.phase = Phase::Operate;
         self.wasi = wasi;

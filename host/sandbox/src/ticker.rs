@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use wasmtime::{Engine, EngineWeak};
 
-/// Number of ticks for which the thread continues while no guest runs, so that calls in quick succession need not wake
-/// it.
+/// Number of idle ticks before the thread sleeps. The delay saves wake-ups between calls in quick succession.
 const IDLE_TICKS: u32 = 50;
 
 #[derive(Debug)]

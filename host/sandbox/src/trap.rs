@@ -10,11 +10,11 @@ use crate::limiter::Refusal;
 /// Maximum number of frames kept of a guest's stack.
 pub(crate) const FRAMES_MAX: usize = 64;
 
-/// What the instance itself knows about the failed call.
+/// Details that the instance recorded during the failed call.
 pub(crate) struct Circumstances {
     /// A growth of memory that was refused during the call.
     pub refusal: Option<Refusal>,
-    /// What the guest reported before it trapped.
+    /// The panic message that the guest reported before it trapped.
     pub panic: Option<String>,
 }
 
@@ -60,8 +60,8 @@ fn stop_kind(stop: &Stop) -> GuestErrorKind {
     }
 }
 
-/// Adds a refusal of memory or a panic to an error. A guest that was refused memory aborts in its language's way, often
-/// through a panic.
+/// Adds a refused allocation or a panic message to an error. The refusal takes precedence, because a guest that runs
+/// out of memory often aborts through a panic.
 fn with_panic(kind: GuestErrorKind, message: String, circumstances: &Circumstances) -> (GuestErrorKind, String) {
     match (circumstances.refusal, &circumstances.panic) {
         (Some(refusal), panic) => {

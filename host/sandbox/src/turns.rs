@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use millrace_types::TenantId;
 use tokio::sync::oneshot;
 
-/// Number of extra places, for tenants that have none.
+/// Number of extra places, reserved for tenants that hold no turn.
 const KEPT: usize = 1;
 
 /// Assigns turns. Clones share one state.

@@ -1,5 +1,5 @@
-//! `millrace:app/host`: the functions that operators call on their task. Checks whether a call is allowed now and how
-//! much it hands over, then passes it to [`crate::OperatorHost`].
+//! `millrace:app/host`: the functions that operators call on their task. Checks that each call is allowed in the
+//! current phase and stays within the output limit, then forwards the call to [`crate::OperatorHost`].
 
 use bytes::Bytes;
 use millrace_types::{Accumulated, NodeId, TimerClock};
@@ -41,7 +41,7 @@ impl StoreData {
         Ok(())
     }
 
-    /// Refuses functions that emit while the guest hands over its state.
+    /// Refuses to emit during `flush`.
     fn admit_emit(&self, function: &'static str) -> wasmtime::Result<()> {
         if self.call.name == "flush" { Err(Stop::NotWhileFlushing { function }.into()) } else { Ok(()) }
     }

@@ -1,7 +1,7 @@
 //! Sends guests' requests to the origins that are granted to them, within limits.
 //!
 //! Invariants:
-//! - Every request is checked, also after a redirect, since redirects are not followed here.
+//! - Every request is checked. The host follows no redirects, so a redirect cannot bypass the check.
 //! - A name is resolved once, and the connection uses only the checked addresses. Addresses of loopback or a private
 //!   network are excluded unless the grant allows them.
 
@@ -45,7 +45,7 @@ impl WasiHttpHooks for Outgoing {
     ) -> Box<dyn Future<Output = Result<Answer, Error>> + Send> {
         let grants = Arc::clone(&self.grants);
         Box::new(async move {
-            // Parsed once, by the library that connects: another parser might find another host in it.
+            // Uses the HTTP client's own URL parser. Another parser might find a different host in the same URL.
             let url = Url::parse(&request.uri().to_string()).map_err(|_| Error::HttpRequestUriInvalid)?;
             let client = judge(&url, &grants)?;
             let timeout = options.and_then(|options| options.first_byte_timeout).unwrap_or(REQUEST_TIMEOUT);
@@ -215,7 +215,7 @@ mod tests {
         let judged = |url: &str| judge(&Url::parse(url).unwrap(), &grants).map(drop);
         judged("https://A.example/path?x").unwrap();
         let others = ["http://a.example/", "https://a.example:444/", "https://b.example/", "https://127.0.0.1/"];
-        // The connecting library reads numbers as addresses, not as names.
+        // The HTTP client treats numeric hosts as addresses, not as names.
         for denied in others.into_iter().chain(["http://2130706433/", "http://0x7f.1/"]) {
             assert!(matches!(judged(denied), Err(Error::HttpRequestDenied)), "{denied}");
         }

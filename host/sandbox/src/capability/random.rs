@@ -14,7 +14,7 @@ use crate::store::{Phase, SharedLog, StoreData};
 /// Maximum number of random bytes per call.
 const REQUEST_BYTES_MAX: u64 = 1024 * 1024;
 
-/// The sequence that the builder's random numbers repeat: long enough for code that draws until a value suits it.
+/// The repeating sequence of the builder's random bytes. It is long enough for rejection sampling.
 static BUILD_BYTES: LazyLock<Vec<u8>> =
     LazyLock::new(|| (0u32..128).flat_map(|block| Sha256::digest(block.to_le_bytes())).collect());
 

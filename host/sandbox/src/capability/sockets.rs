@@ -1,5 +1,5 @@
-//! `wasi:sockets`: linked, but all calls are refused. Neither sockets nor name lookups are granted yet, so creating one
-//! fails with the language's ordinary error.
+//! `wasi:sockets`: linked, but all calls are refused. Creating a socket or looking up a name fails with the guest
+//! language's ordinary error.
 
 use wasmtime::component::Linker;
 use wasmtime_wasi::WasiCtxBuilder;

@@ -1,4 +1,4 @@
-//! `wasi:cli`: standard output and error go to the task's log as lines; there are no input and no arguments.
+//! `wasi:cli`: standard output and error go to the task's log as lines. Guests get no input and no arguments.
 
 use async_trait::async_trait;
 use bytes::Bytes;

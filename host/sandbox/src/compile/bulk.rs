@@ -30,7 +30,7 @@ const HEADER_BYTES: usize = 8;
 /// Sections of a component that contain binaries.
 const CORE_MODULE_SECTION: u8 = 1;
 const COMPONENT_SECTION: u8 = 4;
-/// The subsection of a module's names for functions.
+/// Id of the function names subsection in a module's name section.
 const FUNCTION_NAMES: u8 = 1;
 
 /// Rewrites a component so that its modules can be interrupted while they copy or fill memory.
@@ -154,7 +154,7 @@ fn encoded(number: u32) -> Vec<u8> {
     bytes
 }
 
-/// Appends items to an encoded list, which is their number followed by the items.
+/// Appends items to an encoded list, which starts with its item count.
 fn with_more(list: &[u8], items: &[&[u8]]) -> Parsed<Vec<u8>> {
     let mut reader = BinaryReader::new(list, 0);
     let count = reader.read_var_u32()?;

@@ -1,4 +1,5 @@
-//! The cache of compiled components, by tenant and digest: ready ones in memory and code in files, both bounded.
+//! Caches compiled components by tenant and digest. Ready components are in memory, and compiled code is in files. Both
+//! caches are bounded.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -28,7 +29,7 @@ use crate::turns::Turns;
 type Key = (TenantId, Digest);
 type Outcome = Result<CompiledComponent, ComponentError>;
 
-/// Niceness of a child that compiles a component that nobody waits for yet.
+/// Niceness of a child that compiles ahead of demand.
 const AHEAD_NICENESS: i32 = 10;
 
 /// Whether somebody waits for a component.
@@ -113,8 +114,8 @@ impl Compiler {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns a component, which is compiled only once for all concurrent callers. The future is boxed since it is
-    /// recursive: a component with files waits for the one with its code.
+    /// Returns a component. Concurrent callers share one compilation. The future is boxed because it is recursive: a
+    /// component with attached files first gets the same component without them.
     pub(crate) fn get<'a>(
         self: &'a Arc<Self>,
         tenant: &'a TenantId,
@@ -240,7 +241,7 @@ struct Unfinished(PathBuf);
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // Usually there is none.
+        // Usually the file does not exist.
         let _ = std::fs::remove_file(&self.0);
     }
 }
@@ -271,8 +272,8 @@ impl Entries {
         }
     }
 
-    /// Drops the least recently used components. One in preparation stays, unless all callers that prepare it were
-    /// cancelled.
+    /// Evicts the least recently used components. Keeps a component that is still being prepared, unless all its
+    /// callers were cancelled.
     fn evict_ready(&mut self, components_max: usize) {
         self.ready.retain(|_, ready| ready.making.cell.initialized() || Arc::strong_count(&ready.making) > 1);
         while self.ready.len() > components_max.max(1) {
@@ -342,9 +343,9 @@ fn digest_of_code(component: &[u8], code_length: usize, digest: &Digest) -> Resu
 /// Loads code that a child of this process wrote.
 #[allow(unsafe_code, reason = "loading compiled code is unsafe by nature: it is as good as the file")]
 fn load(engine: &Engine, file: &CodeFile) -> Result<wasmtime::component::Component, ComponentError> {
-    // SAFETY: `CodeFile`s are created only in `Compiler::compile`, for a file that our own compile child has just
-    // written into a directory of mode 0700 that was created for this process and is used by no other. Since then only
-    // this process's user can have changed it, who could change the process itself as well.
+    // SAFETY: Only `Compiler::compile` creates a `CodeFile`, for a file that our own compile child has just written.
+    // The file's directory has mode 0700, was created for this process, and is used by no other. So only this process's
+    // user can have changed the file since, and that user could also change the process itself.
     let component = unsafe { wasmtime::component::Component::deserialize_file(engine, &file.path) };
     component.map_err(|error| compiler(&format!("{error:#}")))
 }

@@ -10,7 +10,7 @@ use super::request::{Request, VARIABLE};
 use crate::error::ComponentError;
 use crate::options::{CompileLimits, CompilerCommand};
 
-/// Exit code of a child that has explained on standard error why it does not compile the component.
+/// Exit code of a child that refuses the component. The child writes the reason to standard error.
 pub(super) const REFUSED_EXIT_CODE: u8 = 3;
 /// Maximum size of a child's message that is kept, in bytes.
 const MESSAGE_BYTES_MAX: usize = 4 * 1024;
@@ -73,7 +73,7 @@ async fn feed(child: &mut Child, component: &[u8]) -> std::io::Result<(ExitStatu
         let mut message = Vec::new();
         if let Some(mut stderr) = stderr {
             (&mut stderr).take(MESSAGE_BYTES_MAX as u64).read_to_end(&mut message).await?;
-            // The rest is read too, or the child would block on it forever.
+            // Drains the rest, or the child would block forever on a full pipe.
             tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await?;
         }
         std::io::Result::Ok(message)

@@ -1,5 +1,5 @@
-//! The parent's request to the compile child, in one environment variable: the child's arguments belong to the program
-//! that runs it.
+//! The parent's request to the compile child. It is passed in one environment variable, because the embedding program
+//! defines the child's arguments.
 
 use std::path::PathBuf;
 

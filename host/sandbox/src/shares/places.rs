@@ -19,7 +19,7 @@ pub(super) struct Waiter(u64);
 #[derive(Debug)]
 pub(super) struct Places {
     processors: usize,
-    /// Total number of instances beyond which only tenants with fewer than [`FEW_INSTANCES`] get more.
+    /// Limit on the total number of instances. Only tenants with fewer than [`FEW_INSTANCES`] may exceed it.
     instances_max: usize,
     taken: usize,
     waiters: u64,
@@ -27,7 +27,7 @@ pub(super) struct Places {
     /// is the usual case.
     waiting: usize,
     tenants: BTreeMap<TenantId, Tenant>,
-    /// Charge of the tenant that was last selected from the waiting ones. New tenants start there.
+    /// Charge of the waiting tenant that was selected last. New tenants start with this charge.
     level: u64,
 }
 
@@ -119,7 +119,7 @@ impl Places {
         }
     }
 
-    /// Returns whether a call may keep its place, which it may if its tenant has run less than all waiting tenants.
+    /// Returns whether a call may keep its place: true if its tenant has run less than all waiting tenants.
     pub(super) fn may_go_on(&self, id: &TenantId) -> bool {
         if self.waiting == 0 {
             return true;
@@ -171,14 +171,14 @@ mod tests {
     /// number of tasks; a call lasts for `call` slices.
     fn shares_of(processors: usize, spinning: &[(&str, u32, usize)], call: usize, rounds: usize) -> Vec<usize> {
         let mut places = Places::new(processors, usize::MAX);
-        // Tasks with places take turns at the threads, in the order in which they got them.
+        // Tasks run on the threads in the order in which they got their places.
         let mut runnable = VecDeque::new();
         let mut waiting = BTreeMap::new();
         let begin =
             |places: &mut Places, runnable: &mut VecDeque<_>, waiting: &mut BTreeMap<_, _>, at: usize| match places
                 .begin(&tenant(spinning[at].0))
             {
-                // It continues at once: a task yields its thread only at the end of a slice, and where it waits.
+                // The task continues at once. It yields its thread only when a slice ends or when it waits.
                 None => runnable.push_front((at, call)),
                 Some(waiter) => drop(waiting.insert(waiter, at)),
             };

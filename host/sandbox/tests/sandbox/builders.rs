@@ -33,7 +33,7 @@ async fn another_graph_than_before_is_refused() {
 
 #[tokio::test]
 async fn an_instance_sees_nothing_of_an_earlier_one() {
-    // The number of nodes is the one that an earlier builder left in memory.
+    // The builder reads its node count from memory, then sets it to 1. A reused memory would thus produce a node.
     let guest = Guest::application().function(
         "build",
         "(i32.store (i32.const 1040) (i32.load (i32.const 131072)))

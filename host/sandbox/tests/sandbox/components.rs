@@ -40,11 +40,11 @@ fn a_truncated_component_is_refused_wherever_it_ends() {
     for end in 0..component.len() {
         match inspect(&component[..end]) {
             Err(ComponentError::Truncated { length, offset }) => assert!(length == end && offset <= end),
-            // If it ends where a section does, the rest may be complete, but without operators.
+            // A component that is cut at a section boundary may be valid but lack operators.
             Err(ComponentError::NoOperator | ComponentError::NotWasm) => {}
-            // Or it is inconsistent, such as functions without their code.
+            // Or it is inconsistent: for example, it declares functions but lacks their code.
             Err(ComponentError::Invalid { offset, .. }) => assert!(offset <= end),
-            // Or it lacks only what tools wrote into custom sections, whose id is 0.
+            // Or it lacks only custom sections, whose id is 0.
             Ok(_) => {
                 assert_eq!(component[end], 0, "cut at {end}");
                 whole += 1;

@@ -84,7 +84,7 @@ async fn memory_has_a_limit_whose_message_says_what_was_asked_for() {
     let copes = Guest::application().function("process", "(drop (memory.grow (i32.const 163840))) (i32.const 16)");
     let mut instance = fixture.open(&copes).await;
     instance.process(NODE, 0, b"x").await.unwrap();
-    // It may not even start with more than its limit.
+    // The limit also applies to the initial memory.
     let limits = SandboxLimits { memory_bytes_max: 65_536, ..SandboxLimits::default() };
     let error = fixture.open_with(&Guest::application(), limits).await.unwrap_err();
     assert_eq!((error.kind, error.call), (GuestErrorKind::Memory, "instantiate"));
@@ -145,7 +145,7 @@ async fn a_guest_returns_an_error_or_nonsense() {
     assert_eq!(Failure::from(error).kind, FailureKind::GuestError);
     let error = process(&fixture, "(i32.const -1)", SandboxLimits::default()).await;
     assert_eq!(error.kind, GuestErrorKind::Contract, "{error}");
-    // 64 MiB and more in one call: more than is ever copied.
+    // The host refuses to copy more than 64 MiB in one call.
     let limits = SandboxLimits { memory_bytes_max: 1 << 30, ..SandboxLimits::default() };
     let huge = "(drop (memory.grow (i32.const 2000)))
                 (call $emit (local.get $node) (i32.const 0) (i32.const 0) (i32.const 120000000)) (i32.const 16)";

@@ -44,7 +44,7 @@ async fn a_component_without_a_builder_runs_and_cannot_build() {
 
 #[tokio::test]
 async fn additions_to_accumulators_arrive() {
-    // Two additions of forty bytes: node 0, the name at 1052, the kind, what is added.
+    // Two additions of forty bytes each: node 0, the name at 1052, the kind and the value.
     let guest = Guest::application()
         .function("process", "(call $accumulate (i32.const 4096) (i32.const 2)) (i32.const 16)")
         .with(
@@ -179,7 +179,7 @@ async fn a_component_is_compiled_once_and_kept_within_bounds() {
         std::fs::read_dir(tenant).map_or(0, Iterator::count)
     };
     assert_eq!(files("default"), 1);
-    // Another tenant shares nothing, and takes the only place in memory: the first one's file is loaded again.
+    // Another tenant compiles its own copy, which evicts the first from memory. The first is reloaded from its file.
     let other = TenantId::new("other").unwrap();
     let compiled = fixture.sandbox.compile(&other, &digest(&bytes), Bytes::from(bytes.clone())).await.unwrap();
     assert_eq!((compiled.tenant(), files("other")), (&other, 1));

@@ -9,8 +9,8 @@ mod support;
 mod wasi;
 mod wat;
 
-/// The compile child of these tests: this program, started with the request in its environment. Without one, the test
-/// passes.
+/// The compile child of these tests. The sandbox starts this program with a request in its environment. Without a
+/// request, the test just passes.
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the exit code has to pass the test harness")]
 fn compile_child() {

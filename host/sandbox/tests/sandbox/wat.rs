@@ -7,10 +7,10 @@ use wit_parser::Resolve;
 
 /// Address of the graph that `build` returns.
 const GRAPH: usize = 1024;
-/// Start of the memory that `cabi_realloc` allocates, after all data, anew for every call.
+/// Start of the heap of `cabi_realloc`, after all data. Every call resets the heap.
 const HEAP: usize = 65_536;
 
-/// The WASI functions that these tests use, as in its own WIT, and one of `wasi:http` that nobody implements.
+/// The WASI functions that these tests use, as WASI's WIT declares them, and one unimplemented `wasi:http` function.
 const WASI: [&str; 6] = [
     "package wasi:io@0.2.6;
      interface error { resource error { to-debug-string: func() -> string; } }
@@ -77,7 +77,7 @@ const SIGNATURES: [(&str, &str); 11] = [
     ("finish", "(param $node i32) (result i32)"),
 ];
 
-/// Default body of the functions: emits all input by the same port.
+/// Default body of the functions: emits each batch on the port number that it arrived on.
 const EMIT: &str = "(call $emit (local.get $node) (local.get $port) (local.get $ptr) (local.get $len)) (i32.const 16)";
 
 impl Guest {
@@ -91,7 +91,7 @@ impl Guest {
         Self { world: "operators", ..Self::application() }
     }
 
-    /// Replaces the body of an exported function. `(i32.const 16)` at its end returns success with nothing.
+    /// Replaces the body of an exported function. A body that ends with `(i32.const 16)` returns `Ok(())`.
     pub fn function(mut self, name: &'static str, body: &str) -> Self {
         self.functions.push((name, body.to_owned()));
         self

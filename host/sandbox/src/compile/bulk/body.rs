@@ -8,10 +8,10 @@ use wasmparser::{BinaryReaderError, FunctionBody, Operator};
 /// wasmtime itself copies up to this many bytes inline if the length is a constant.
 const INLINE_COPY_BYTES: u32 = 128;
 
-/// Constant lengths that are copied by loads and stores: as many bytes as vector registers hold.
+/// Constant lengths that are copied by loads and stores. The longest copy still fits into the vector registers.
 const EXPANDED_BYTES: RangeInclusive<u32> = 8..=224;
 
-/// Limits of functions whose copies are expanded, so that they stay within the validator's limits.
+/// Copies are expanded only in functions within these limits, so that the result stays within the validator's limits.
 const EXPANDED_BODY_BYTES_MAX: usize = 128 * 1024;
 const EXPANDED_LOCALS_MAX: u64 = 10_000;
 
@@ -66,10 +66,11 @@ pub(super) fn rewrite(body: &FunctionBody<'_>, parameters: usize, added: Added) 
     Ok(rewritten)
 }
 
-/// Emits a copy whose three operands are on the stack. It keeps the addresses in the two locals from `first_local` on.
+/// Emits a copy whose three operands are on the stack. The locals `first_local` and `first_local + 1` hold the
+/// addresses.
 ///
-/// All bytes are read before any is written, so the runs may overlap. The last bytes are written first, so a copy that
-/// traps has changed nothing.
+/// All bytes are read before any is written, so source and destination may overlap. The last bytes are written first,
+/// so a copy that traps has changed nothing.
 fn expand_copy(code: &mut InstructionSink<'_>, length: u32, first_local: u32) {
     let to = first_local;
     let from = first_local + 1;

@@ -1,9 +1,8 @@
-//! The two functions that are added to a module. Both take the address to write to, the address to read from or the
-//! byte to write, and the length.
+//! The two functions that are added to a module: `copy(to, from, length)` and `fill(to, byte, length)`.
 
 use wasm_encoder::{BlockType, Function, Instruction, MemArg, ValType};
 
-/// Their encoded type.
+/// The encoded type of both functions.
 pub(super) const TYPE: &[u8] = &[0x60, 3, 0x7f, 0x7f, 0x7f, 0];
 
 /// Maximum number of bytes that one call to the host moves. The guest can be interrupted between two calls.
@@ -111,7 +110,7 @@ enum Place {
 }
 
 impl Place {
-    /// Pushes the address of the place onto the stack, in the run that begins at the parameter `run`.
+    /// Pushes the address of this place onto the stack. The Wasm parameter with index `run` holds the run's start.
     fn push(self, code: &mut Function, run: u32) {
         code.instructions().local_get(run);
         match self {

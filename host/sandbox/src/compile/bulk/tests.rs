@@ -6,7 +6,7 @@ use wasmtime::{Config, Engine, Instance, Memory, Module, Store, TypedFunc, Updat
 use super::functions::PIECE_BYTES;
 use super::*;
 
-/// A module like those of compilers, with imported functions, several types and names.
+/// A module that resembles compiler output: it has imported functions, several types and names.
 const MODULE: &str = r#"(module $example
   (import "host" "ignored" (func $ignored (param i64)))
   (type $unused (func (param f32) (result f32)))
@@ -148,7 +148,7 @@ fn a_long_run_can_be_interrupted_after_each_piece() {
     let engine = Engine::new(Config::new().epoch_interruption(true)).unwrap();
     let module = Module::new(&engine, in_module(&wat::parse_str(module).unwrap()).unwrap()).unwrap();
     let mut store = Store::new(&engine, 0);
-    // The deadline is always reached, so every check of it asks what to do.
+    // The deadline has always passed, so every epoch check runs the callback.
     store.set_epoch_deadline(0);
     store.epoch_deadline_callback(|mut store| {
         *store.data_mut() += 1;
