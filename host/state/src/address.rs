@@ -83,10 +83,10 @@ impl Space {
     }
 }
 
-/// Builds a state key: the address of an entry as the guest contract writes it.
+/// Builds a state key: the address of an entry in the guest contract's encoding.
 pub fn state_key(key: &[u8], sub_key: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(LEN_BYTES + key.len() + sub_key.len());
-    // A key is part of a record, and those are shorter than 4 GiB.
+    // A key is part of a record, and records are shorter than 4 GiB.
     bytes.extend_from_slice(&(key.len() as u32).to_le_bytes());
     bytes.extend_from_slice(key);
     bytes.extend_from_slice(sub_key);

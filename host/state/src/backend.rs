@@ -75,7 +75,7 @@ pub struct KeyedBackend {
     opened: bool,
     /// Some changes were not tracked, so the next seal has to be a base.
     base_due: bool,
-    /// Segments of changes that did not fit into memory until the next seal, by uid.
+    /// Segments by uid that were written before the next seal, because their changes did not fit into memory.
     cut: BTreeMap<String, Vec<SealedSegment>>,
     /// The position of the state that is swept next.
     swept: usize,
@@ -184,12 +184,12 @@ impl KeyedBackend {
     }
 }
 
-/// Checks that values written as the state `found` can be read as `requested`, a state of the same name.
+/// Checks that values written under the descriptor `found` can be read under `requested`. Both have the same name.
 fn accept(found: &StateDescriptor, requested: &StateDescriptor) -> Result<(), StateError> {
     let uid = requested.uid.clone();
     let name = requested.name.clone();
     let [old, new] = [found, requested].map(|state| lasting_fingerprint(&state.fingerprint, state.expires));
-    // The elements of a list expire one by one, and only the guest knows their boundaries.
+    // Lists cannot be converted: their elements expire one by one, and only the guest knows the element boundaries.
     let converts = found.kind == StateKind::Keyed && !old.ends_with(')');
     if found.kind != requested.kind || (found.expires != requested.expires && !converts) {
         let found = describe(found.kind, found.expires);

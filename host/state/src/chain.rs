@@ -1,9 +1,9 @@
-//! The segments that make up an operator's keyed state, and the choice of those to merge.
+//! Tracks the segments of an operator's keyed state, and chooses which of them to merge.
 //!
 //! Invariants:
 //! - The segments together always contain everything that was sealed, even if checkpoints in between failed.
-//! - The result of a merge replaces exactly the segments that it was made of; segments added meanwhile stay after it.
-//!   If a base has replaced some of them, the result is discarded.
+//! - A merged segment replaces exactly its inputs. Segments that were added during the merge stay after it. If a base
+//!   has replaced some of the inputs, the merged segment is discarded.
 
 use millrace_types::KeyGroupRange;
 
@@ -118,8 +118,8 @@ impl<H: Clone> SegmentChain<H> {
         Some(MergeTicket { segments, base: with_base, numbers })
     }
 
-    /// Ends a merge: replaces its segments by the result, a handle and its length in bytes. `None`: the merge failed,
-    /// and the segments stay. Returns false if the result is not used.
+    /// Ends a merge, and replaces its inputs by `result`: the merged segment's handle and length in bytes. Pass `None`
+    /// if the merge failed; the inputs then stay. Returns false if the result is not used.
     pub fn end_merge(&mut self, ticket: &MergeTicket<H>, result: Option<(H, u64)>) -> bool {
         self.merging = false;
         let Some((handle, bytes)) = result else { return false };

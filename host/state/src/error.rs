@@ -14,7 +14,7 @@ const KEY_BYTES_SHOWN: usize = 32;
 /// Why a call for state was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StateError {
-    /// The guest used a number for which its `open` returned no state.
+    /// The guest used a state number that its `open` did not declare.
     #[error("there is no state {state}: open returned {count} descriptors")]
     UnknownState {
         state: u32,
@@ -99,10 +99,10 @@ pub enum Refusal {
     /// The batch is malformed.
     #[error(transparent)]
     Batch(#[from] BatchError),
-    /// A state key is shorter than its length says.
+    /// A state key is shorter than its length prefix says.
     #[error(
-        "the state key {key} of {len} bytes is malformed: it begins with the length of its key as 4 bytes \
-         little-endian, and then has the key and the sub-key"
+        "the state key {key} of {len} bytes is malformed: it must begin with the length of its key as 4 bytes \
+         little-endian, followed by the key and the sub-key"
     )]
     MalformedKey {
         /// The beginning of the state key.
@@ -110,7 +110,7 @@ pub enum Refusal {
         /// Its length, in bytes.
         len: usize,
     },
-    /// A state that is not keyed got a state key with a key.
+    /// A state key has a key part, but the state is not keyed.
     #[error("the state is not keyed, but the state key has the key {key}")]
     KeyWithoutKeys {
         /// The beginning of the key.
@@ -179,7 +179,7 @@ impl StateError {
                     "Rename the state if its kind has to change, or go back to its previous kind.",
                 ),
                 Self::NoFingerprint { .. } | Self::Segment { .. } | Self::OperatorState { .. } => {
-                    (FailureKind::Internal, "Restore an earlier checkpoint, or the savepoint from a copy.")
+                    (FailureKind::Internal, "Restore an earlier checkpoint, or a backup of the savepoint.")
                 }
                 Self::UnknownState { .. } | Self::Refused { .. } | Self::Scratch(_) => (FailureKind::Contract, SDK),
             };
@@ -200,8 +200,8 @@ impl StateError {
             ),
             Refusal::EntryTooLong { .. } => (
                 FailureKind::Contract,
-                "Spread the data over more keys, or remove from the value what is not needed: a list state or a map state \
-                 instead of a collection in a value state; a window that reduces or aggregates instead of one that keeps \
+                "Spread the data over more keys, or make the value smaller. Use a list state or a map state \
+                 instead of a collection in a value state. Let a window reduce or aggregate instead of keeping \
                  all of its records.",
             ),
             Refusal::TotalTooLarge { .. } => (

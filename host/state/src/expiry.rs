@@ -4,9 +4,9 @@
 //! The checks rotate through all expiring states. So expired entries never number much more than a third of the live
 //! entries, even if new keys keep arriving and are never read again.
 //!
-//! A drop adds no change to the next segment. Either earlier segments end with the expired value of the entry, or the
-//! entry has changed since and is part of the next segment anyway, as deleted. Merging and restoring drop entries by
-//! the same rule, so neither brings it back.
+//! Dropping an entry adds no change to the next segment. If the entry is unchanged since the last seal, earlier
+//! segments hold its expired value. Otherwise the next segment includes the entry anyway, as a delete. Merging and
+//! restoring use the same expiry rule, so neither brings the entry back.
 
 /// Number of entries checked for each one that changed.
 const LOOKED_AT_PER_CHANGE: usize = 4;

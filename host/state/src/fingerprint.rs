@@ -8,8 +8,8 @@ pub(crate) fn lasting_fingerprint(fingerprint: &str, expires: bool) -> &str {
     if expires { fingerprint.strip_prefix(EXPIRING).unwrap_or(fingerprint) } else { fingerprint }
 }
 
-/// Returns whether values that were written under the fingerprint `old` can be read under `new`: both are equal, or
-/// `new` has more fields at the very end of its values, each marked `+` as optional.
+/// Returns whether values written under the fingerprint `old` can be read under `new`. Either the fingerprints are
+/// equal, or `new` adds optional fields (marked `+`) at the very end of the value.
 pub fn fingerprint_accepts(old: &str, new: &str) -> bool {
     if old == new {
         return true;

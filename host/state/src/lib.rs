@@ -2,21 +2,21 @@
 //!
 //! Everything here is synchronous. A task uses it as follows:
 //!
-//! 1. [`KeyedBackend::open`]; with periodic checkpoints [`KeyedBackend::set_tracking`].
-//! 2. After a failure or from a savepoint [`KeyedBackend::restore`] for each operator, which returns its timers, and
-//!    [`KeyedBackend::restore_operator_state`] with the result of [`OperatorState::redistribute`]. A [`SegmentChain`]
-//!    for each operator remembers the files of its state.
-//! 3. [`KeyedBackend::open_segment`] for each instance, then `get`, `scan` and `put`; after each `put`
-//!    [`KeyedBackend::sweep`] drops some expired entries.
-//! 4. At a barrier, after the guests' flush, [`KeyedBackend::seal`]. Each [`SealedSegment`] is written on another
-//!    thread. When its file is durable, it is pushed to the chain, in order, and the chain's segments are acknowledged.
-//!    After that [`LogMerges`] tidy what the backend keeps in memory.
-//! 5. In the background, [`SegmentChain::begin_merge`], [`merge`], [`SegmentChain::end_merge`].
+//! 1. Call [`KeyedBackend::open`]. With periodic checkpoints, also call [`KeyedBackend::set_tracking`].
+//! 2. To restore a checkpoint or savepoint, call [`KeyedBackend::restore`] for each operator. It returns the timers.
+//!    Then pass the result of [`OperatorState::redistribute`] to [`KeyedBackend::restore_operator_state`]. A
+//!    [`SegmentChain`] tracks the state files of each operator.
+//! 3. Call [`KeyedBackend::open_segment`] for each instance, then `get`, `scan` and `put`. After each `put`, call
+//!    [`KeyedBackend::sweep`] to drop some expired entries.
+//! 4. At a barrier, flush the guests and call [`KeyedBackend::seal`]. Write each [`SealedSegment`] on another thread.
+//!    Push the durable segments to the chain in order, and acknowledge the chain's segments. Then run the
+//!    [`LogMerges`], which compact the backend's in-memory logs.
+//! 5. In the background, call [`SegmentChain::begin_merge`], [`merge`] and [`SegmentChain::end_merge`].
 //!
 //! Invariants:
 //! - A key is stored only in the subtask that its key group belongs to: a call with any other key is refused.
-//! - A state belongs to an operator by its uid and to a name within it, never to an instance of a guest: an operator
-//!   that is opened again finds its state. States that new code does not open stay and are part of snapshots.
+//! - The operator's uid and the state's name identify a state. The guest instance does not matter, so a reopened
+//!   operator finds its state. States that new code does not open are kept, and remain part of snapshots.
 //! - Each change appears only in the segments of the seal that took it. A chain of all segments is complete, even if
 //!   some of their checkpoints failed.
 //! - [`StateLimits`] limit what a guest can request and store. Neither a guest's requests nor the content of a file

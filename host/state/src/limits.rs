@@ -4,8 +4,8 @@ use millrace_types::RECORD_BYTES_MAX;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StateLimits {
-    /// Maximum length of a state key and its value together, in bytes, appended parts included: a longer entry could
-    /// not be read back.
+    /// Maximum total length of a state key and its value, in bytes, including appended parts. A longer entry could not
+    /// be read back.
     pub entry_bytes_max: u32,
     /// Maximum length of the answer to one `get` or `scan`, in bytes, unless a single entry is longer. The guest calls
     /// again for the rest. The guest holds both the answer and its decoded entries in memory.

@@ -1,4 +1,4 @@
-//! Merges segments: all entries in order, where a later entry replaces earlier ones with its address.
+//! Merges segments into one sorted sequence. If several entries have the same address, the latest wins.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ pub struct MergeOptions {
     pub max_parallelism: u32,
     /// Entries that expire at this time or earlier are left out, in milliseconds since 1970; `None`: all are kept.
     pub expired_at: Option<i64>,
-    /// Whether the result is a base: no segment precedes the first of these. Otherwise the result keeps deletes.
+    /// Whether the result is a base, because no segment precedes the inputs. Otherwise the result keeps deletes.
     pub base: bool,
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct Merged<'a> {
 
 struct Run<S> {
     cursor: Cursor<S>,
-    /// Position in the merge of each of the segment's states.
+    /// Maps the segment's state numbers to those of the merge.
     states: Vec<u32>,
     section: Option<Section>,
 }

@@ -1,10 +1,11 @@
 //! Non-keyed states, and their redistribution on rescaling.
 //!
 //! # Layout
-//! Integers are little-endian: "MROS", `u32` version 1, `u32` number of states; for each `u32` length and bytes of the
-//! name, one byte for the kind (1 list, 2 union, 3 broadcast), one byte 1 if its values expire, else 0, `u32` number of
-//! entries, for each `u32` length and bytes of the sub-key, `u32` length and bytes of the value. At the end the
-//! `xxh3_64` of everything before it.
+//! Integers are little-endian. Names, sub-keys and values are prefixed with their length as `u32`.
+//! - Header: "MROS", `u32` version 1, `u32` number of states.
+//! - Each state: the name, one byte for the kind (1 list, 2 union, 3 broadcast), one byte for expiry (1 if values
+//!   expire, else 0), `u32` number of entries, then the sub-key and the value of each entry.
+//! - Trailer: the `xxh3_64` of all preceding bytes.
 
 use std::collections::BTreeMap;
 
@@ -109,7 +110,7 @@ impl OperatorState {
         bytes.freeze()
     }
 
-    /// Reads what [`Self::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, OperatorStateError> {
         let fail = |offset, reason| OperatorStateError { offset, len: bytes.len(), reason };
         let end = bytes.len().checked_sub(CHECKSUM_BYTES).ok_or_else(|| fail(bytes.len(), "it is truncated"))?;

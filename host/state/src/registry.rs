@@ -1,8 +1,8 @@
 //! The descriptors of states, and the numbers by which guests refer to them.
 //!
-//! A guest numbers the states of its instance from 0 in the order in which its `open` returned them. A subtask may run
-//! several instances, and open one again, so these numbers are translated: [`SegmentStates`] belongs to an
-//! instance, [`StateId`] to the backend.
+//! A guest numbers its states from 0, in the order in which its `open` returned them. A subtask may run several
+//! instances and may reopen them. So each instance has a [`SegmentStates`], which maps the guest's numbers to the
+//! backend's [`StateId`]s.
 
 use millrace_types::StateKind;
 

@@ -27,8 +27,8 @@ pub type Sealed = BTreeMap<String, SealedOperator>;
 /// The state of an operator at a barrier.
 #[derive(Debug)]
 pub struct SealedOperator {
-    /// The changes since the last seal, in order; with the segments of earlier seals they make up the operator's keyed
-    /// state and timers. A base comes first, and replaces everything before it. Empty: nothing changed.
+    /// The changes since the last seal, in order; empty if nothing changed. Together with earlier segments, they make
+    /// up the operator's keyed state and timers. If there is a base, it comes first and replaces all earlier segments.
     pub segments: Vec<SealedSegment>,
     /// The fingerprints of all its states, by name.
     pub fingerprints: BTreeMap<String, String>,
@@ -99,7 +99,7 @@ impl SealedSegment {
     }
 }
 
-/// Deferred merges of changes that a backend keeps in memory from several seals.
+/// Deferred merges of a backend's in-memory logs, which hold the changes of several seals.
 ///
 /// The next seal uses the results. If this is dropped, that seal does the merges itself, and its task waits.
 #[derive(Debug)]

@@ -15,9 +15,9 @@
 //! 8     "MRSTEND" and a zero byte
 //! ```
 //!
-//! An entry is one byte (0 delete, 1 set), `u32` the length of the state key, the state key and, of a set, `u32` the
-//! length of the value and the value. Blocks are ordered by (state, key group), and the entries of all blocks of one
-//! state and key group by the bytes of their keys, each at most once. The footer:
+//! An entry is a tag byte (0 delete, 1 set), the state key and, for a set, the value. Key and value are each prefixed
+//! with their length as `u32`. Blocks are ordered by (state, key group). Within one state and key group, keys are
+//! unique and sorted by their bytes. The footer:
 //!
 //! ```text
 //! 4     max parallelism
@@ -40,7 +40,7 @@
 //!
 //! Invariants:
 //! - Entries are read only after the checksum of their block was verified, and no bytes cause a panic.
-//! - Reading takes the memory of the footer and one block.
+//! - A reader holds only the footer and one block in memory.
 
 mod cursor;
 mod entry;

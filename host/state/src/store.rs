@@ -141,8 +141,8 @@ impl Store {
         }
     }
 
-    /// Takes a snapshot of some tables, whose positions in `tables` are the body's state numbers. Changes must have
-    /// been frozen.
+    /// Takes a snapshot of `tables`. A table's index in `tables` becomes its state number in the body. Freeze the
+    /// changes first.
     pub(crate) fn snapshot(&mut self, tables: &[usize]) -> Result<Body, Refusal> {
         match self {
             Self::Memory(all) => {
@@ -156,7 +156,7 @@ impl Store {
         }
     }
 
-    /// Forgets which entries have changed. Entries that are buffered for the disk have to be frozen instead.
+    /// Forgets which entries have changed. Does nothing for a scratch store, whose buffer must be frozen instead.
     pub(crate) fn forget_changes(&mut self) {
         match self {
             Self::Memory(tables) => tables.iter_mut().for_each(Table::forget_changes),
@@ -164,7 +164,7 @@ impl Store {
         }
     }
 
-    /// Returns whether changes must not stay in memory any longer.
+    /// Returns whether the scratch store's buffer is full.
     pub(crate) fn overflows(&self) -> bool {
         match self {
             Self::Memory(_) => false,

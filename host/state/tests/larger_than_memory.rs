@@ -75,7 +75,7 @@ fn put(backend: &mut KeyedBackend, id: StateId, from: u32, round: u32) {
     backend.put(id, &batch.finish_view()).unwrap();
 }
 
-/// Returns the round that wrote an entry last: the second one wrote every fourth batch again.
+/// Returns the round that last wrote an entry. The second round rewrote every fourth batch.
 fn round(from: u32) -> u32 {
     u32::from((from / BATCH).is_multiple_of(4))
 }

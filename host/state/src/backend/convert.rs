@@ -18,7 +18,7 @@ const NO_END: [u8; 8] = i64::MAX.to_le_bytes();
 type Entry = (Vec<u8>, Vec<u8>);
 
 impl KeyedBackend {
-    /// Rewrites all values of a keyed state. Earlier segments have the old values, so the next one has to be a base.
+    /// Rewrites all values of a keyed state. Earlier segments have the old values, so the next segment must be a base.
     pub(super) fn convert(&mut self, state: StateId, expires: bool) -> Result<(), StateError> {
         self.base_due = true;
         self.cut.clear();

@@ -18,7 +18,7 @@ const OUT_OF_ORDER: &str = "its entries are out of order";
 pub(crate) struct Cursor<S> {
     source: S,
     states: Vec<SegmentState>,
-    /// Blocks that are still to be read, the next one last.
+    /// The unread blocks, in reverse order.
     blocks: Vec<Block>,
     block: Option<Block>,
     bytes: Bytes,

@@ -3,7 +3,7 @@
 /// Size of the length in front of a key or value, in bytes.
 const LEN_BYTES: usize = 4;
 
-/// Offset of the key: it follows the tag and its length.
+/// Offset of the key, which follows the tag and the key's length.
 const KEY_AT: usize = 1 + LEN_BYTES;
 
 const DELETE: u8 = 0;
@@ -29,7 +29,7 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// Returns the entry at the front of some bytes, or what is wrong with it.
+    /// Parses the first entry of some bytes. The error says why the entry is malformed.
     #[inline(always)]
     pub(crate) fn parse(bytes: &'a [u8]) -> Result<Self, &'static str> {
         const CUT_OFF: &str = "an entry is truncated";

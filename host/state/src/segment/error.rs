@@ -2,7 +2,7 @@
 
 use std::io;
 
-/// A segment cannot be read or written: which, and why.
+/// An error while reading or writing a segment, with the segment's name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the state segment {segment}: {fault}")]
 pub struct SegmentError {

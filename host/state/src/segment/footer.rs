@@ -182,7 +182,7 @@ pub(crate) fn read(source: &impl SegmentSource, offset: u64, len: u64) -> Result
     Ok(bytes)
 }
 
-/// Reads a part field by field; `bytes` is the rest of it.
+/// Reads part of a segment field by field. `bytes` holds the unread rest.
 struct Fields<'a> {
     bytes: &'a [u8],
     part: &'static str,

@@ -37,7 +37,7 @@ impl Arena {
     }
 }
 
-/// Immutable entries. Of several changes of one key, the last one counts.
+/// Immutable entries. If a key has several changes, the last change wins.
 ///
 /// The reader of a run sorts the entries. That reader is usually the thread that writes the segment, not the task.
 #[derive(Debug)]

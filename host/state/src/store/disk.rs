@@ -1,6 +1,6 @@
 //! An unnamed file for entries that need not outlive the process.
 //!
-//! Invariant: nothing is left of it when the process ends, even in a crash, and no write waits for the disk.
+//! Invariant: the file disappears when the process ends, even in a crash. No write waits for the disk.
 
 use std::fs::File;
 use std::io;

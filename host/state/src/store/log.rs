@@ -87,7 +87,7 @@ impl Log {
     /// tree. The caller must remove those keys from the tree.
     pub(crate) fn end_merge(&mut self) -> Vec<Arc<Run>> {
         let Some(merge) = &self.merge else { return Vec::new() };
-        // Another thread may still be merging, but the log must not double meanwhile.
+        // Another thread may still be merging. Leaves the merge pending, unless the log has doubled meanwhile.
         let bytes = |runs: &[Arc<Run>]| runs.iter().map(|run| run.bytes()).sum::<usize>();
         let since = self.runs.get(merge.runs.len()..).unwrap_or_default();
         let may_wait = Arc::strong_count(merge) > 1 && bytes(since) < bytes(&merge.runs);

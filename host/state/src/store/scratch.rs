@@ -1,15 +1,14 @@
-//! Keyed entries in a scratch file, larger than memory.
+//! Stores keyed entries in a scratch file, so that state can exceed memory.
 //!
 //! The store starts with the entries of an in-memory store that became too large. Changes go to a buffer in memory. The
 //! store freezes a full or sealed buffer, and each later call moves some frozen entries to the file. Reads check the
 //! active buffer, then the frozen buffer, then the file.
 //!
 //! Invariants:
-//! - While changes are tracked, the buffer has exactly those since the last freeze; the caller of a freeze writes them
-//!   to a segment.
+//! - While changes are tracked, the buffer holds exactly the changes since the last freeze. The caller of `freeze`
+//!   writes them to a segment.
 //! - Expired entries are removed only from the file: a newer entry in a buffer hides the old one, and is moved later.
-//! - Memory holds two buffers and the file's cache, none larger than its share of the budget, except for one call's
-//!   changes.
+//! - Memory holds two buffers and the file's cache. Each exceeds its share of the budget by at most one call's changes.
 
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
@@ -58,7 +57,7 @@ pub(crate) struct ScratchStore {
     frozen: Option<Arc<Buffer>>,
     /// The last place of the frozen buffer that was moved to the file.
     moved: Option<Vec<u8>>,
-    /// The places in the file of entries that have expired. They are removed before anything else is written.
+    /// The places of expired entries in the file. These entries are removed before anything else is written.
     expired: Vec<Vec<u8>>,
     /// The place in the file after which the next sweep starts; `None`: at the first entry of a table.
     swept: Option<Vec<u8>>,
@@ -367,7 +366,7 @@ impl ScratchStore {
     }
 
     fn write<'a>(&mut self, entries: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>) -> Result<(), Refusal> {
-        // Pages that only an old snapshot needs cannot be reused while it exists.
+        // The file cannot reuse the pages of an old snapshot until that snapshot is dropped.
         self.picture = None;
         let mut transaction = self.database.begin_write().map_err(failed("writing"))?;
         transaction.set_durability(Durability::None).map_err(failed("writing"))?;

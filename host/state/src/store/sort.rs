@@ -8,7 +8,7 @@ use millrace_types::key_word;
 
 use crate::segment::Entry;
 
-/// Number of words at the front of keys that are searched for bytes that differ.
+/// The search for differing bytes covers at most this many words at the start of each key.
 const WORDS_MAX: usize = 6;
 
 /// Returns the last change of each key, in the order of the keys. `entries` are in the order in which they were made.

@@ -1,10 +1,10 @@
-//! The entries of one state in memory, by key group and then by state key, and which of them have changed.
+//! Stores the entries of one state in memory, by key group and then by state key. Tracks which entries have changed.
 //!
 //! If the state is new, or was not read between two seals, tracked changes go to the [log](crate::store::log) of their
 //! slot instead. The first read applies them.
 //!
-//! Invariant: while changes are tracked, the list of a slot names each entry that changed since the last seal, unless
-//! the log has it. An existing entry is on the list at most once, which its epoch ensures.
+//! Invariant: while changes are tracked, each entry that changed since the last seal is in its slot's log or on its
+//! slot's change list. An existing entry's epoch keeps it from being listed twice.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
@@ -79,7 +79,7 @@ pub(crate) struct ScanRange<'a> {
 pub(crate) struct Table {
     space: Space,
     slots: Vec<Slot>,
-    /// Counts the seals, from 1; entries of other epochs have not changed since the last one.
+    /// Counts the seals, from 1. An entry with another epoch has not changed since the last seal.
     epoch: u32,
     /// The slot that is swept next, and the key to continue after; `None`: from its beginning.
     swept: (usize, Option<Key>),
@@ -185,7 +185,7 @@ impl Table {
         Some(&value.bytes)
     }
 
-    /// Applies a change. Only a tracked one is part of the next seal.
+    /// Applies a change. The next seal includes it only if it is tracked.
     #[inline(always)]
     pub(crate) fn change(
         &mut self,
@@ -225,7 +225,7 @@ impl Table {
         Ok(owed.and(made))
     }
 
-    /// Returns all entries of a state that is not keyed, and so never logs.
+    /// Returns all entries of a non-keyed state. Such a state never uses the logs.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         debug_assert!(!self.is_logging, "changes may be in the logs");
         let entries = self.slots.iter().flat_map(|slot| &slot.entries);
@@ -241,7 +241,7 @@ impl Table {
         after: Option<(usize, &[u8])>,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) {
-        // A new instance scans its states. If it finds nothing, it may never read again.
+        // A scan of an empty state does not count as a read: a new instance scans its states, but may never read again.
         let is_empty = |slot: &Slot| slot.entries.is_empty() && slot.log.is_empty();
         if self.is_logging && prefix.is_empty() && self.slots.iter().all(is_empty) {
             return;

@@ -20,7 +20,7 @@ pub type Model = BTreeMap<(KeyGroup, Vec<u8>), Vec<u8>>;
 /// A change: state key, tag, bytes.
 pub type Row = (Vec<u8>, u8, Vec<u8>);
 
-/// Returns each kind of storage; the buffers of the second one are full after some entries.
+/// Returns each kind of storage. The scratch store's buffers hold only a few entries.
 pub fn storages() -> [Storage; 2] {
     let scratch = ScratchOptions { folder: std::env::temp_dir(), memory_bytes: 2000, disk_bytes_max: 1 << 30 };
     [Storage::Hashmap, Storage::Redb(scratch)]

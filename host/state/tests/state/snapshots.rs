@@ -1,4 +1,4 @@
-//! Several subtasks that seal, merge, fail, and are restored at other parallelisms, against a model of all their state.
+//! Tests subtasks against a model of their state while they seal, merge, fail and rescale.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -106,7 +106,7 @@ impl Subtask {
         }
     }
 
-    /// Returns all timers of the subtask that are set, as a base needs them.
+    /// Returns all pending timers of the subtask, for a base.
     fn own(&self, timers: &BTreeSet<Timer>) -> Vec<TimerUpdate> {
         let own = timers.iter().filter(|timer| self.range.contains(key_group_for_key(timer.key(), MAX_PARALLELISM)));
         own.map(|timer| TimerUpdate { timer: timer.clone(), set: true }).collect()
