@@ -25,7 +25,7 @@ struct Inner {
     /// Folder for temporary copies of S3 objects, used for ranged reads.
     scratch: PathBuf,
     requests: Requests,
-    /// One per bucket, since each has its own connections.
+    /// One client per bucket. Each client has its own connections.
     clients: Mutex<BTreeMap<String, Arc<AmazonS3>>>,
 }
 
@@ -66,7 +66,7 @@ impl StorageAccess {
         }
     }
 
-    /// [`StorageAccess::create`] for a location as text.
+    /// Like [`StorageAccess::create`], but parses the location first.
     ///
     /// # Errors
     /// [`CheckpointStoreError::Folder`].
@@ -74,7 +74,7 @@ impl StorageAccess {
         self.create(&parse(location)?)
     }
 
-    /// [`StorageAccess::open`] for a location as text.
+    /// Like [`StorageAccess::open`], but parses the location first.
     ///
     /// # Errors
     /// [`CheckpointStoreError::Missing`] or [`CheckpointStoreError::Folder`].

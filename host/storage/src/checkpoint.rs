@@ -347,7 +347,8 @@ fn create_folder_durably(folder: &Path) -> io::Result<()> {
         create_folder_durably(parent)?;
     }
     match fs::create_dir(folder) {
-        // If the name exists, another process created the folder or it is not a folder. Opening it tells which.
+        // If the name exists, either another process created the folder, or a file has that name. Opening the store
+        // detects the latter.
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
         _ => {}
     }

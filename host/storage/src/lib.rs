@@ -3,8 +3,7 @@
 //! Invariants:
 //! - A blob is named by its tenant and the SHA-256 of its bytes. Writes are idempotent and durable on return. Reads
 //!   verify the digest.
-//! - A bundle is untrusted: nothing that it declares about itself is believed, and nothing in it is inflated beyond
-//!   [`BundleLimits`].
+//! - A bundle is untrusted. Its declarations are verified, and nothing in it is inflated beyond [`BundleLimits`].
 //! - A [`Bundle`] has a complete manifest and contains every component that the manifest names. This crate checks only
 //!   the first bytes of a component.
 //! - A file of a [`CheckpointStore`] is durable when its description is returned, and reads are checked against that

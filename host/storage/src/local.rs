@@ -129,7 +129,7 @@ impl LocalCopies {
         CopyWriter { inner: Arc::clone(&self.0), number, open: end.map(|end| (key, end)) }
     }
 
-    /// Copies an open file, unless it has a copy.
+    /// Copies an open file, unless a copy already exists.
     pub fn copy(&self, key: CopyKey, file: Arc<RangedFile>, checksum: u64) {
         if self.0.index().contains(&key) {
             return;
@@ -173,7 +173,7 @@ impl LocalCopies {
     }
 
     /// Notes that a subtask starts from a checkpoint that consists of these files. Deletes copies of other files that
-    /// it acknowledged.
+    /// the subtask acknowledged.
     pub fn restored(&self, owner: CopyOwner, checkpoint: CheckpointId, files: BTreeSet<CopyKey>) {
         let gone = self.0.index().restored(owner, checkpoint, files);
         self.0.delete_later(gone);

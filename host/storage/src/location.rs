@@ -51,7 +51,7 @@ impl StorageLocation {
             }
             let key = key.trim_end_matches('/');
             if !key.is_empty() && StorePath::parse(key).is_err() {
-                return refuse("the parts of a prefix have letters, digits, '.', '_' and '-', and none is empty");
+                return refuse("each part of a prefix must be one or more letters, digits, '.', '_' or '-'");
             }
             return Ok(Self::S3 { bucket: bucket.to_owned(), key: key.to_owned() });
         }
@@ -66,7 +66,7 @@ impl StorageLocation {
         Ok(Self::Local(PathBuf::from(path)))
     }
 
-    /// Returns whether a text is meant as a location in S3, well-formed or not.
+    /// Returns whether a text has an S3 scheme. Does not validate the rest.
     pub fn is_s3_text(text: &str) -> bool {
         text.split_once("://").is_some_and(|(scheme, _)| matches!(scheme, "s3" | "s3a" | "s3p"))
     }

@@ -143,7 +143,7 @@ impl Capabilities {
 }
 
 impl Manifest {
-    /// Returns the component that builds the graph; `None`: the manifest states the graph.
+    /// Returns the component that builds the graph; `None` if the manifest declares the graph.
     pub fn builder(&self) -> Option<&str> {
         self.application.entry.as_deref().filter(|_| self.graph.is_none())
     }

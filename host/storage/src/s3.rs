@@ -52,7 +52,7 @@ pub struct S3Options {
     /// The key's id.
     pub access_key: Option<String>,
     pub secret_key: Option<String>,
-    /// Whether requests have the bucket in their path, and not in the name of the host.
+    /// Whether requests name the bucket in the path instead of the host name.
     pub path_style: bool,
     /// Time limit for retries after transient server errors or failed connections; by default a minute.
     pub retry_timeout: Option<Duration>,

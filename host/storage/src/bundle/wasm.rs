@@ -4,7 +4,7 @@
 pub(super) enum Preamble {
     Component,
     CoreModule,
-    /// A version or layer that this Millrace does not know, or too few bytes to say.
+    /// An unknown version or layer, or a truncated header.
     Other,
 }
 

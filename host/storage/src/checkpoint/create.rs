@@ -18,8 +18,7 @@ use super::path::StorePath;
 use super::{CheckpointStore, CheckpointStoreError};
 use crate::StorageLocation;
 
-/// Maximum number of attempts to send a file to S3 if responses are lost, or if another request for its name
-/// interferes.
+/// Maximum number of attempts to send a file to S3. A lost response or a conflicting request causes a retry.
 const PUTS_MAX: u32 = 5;
 
 /// Delay before the first retry. The delay grows by this amount with each retry.

@@ -13,11 +13,7 @@ type Cause = Box<dyn Error + Send + Sync>;
 pub enum CheckpointStoreError {
     /// The folder cannot be used.
     #[error("cannot use {folder} for checkpoints: {}", with_root_cause(cause.as_ref()))]
-    Folder {
-        folder: String,
-        /// Why it cannot be used.
-        cause: Cause,
-    },
+    Folder { folder: String, cause: Cause },
     /// A path is not a valid path within the store.
     #[error("\"{path}\" cannot be the path of a checkpoint's file: {reason}")]
     BadPath {
@@ -67,11 +63,7 @@ pub enum CheckpointStoreError {
     },
     /// The temporary local copy of an S3 object cannot be written.
     #[error("cannot buffer an S3 object in {folder} while it is read: {cause}")]
-    Scratch {
-        folder: String,
-        /// Why it cannot be kept.
-        cause: io::Error,
-    },
+    Scratch { folder: String, cause: io::Error },
     /// A file or folder cannot be deleted.
     #[error("cannot delete {path}: {}", with_root_cause(cause.as_ref()))]
     Delete {
@@ -115,12 +107,12 @@ impl CheckpointStoreError {
             Self::Folder { folder, .. } if StorageLocation::is_s3_text(folder) => {
                 "write s3://bucket/prefix, and check the options s3.* and the credentials of every process"
             }
-            Self::Folder { .. } => "give an absolute path of a folder that the user of every process may write",
+            Self::Folder { .. } => "give an absolute path to a folder that is writable for every process",
             Self::Taken { .. } => {
                 "a process that was declared lost wrote it, or two clusters share the folder: give each its own \
                  folder; the next checkpoint uses new file names"
             }
-            Self::BadPath { .. } => "the metadata names a file that no process would write: use another checkpoint",
+            Self::BadPath { .. } => "the metadata contains a path that Millrace never writes: use another checkpoint",
             Self::Full { .. } => "free space, or put the checkpoints on another file system",
             Self::Missing { path } if StorageLocation::is_s3_text(path) => {
                 "check the bucket's name, and that nobody else and no lifecycle rule deletes in it; if the object is \

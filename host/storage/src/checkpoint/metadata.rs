@@ -20,7 +20,7 @@ const TAIL_BYTES: usize = 8;
 /// Maximum length of the file, in bytes: a longer one could not be read back into memory.
 const FILE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
-/// Returns the path of the file in a folder of the store, or in the store itself.
+/// Returns the path of the metadata file in `folder`, or in the store's root if `None`.
 pub fn path(folder: Option<&str>) -> String {
     folder.map_or_else(|| METADATA_FILE.to_owned(), |folder| format!("{folder}/{METADATA_FILE}"))
 }

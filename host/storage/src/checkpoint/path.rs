@@ -35,7 +35,7 @@ impl StorePath {
                 return refuse("a part of it is too long");
             }
             if !part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
-                return refuse("it has other characters than letters, digits, '.', '_' and '-'");
+                return refuse("it has characters other than letters, digits, '.', '_' and '-'");
             }
         }
         Ok(Self(path.to_owned()))

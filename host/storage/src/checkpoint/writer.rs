@@ -35,7 +35,7 @@ const PARTS_MAX: u32 = 10_000;
 pub struct CheckpointFileWriter {
     store: CheckpointStore,
     path: StorePath,
-    /// None before the first part is full: a small file is written at once.
+    /// `None` until the first part is full. A smaller file needs no multipart upload.
     upload: Option<Upload>,
     gathered: Vec<Bytes>,
     gathered_bytes: usize,

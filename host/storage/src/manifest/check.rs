@@ -19,7 +19,7 @@ const COMPONENTS_MAX: usize = 256;
 const CAPABILITIES_MAX: usize = 256;
 
 impl Manifest {
-    /// Checks everything that the syntax does not.
+    /// Checks the rules that parsing does not enforce.
     pub(super) fn check(&self) -> Result<(), ManifestError> {
         check_name("application.name", &self.application.name)?;
         check_name("application.version", &self.application.version)?;

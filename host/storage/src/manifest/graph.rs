@@ -102,7 +102,7 @@ pub struct ManifestEdge {
 }
 
 impl Manifest {
-    /// Returns the graph that the manifest states, if any.
+    /// Returns the graph that the manifest declares, if any.
     ///
     /// # Errors
     /// A node with no kind or with two, an unknown component or uid, or an option that JSON cannot represent.

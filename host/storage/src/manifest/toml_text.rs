@@ -40,7 +40,7 @@ fn decode(file: &[u8]) -> Result<Cow<'_, str>, String> {
     Ok(if old_mac { Cow::Owned(text.replace('\r', "\n")) } else { text })
 }
 
-/// Returns a hint if the line has a look-alike of a TOML character, as word processors and web pages produce.
+/// Returns a hint if the line has a look-alike of a TOML character. Word processors and web pages produce these.
 fn odd_character(line: &str) -> Option<String> {
     line.chars().find_map(|found| {
         let meant = match found {

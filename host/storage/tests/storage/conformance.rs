@@ -14,7 +14,7 @@ use millrace_types::{BlobKey, BlobKind, TenantId};
 
 use crate::s3_server::S3Server;
 
-/// More than one part in every store, and not a whole number of parts.
+/// A size that needs several parts in every store, and leaves the last part incomplete.
 const BIG: usize = 20 * 1024 * 1024 + 77;
 
 /// More than one page of a listing.
@@ -224,7 +224,7 @@ async fn a_local_folder_conforms() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn s3_conforms() {
-    // On this thread, since the server ends with the thread that started it.
+    // Starts the server on this thread, since the server ends with the thread that started it.
     let server = S3Server::start().unwrap();
     let scratch = tempfile::tempdir().unwrap();
     let options = S3Options {
