@@ -17,7 +17,7 @@ pub enum Role {
     Viewer,
     /// Cancel, stop, rescale and restart its jobs, and take savepoints.
     Operator,
-    /// Upload code, run it and delete it, and give tokens to others of the tenant.
+    /// Upload, run and delete code, and issue tokens to other users of the tenant.
     Developer,
     /// Manage the cluster: all tenants, the JobManagers, the logs of processes.
     Admin,
@@ -101,7 +101,7 @@ pub enum Quota {
     CheckpointBytes,
     /// Log lines per second of each instance.
     LogLines,
-    /// Uploads under way.
+    /// Concurrent uploads.
     Uploads,
 }
 

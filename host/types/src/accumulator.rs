@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
 
-/// The value of an accumulator. Each kind has one rule to merge two values, in any order.
+/// The value of an accumulator. Each kind has a merge rule that does not depend on the order of the values.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Accumulated {
     /// The sum, which wraps around.
@@ -18,12 +18,7 @@ pub enum Accumulated {
     /// The maximum; infinite before the first number.
     DoubleMaximum(f64),
     /// The average of all numbers.
-    Average {
-        /// Their sum.
-        sum: f64,
-        /// How many there are.
-        count: u64,
-    },
+    Average { sum: f64, count: u64 },
 }
 
 impl Accumulated {

@@ -1,4 +1,4 @@
-//! Ids, barriers and kinds of checkpoints, which all parts share.
+//! Ids, barriers and kinds of checkpoints.
 
 use std::fmt;
 
@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::time::Timestamp;
 
-/// A checkpoint's or savepoint's number within its job, from 1. Later ones have higher numbers, also under a new
-/// leader.
+/// A checkpoint's or savepoint's number within its job, from 1. The numbers keep increasing across leader changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct CheckpointId(pub u64);

@@ -1,9 +1,9 @@
 //! Crash points, which let tests kill a process at an exact step and inspect the result.
 //!
 //! Invariants:
-//! - A process dies only if its own command line names a point (`docs/decisions/022-crash-points.md`): uploads of
-//!   tenants, the configuration and the environment cannot name one.
-//! - If none is named, passing a point costs only a comparison.
+//! - A process dies only if its own command line names a point (`docs/decisions/022-crash-points.md`). Tenants'
+//!   uploads, the configuration and the environment cannot set a crash point.
+//! - If no crash point is set, passing a point costs only a comparison.
 
 use std::fmt;
 use std::str::FromStr;
@@ -111,7 +111,7 @@ struct Armed {
 }
 
 impl CrashPoints {
-    /// Delay of a crash that follows a message, so that the message is still sent.
+    /// Delay between a message and the crash after it, so that the message is still sent.
     pub const LINGER: Duration = Duration::from_millis(10);
 
     /// Makes the process die at a point, by a call to `die`.

@@ -88,7 +88,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// Maximum length of a message, in bytes: guests write some of them.
+    /// Maximum length of a message, in bytes. The limit is needed because some messages come from guests.
     pub const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 
     /// Maximum number of stack frames.

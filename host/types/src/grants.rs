@@ -13,8 +13,8 @@ const PRIVATE: &str = "private:";
 /// Maximum length of a host's name, in bytes.
 const HOST_BYTES_MAX: usize = 253;
 
-/// An origin that requests may go to: `https://HOST` or `http://HOST:PORT`, and `private:http://HOST` if the host's
-/// address cannot be reached from the Internet.
+/// An origin that requests may go to: `https://HOST` or `http://HOST:PORT`. A host in a private network is written as
+/// `private:http://HOST`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HttpGrant {
     /// Whether requests use HTTPS.
@@ -110,7 +110,8 @@ fn address(host: &str) -> Option<IpAddr> {
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host).parse().ok()
 }
 
-/// The endpoints that a tenant's connectors may reach, in addition to those that the process allows the default tenant.
+/// The endpoints that a tenant's connectors may reach. The default tenant may also reach the endpoints that the process
+/// allows.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ConnectorGrants {
     /// Origins of HTTP connectors.

@@ -141,8 +141,8 @@ hex_id!(
     Digest, 32, "SHA-256 digest"
 );
 
-/// The owner of bundles, jobs, state and logs. Lower-case letters, digits and `-`; begins with a letter; at most
-/// [`TenantId::LENGTH_MAX`] characters: it is part of paths and of metadata keys.
+/// The owner of bundles, jobs, state and logs. The name is restricted because it appears in paths and metadata keys. It
+/// begins with a letter, and has at most [`TenantId::LENGTH_MAX`] lower-case letters, digits and `-`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct TenantId(String);
@@ -161,7 +161,7 @@ impl TenantId {
             return refuse("it does not begin with a lower-case letter");
         }
         if !name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-') {
-            return refuse("it has other characters than lower-case letters, digits and '-'");
+            return refuse("it has characters other than lower-case letters, digits and '-'");
         }
         Ok(Self(name.to_owned()))
     }

@@ -43,7 +43,7 @@ fn key_group_for_hash(hash: u64, max_parallelism: u32) -> KeyGroup {
 }
 
 /// Returns the default max parallelism of a vertex: one and a half times its parallelism, rounded up to a power of two,
-/// within 128 and 32768.
+/// and clamped between 128 and 32768.
 pub fn default_max_parallelism(parallelism: u32) -> u32 {
     let scaled = parallelism.saturating_add(parallelism / 2).min(MAX_PARALLELISM_LIMIT);
     scaled.next_power_of_two().clamp(MIN_DEFAULT_MAX_PARALLELISM, MAX_PARALLELISM_LIMIT)

@@ -1,4 +1,4 @@
-//! The hash of a key that is surrounded by other bytes, as the keys of a batch are.
+//! Hashes a key that lies within a larger buffer, such as a batch.
 //!
 //! It is `xxh3_64`, which uses different algorithms for different lengths. A processor cannot predict the length of the
 //! next key, and a misprediction costs more than the hash. Most keys have 4 to 16 bytes. For these keys, both

@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - No IO, no clock, no random numbers: callers pass in fresh ids and the time.
-//! - Every value is valid: constructors check outside input ([`TenantId::new`], `FromStr` of every id), so that later
-//!   readers need not.
+//! - Every value is valid. Constructors ([`TenantId::new`], `FromStr` of every id) validate outside input, so other
+//!   code needs no checks.
 
 mod access;
 mod accumulator;

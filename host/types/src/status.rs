@@ -38,9 +38,9 @@ named_states! {
         Initializing = "INITIALIZING",
         /// Set up; waits for slots.
         Created = "CREATED",
-        /// Its tasks are deployed or run.
+        /// Its tasks are being deployed or are running.
         Running = "RUNNING",
-        /// A failure is being cleaned up after which the job ends.
+        /// Cleans up after a failure, and then ends.
         Failing = "FAILING",
         /// Ended by a failure.
         Failed = "FAILED",

@@ -21,7 +21,7 @@ impl Timestamp {
     }
 
     /// Returns year, month and day in the Gregorian calendar, in UTC. Source: Howard Hinnant, "chrono-Compatible
-    /// Low-Level Date Algorithms"; years begin in March there, so that the leap day is a year's last.
+    /// Low-Level Date Algorithms". That algorithm starts each year in March, so that the leap day comes last.
     pub fn date(self) -> (u64, u64, u64) {
         let days = self.0 / 86_400_000 + 719_468;
         let era = days / 146_097;
@@ -37,9 +37,9 @@ impl Timestamp {
 
 /// A clock that shows the time of day and also measures durations, since it never jumps.
 ///
-/// It follows a monotonic clock. If the wall clock differs, because it was set or the machine slept, this clock runs
-/// faster or slower by one part in [`SteadyClock::CORRECTION_DIVISOR`] until they agree again. No timeout is therefore
-/// much shorter or longer than stated.
+/// It follows a monotonic clock. The wall clock may diverge if somebody sets it or the machine sleeps. This clock then
+/// runs faster or slower by one part in [`SteadyClock::CORRECTION_DIVISOR`] until both agree. So no timeout is much
+/// shorter or longer than stated.
 #[derive(Debug, Clone)]
 pub struct SteadyClock {
     /// The last time returned, since 1970.
@@ -57,7 +57,7 @@ impl SteadyClock {
         Self { shown: wall, read_at: monotonic }
     }
 
-    /// Returns the clock's time, given the current times of the two other clocks.
+    /// Returns this clock's time, given the current wall-clock and monotonic times.
     pub fn read(&mut self, wall: Duration, monotonic: Instant) -> Timestamp {
         let elapsed = monotonic.saturating_duration_since(self.read_at);
         let correction = elapsed / Self::CORRECTION_DIVISOR;

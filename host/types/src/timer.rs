@@ -29,7 +29,8 @@ pub enum TimerClock {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Timer(TimerBytes);
 
-/// Windows hand over a timer for each key at a barrier. Most keys are short, and their timers need no allocation.
+/// An encoded timer. Most timers are short and are stored inline. This saves many allocations at a barrier, where
+/// windows hand over a timer for each key.
 #[derive(Clone, PartialEq, Eq)]
 enum TimerBytes {
     Short { len: u8, bytes: [u8; SHORT_BYTES_MAX] },
