@@ -97,7 +97,7 @@ pub enum Rerouting {
     ByKey,
     /// A record may go to any subtask.
     Any,
-    /// Every subtask gets all records, since each was sent a copy.
+    /// Broadcast records: every subtask gets one copy of each.
     All,
 }
 
@@ -145,7 +145,7 @@ pub struct SubtaskSnapshot {
 /// Statistics of a subtask's part of a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SnapshotFigures {
-    /// Time from the trigger to the first barrier or order, in milliseconds.
+    /// Time from the trigger until the task received the first barrier or the trigger order, in milliseconds.
     pub start_delay_ms: u64,
     /// Time from the first barrier to the last, in milliseconds.
     pub alignment_ms: u64,

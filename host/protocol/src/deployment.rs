@@ -91,7 +91,7 @@ pub struct OutputEdge {
 /// Where and how a task writes its part of checkpoints.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckpointSettings {
-    /// The job's checkpoint folder, an absolute path that all processes share.
+    /// The job's checkpoint folder, which all processes share: an absolute path or `s3://bucket/prefix`.
     pub folder: String,
     /// Largest state that travels with the acknowledgement instead of in a file, in bytes: Flink's
     /// `execution.checkpointing.data-inline-threshold`.
@@ -147,7 +147,7 @@ impl Default for TaskSettings {
     }
 }
 
-/// One subtask to run, with everything it needs, so that the TaskManager does not have to ask anyone.
+/// One subtask to run. The description is complete, so the TaskManager need not ask for details.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskDeployment {
     /// Attempt, whose number fences all messages of the task.

@@ -11,8 +11,8 @@ pub fn file_prefix(attempt: &AttemptId) -> String {
     format!("{vertex}-{subtask}-{attempt}")
 }
 
-/// Returns the attempt of a job that wrote the file at `path`, which starts with [`SHARED_FOLDER`]; `None` if Millrace
-/// did not write it.
+/// Returns the attempt that wrote a job's file, or `None` if Millrace did not write it. `path` starts with
+/// [`SHARED_FOLDER`].
 pub fn writer_of(job: JobId, path: &str) -> Option<AttemptId> {
     let name = path.strip_prefix(SHARED_FOLDER)?.strip_prefix('/')?;
     let mut parts = name.split('-');

@@ -140,8 +140,8 @@ pub enum ToJobManager {
         /// Watermark in milliseconds since 1970; the maximum while the source is idle.
         watermark: i64,
     },
-    /// To a JobMaster: the tasks of its job on this TaskManager. Sent after [`Self::Register`] to a new leader, before
-    /// all other messages of tasks; in several parts if there are many tasks.
+    /// To a JobMaster: the tasks of its job on this TaskManager. A new leader receives it after [`Self::Register`] and
+    /// before any other task message. A long list is split into several messages.
     Present(Box<Presence>),
     /// To a JobMaster: whether the task is ready to run new code.
     UpgradeAnswered(UpgradeAnswer),

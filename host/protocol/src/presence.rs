@@ -65,8 +65,8 @@ pub struct TaskPresence {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReaderPresence {
     pub node: NodeId,
-    /// Splits that have reached the reader or wait for it, in order, each with its [`split_digest`]. A split that
-    /// arrives after this report comes from an old leader and is dropped.
+    /// Splits that the reader has received or that are queued for it, in order, each with its [`split_digest`]. A split
+    /// that arrives after this report comes from an old leader and is dropped.
     pub received: Vec<(SplitId, u64)>,
     /// Received splits that the reader has finished.
     pub finished: Vec<SplitId>,

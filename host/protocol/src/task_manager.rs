@@ -124,8 +124,8 @@ pub enum TaskOrder {
     CheckpointCompleted(CheckpointId),
     /// Reports that a checkpoint was aborted. Sent to every task.
     CheckpointAborted(CheckpointId),
-    /// Ends the source as if it were read to the end, because the job is stopped with draining. A checkpoint that is
-    /// triggered later is taken after that end.
+    /// Ends the source as if its input were exhausted, to drain the job before it stops. Any checkpoint that is
+    /// triggered later follows the end of input.
     DrainSource,
     /// Limits how far a source may be ahead of others.
     LimitWatermark(WatermarkLimit),

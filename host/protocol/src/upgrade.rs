@@ -16,7 +16,7 @@ use crate::ComponentRef;
 #[serde(transparent)]
 pub struct UpgradeId(pub u64);
 
-/// An order about an upgrade. A later one replaces an earlier one that the task has not executed yet.
+/// An order about an upgrade. A new order replaces any order that the task has not executed yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UpgradeOrder {
     /// Prepares the task to run new code. The task answers with [`crate::ToJobManager::UpgradeAnswered`].
