@@ -16,8 +16,8 @@ pub(crate) struct Chain {
     pub edges: Vec<usize>,
 }
 
-/// Returns whether the ends of a stream run in one task. Two of Flink's rules need no check of their own: a union or a
-/// second input counts as more than one input here, and every exchange is pipelined.
+/// Returns whether the ends of a stream run in one task. Two of Flink's rules need no separate check. The input count
+/// already covers unions and second inputs, and every exchange is pipelined.
 fn is_chainable(graph: &StreamGraph, resolved: &[Resolved], inputs: &[usize], edge: &StreamEdge) -> bool {
     let source = edge.source.0 as usize;
     let target = edge.target.0 as usize;

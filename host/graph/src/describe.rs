@@ -36,7 +36,7 @@ impl<'a> Writer<'a> {
         Self { nodes: nodes.iter().map(|(id, node)| (*id, node)).collect(), outputs, text: String::new() }
     }
 
-    /// Returns whether there is room for more text; marks the cut if there is none.
+    /// Returns whether there is room for more text. If not, marks the text as truncated.
     fn has_room(&mut self) -> bool {
         if self.text.len() < VERTEX_TEXT_BYTES_MAX {
             return true;

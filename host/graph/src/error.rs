@@ -60,7 +60,7 @@ impl fmt::Display for Side {
 /// Why a StreamGraph is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GraphError {
-    #[error("the graph has no operators: let the builder add at least a source")]
+    #[error("the graph has no operators: add at least one source in the builder")]
     Empty,
     #[error("the graph has {nodes} operators, but the limit is {max}: merge operators or split the application")]
     TooManyNodes {
@@ -133,10 +133,7 @@ pub enum GraphError {
     },
     /// An operator has no input and is not a source.
     #[error("{node} has no input: connect a stream to it, remove it, or make it a source")]
-    NoInput {
-        /// The operator.
-        node: NodeRef,
-    },
+    NoInput { node: NodeRef },
     /// A native sink with an output.
     #[error("{node} is a sink and has no output for {to} to read: connect {to} to the operator before the sink")]
     SinkWithOutput {
@@ -239,10 +236,7 @@ pub enum GraphError {
     },
     /// The manifest declares the graph, and a node does not name its component.
     #[error("{node} names no component, and a graph defined in the manifest has no default: specify the component")]
-    NoComponent {
-        /// The operator.
-        node: NodeRef,
-    },
+    NoComponent { node: NodeRef },
     #[error("the application has {subtasks} subtasks in all, but the limit is {max}: lower the parallelism")]
     TooManySubtasks {
         subtasks: u64,

@@ -86,7 +86,7 @@ impl JobGraph {
     }
 }
 
-/// Returns which of `parts` equal parts of `0..whole` contains `item`, where part i is
+/// Divides `0..whole` into `parts` equal parts, and returns the index of the part that contains `item`. Part i is
 /// `i * whole / parts .. (i + 1) * whole / parts`.
 fn share_of(item: u32, whole: u32, parts: u32) -> u32 {
     ((item + 1) * parts).div_ceil(whole) - 1

@@ -23,8 +23,8 @@ pub(crate) fn parallelism(node: &StreamNode, context: &GraphContext<'_>) -> u32 
     node.parallelism.unwrap_or(context.default_parallelism)
 }
 
-/// Returns the manifest name of the component that runs a node. Returns `None` for a native connector, and for a guest
-/// node that names no component if there is no default.
+/// Returns the manifest name of the component that runs a node. Returns `None` for a native connector, or if neither
+/// the node nor the context names a component.
 pub(crate) fn component<'a>(node: &'a StreamNode, context: &GraphContext<'a>) -> Option<&'a str> {
     node.kind.guest_code().and_then(|code| code.component.as_deref().or(context.entry_component))
 }

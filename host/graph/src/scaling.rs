@@ -1,8 +1,8 @@
 //! Changes the parallelism of a graph, at the user's request or to fit the available slots.
 //!
 //! Invariants:
-//! - Vertices, exchanges, segments and numbers of key groups stay, and no vertex gets more subtasks than key groups.
-//!   Only [`JobGraph::resized`] adds subtasks, except where another graph supplies a vertex's parallelism.
+//! - Vertices, exchanges, segments and max parallelisms do not change. No vertex exceeds its max parallelism.
+//! - A vertex gains subtasks only in [`JobGraph::resized`], or if it takes its parallelism from another graph.
 //! - The ends of a forward exchange have the same number of subtasks.
 //! - More slots never give a vertex fewer subtasks.
 
@@ -61,7 +61,7 @@ impl JobGraph {
         if (widths.len() as u64) > u64::from(slots) {
             return None;
         }
-        // The narrowest groups first: slots that they do not need go to wider groups.
+        // Serves the groups with the lowest parallelism first, so that their spare slots go to the other groups.
         let mut groups: Vec<(u32, &str)> = widths.iter().map(|(group, width)| (*width, *group)).collect();
         groups.sort_unstable();
         let mut left = slots;

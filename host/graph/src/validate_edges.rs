@@ -29,7 +29,7 @@ pub(crate) fn check_ends(graph: &StreamGraph, context: &GraphContext<'_>) -> Res
     Ok(())
 }
 
-/// Checks a port's number. A native connector has one port; a guest's operator numbers its own.
+/// Checks a port's number. A native connector has only one port, while a guest operator may have several.
 fn check_port(
     graph: &StreamGraph,
     context: &GraphContext<'_>,
@@ -89,7 +89,8 @@ fn check_internal_format(graph: &StreamGraph, context: &GraphContext<'_>, edge: 
     Err(GraphError::InternalFormat { from: graph.node_ref(source), to: graph.node_ref(target) })
 }
 
-/// Checks that all streams at a port have one format: they carry the same rows, or are read as if they did.
+/// Checks that all streams at a port have the same format. An output port sends the same rows to all its streams, and
+/// an input port decodes all its streams alike.
 fn check_port_formats(graph: &StreamGraph) -> Result<(), GraphError> {
     let mut formats = BTreeMap::new();
     for edge in &graph.edges {

@@ -11,8 +11,8 @@ use crate::builder::{build, edge, graph, operator_of, source};
 const PARTITIONINGS: [Partitioning; 4] =
     [Partitioning::Forward, Partitioning::Forward, Partitioning::Hash, Partitioning::Rescale];
 
-/// Random acyclic graphs: a node is a source, or reads from one to three nodes before it. Then the nodes are shuffled,
-/// so that ids are in no order.
+/// Generates acyclic graphs. Each node is a source or has one to three earlier nodes as inputs. The nodes are then
+/// shuffled, so that their ids are not in topological order.
 fn graphs() -> impl Strategy<Value = StreamGraph> {
     let node = (0..10u8, 1..3u32, 0..6u8, any::<bool>(), proptest::collection::vec((any::<u16>(), 0..4usize), 1..4));
     proptest::collection::vec(node, 1..25).prop_flat_map(|specs| {
