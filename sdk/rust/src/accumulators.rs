@@ -50,7 +50,7 @@ mod kind {
 
     /// Creates and resets an accumulator.
     pub trait Kind: Clone + 'static {
-        /// The value without additions.
+        /// The initial value.
         const NOTHING: Accumulated;
         fn new() -> Self;
         /// Returns the additions since the last call.
@@ -127,7 +127,7 @@ impl DoubleCounter {
 }
 
 impl DoubleMinimum {
-    /// Includes a number.
+    /// Lowers the minimum if this number is smaller.
     #[inline]
     pub fn add(&self, number: f64) {
         self.0.set(self.0.get().min(number));
@@ -135,7 +135,7 @@ impl DoubleMinimum {
 }
 
 impl DoubleMaximum {
-    /// Includes a number.
+    /// Raises the maximum if this number is larger.
     #[inline]
     pub fn add(&self, number: f64) {
         self.0.set(self.0.get().max(number));
@@ -143,7 +143,7 @@ impl DoubleMaximum {
 }
 
 impl AverageAccumulator {
-    /// Includes a number.
+    /// Adds a number to the average.
     #[inline]
     pub fn add(&self, number: f64) {
         let (sum, count) = self.0.get();

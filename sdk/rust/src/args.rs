@@ -24,7 +24,7 @@ use crate::error::{Error, Result};
 pub struct Args {
     /// Arguments in order, with names without their dashes. The value is `None` if none followed.
     given: Vec<(String, Option<String>)>,
-    /// Values that follow no name.
+    /// Values without a preceding argument name.
     stray: Vec<String>,
     known: RefCell<BTreeSet<String>>,
 }

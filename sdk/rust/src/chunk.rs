@@ -14,7 +14,7 @@ const CHUNK_BYTES: usize = 8192;
 const OWNER_BYTES: usize = 64;
 /// Minimum number of records needed to amortize the virtual call.
 const RECORDS_MIN: usize = 32;
-/// Maximum number of records: more make the call no cheaper.
+/// Maximum number of records. Larger chunks save no more time.
 const RECORDS_MAX: usize = 256;
 
 /// Several records in order, with their timestamps.
@@ -71,7 +71,7 @@ impl<T> Chunk<T> {
     /// Adds a record to a prepared chunk. Returns whether the chunk has to be passed on now: it is full, or the record
     /// does not fit the others ([`Self::take_misfit`]).
     ///
-    /// Checking afterwards means that no function is called while the record is in registers.
+    /// The check comes after the push, so that no function is called while the record is in registers.
     #[inline(always)]
     pub fn append(&mut self, value: T, at: i64) -> bool {
         let records = self.values.len();
@@ -120,8 +120,7 @@ impl<T> Chunk<T> {
         self.times.clear();
     }
 
-    /// Takes all records of another chunk, changed by `map`, with their timestamps. This chunk has to be empty; the
-    /// other one is empty afterwards.
+    /// Moves all records from another chunk, applies `map` and keeps their timestamps. This chunk must be empty.
     #[inline]
     pub fn map_from<S>(&mut self, other: &mut Chunk<S>, map: impl FnMut(S) -> T) {
         std::mem::swap(&mut self.times, &mut other.times);
@@ -135,7 +134,7 @@ impl<T> Chunk<T> {
     pub fn filter_map_from<S>(&mut self, other: &Chunk<S>, mut map: impl FnMut(&S) -> Option<T>) {
         self.values.reserve(other.values.len());
         self.times.reserve(other.times.len());
-        // The lengths of local vectors stay in registers.
+        // Move the vectors into locals, so that their lengths stay in registers.
         let Self { mut values, mut times } = std::mem::replace(self, Self::new());
         for (index, value) in other.values.iter().enumerate() {
             let Some(value) = map(value) else { continue };
@@ -212,7 +211,7 @@ fn fold_times(times: &[i64], start: i64, pick: impl Fn(i64, i64) -> i64 + Copy) 
     rest.iter().copied().fold(pick(lanes[0], lanes[1]), pick)
 }
 
-/// Pushes without the code that grows the vector.
+/// Pushes into reserved capacity, so that the compiler omits the code that grows the vector.
 #[inline(always)]
 fn push_reserved<T>(values: &mut Vec<T>, value: T) {
     assert!(values.len() != values.capacity(), "room was reserved");

@@ -30,7 +30,7 @@ impl<T> Collector<T> {
         Self { receiver, chunk, label, at: NO_TIMESTAMP, failure: None }
     }
 
-    /// Emits a record with the timestamp of the record, or timer, that is being handled.
+    /// Emits a record with the timestamp of the current record or timer.
     #[inline(always)]
     pub fn collect(&mut self, value: T) {
         self.collect_at(value, self.at);
@@ -77,7 +77,7 @@ impl<T> Collector<T> {
         mut function: impl FnMut(S, &mut Self) -> Result<(), E>,
     ) -> Result<()> {
         self.label.enter();
-        // Not `drain`: a large record would be copied into a pair with its timestamp, and out again.
+        // Avoid `drain`, which would copy a large record into a (record, timestamp) pair and out again.
         let (values, times) = chunk.take();
         let mut times = times.iter();
         for value in values {
@@ -159,7 +159,7 @@ impl SideOutputs {
                 output.chunk.push(value, at);
                 output.receiver.push(&mut output.chunk)
             }
-            None => Err(Error::msg(format_args!("side output '{}' is read as another type", tag.name))),
+            None => Err(Error::msg(format_args!("side output '{}' is written and read as different types", tag.name))),
         }
     }
 }

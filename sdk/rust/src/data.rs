@@ -31,7 +31,7 @@ pub use reader::{DecodeError, Reader};
 /// assert_eq!(Trip::from_bytes(&trip.to_bytes()).unwrap(), trip);
 /// ```
 pub trait Data: Clone + 'static {
-    /// Minimum size of an encoded value, in bytes. Limits what a decoder reserves for a list.
+    /// Minimum size of an encoded value, in bytes. Decoders use it to limit the allocation for a list.
     const MIN_BYTES: usize;
 
     /// Appends the value's bytes.
@@ -43,7 +43,7 @@ pub trait Data: Clone + 'static {
     /// Adds the type to a fingerprint, which is used to reject state of a different type.
     fn describe(fingerprint: &mut Fingerprint);
 
-    /// Appends the bytes of many values. A method of the trait so that byte strings are copied at once.
+    /// Appends the bytes of many values. This is a trait method so that byte strings can use a single copy.
     #[doc(hidden)]
     fn encode_all(values: &[Self], out: &mut Vec<u8>) {
         for value in values {
@@ -134,7 +134,7 @@ pub fn encode_length(mut value: usize, out: &mut Vec<u8>) {
     out.push(value as u8);
 }
 
-/// Returns the text that identifies a type: equal exactly if values are encoded alike.
+/// Returns a type's fingerprint, which identifies the type and its encoding.
 pub fn fingerprint<T: Data>() -> String {
     let mut fingerprint = Fingerprint::default();
     T::describe(&mut fingerprint);

@@ -32,7 +32,7 @@ pub(crate) struct InputDef {
 pub(crate) enum PortKind {
     /// Records in a format.
     Plain(TypeId),
-    /// Records with keys, by the number of the `key_by` call.
+    /// Keyed records. The number identifies the `key_by` call.
     Keyed(u32),
 }
 
@@ -145,7 +145,7 @@ impl NodeDef {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct EdgeDef {
     pub edge: Edge,
-    /// Whether no partitioning was set: forward between equal parallelisms, else rebalance.
+    /// Whether no partitioning was set. The edge then forwards if the parallelisms are equal, and rebalances otherwise.
     pub is_default: bool,
 }
 
@@ -160,7 +160,7 @@ pub(crate) struct Definition {
     pub selectors: u32,
     /// Operators for other components.
     pub offered: Vec<Offered>,
-    /// Errors of the builder in calls that return no `Result`.
+    /// Deferred errors from builder calls that return no `Result`.
     pub errors: Vec<String>,
 }
 

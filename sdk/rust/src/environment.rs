@@ -62,7 +62,7 @@ impl Environment {
         format: F,
         build: impl FnOnce(&Stream<T>) -> Result<Stream<U>>,
     ) -> Result<()> {
-        // The format is a type with one value.
+        // Only the format's type matters.
         let _ = format;
         let offered = Offered::build::<T, U, F>(name, build)?;
         self.definition.borrow_mut().offered.push(offered);

@@ -1,7 +1,7 @@
 //! The error type of the SDK: a message for users.
 //!
-//! An error that an operator returns fails the task's attempt, and users read it among the application's exceptions: it
-//! says what was wrong and where. It is one pointer wide, because every fused operator returns it per record.
+//! An operator's error fails the task's attempt and appears among the application's exceptions. The message should say
+//! what went wrong and where. The type is just a boxed string, because fused operators return it on the hot path.
 
 use std::fmt;
 

@@ -42,7 +42,7 @@ pub trait Decode<T>: 'static {
     fn decode(bytes: &[u8]) -> Result<T, DecodeError>;
 }
 
-/// The format in which a component of another language receives records of type `T` and answers.
+/// The format for sending records of type `T` to a component in another language, and for reading its answers.
 pub trait ForeignFormat<T>: Encode<T> + Decode<Self::Output> {
     /// The type of the answers.
     type Output: Data;
@@ -68,7 +68,7 @@ pub struct CsvFields;
 #[derive(Debug, Clone, Copy)]
 pub struct CsvLine;
 
-/// [`Data`]'s bytes, declared as bytes. For a sink that does not read them.
+/// The [`Data`] encoding, declared as raw bytes. Used for sinks that ignore the payload.
 #[derive(Debug, Clone, Copy)]
 pub struct Opaque;
 
@@ -206,7 +206,7 @@ impl<T: Serialize, U: 'static> Encode<T> for Json<U> {
     const FORMAT: Format = Format::Json;
 
     fn encode(value: &T, out: &mut Vec<u8>) -> Result<()> {
-        serde_json::to_writer(out, value).map_err(|error| Error::from(error).context("a record is not JSON"))
+        serde_json::to_writer(out, value).map_err(|error| Error::from(error).context("cannot encode a record as JSON"))
     }
 }
 

@@ -96,13 +96,13 @@ pub struct Node {
     pub max_parallelism: Option<u32>,
     /// The slot sharing group. With `None`, the node inherits its inputs' group if they all have the same one.
     pub slot_sharing_group: Option<String>,
-    /// Whether it may be chained with its neighbours.
+    /// Whether the node may be chained with its neighbours.
     pub chaining: Chaining,
-    /// Whether it determines its output watermark itself.
+    /// Whether the node generates its own output watermark.
     pub generates_watermarks: bool,
-    /// Whether the watermarks that it generates also depend on the time.
+    /// Whether the node's watermarks may also advance with the wall clock.
     pub periodic_watermarks: bool,
-    /// Time without a watermark after which it is idle, in milliseconds; `None`: never.
+    /// The node becomes idle after this many milliseconds without a watermark. `None` disables the timeout.
     pub idle_timeout_ms: Option<u64>,
     /// Watermark alignment for the node's source; `None` disables it.
     pub alignment: Option<WatermarkAlignment>,

@@ -1,5 +1,5 @@
-//! The functions that the host offers to operators, as a trait: the ABI implements it in a component, the test harness
-//! natively.
+//! The host functions that operators call, as a trait. In a component, the ABI implements the trait. In native tests,
+//! the harness does.
 
 use crate::Accumulated;
 

@@ -52,7 +52,7 @@ impl Offered {
         Ok(Self { name: name.to_owned(), graph, definition })
     }
 
-    /// Describes operators to the host: each stands alone, between a source and a sink.
+    /// Builds the graph that lists the offered operators for the host. Each operator gets its own source and sink.
     pub fn describe(offered: &[Self]) -> Result<StreamGraph> {
         let mut definition = Definition::new(1);
         for Self { name, graph, .. } in offered {
@@ -112,12 +112,12 @@ fn check(name: &str, graph: &StreamGraph) -> Result<()> {
     Ok(())
 }
 
-/// A running operator of another component's graph.
+/// An offered operator that runs as a node of another component's graph.
 pub(crate) struct OfferedInstance {
     pub node: u32,
-    /// The operators inside it, in topological order.
+    /// The inner operators, in topological order.
     nodes: Vec<u32>,
-    /// The receivers of its records.
+    /// The inner nodes and ports that receive the input.
     inputs: Vec<(u32, u32)>,
     instance: Instance,
 }

@@ -12,11 +12,11 @@ use crate::runtime::{Instance, OpenContext, Polled, StateDescriptor};
 /// An operator that the host opens here.
 #[derive(Debug, Clone, Copy)]
 pub struct Operator<'a> {
-    /// Its node in the graph that it belongs to.
+    /// The operator's node id in its graph.
     pub node: u32,
     /// The offered operator's name, if the graph is another component's. An empty name selects the only operator.
     pub offered: Option<&'a str>,
-    /// Its watermark so far.
+    /// The operator's current watermark.
     pub watermark: i64,
 }
 

@@ -1,9 +1,8 @@
 //! Runs operators: the calls of the interface `operator`, independent of the ABI.
 //!
-//! Within an instance, each operator holds its downstream, and records are passed on as typed values: nothing is
-//! encoded before the segment's end. Invariants: emitted output reaches the host by the end of a call; after a flush
-//! the instance holds nothing that the host does not have. Until then some windows hold back timers and reduced
-//! records.
+//! Within an instance, each operator holds its downstream operators and passes them typed values. Records are encoded
+//! only at the segment's end. Invariants: emitted output reaches the host by the end of a call. After a flush, the host
+//! has all of the instance's state and timers. Until then, some window operators hold back timers.
 
 pub(crate) mod assembly;
 pub(crate) mod current;

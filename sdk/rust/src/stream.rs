@@ -50,9 +50,9 @@ pub(crate) struct Upstream<T> {
 
 /// The producer of an output's records.
 pub(crate) enum Origin<T> {
-    /// This component: it encodes them in the format of the reader.
+    /// This component, which encodes the records in the reader's format.
     Own,
-    /// The host or another component: their format is fixed.
+    /// The host or another component, which sends the records in a fixed format.
     Outside { format: Format, input: InputFactory<T> },
 }
 

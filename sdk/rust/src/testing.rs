@@ -2,8 +2,8 @@
 //!
 //! [`run_pipeline`] runs an application on rows in memory; [`OperatorHarness`] feeds one operator record by record.
 //! Both run the code that runs in a component, against a host that keeps state and timers in memory. With
-//! [`PipelineOptions::discard_instances`] the host flushes and discards instances between random calls, cuts the graph
-//! into random segments and leaves hardly any room for caches: this must not change the application's output.
+//! [`PipelineOptions::discard_instances`], the host flushes and discards instances at random. It also splits the graph
+//! into random segments and uses tiny caches. None of this may change the application's output.
 //!
 //! ```
 //! use millrace::prelude::*;

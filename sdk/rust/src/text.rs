@@ -131,7 +131,7 @@ impl Text {
         std::ptr::slice_from_raw_parts(bytes, self.front[1] as usize + SPARE_BYTES)
     }
 
-    /// Adds an owner to the bytes of a long text.
+    /// Increments a long text's reference count.
     #[cold]
     #[inline(never)]
     fn share(bytes: *const [u8]) {
@@ -142,18 +142,18 @@ impl Text {
         }
     }
 
-    /// Removes an owner from the bytes of a long text.
+    /// Decrements a long text's reference count.
     #[cold]
     #[inline(never)]
     fn release(bytes: *const [u8]) {
         #[expect(unsafe_code, reason = "see the type")]
-        // SAFETY: as in `share`; this text is not read after it.
+        // SAFETY: as in `share`. The text is not read after this call.
         unsafe {
             Rc::decrement_strong_count(bytes);
         }
     }
 
-    /// Returns the text's bytes, and those after it that may be read too.
+    /// Returns the text's bytes, followed by any readable padding.
     #[inline]
     fn with_spare(&self) -> &[u8] {
         if self.is_short() {
@@ -245,7 +245,7 @@ impl Drop for Text {
 }
 
 impl From<&str> for Text {
-    // Inlined, like everything that makes or reads short text: otherwise it is moved through memory several times.
+    // Inlined, like all code that creates or reads short text. A call would copy the text through memory repeatedly.
     #[inline(always)]
     fn from(text: &str) -> Self {
         match pack(text.as_bytes()) {

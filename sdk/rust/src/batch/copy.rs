@@ -55,7 +55,7 @@ pub(crate) fn append(out: &mut Vec<u8>, bytes: &[u8]) {
 /// Copies bytes in words, which may overlap. Returns whether all of them are ASCII.
 ///
 /// # Safety
-/// `to` must be valid for writing this many bytes.
+/// `to` must be valid for writes of the input's length.
 #[inline(always)]
 #[expect(unsafe_code, reason = "see `append`")]
 unsafe fn copy(bytes: &[u8], to: *mut u8) -> bool {
@@ -95,7 +95,7 @@ unsafe fn copy(bytes: &[u8], to: *mut u8) -> bool {
 pub(crate) fn text(bytes: &[u8]) -> Option<String> {
     let mut text = Vec::with_capacity(bytes.len());
     #[expect(unsafe_code, reason = "see `append`; checking for UTF-8 costs more than all else")]
-    // SAFETY: there is room for the bytes, which are written, and bytes below 128 are UTF-8.
+    // SAFETY: the buffer has room for the bytes, the copy initializes them, and ASCII is valid UTF-8.
     unsafe {
         let is_ascii = copy(bytes, text.as_mut_ptr());
         text.set_len(bytes.len());
@@ -110,7 +110,7 @@ pub(crate) const WORDS_BYTES_MAX: usize = 23;
 /// built and moved as whole words, because loads after overlapping stores are slow.
 pub(crate) type Words = [u64; 3];
 
-/// Packs bytes, if they are few enough.
+/// Packs bytes into [`Words`], or returns `None` if they do not fit.
 #[inline(always)]
 pub(crate) fn pack(bytes: &[u8]) -> Option<Words> {
     let count = (bytes.len() as u64) << 56;
@@ -203,19 +203,19 @@ impl<'a> Room<'a> {
         Self { bytes, used: 0 }
     }
 
-    /// Returns the number of used bytes, all of which are written.
+    /// Returns the number of used bytes. All of them are initialized.
     #[inline(always)]
     pub(crate) fn used(&self) -> usize {
         self.used
     }
 
-    /// Writes bytes, of which the first `count` are kept. Returns whether there was room for all.
+    /// Writes `N` bytes but advances by only `count`. Returns `false` if `N` bytes do not fit.
     #[inline(always)]
     pub fn put<const N: usize>(&mut self, bytes: [u8; N], count: usize) -> bool {
         let place = self.bytes.get_mut(self.used..).and_then(<[_]>::first_chunk_mut::<N>);
         let Some(place) = place else { return false };
         #[expect(unsafe_code, reason = "bytes that are written once are not cleared before")]
-        // SAFETY: the place has this many bytes.
+        // SAFETY: `place` is exactly `N` bytes long.
         unsafe {
             place.as_mut_ptr().cast::<[u8; N]>().write_unaligned(bytes);
         }
@@ -320,7 +320,7 @@ mod tests {
                 let mut room = Room::new(&mut bytes);
                 let used = write(&mut room).then(|| room.used())?;
                 #[expect(unsafe_code, reason = "all bytes were written before")]
-                // SAFETY: see above.
+                // SAFETY: all bytes were initialized to 0xff.
                 let bytes: Vec<u8> = bytes.iter().map(|byte| unsafe { byte.assume_init() }).collect();
                 Some(bytes[..used].to_vec())
             };

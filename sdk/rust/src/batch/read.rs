@@ -105,7 +105,7 @@ pub struct BatchReader<'a> {
 fn u32_at(bytes: &[u8], offset: usize) -> u32 {
     match bytes.get(offset..).and_then(<[u8]>::first_chunk) {
         Some(chunk) => u32::from_le_bytes(*chunk),
-        // Callers have checked the bounds. As a row end, this fallback would be rejected.
+        // Unreachable, because callers check the bounds. `u32::MAX` is never a valid row end.
         None => u32::MAX,
     }
 }

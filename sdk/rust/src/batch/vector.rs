@@ -1,4 +1,4 @@
-//! Sixteen bytes at once: a vector register in guests, and a plain number where tests run natively.
+//! A 16-byte vector: a SIMD register in guests, and a plain integer in native tests.
 
 #[cfg(target_feature = "simd128")]
 use std::arch::wasm32::{u8x16_bitmask, u8x16_eq, u8x16_splat, u8x16_swizzle, v128, v128_or};

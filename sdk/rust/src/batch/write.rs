@@ -5,12 +5,12 @@ use std::mem::MaybeUninit;
 use super::copy::{Room, append, append_counted};
 use super::{HEADER_BYTES, KEYED, MAGIC, TIMESTAMPED};
 
-/// Maximum capacity that a buffer keeps after its batch, in bytes.
+/// Maximum capacity that a buffer retains between batches, in bytes.
 const KEPT_BYTES_MAX: usize = 1 << 20;
 
 /// A batch being written.
 ///
-/// A row is written by [`begin_row`](Self::begin_row), the parts that the layout demands, and
+/// To write a row, call [`begin_row`](Self::begin_row), write the key (if any) and the payload, and call
 /// [`end_row`](Self::end_row).
 #[derive(Debug)]
 pub struct BatchWriter {
@@ -107,8 +107,8 @@ impl BatchWriter {
         self.ends.push((self.bytes.len() as u32).to_le_bytes());
     }
 
-    /// Writes a row of at most `room` bytes for each record. Stops at the first record that `write` rejects as not
-    /// short, and returns the unwritten records.
+    /// Writes a row of at most `room` bytes for each record. Stops at the first record that is too long for `write`,
+    /// and returns the unwritten records.
     #[inline(always)]
     pub(crate) fn short_rows<V, I: ExactSizeIterator<Item = V>>(
         &mut self,

@@ -3,7 +3,7 @@
 use super::native::NativeSource;
 use crate::format::Raw;
 
-/// Generates numbers, each the text of a record.
+/// Generates records that each contain a number as text.
 pub struct DatagenSource;
 
 impl DatagenSource {

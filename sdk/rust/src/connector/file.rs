@@ -40,9 +40,9 @@ impl FileSource {
 /// Writes part files into a folder. Readers never see an unfinished part: it has a hidden name until its rows are
 /// final.
 ///
-/// Rows become final when the next checkpoint is complete. **A job whose input has no end needs checkpoints**, or its
-/// output stays hidden: run it with `-D execution.checkpointing.interval=10s`. Without checkpoints all parts appear
-/// when the job has finished, or was stopped with a savepoint; a job that is cancelled leaves none.
+/// Rows become final when the next checkpoint completes. **A job with unbounded input needs checkpoints**, or its
+/// output stays hidden: run it with `-D execution.checkpointing.interval=10s`. Without checkpoints, all parts appear
+/// when the job finishes or is stopped with a savepoint. Cancelling such a job leaves no parts.
 pub struct FileSink;
 
 impl FileSink {

@@ -96,12 +96,12 @@ impl<E> HttpLookup<E> {
         self.option("mode", "ordered")
     }
 
-    /// Emits answers as they come, between watermarks: Flink's `unorderedWait`.
+    /// Emits answers as they arrive, but never reorders them across a watermark: Flink's `unorderedWait`.
     pub fn unordered(self) -> Self {
         self.option("mode", "unordered")
     }
 
-    /// Sets how many records each subtask looks up at a time; 100 by default. At this limit it accepts no more.
+    /// Limits the concurrent lookups per subtask; 100 by default. At the limit, the subtask stops accepting records.
     pub fn capacity(self, records: u32) -> Self {
         self.option("capacity", records)
     }

@@ -30,9 +30,9 @@ const WRITTEN: [&str; 5] = ["key", "value", "null", "headers", "topic"];
 /// ```
 pub struct KafkaSource;
 
-/// Writes to topics. Readers of committed records see each record once, when the checkpoint that covers it is complete:
-/// a job whose input has no end needs checkpoints. `.option("guarantee", "at-least-once")` makes records visible at
-/// once.
+/// Writes to topics. A `read_committed` consumer sees each record once, after the record's checkpoint completes. A job
+/// with unbounded input therefore needs checkpoints. `.option("guarantee", "at-least-once")` makes records visible
+/// immediately.
 pub struct KafkaSink;
 
 impl KafkaSource {

@@ -42,7 +42,7 @@ fn connector(name: &str, options: Map<String, Value>) -> NativeConnector {
     NativeConnector { connector: name.to_owned(), options: Value::Object(options).to_string() }
 }
 
-/// Sets a property of the service. Properties are a table among the options.
+/// Sets a property of the service. Properties are stored as a nested table in the options.
 fn set_property(options: &mut Map<String, Value>, name: &str, value: Value) {
     let properties = options.entry("properties").or_insert_with(|| Value::Object(Map::new()));
     if let Value::Object(properties) = properties {

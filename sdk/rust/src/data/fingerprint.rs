@@ -4,7 +4,7 @@
 #[derive(Default)]
 pub struct Fingerprint {
     text: String,
-    /// The named types being described, so that the description of a recursive type ends.
+    /// The named types currently being described. This stack stops infinite recursion.
     open: Vec<std::any::TypeId>,
 }
 
@@ -21,8 +21,8 @@ impl Fingerprint {
         self.composite(name, '<', parts);
     }
 
-    /// Describes a generic type whose last part may be followed by others: a list, for example. Such a part cannot gain
-    /// fields later.
+    /// Describes a generic type, such as a list, in whose encoding more bytes may follow the last part. That part
+    /// cannot gain fields later.
     pub fn sequence(&mut self, name: &str, parts: &[fn(&mut Self)]) {
         self.composite(name, '(', parts);
     }

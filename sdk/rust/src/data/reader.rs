@@ -43,7 +43,7 @@ pub enum DecodeError {
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Truncated { needed, left } => write!(f, "the data is truncated: {needed} needed, {left} left"),
+            Self::Truncated { needed, left } => write!(f, "the data is truncated: {needed} bytes needed, {left} left"),
             Self::Trailing { bytes } => write!(f, "{bytes} unexpected bytes at the end"),
             Self::BadLength => f.write_str("a length is not a minimal LEB128 number"),
             Self::BadUtf8 => f.write_str("a string is not UTF-8"),
@@ -154,7 +154,7 @@ impl<'a> Reader<'a> {
         Err(DecodeError::BadLength)
     }
 
-    /// Reads the number of items that follow, each of at least `min_bytes`.
+    /// Reads an item count. Fails unless the remaining input has at least `min_bytes` for each item.
     #[inline]
     pub fn count(&mut self, min_bytes: usize) -> Result<usize, DecodeError> {
         let count = self.length()?;

@@ -33,7 +33,7 @@ impl<T: Serialize, U: 'static> Encode<T> for MessagePack<U> {
 
     fn encode(value: &T, out: &mut Vec<u8>) -> Result<()> {
         rmp_serde::encode::write_named(out, value)
-            .map_err(|error| Error::msg(format_args!("a record is not MessagePack: {error}")))
+            .map_err(|error| Error::msg(format_args!("cannot encode a record as MessagePack: {error}")))
     }
 }
 

@@ -111,7 +111,7 @@ unsafe impl GlobalAlloc for GuestAllocator {
 
     #[inline]
     unsafe fn realloc(&self, memory: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        // SAFETY: the caller guarantees the size; only bytes that both blocks have are copied.
+        // SAFETY: the caller guarantees a valid size, and the copy fits in both blocks.
         unsafe {
             let grown = Layout::from_size_align_unchecked(size, layout.align());
             match (class_of(layout), class_of(grown)) {

@@ -61,7 +61,7 @@ impl<B: Builder> operator::Guest for Exports<B> {
     fn open(context: operator::OpenContext) -> Result<Vec<operator::StateDescriptor>, String> {
         report_panics();
         let Some(program) = PROGRAM.take() else {
-            return Err("build has to be called before open, once for each".to_owned());
+            return Err("call build before each call of open".to_owned());
         };
         let operators: Vec<Operator<'_>> = context
             .operators

@@ -109,7 +109,7 @@ pub struct BroadcastContext<'a, K, U> {
 }
 
 impl<K: Data, U: Data> BroadcastContext<'_, K, U> {
-    /// Emits a record with the timestamp of the one being handled.
+    /// Emits a record with the current record's timestamp.
     pub fn collect(&mut self, value: U) {
         self.context.collect(value);
     }

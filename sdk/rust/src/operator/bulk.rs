@@ -1,4 +1,4 @@
-//! Process functions that get many records at once, for functions whose call costs more than their work.
+//! Process functions that get many records at once, to amortize a high call overhead.
 
 use super::process::ProcessContext;
 use crate::chunk::Chunk;

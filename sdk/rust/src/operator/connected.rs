@@ -9,7 +9,7 @@ use crate::data::Data;
 use crate::error::Result;
 use crate::runtime::receiver::Receiver;
 
-/// One input of an operator with two; both share the context.
+/// One input of a two-input operator. Both inputs share the context.
 pub(crate) struct SideOf<F, U> {
     pub function: F,
     pub context: Rc<RefCell<ProcessContext<U>>>,

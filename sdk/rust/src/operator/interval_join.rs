@@ -81,7 +81,7 @@ fn drop_old<T: Data>(buffer: &ValueState<Buffer<T>>, bounds: Bounds, timestamp: 
     has_next
 }
 
-/// Returns the timestamp of a record, or `None` if it is late. `passed` is only known if late records have an output.
+/// Returns the timestamp of a record, or `None` if it is late. `passed` is set only if the join has a late output.
 fn on_time<K: Data, U: Data>(ctx: &KeyedContext<K, U>, passed: Option<&Passed>) -> Result<Option<i64>> {
     let Some(at) = ctx.timestamp() else {
         return Err(Error::msg(

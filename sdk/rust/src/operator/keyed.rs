@@ -42,8 +42,8 @@ where
     K: Data,
     U: Data,
 {
-    /// Runs `handle` for each row of a batch and the slot of its key, with the row's key and timestamp in the context.
-    /// The row is given by its number, because a record that is its own key need not be read.
+    /// Sets each row's key and timestamp in the context, and calls `handle` with the row's index and key slot. Passing
+    /// an index lets `handle` skip reading a record that is its own key.
     #[inline(always)]
     fn each_row(
         &mut self,
@@ -56,7 +56,7 @@ where
         self.context.output.at = NO_TIMESTAMP;
         let mut row = 0;
         while row < batch.len() {
-            // This loop over rows with known keys does nothing else.
+            // Look up the keys first, so that the inner loop only handles rows.
             let slots = self.context.store.take_slots(batch, row).map_err(|error| self.label.error(error))?;
             for slot in slots.get(row..).unwrap_or_default() {
                 self.context.store.select_slot(*slot);

@@ -20,7 +20,7 @@ pub struct ProcessContext<U> {
 }
 
 impl<U: Data> ProcessContext<U> {
-    /// Emits a record with the timestamp of the one being handled.
+    /// Emits a record with the current record's timestamp.
     #[inline]
     pub fn collect(&mut self, value: U) {
         self.output.collect(value);

@@ -25,7 +25,7 @@ pub enum SourceStatus {
 
 /// A source of records, read in splits: parts that can be read independently of each other.
 ///
-/// The source itself does not change: the position in a split is the offset, which the host keeps.
+/// The source is immutable. The host stores each split's read position as an offset.
 ///
 /// ```
 /// use millrace::prelude::*;
@@ -66,8 +66,8 @@ pub trait Source: 'static {
     /// Returns the parts to read, for a source of this parallelism. Runs without any I/O, like the builder.
     fn splits(&self, parallelism: u32) -> Result<Vec<Self::Split>>;
 
-    /// Reads a part of a split, from its beginning or from the offset that the last poll returned, until
-    /// `out.is_full()`. Returns the offset to continue from, and the state of the split.
+    /// Reads from a split until `out.is_full()`. Starts at the offset that the last poll returned, or at the beginning
+    /// on the first poll. Returns the next offset and the split's status.
     fn poll(
         &self,
         split: &Self::Split,
@@ -99,7 +99,7 @@ impl<T: Data> SourceOutput<T> {
         self.collector.collect_at(value, timestamp_ms);
     }
 
-    /// Counts the heap memory of emitted records, such as the text of strings, besides their own size.
+    /// Counts the heap memory of emitted records, such as string contents, towards this poll's size limit.
     #[inline]
     pub fn add_heap_bytes(&mut self, bytes: usize) {
         self.bytes += bytes;

@@ -58,7 +58,7 @@ pub(crate) struct SubtaskStates {
 
 impl Control for SubtaskStates {
     fn timers(&mut self, _: Clock, _: &BatchReader<'_>) -> Result<()> {
-        Err(self.label.error("timers for an operator that has no keys"))
+        Err(self.label.error("received timers, but this operator is not keyed"))
     }
 
     fn watermark(&mut self, _: i64) -> Result<()> {

@@ -122,7 +122,7 @@ impl<T, U, E: Display, F: Fn(T, &mut Collector<U>) -> Result<(), E>> Receiver<T>
     }
 }
 
-/// Passes records on unchanged: an operator that only gives them another format or a key.
+/// Passes records on unchanged, so that its output port can give them another format or a key.
 pub(crate) struct Identity<T> {
     pub output: BoxReceiver<T>,
 }

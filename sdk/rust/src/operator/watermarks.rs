@@ -122,14 +122,14 @@ impl<T: 'static> WatermarkStrategy<T> {
         matches!(self.generator, Generator::Custom(_))
     }
 
-    /// Generates watermarks for timestamps that never decrease within a split of the source, or else within a subtask.
-    /// Timestamps are in milliseconds since 1970.
+    /// Generates watermarks for timestamps that never decrease within a source split. Without splits, this applies to
+    /// each subtask. Timestamps are in milliseconds since 1970.
     pub fn monotonous(timestamp_of: impl Fn(&T) -> i64 + 'static) -> Self {
         Self::bounded_out_of_orderness(0, timestamp_of)
     }
 
-    /// Generates watermarks for timestamps that are at most `delay_ms` behind the latest one of the source's split, or
-    /// else of the subtask.
+    /// Generates watermarks for timestamps that are at most `delay_ms` out of order within a source split. Without
+    /// splits, this applies to each subtask.
     pub fn bounded_out_of_orderness(delay_ms: i64, timestamp_of: impl Fn(&T) -> i64 + 'static) -> Self {
         Self::new(Generator::Bounded { delay_ms: delay_ms.max(0) }, timestamp_of)
     }
@@ -165,7 +165,7 @@ impl<T: 'static> WatermarkStrategy<T> {
             let times = timestamps_of(chunk.values())?;
             let records = chunk.values().len();
             if times.len() != records {
-                let what = format_args!("{records} records were given {} timestamps", times.len());
+                let what = format_args!("got {} timestamps for {records} records", times.len());
                 return Err(Error::msg(what));
             }
             chunk.replace_times(times);
@@ -174,8 +174,8 @@ impl<T: 'static> WatermarkStrategy<T> {
         self
     }
 
-    /// Marks a split of the source, or else a subtask, as idle after this long without records, so that the watermark
-    /// does not wait for it.
+    /// Marks a source split as idle after this long without records, so that the watermark does not wait for it.
+    /// Without splits, marks the subtask as idle.
     #[must_use]
     pub fn with_idleness(mut self, timeout: Duration) -> Self {
         self.idle_timeout_ms = Some(millis(timeout));
@@ -212,8 +212,8 @@ struct OfSplit<T> {
     /// `None` if the records do not come from a source in this task.
     split: Option<u32>,
     running: Running<T>,
-    /// The watermark to send after the records of this call. Earlier ones are lost with the instance, but the host
-    /// ignores a watermark that does not advance.
+    /// The watermark to send after this call's records. A new instance may send a lower watermark than its predecessor
+    /// did, but the host ignores a watermark that does not advance.
     watermark: WatermarkOutput,
 }
 
@@ -268,15 +268,15 @@ impl<T: 'static> Receiver<T> for Watermarks<T> {
 impl<T: 'static> Control for Watermarks<T> {
     fn timers(&mut self, _: Clock, due: &BatchReader<'_>) -> Result<()> {
         if !due.is_empty() {
-            return Err(self.label.error("timers for an operator that has none"));
+            return Err(self.label.error("received timers, but this operator sets none"));
         }
-        // Time has passed.
+        // An empty timer batch is the host's request for a periodic watermark.
         self.is_asked = true;
         Ok(())
     }
 
     fn watermark(&mut self, timestamp: i64) -> Result<()> {
-        // Only the end of all input counts: this operator's own watermarks replace all others.
+        // This operator generates its own watermarks, so it ignores all upstream watermarks except the final one.
         self.is_ended |= timestamp == i64::MAX;
         Ok(())
     }

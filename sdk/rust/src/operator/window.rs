@@ -43,14 +43,14 @@ pub(crate) type LateOutput<T> = Box<dyn Fn(&mut SideOutputs, T, i64) -> Result<(
 pub(crate) struct Lateness<T> {
     /// Time that a window is kept after its end, in milliseconds of event time.
     pub allowed_ms: i64,
-    /// The output for records whose windows are gone.
+    /// The output for records whose windows have expired.
     pub late: Option<LateOutput<T>>,
     /// For window joins: the event-time progress before a restore. The partners of older records may already be gone.
     pub passed: Option<Passed>,
 }
 
 impl<T: 'static> Lateness<T> {
-    /// Drops windows at their ends, and late records too.
+    /// Allows no lateness and drops late records.
     pub fn none() -> Self {
         Self { allowed_ms: 0, late: None, passed: None }
     }

@@ -1,4 +1,4 @@
-//! Assembles a segment from the last operator to the first, so that each gets its downstream.
+//! Assembles a segment from the last operator to the first, because each operator needs its downstream receiver.
 
 use std::any::Any;
 use std::cell::RefCell;

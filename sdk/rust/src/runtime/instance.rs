@@ -157,7 +157,7 @@ impl Instance {
         Ok(polled)
     }
 
-    /// Sets the node's watermark from before this instance was opened.
+    /// Restores the watermark that the node had before this instance was opened.
     pub fn resume(&mut self, node: u32, watermark: i64) -> Result<()> {
         if let Some(control) = self.control(node)? {
             control.borrow_mut().set_watermark(watermark);

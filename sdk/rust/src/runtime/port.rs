@@ -63,7 +63,7 @@ impl PortBuffer {
         }
     }
 
-    /// Writes a row for each record and its timestamp. As long as rows are short, the buffer is not checked for each.
+    /// Writes a row for each record and its timestamp. Short rows skip the per-row capacity check.
     #[inline(always)]
     fn rows_at<T, V: Borrow<T>, A: At, W: WriteRow<T>>(
         &mut self,
@@ -104,7 +104,7 @@ impl PortBuffer {
         Ok(())
     }
 
-    /// Sends the batch after the row that filled it. A row that is larger than a batch is sent alone.
+    /// Sends the batch once a row has filled it. A row that is larger than a batch is sent alone.
     #[inline(never)]
     fn full(&mut self, start: usize) -> Result<()> {
         let row_bytes = self.writer.payload().len() - start;
@@ -196,7 +196,7 @@ impl<T, E: Encode<T> + 'static> WriteRow<T> for Formatted<E> {
     }
 }
 
-/// Writes records that are their own keys, and are sent once.
+/// Writes records that are their own keys. Each row has a key and no payload.
 pub(crate) struct OwnKeys;
 
 impl<T: Data> WriteRow<T> for OwnKeys {
@@ -242,7 +242,7 @@ struct Rows<W> {
 impl<T, W: WriteRow<T>> Receiver<T> for Rows<W> {
     fn push(&mut self, chunk: &mut Chunk<T>) -> Result<()> {
         let (records, times) = chunk.take();
-        // Each record is dropped when it is written: another pass over all of them costs more.
+        // Drop each record as it is written, which is cheaper than a second pass.
         self.write(records, times)?;
         chunk.clear();
         Ok(())
@@ -266,7 +266,7 @@ impl<W> Rows<W> {
             return Ok(());
         }
         let port = &mut *self.port.borrow_mut();
-        // The function that selects keys belongs to the application.
+        // The key selector is user code, so a panic must name this operator.
         port.label.enter();
         port.rows(records, times, &*self.row)
     }

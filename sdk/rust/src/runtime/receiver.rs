@@ -11,8 +11,8 @@ pub(crate) trait Receiver<T> {
     /// Takes all records of a chunk and leaves it empty. After an error some may remain.
     fn push(&mut self, chunk: &mut Chunk<T>) -> Result<()>;
 
-    /// Takes copies of the records of a chunk that others read too. Implementations that need only some of the records,
-    /// or only read them, copy no more than necessary.
+    /// Copies records from a chunk that other receivers also read. An implementation can override this to copy only the
+    /// records it needs.
     fn push_shared(&mut self, chunk: &Chunk<T>) -> Result<()>
     where
         T: Clone,
@@ -36,8 +36,8 @@ impl<T, R: Receiver<T> + ?Sized> Receiver<T> for Box<R> {
     }
 }
 
-/// An operator that is reached by several inputs, or by an input and the calls of the host. The graph has no cycles, so
-/// it is never borrowed twice.
+/// An operator shared by several inputs, or by an input and the host's control calls. The graph has no cycles, so the
+/// operator is never borrowed twice.
 impl<T, R: Receiver<T> + ?Sized> Receiver<T> for Rc<RefCell<R>> {
     fn push(&mut self, chunk: &mut Chunk<T>) -> Result<()> {
         self.borrow_mut().push(chunk)

@@ -1,4 +1,4 @@
-//! The parts that all states of an operator share: the host, the bytes of the keys, and the batches between them.
+//! The resources that all states of an operator share: the host, the encoded keys and a batch buffer.
 //!
 //! A *state key* identifies an entry in the host. It consists of the record's key, which determines the key group, and
 //! a sub-key. Only this module builds state keys, when it writes a batch for the host.
@@ -14,7 +14,7 @@ use crate::host::Host;
 /// Target size of a `put` batch, in bytes.
 const PUT_BYTES: usize = 64 * 1024;
 
-/// Change markers of `put`, presence markers of `get`.
+/// Markers that delete or set a value in `put`, and tell whether a value exists in the reply to `get`.
 pub(crate) const ABSENT: u8 = 0;
 pub(crate) const PRESENT: u8 = 1;
 /// Change markers of `put`: append the bytes that follow; delete all entries with this prefix.
@@ -49,12 +49,12 @@ impl Backing {
         now
     }
 
-    /// Forgets the time at the start and end of a call.
+    /// Clears the cached wall-clock time. Runs at the start and end of a call.
     pub fn forget_time(&self) {
         self.now_ms.set(None);
     }
 
-    /// Calls a function with the bytes of the key of a slot that is in use; they are empty for states without keys.
+    /// Calls a function with the key bytes of an occupied slot. The bytes are empty for unkeyed state.
     #[inline(always)]
     pub fn with_key<R>(&self, slot: u32, look: impl FnOnce(&[u8]) -> R) -> R {
         match self.keys.borrow().get(slot as usize) {
@@ -91,8 +91,8 @@ impl Backing {
         batch
     }
 
-    /// Reads `count` entries, in one call unless they are long. `place` returns the slot and the sub-key of each;
-    /// `take` gets the host's value.
+    /// Reads `count` entries. One host call is enough unless the values are large. `place` returns each entry's slot
+    /// and sub-key, and `take` receives its value.
     pub fn get<'a>(
         &self,
         state: u32,
@@ -160,7 +160,7 @@ impl Backing {
     }
 }
 
-/// The bytes of a sub-key, in either form.
+/// A sub-key, as a slice or packed into words.
 pub(crate) enum SubKey<'a> {
     Bytes(&'a [u8]),
     Packed(Packed),

@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use crate::batch::{Words, pack_front, packed_count, short_word};
 
 const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
-/// Marks a key that is longer than the words, in place of the length.
+/// Replaces the length byte if a key is too long to pack.
 const LONG: u64 = 0xff << 56;
 
 /// A short key as words, or a stand-in for a longer one.
@@ -13,7 +13,7 @@ const LONG: u64 = 0xff << 56;
 pub(crate) struct Packed(Words);
 
 impl Packed {
-    /// Packs a key. Short keys are equal exactly if their words are; for longer ones the bytes have to be compared too.
+    /// Packs a key. Equal words imply equal keys only for short keys. Long keys also need a byte comparison.
     #[inline]
     pub fn new(key: &[u8]) -> Self {
         Self::front(key.len(), key)
@@ -41,7 +41,7 @@ impl Packed {
         (a ^ x) | (b ^ y) | (c ^ z) == 0 && c != LONG
     }
 
-    /// Returns whether the key is longer than the words.
+    /// Returns whether the key is too long to pack.
     #[inline]
     pub fn is_long(self) -> bool {
         self.0[2] == LONG
@@ -109,7 +109,7 @@ fn mix(hash: u64, word: u64) -> u64 {
     (hash.rotate_left(5) ^ word).wrapping_mul(MULTIPLIER)
 }
 
-/// Returns the stand-in for a key that is longer than the words.
+/// Returns the stand-in for a key that is too long to pack.
 #[cold]
 #[inline(never)]
 fn pack_long(key: &[u8]) -> Words {

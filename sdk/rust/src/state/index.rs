@@ -3,7 +3,7 @@
 //! With many keys, cache misses dominate look-ups. So an entry is a single word, with enough of the hash to rule out
 //! most other keys without reading them. Callers can also prefetch the home buckets of many hashes.
 
-/// A word: the upper half of the hash, and the slot plus one; 0 is no entry.
+/// Holds the upper half of the hash, and the slot plus one. 0 marks an empty bucket.
 type Entry = u64;
 
 const EMPTY: Entry = 0;
@@ -31,7 +31,7 @@ impl Index {
         Self { places: vec![EMPTY; PLACES_MIN], taken: 0 }
     }
 
-    /// Returns the home bucket of a hash or an entry. Moving an entry therefore does not need its key.
+    /// Returns the home bucket of a hash or an entry. Entries contain the hash bits, so moving them needs no key.
     #[inline]
     fn place_of(&self, hash: u64) -> usize {
         (hash >> 32) as usize & (self.places.len() - 1)

@@ -216,7 +216,7 @@ mod tests {
         let mut table = table::<Vec<u8>>();
         let key = |n: usize| vec![n as u8; n % 40].to_bytes();
         let slots: Vec<u32> = (0..200).map(|n| table.slot(&key(n)).unwrap()).collect();
-        // Five of them are the empty key.
+        // Five of the inserted keys are empty and share one slot.
         assert_eq!(table.len(), 196);
         for (n, slot) in slots.iter().enumerate() {
             assert_eq!(table.slot(&key(n)), Ok(*slot));

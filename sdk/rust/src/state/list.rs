@@ -12,8 +12,8 @@ use crate::error::Result;
 
 /// A list for each key: Flink's `ListState`.
 ///
-/// The handle always refers to the key of the record, or the timer, that is being handled. Adding does not read the
-/// list, and writes only the new elements; a list whose elements expire is read in advance and written as a whole.
+/// The handle always refers to the current key. Adding writes only the new elements and does not read the list. A list
+/// with a TTL is the exception: it is prefetched, and written as a whole.
 pub struct ListState<T> {
     pub(crate) lists: Lists<T>,
     pub(crate) slot: CurrentSlot,

@@ -154,7 +154,7 @@ impl<T: Data> ListTable<T> {
         Ok(self.cells[slot as usize].elements.as_deref().unwrap_or_default())
     }
 
-    /// Reads the elements of an unknown list from the host's bytes, followed by the added ones.
+    /// Caches an unknown list: decodes the host's bytes, then the elements appended since.
     fn know(&mut self, slot: u32, stored: Option<&[u8]>) -> Result<()> {
         let mut elements = Vec::new();
         let cell = &self.cells[slot as usize];

@@ -11,8 +11,8 @@ use crate::error::Result;
 
 /// A map for each key, whose entries are read and written one by one: Flink's `MapState`.
 ///
-/// The handle always refers to the key of the record, or the timer, that is being handled. An entry that is not cached
-/// is read when it is needed; writing does not read. Entries are ordered by their keys' bytes.
+/// The handle always refers to the current key. Uncached entries are read on demand, and a write needs no read. Entries
+/// are ordered by their keys' bytes.
 pub struct MapState<K, V> {
     pub(crate) entries: Entries<K, V>,
     pub(crate) slot: CurrentSlot,

@@ -4,12 +4,12 @@
 //! ends. An operator does this for a batch:
 //!
 //! 1. [`want`](NamespacedTable::want) the entry of each row, which returns the entries' numbers;
-//! 2. [`fetch`](CachedState::fetch), which reads all missing entries in one `get`, before the call ends in any case;
+//! 2. [`fetch`](CachedState::fetch) all missing entries in one `get`; this must happen before the call ends;
 //! 3. [`value`](NamespacedTable::value), [`value_mut`](NamespacedTable::value_mut) and
 //!    [`take`](NamespacedTable::take) by number.
 //!
-//! An entry that was not wanted in advance is read alone by [`entry`](NamespacedTable::entry), and one whose old value
-//! does not matter is [`set`](NamespacedTable::set) without being read. A value of `None` is a deleted or absent entry.
+//! [`entry`](NamespacedTable::entry) reads a single entry that was not prefetched. [`set`](NamespacedTable::set)
+//! overwrites an entry without reading it. A value of `None` is a deleted or absent entry.
 //!
 //! Invariants, besides those of [`CachedState`]: a dirty entry is in the dirty list. If a key is *whole*, all its
 //! entries in the host are cached. The deletion of all of a key's entries is written before its other changes.
@@ -132,7 +132,7 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
         }
     }
 
-    /// Returns the number of an entry, which may be used after the next `fetch`, until the call ends.
+    /// Requests an entry and returns its number. The number is usable from the next `fetch` until the call ends.
     #[inline]
     pub fn want(&mut self, slot: u32, namespace: &N) -> u32 {
         let mut sub_key = std::mem::take(&mut self.sub_key);
@@ -143,7 +143,7 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
         let found = &mut self.entries[entry as usize];
         found.is_used = true;
         if !found.is_loaded {
-            // Another row may want the same entry, so this also prevents a second read.
+            // Mark the entry as loaded now, so that another row does not request it again.
             found.is_loaded = true;
             if self.is_complete || self.heads[slot as usize].is_whole {
                 self.vacated.push(entry);
@@ -154,7 +154,7 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
         entry
     }
 
-    /// Returns the number of an entry, and reads the entry if it is not here.
+    /// Returns the number of an entry, and reads the entry if it is not cached.
     #[inline]
     pub fn entry(&mut self, slot: u32, namespace: &N) -> Result<u32> {
         let entry = self.want(slot, namespace);
@@ -397,7 +397,7 @@ impl<N: Data, V: Data> CachedState for NamespacedTable<N, V> {
         self.fill_entry(entry, value)
     }
 
-    /// The key does not tell which of its entries will be used.
+    /// Prefetches nothing, because the key alone does not show which entries will be used.
     fn want(&mut self, _: &[u32]) {}
 
     fn fetch(&mut self) -> Result<()> {

@@ -30,8 +30,8 @@ pub(crate) struct Declared {
 
 /// Declares the states of an operator when it is opened.
 ///
-/// A state's name is unique within the operator. It has to stay the same between versions of the application, which
-/// find the state by it.
+/// A state's name must be unique within the operator. Keep the name stable, because later versions of the application
+/// use it to find the state.
 pub struct States {
     /// The id in the host of the first state declared here.
     first_id: u32,
@@ -66,7 +66,7 @@ impl States {
         }
     }
 
-    /// Makes the state that is declared next expire.
+    /// Sets a TTL for the next declared state.
     pub fn with_ttl(&mut self, ttl: StateTtlConfig) -> &mut Self {
         self.ttl = Some(ttl);
         self
@@ -113,7 +113,7 @@ impl States {
         Ok(MapState { entries, slot: self.slot() })
     }
 
-    /// Declares a state with one value for each key, into which others are reduced.
+    /// Declares a state that reduces all values added for a key to one.
     pub fn reducing<T: Data>(&mut self, name: &str, reduce: impl Fn(T, T) -> T + 'static) -> Result<ReducingState<T>> {
         Ok(ReducingState { value: self.single(name, "reducing")?, reduce: Rc::new(reduce) })
     }
@@ -146,9 +146,9 @@ impl States {
         Ok(BroadcastState { table, is_writable: Rc::clone(&self.is_writable) })
     }
 
-    /// Returns an accumulator: not a state, but a figure that users see in the dashboard, in the REST API and as a
-    /// metric of the operator. It belongs to no key, restarts with each attempt, and can be requested again by its
-    /// name.
+    /// Returns an accumulator, which users see in the dashboard, in the REST API and as an operator metric. An
+    /// accumulator is not state: it belongs to no key and resets with each attempt. The same name always returns the
+    /// same accumulator.
     pub fn accumulator<A: Accumulator>(&mut self, name: &str) -> Result<A> {
         self.accumulators.get(name)
     }

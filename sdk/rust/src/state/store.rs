@@ -88,9 +88,8 @@ impl<K: Data> KeyedStore<K> {
         Ok(())
     }
 
-    /// Makes the key of a row of the batch the current one, and returns its slot. Rows are selected in order: if
-    /// nothing has to be read, keys are looked up a few rows ahead, so that their data is still in the processor's
-    /// cache.
+    /// Makes a row's key the current key, and returns its slot. Callers must select rows in order. If no host reads are
+    /// needed, keys are looked up only a few rows ahead, so that their data stays in the CPU cache.
     #[inline]
     pub fn select(&mut self, batch: &BatchReader<'_>, row: usize) -> Result<u32> {
         if row >= self.rows.len() {
@@ -124,7 +123,7 @@ impl<K: Data> KeyedStore<K> {
         if packed.is_long() { None } else { V::from_packed(packed.words()) }
     }
 
-    /// Makes the key of a slot the current one. The slot has to be in use: its states are loaded.
+    /// Makes a slot's key the current key. The slot must be in use, with its states loaded.
     #[inline]
     pub fn select_slot(&self, slot: u32) {
         self.current.set(slot);
@@ -223,7 +222,7 @@ impl<K: Data> KeyedStore<K> {
             self.write_out(dirty_max / 2 / self.tables.len().max(1));
         }
         if self.weight() > self.budget_bytes {
-            // Frees some extra room, so that this does not happen in every call.
+            // Free some extra room, so that eviction does not run in every call.
             let target = self.budget_bytes - self.budget_bytes / 8;
             if !self.evict(target) {
                 self.write_out(0);
@@ -261,7 +260,7 @@ impl<K: Data> KeyedStore<K> {
         self.keys.remove_all(slots);
     }
 
-    /// Evicts clean keys and entries, the least recently used first, until the cache weighs at most `target`.
+    /// Evicts clean keys and entries with the clock algorithm. Returns whether the cache has shrunk to `target` bytes.
     fn evict(&mut self, target: usize) -> bool {
         let own_clocks = self.tables.iter().map(|table| table.borrow().clock_steps()).max().unwrap_or(0);
         // The first sweep clears the reference bits, so the second can evict everything that is clean.

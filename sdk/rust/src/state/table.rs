@@ -100,8 +100,8 @@ impl<V: Data> ValueTable<V> {
         self.dirty_weight += cell.weight as usize + CHANGE_BYTES;
     }
 
-    /// Cancels the change of a slot that has no value, here or in the host, so that its key can be forgotten after this
-    /// call rather than after the next flush.
+    /// Cancels a slot's pending write if neither the cache nor the host has a value. The key can then be dropped after
+    /// this call instead of after the next flush.
     #[inline]
     pub fn release(&mut self, slot: u32) {
         let cell = &mut self.cells[slot as usize];
@@ -187,7 +187,7 @@ impl<V: Data> CachedState for ValueTable<V> {
         for slot in slots {
             let cell = &mut self.cells[*slot as usize];
             if !cell.is_loaded {
-                // An earlier row of the batch may want the same key, so this also prevents a second read.
+                // Mark the cell as loaded now, so that another row does not request it again.
                 cell.is_loaded = true;
                 self.missing.push(*slot);
             }

@@ -22,11 +22,11 @@ pub(crate) enum Next {
     Earlier(Timer),
     /// The timer that the host delivered.
     Due,
-    /// None: the timer was deleted during this call, or has to wait.
+    /// No timer fires: the due timer was deleted during this call, or is deferred to a later call.
     Nothing,
 }
 
-/// The changes of one clock's timers: by (timestamp, slot, namespace), whether the timer is set or deleted.
+/// Pending changes to one clock's timers. Maps each timer to `true` (set) or `false` (deleted).
 #[derive(Default)]
 pub(crate) struct PendingTimers {
     changes: BTreeMap<Timer, bool>,

@@ -116,7 +116,7 @@ impl Ttl {
         Timed { expires_at: self.expires_at(), value }
     }
 
-    /// Returns a value in order to change it, if it can still be read.
+    /// Returns the inner value, or `None` if it has expired and is no longer visible.
     pub fn unwrap<V>(&self, timed: Timed<V>) -> Option<V> {
         (self.judge(timed.expires_at) != Verdict::Drop).then_some(timed.value)
     }

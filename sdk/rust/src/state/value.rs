@@ -26,7 +26,7 @@ impl CurrentSlot {
 
 /// One value for each key: Flink's `ValueState`.
 ///
-/// The handle always refers to the key of the record, or the timer, that is being handled.
+/// The handle always refers to the key of the current record or timer.
 pub struct ValueState<V> {
     pub(crate) values: Values<V>,
     pub(crate) slot: CurrentSlot,

@@ -42,8 +42,8 @@ impl<K: Data, A: Data, B: Data> IntervalJoin<K, A, B> {
         Self { first, second, bounds, late_first: None, late_second: None }
     }
 
-    /// Sets the bounds: a record of the first stream at t is paired with those of the second from t + `lower_ms` to t +
-    /// `upper_ms`, both inclusive and perhaps negative. Without this call both timestamps have to be equal.
+    /// Pairs a record of the first stream at time `t` with records of the second from `t + lower_ms` to `t + upper_ms`.
+    /// Both bounds are inclusive and may be negative. By default, the timestamps must be equal.
     #[must_use]
     pub fn between(mut self, lower_ms: i64, upper_ms: i64) -> Self {
         if lower_ms > upper_ms {

@@ -219,7 +219,7 @@ impl<T: Data> Stream<T> {
         self.keyed(false, SelectKeys(select))
     }
 
-    /// Makes each record its own key. It is sent once, where `key_by(Clone::clone)` would send it twice.
+    /// Makes each record its own key. This sends the record once, whereas `key_by(Clone::clone)` sends it twice.
     pub fn key_by_self(&self) -> KeyedStream<T, T> {
         self.keyed(true, OwnKeys)
     }
@@ -228,7 +228,7 @@ impl<T: Data> Stream<T> {
         self.keyed_through(is_own_key, keyed_port(write))
     }
 
-    /// Returns the records with the keys that the port writes.
+    /// Returns a keyed stream whose keys are written by the port from `factory`.
     pub(super) fn keyed_through<K: Data>(&self, is_own_key: bool, factory: PortFactory<T>) -> KeyedStream<K, T> {
         let stream = self.owned();
         let definition = &mut *self.definition.borrow_mut();
@@ -243,7 +243,7 @@ impl<T: Data> Stream<T> {
 
     /// Sends the records through an operator of another component, perhaps in another language.
     pub fn via<F: ForeignFormat<T>>(&self, component: Component, format: F) -> Stream<F::Output> {
-        // The format is a type with one value.
+        // Only the format's type matters.
         let _ = format;
         let name = match component.code.function.as_str() {
             "" => component.code.component.clone().unwrap_or_default(),

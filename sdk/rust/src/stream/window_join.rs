@@ -170,14 +170,14 @@ where
         self
     }
 
-    /// Sends records of the first stream whose windows are gone to a side output instead of dropping them.
+    /// Sends records of the first stream whose windows have expired to a side output instead of dropping them.
     #[must_use]
     pub fn side_output_left_late_data(mut self, tag: &OutputTag<A>) -> Self {
         self.late_first = Some(tag.clone());
         self
     }
 
-    /// Sends records of the second stream whose windows are gone to a side output instead of dropping them.
+    /// Sends records of the second stream whose windows have expired to a side output instead of dropping them.
     #[must_use]
     pub fn side_output_right_late_data(mut self, tag: &OutputTag<B>) -> Self {
         self.late_second = Some(tag.clone());
@@ -264,7 +264,7 @@ where
     }
 }
 
-/// Sends late records of either stream to its side output.
+/// Sends each late record to the side output for its stream.
 fn late_of_both<A: Data, B: Data>(
     first: Option<OutputTag<A>>,
     second: Option<OutputTag<B>>,

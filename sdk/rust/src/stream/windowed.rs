@@ -76,15 +76,14 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
         WindowedStream { keyed, assigner, trigger, has_default_trigger: false, lateness }
     }
 
-    /// Keeps windows of event time for this long after their ends. A late record whose window still exists makes it
-    /// fire again.
+    /// Keeps an event-time window for this long after its end. During that time, a late record fires the window again.
     #[must_use]
     pub fn allowed_lateness(mut self, lateness: Duration) -> Self {
         self.lateness.allowed_ms = i64::try_from(lateness.as_millis()).unwrap_or(i64::MAX);
         self
     }
 
-    /// Sends records whose windows are gone to a side output instead of dropping them.
+    /// Sends records whose windows have expired to a side output instead of dropping them.
     #[must_use]
     pub fn side_output_late_data(mut self, tag: &OutputTag<T>) -> Self {
         self.lateness.set_tag(tag);

@@ -125,7 +125,7 @@ impl Engine {
         kept.fold((0, 0), |sum, kept| (sum.0 + kept.0, sum.1 + kept.1))
     }
 
-    /// Returns the number of reads of state by keys.
+    /// Returns the number of `get` calls to the hosts.
     pub fn gets(&self) -> u64 {
         self.tasks.values().map(Task::gets).sum()
     }
@@ -146,7 +146,7 @@ impl Engine {
         self.each_task(Task::replace)
     }
 
-    /// Continues as from a savepoint that is taken now.
+    /// Simulates taking a savepoint and restoring it.
     pub fn restore_all(&mut self) -> Result<()> {
         self.flush_all()?;
         self.each_task(Task::restore)?;
@@ -284,7 +284,7 @@ impl Engine {
         self.run()
     }
 
-    /// Makes a node emit the watermarks that depend on the time.
+    /// Asks a node for its periodic watermarks.
     fn ask_for_watermarks(&mut self, place: Place) -> Result<()> {
         let splits = self.splits.get(&place).map(SplitWatermarks::in_turn);
         if splits.is_none() {

@@ -126,7 +126,7 @@ impl ToyHost {
         self.inner.borrow_mut().now_ms = now_ms;
     }
 
-    /// Returns the number of reads by keys.
+    /// Returns the number of `get` calls.
     pub fn gets(&self) -> u64 {
         self.inner.borrow().gets
     }

@@ -39,7 +39,7 @@ pub struct OperatorHarness<I, O> {
 }
 
 impl<I: Data, O: Data> OperatorHarness<I, O> {
-    /// Creates a harness around the operators between the two streams, at parallelism 1.
+    /// Creates a harness at parallelism 1. `operators` builds the output stream from the input stream.
     pub fn new(operators: impl Fn(Stream<I>) -> Stream<O> + 'static) -> Result<Self> {
         Self::with_cache(8 << 20, operators)
     }
@@ -146,13 +146,13 @@ impl<I: Data, O: Data> OperatorHarness<I, O> {
         self.engine.accumulated(name)
     }
 
-    /// Writes all changed state to the host, and returns the numbers of state entries and of timers that it then has.
+    /// Flushes all changed state, and returns the numbers of state entries and timers in the host.
     pub fn kept(&mut self) -> Result<(usize, usize)> {
         self.engine.flush_all()?;
         Ok(self.engine.kept())
     }
 
-    /// Returns how often state was read by keys: a cache that knows which keys are absent reads less.
+    /// Returns the number of `get` calls to the host. The cache skips reads of keys that it knows are absent.
     pub fn state_reads(&self) -> u64 {
         self.engine.gets()
     }

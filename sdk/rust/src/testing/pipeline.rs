@@ -74,7 +74,7 @@ impl PipelineOptions {
         self.input(source, lines.into_iter().map(|line| line.into().into_bytes()))
     }
 
-    /// Sets the rows of a native source that reads CSV: the fields that the application asks for, in its order.
+    /// Sets the rows of a native CSV source. Each row lists the columns that the application selects, in that order.
     #[must_use]
     pub fn csv<R: IntoIterator<Item: AsRef<str>>>(self, source: &str, rows: impl IntoIterator<Item = R>) -> Self {
         let rows = rows.into_iter().map(|row| {
@@ -107,8 +107,8 @@ impl PipelineOptions {
         self
     }
 
-    /// Flushes and discards instances between random calls, in random segments, with small batches and hardly any room
-    /// for caches. The same seed repeats the same run.
+    /// Flushes and discards instances at random. Also uses random segments, small batches and tiny caches. The same
+    /// seed repeats the same run.
     #[must_use]
     pub fn discard_instances(mut self, seed: u64) -> Self {
         self.seed = Some(seed);

@@ -45,7 +45,7 @@ impl SplitWatermarks {
     }
 }
 
-/// Returns the operators that generate watermarks and see the records of a source in its own subtask.
+/// Returns the watermark generators that receive a source's records within the source's subtask.
 pub(super) fn generators_behind(graph: &StreamGraph, source: u32) -> Vec<u32> {
     let mut reached = vec![source];
     let mut at = 0;

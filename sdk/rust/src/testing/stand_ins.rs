@@ -16,7 +16,7 @@ pub(super) type Component = Rc<dyn Fn(&[u8]) -> Vec<Vec<u8>>>;
 /// A service, which returns the status and body of its answer for a record.
 pub(super) type Service = Rc<dyn Fn(&str) -> (u16, String)>;
 
-/// Stand-ins by name: of a component, or of the operator that asks a service.
+/// Mocks, keyed by the name of the component or lookup operator.
 #[derive(Clone, Default)]
 pub(super) struct StandIns {
     pub components: BTreeMap<String, Component>,

@@ -75,7 +75,7 @@ impl Task {
         Ok(true)
     }
 
-    /// Makes a node emit a watermark that depends on the time.
+    /// Asks a node for a periodic watermark.
     pub fn ask_for_watermark(&mut self, node: u32) -> Result<()> {
         let watermark = self.watermarks.get(&node).copied().unwrap_or(i64::MIN);
         self.instance.timers(node, Clock::ProcessingTime, watermark, BatchWriter::new(true, true).finish())
@@ -90,7 +90,7 @@ impl Task {
         self.host.kept()
     }
 
-    /// Returns the number of reads of state by keys.
+    /// Returns the number of `get` calls to the host.
     pub fn gets(&self) -> u64 {
         self.host.gets()
     }
@@ -108,7 +108,7 @@ impl Task {
         Ok(())
     }
 
-    /// Continues as from a savepoint: with all state and timers, but without the watermarks.
+    /// Simulates a restore from a savepoint: keeps all state and timers, but resets the watermarks.
     pub fn restore(&mut self) -> Result<()> {
         self.watermarks.clear();
         self.turns.clear();

@@ -6,20 +6,20 @@
 use super::Text;
 use crate::batch::{Vector, pack_front, short_word};
 
-/// Number of bytes whose white space is found at once: one for each bit.
+/// Number of bytes scanned for white space at once: one per bit of the mask.
 const BLOCK_BYTES: usize = 64;
 
 /// The words of a text, in order.
 #[derive(Debug, Clone)]
 pub(super) struct Words<'a> {
     text: &'a str,
-    /// The text and the bytes after it that may be read.
+    /// The text's bytes, followed by any readable padding.
     bytes: &'a [u8],
     /// The offset of the current block.
     block: usize,
-    /// The white space of the block, and everything after the text. The lowest bit is the block's first byte.
+    /// A mask of the block's white space and of positions past the text's end. Bit 0 is the block's first byte.
     spaces: u64,
-    /// The letters of the block that do not belong to a word yet.
+    /// A mask of the block's non-space bytes that the iterator has not returned yet.
     letters: u64,
 }
 
@@ -103,7 +103,7 @@ fn spaces(readable: &[u8], length: usize) -> u64 {
     part(0) | part(16) | part(32) | part(48) | missing
 }
 
-/// Returns the white space at the end of a short text, after which nothing may be read.
+/// Returns the white-space mask when fewer than 16 bytes are readable.
 #[inline(never)]
 fn spaces_of_few(bytes: &[u8]) -> u16 {
     let words = u128::from(short_word(bytes)) | u128::from(short_word(bytes.get(8..).unwrap_or_default())) << 64;

@@ -27,7 +27,7 @@ fn harness(is_keyed: bool) -> OperatorHarness<Listed, Listed> {
     .unwrap()
 }
 
-/// An idle subtask gets no watermark, so the window would fire downstream without any records still held.
+/// An idle subtask gets no watermark. If it held records back, the downstream window would fire without them.
 #[test]
 fn results_leave_without_waiting_for_a_watermark() {
     for is_keyed in [false, true] {

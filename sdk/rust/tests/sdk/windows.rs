@@ -149,7 +149,7 @@ fn tumbling_event_time_windows_with_an_offset() {
     }
 }
 
-/// Late records are marked in the output: they have no window.
+/// Builds a harness that also emits late records, marked by a negated value.
 fn with_late<A: WindowAssigner<Pair, Window = TimeWindow>>(
     windows: impl Fn(&KeyedStream<String, Pair>) -> WindowedStream<String, Pair, A, DefaultTrigger> + 'static,
     is_listed: bool,
@@ -185,7 +185,7 @@ fn late_records_go_to_the_side_output() {
         assert_eq!(outputs(&mut harness), []);
         harness.watermark(1999).unwrap();
         assert_eq!(outputs(&mut harness), [sum("k", 2, 0, 2000)]);
-        // The window is gone, so both are late: at the watermark, and before it.
+        // The window has expired, so the records at and before the watermark are both late.
         push(&mut harness, "k", 1999);
         push(&mut harness, "k", 10);
         push(&mut harness, "k", 2000);

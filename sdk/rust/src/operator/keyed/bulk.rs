@@ -1,4 +1,4 @@
-//! Keyed functions that get all records of a batch at once, for functions whose call costs more than their work.
+//! Keyed functions that get a whole batch at once, to amortize a high call overhead.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -11,7 +11,7 @@ use crate::host::Clock;
 use crate::runtime::input::BatchInput;
 use crate::state::States;
 
-/// The key of an event, for [`KeyedContext::turn_to`] in the same call.
+/// Identifies an event's key for [`KeyedContext::turn_to`]. Valid only during the current call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyHandle(u32);
 

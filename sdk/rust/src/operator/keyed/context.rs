@@ -43,16 +43,16 @@ impl<K: Data, U: Data> KeyedContext<K, U> {
         }
     }
 
-    /// Returns the key of the record, or timer, being handled.
+    /// Returns the key of the current record or timer.
     ///
     /// # Panics
-    /// Panics if no record or timer is being handled. Functions have no context then.
+    /// Panics if no record or timer is being handled. Functions never receive the context in that case.
     #[expect(clippy::expect_used, reason = "a function gets a context only together with a key")]
     pub fn key(&self) -> &K {
         self.store.key().expect("a key is being worked on")
     }
 
-    /// Emits a record with the timestamp of the record, or timer, being handled.
+    /// Emits a record with the timestamp of the current record or timer.
     #[inline]
     pub fn collect(&mut self, value: U) {
         self.output.collect(value);
@@ -71,7 +71,7 @@ impl<K: Data, U: Data> KeyedContext<K, U> {
         self.output.label().enter();
     }
 
-    /// Returns the timestamp of the record, or timer, being handled, in milliseconds since 1970, if it has one.
+    /// Returns the timestamp of the current record or timer, in milliseconds since 1970, if it has one.
     pub fn timestamp(&self) -> Option<i64> {
         (self.output.at != NO_TIMESTAMP).then_some(self.output.at)
     }

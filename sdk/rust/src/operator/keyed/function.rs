@@ -8,7 +8,7 @@ use crate::state::States;
 
 /// A function with state and timers for each key: Flink's `KeyedProcessFunction`.
 ///
-/// The function itself does not change: data that must last between two records is kept in `States`.
+/// The function is immutable. Keep data that must outlive a record in `States`.
 ///
 /// ```
 /// use millrace::prelude::*;

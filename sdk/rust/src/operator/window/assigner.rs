@@ -72,7 +72,7 @@ macro_rules! grid_windows {
                 Self { size_ms, slide_ms, grid: Grid::new(size_ms, slide_ms, offset_ms) }
             }
 
-            /// Shifts all windows, for days that do not begin at midnight UTC. In milliseconds, perhaps negative.
+            /// Shifts all windows, such as days that do not begin at midnight UTC. In milliseconds; may be negative.
             #[must_use]
             pub fn with_offset_ms(self, offset_ms: i64) -> Self {
                 Self::on_grid(self.size_ms, self.slide_ms, offset_ms)
@@ -178,7 +178,7 @@ macro_rules! session_windows {
                 Self { gap_of: Rc::new(move |_| gap) }
             }
 
-            /// Computes from each record how long it keeps its session open, at least a millisecond.
+            /// Computes the session gap from each record. The gap is at least a millisecond.
             pub fn with_dynamic_gap(gap_of: impl Fn(&T) -> Duration + 'static) -> Self {
                 Self { gap_of: Rc::new(move |element| millis(gap_of(element))) }
             }

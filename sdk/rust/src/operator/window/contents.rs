@@ -69,7 +69,7 @@ impl<T: Data> Contents<T> for Collected {
     }
 }
 
-/// Adds a record to a list. Many lists keep a single record, while a vector would reserve room for four.
+/// Adds a record to a list. Many lists hold only one record, so this avoids `Vec`'s initial capacity of four.
 #[inline]
 fn push<T>(records: &mut Vec<T>, value: T) {
     if records.capacity() == 0 {

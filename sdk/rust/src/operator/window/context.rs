@@ -52,8 +52,8 @@ impl<U: Data> WindowContext<'_, U> {
     }
 }
 
-/// Returns the collector, for functions that need only that.
 impl<'a, U> WindowContext<'a, U> {
+    /// Returns the collector, for functions that only emit records.
     pub(crate) fn collector(&mut self) -> &mut Collector<U> {
         self.output
     }

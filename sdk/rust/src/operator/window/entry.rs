@@ -11,7 +11,7 @@ pub(crate) struct Entry<W, C, S> {
     pub contents: Option<C>,
     /// The trigger's state.
     pub trigger: S,
-    /// The timers that are set: whether they are of event time, and their timestamps.
+    /// The window's active timers, as (is event time, timestamp).
     pub timers: Vec<(bool, i64)>,
 }
 

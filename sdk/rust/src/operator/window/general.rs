@@ -290,7 +290,7 @@ where
         Ok(())
     }
 
-    /// Ends a window of the wall clock at the end of all input: its timers fire early.
+    /// Ends a processing-time window at the end of all input by firing its timers early.
     fn end_with_input(&mut self, slot: u32, window: &A::Window, namespace: &[u8]) -> Result<()> {
         let mut due: Vec<i64> = self.windows.with(|windows| {
             let timers =

@@ -59,7 +59,7 @@ impl<T, F: Fn(T, T) -> T> LocalReduce<T, F> {
     #[inline]
     fn add(&mut self, value: T, at: i64) {
         let holds = |held: &Held<T>| held.window.start <= at && at < held.window.end;
-        // Late records are not held: the operator after the exchange may still accept them.
+        // A late record that matches no held window is forwarded, because the next operator may still accept it.
         match self.held.iter_mut().rfind(|held| holds(held)) {
             Some(held) => {
                 held.value = match held.value.take() {
@@ -113,7 +113,7 @@ impl<T, F: Fn(T, T) -> T> Receiver<T> for LocalReduce<T, F> {
 
 impl<T, F: Fn(T, T) -> T> Control for LocalReduce<T, F> {
     fn timers(&mut self, _: Clock, _: &BatchReader<'_>) -> Result<()> {
-        Err(self.output.label().error("timers for an operator that has none"))
+        Err(self.output.label().error("received timers, but this operator sets none"))
     }
 
     fn watermark(&mut self, timestamp: i64) -> Result<()> {

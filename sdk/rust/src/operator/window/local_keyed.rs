@@ -66,7 +66,7 @@ impl<K: Hash + Eq, T, S: Fn(&T) -> K, F: Fn(T, T) -> T> KeyedLocalReduce<K, T, S
         if at < self.window.start || at >= self.window.end {
             self.window = self.grid.pane(at);
         }
-        // Late records stay as they are, since a side output may receive them.
+        // Do not reduce late records, because a side output may receive them.
         let is_late = self.window.first_fires_at <= self.watermark;
         let window = if is_late { 0..0 } else { self.window.start..self.window.end };
         self.places[place] = self.held.len() as u16;
@@ -102,7 +102,7 @@ impl<K: Hash + Eq, T, S: Fn(&T) -> K, F: Fn(T, T) -> T> Receiver<T> for KeyedLoc
 
 impl<K: Hash + Eq, T, S: Fn(&T) -> K, F: Fn(T, T) -> T> Control for KeyedLocalReduce<K, T, S, F> {
     fn timers(&mut self, _: Clock, _: &BatchReader<'_>) -> Result<()> {
-        Err(self.output.label().error("timers for an operator that has none"))
+        Err(self.output.label().error("received timers, but this operator sets none"))
     }
 
     fn watermark(&mut self, timestamp: i64) -> Result<()> {

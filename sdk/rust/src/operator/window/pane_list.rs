@@ -23,7 +23,7 @@ impl<C> KeptPane<C> {
 /// The panes of a key, and the progress of its windows.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Panes<C> {
-    /// All but the last one, in ascending order of their starts.
+    /// All panes except the latest, sorted by start time.
     earlier: Vec<KeptPane<C>>,
     /// The latest pane. Nearly all records belong to it, so it is stored inline.
     last: Option<KeptPane<C>>,

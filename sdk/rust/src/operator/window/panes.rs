@@ -3,9 +3,9 @@
 //! A record changes one pane, however many windows it belongs to. A window merges its panes when it fires at its end. A
 //! key's panes share one state value, so each record and each firing costs one look-up.
 //!
-//! Only a key's next window has a timer, and firing it sets the following timer. Timers stay in the guest until a
-//! flush. A restore resets the watermark, so a record may arrive for a window that has already fired. That window then
-//! emits another result.
+//! Only a key's next window has a timer, and firing it sets the following timer. Timers normally stay in the guest
+//! until a flush. A restore resets the watermark, so a record may arrive for a window that has already fired. That
+//! window then emits another result.
 //!
 //! Invariants: a key with panes has a timer, in the guest or the host, for its next firing or else its next clean-up.
 //! The cache never evicts a key with a timer in the guest. A timer for a key without panes has no effect.
@@ -49,7 +49,7 @@ struct Tick {
     timestamp: i64,
     /// The window that ends, and the next one.
     ending: Option<(TimeWindow, TimeWindow)>,
-    /// Earlier panes are dropped.
+    /// Panes that start before this time are dropped.
     kept_from: i64,
 }
 
@@ -104,12 +104,12 @@ where
         if is_late { self.fire_late(slot, start, watermark) } else { Ok(()) }
     }
 
-    /// Returns whether a window has panes of its own, which are dropped when it fires.
+    /// Returns whether each window has exactly one pane, which is dropped when the window fires.
     fn fires_once(&self) -> bool {
         self.grid.is_tumbling() && self.lateness.allowed_ms == 0
     }
 
-    /// Sets the timer of a new pane, for the first of its windows that has yet to fire, or else for its clean-up.
+    /// Sets a timer for the first unfired window of a new pane. If all its windows have fired, sets a clean-up timer.
     #[cold]
     fn set_timer(&mut self, slot: u32, start: i64, last: TimeWindow, watermark: i64) {
         let to_fire = self.grid.windows(start).take_while(|window| window.max_timestamp() > watermark).last();
@@ -156,7 +156,7 @@ where
     /// Fires a late record's windows again, if they have ended but not yet expired.
     #[cold]
     fn fire_late(&mut self, slot: u32, start: i64, watermark: i64) -> Result<()> {
-        // A key without panes has not recorded which windows have ended. It needs to know that after a restore.
+        // Record the latest ended window, which is needed after a restore. A key that had no panes lacks this value.
         let last_passed = self.grid.windows(start).find(|window| window.max_timestamp() <= watermark);
         let seen = self.panes.borrow().value(slot).as_ref().map(|panes| panes.fired_end);
         if let Some(passed) = last_passed.filter(|window| Some(window.end) > seen) {
@@ -277,7 +277,7 @@ where
         Ok(())
     }
 
-    /// Fires the timers held here, up to a timestamp.
+    /// Fires the timers held in the guest, up to a timestamp.
     fn fire_held(&mut self, up_to: i64) -> Result<()> {
         while let Some((timestamp, slots)) = self.timers.take_first(up_to) {
             self.fire(&self.tick(timestamp), &slots)?;
@@ -334,7 +334,7 @@ where
         for (index, row) in due.rows().enumerate() {
             if tick.timestamp != row.timestamp {
                 tick = self.tick(row.timestamp);
-                // Timers held here keep their order: if a timer is due, so are all earlier ones.
+                // Fire earlier timers held in the guest first, to keep timestamp order.
                 self.fire_held(row.timestamp.saturating_sub(1))?;
             }
             let slot = self.context.store.select(due, index).map_err(|error| self.label.error(error))?;

@@ -8,7 +8,7 @@ pub trait Window: Data + Ord + std::fmt::Debug {
     /// this timestamp.
     fn max_timestamp(&self) -> i64;
 
-    /// Converts a span of time to such a window, if these windows are spans of time.
+    /// Converts a time span to this window type. Returns `None` if the type is not a time window.
     #[doc(hidden)]
     fn of_time(window: TimeWindow) -> Option<Self> {
         let _ = window;
@@ -87,8 +87,8 @@ impl Data for GlobalWindow {
     }
 }
 
-/// Windows of one size that begin at `offset` and every `slide` before and after it. In milliseconds, `size` and `slide`
-/// at least 1.
+/// Equal-sized windows that start at `offset` plus any multiple of `slide`. All values are in milliseconds. `size` and
+/// `slide` are at least 1.
 ///
 /// Overlapping windows share *panes*: the spans between two neighbouring borders of windows. All timestamps of a pane
 /// belong to the same windows.

@@ -11,8 +11,8 @@ const BATCH_BYTES: usize = 64 * 1024;
 /// Maximum number of timers held back from the host. Each takes about four bytes.
 const HELD_MAX: usize = 1 << 18;
 
-/// Event-time timers without namespaces, which are sent to the host only at a flush: most have fired by then. A timer
-/// that is set twice may fire twice.
+/// Event-time timers without namespaces. They stay in the guest until a flush or until a size limit is reached. Most
+/// have fired by then. A timer that is set twice may fire twice.
 #[derive(Default)]
 pub(crate) struct HeldTimers {
     slots: BTreeMap<i64, Vec<u32>>,
@@ -62,7 +62,7 @@ impl HeldTimers {
         let backing = store.backing();
         let mut batch = backing.batch(true);
         while let Some((timestamp, slots)) = self.take_first(i64::MAX) {
-            // A key may be gone already: the host had the same timer, and has delivered it.
+            // Skip removed keys. A key may be gone if the host has already delivered a duplicate of its timer.
             for slot in slots.into_iter().filter(|slot| store.key_of(*slot).is_some()) {
                 backing.with_key(slot, |key| batch.row(timestamp, key, &[1]));
                 if batch.size_bytes() >= BATCH_BYTES {

@@ -45,7 +45,7 @@ pub trait Trigger<T, W: Window>: 'static {
         ctx: &mut TriggerContext<'_, Self::State>,
     ) -> TriggerResult;
 
-    /// Called when an event-time timer that the trigger set for the window fires, and when the window's time is over.
+    /// Called when one of the trigger's event-time timers fires, and at the window's clean-up time.
     fn on_event_time(&self, time_ms: i64, window: &W, ctx: &mut TriggerContext<'_, Self::State>) -> TriggerResult;
 
     /// Like [`on_event_time`](Self::on_event_time), for processing time.
@@ -66,7 +66,7 @@ pub trait Trigger<T, W: Window>: 'static {
         let _ = (window, ctx);
     }
 
-    /// Called when the window's time is over, or all input has ended.
+    /// Called at the window's clean-up time, or when all input has ended.
     fn clear(&self, window: &W, ctx: &mut TriggerContext<'_, Self::State>) {
         let _ = (window, ctx);
     }
@@ -93,7 +93,7 @@ impl<S> TriggerContext<'_, S> {
         self.watermark
     }
 
-    /// Returns the wall clock when the batch of the record, or of the timer, was received, in milliseconds since 1970.
+    /// Returns the wall-clock time at which the current batch of records or timers arrived, in milliseconds since 1970.
     pub fn processing_time(&self) -> i64 {
         self.now_ms
     }

@@ -209,7 +209,7 @@ fn interval_ms(interval: Duration) -> i64 {
     i64::try_from(interval.as_millis()).unwrap_or(i64::MAX).max(1)
 }
 
-/// Keeps the earlier of two next firings.
+/// Keeps the earlier of two firing times.
 fn earlier(state: &mut Option<i64>, merged: Option<i64>) {
     *state = match (*state, merged) {
         (Some(one), Some(other)) => Some(one.min(other)),

@@ -45,7 +45,7 @@ impl<K: Data, T: Data> Receiver<T> for BulkRows<K, T> {
         if keys.len() != chunk.values().len() {
             let keys = keys.len();
             let records = chunk.values().len();
-            return Err(port.label.error(Error::msg(format_args!("{records} records were given {keys} keys"))));
+            return Err(port.label.error(Error::msg(format_args!("got {keys} keys for {records} records"))));
         }
         let (records, times) = chunk.take();
         port.rows(keys.into_iter().zip(records), times, &KeyAndRecord)?;

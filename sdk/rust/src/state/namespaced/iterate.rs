@@ -29,8 +29,8 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
         Ok(())
     }
 
-    /// Returns all entries of a key that have a value, with their numbers, in the order of their bytes: the order does
-    /// not depend on what is cached.
+    /// Returns the namespace and number of each of a key's entries that has a value. The result is sorted by sub-key
+    /// bytes, so its order does not depend on the cache.
     pub fn entries_of(&mut self, slot: u32) -> Result<Vec<(N, u32)>> {
         self.load_key(slot)?;
         let mut found: Vec<(Vec<u8>, u32)> = Vec::new();
