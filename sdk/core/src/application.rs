@@ -31,7 +31,7 @@ struct Context<'a> {
 /// The result of building a step.
 enum Built {
     Stream(Stream<Json>),
-    /// The output of a window or join function, and the late records of the operator before that function.
+    /// The output of a window or join function, plus the late records from the preceding operator.
     Joined {
         records: Stream<Json>,
         late: Option<Late>,

@@ -1,8 +1,9 @@
 //! Runs an application for a test in another language. The application's functions stay in the test's process, where a
 //! debugger can reach them; this process does everything else. Both processes write one JSON value per line.
 //!
-//! The test begins with a [`Run`]. This process then asks `{"build": context}` or `{"call": [function, input]}`, which the test
-//! answers with `{"ok": text}` or `{"error": text}`, and ends with `{"done": …}` or `{"failed": text}`.
+//! The test first sends a [`Run`]. This process then sends requests: `{"build": context}` or
+//! `{"call": [function, input]}`. The test answers each with `{"ok": text}` or `{"error": text}`. Finally, this process
+//! sends `{"done": …}` or `{"failed": text}`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -29,7 +30,7 @@ struct Run {
     inputs: BTreeMap<String, Input>,
     #[serde(default = "one")]
     parallelism: u32,
-    /// A seed for discarding instances at random, which must not change the results.
+    /// A seed for discarding instances at random. Discarding must not change the results.
     #[serde(default)]
     discard_instances: Option<u64>,
     /// The names of the sinks whose rows the test wants.

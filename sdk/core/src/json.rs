@@ -12,7 +12,7 @@ use serde_json::{Number, Value};
 /// A record, a key or a state: one JSON value.
 pub type Json = String;
 
-/// The largest whole number that a float holds exactly.
+/// 2^53. An `f64` represents every integer up to this value exactly.
 const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
 
 fn needs_escape(byte: u8) -> bool {
@@ -77,7 +77,7 @@ pub fn append(values: &mut Json, value: &str) {
     values.push_str(value);
 }
 
-/// Joins values to an array.
+/// Joins values into an array.
 pub fn array<S: AsRef<str>>(values: impl IntoIterator<Item = S>) -> Json {
     array_of(values, |value, out| out.push_str(value.as_ref()))
 }

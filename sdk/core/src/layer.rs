@@ -1,4 +1,4 @@
-//! The functions of an application, wherever they are: in another component, or in the process of a test.
+//! Calls an application's functions, which run in another component or in a test process.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

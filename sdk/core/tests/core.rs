@@ -1,4 +1,4 @@
-//! Applications of a layer whose functions are Rust closures on JSON, run natively.
+//! Tests the core natively, with a layer whose functions are Rust closures on JSON.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::rc::Rc;

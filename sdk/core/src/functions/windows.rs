@@ -17,7 +17,7 @@ use crate::json::{self, Json};
 use crate::layer::Function;
 use crate::plan::Windows;
 
-/// How many bytes of records are folded in one call, unless the window ends before.
+/// Number of record bytes to buffer before a fold call. A window that ends sooner folds fewer.
 const FOLDED_BYTES: usize = 4 * 1024;
 
 /// Input size of one call. Larger calls would use more memory and save no time.
@@ -214,7 +214,7 @@ pub(crate) fn finish<E: HasEnded>(
             let first = *first;
             let mut rows = Vec::new();
             let mut bytes = 0;
-            // Very many windows may end at once, with all their records.
+            // Limit the call's size, because many windows may end at once, each with all its records.
             while bytes < CALL_BYTES
                 && let Some((_, window)) = windows.next()
             {
