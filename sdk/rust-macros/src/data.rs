@@ -22,7 +22,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<TokenStream> {
             of_enum(&input.ident, data)
         }
         syn::Data::Union(data) => {
-            return Err(Error::new_spanned(data.union_token, "a union cannot be Data: which field is set is unknown"));
+            return Err(Error::new_spanned(data.union_token, "a union cannot be Data: its active field is unknown"));
         }
     };
     let Parts { min_bytes, encode, short, decode, describe } = parts;
@@ -117,7 +117,7 @@ fn types(fields: &Fields) -> Vec<&syn::Type> {
     fields.iter().map(|field| &field.ty).collect()
 }
 
-/// Decodes a value whose constructor is `path`. Fields after the first `required` may be missing at the end of the bytes.
+/// Decodes a value whose constructor is `path`. The input may omit all but the first `required` fields.
 fn construct(path: &TokenStream, fields: &Fields, required: usize) -> TokenStream {
     let members = members(fields);
     let types = types(fields);

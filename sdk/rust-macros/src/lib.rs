@@ -22,8 +22,8 @@ pub fn derive_data(input: TokenStream) -> TokenStream {
 
 /// Makes a function the application's builder: `fn build(env: &Environment, args: &Args) -> Result<()>`.
 ///
-/// For a Wasm target, the crate exports the application; for others the function is left as it is, so that tests can
-/// run it.
+/// On a Wasm target, the crate exports the application. On other targets, the macro leaves the function unchanged so
+/// that tests can run it.
 #[proc_macro_attribute]
 pub fn application(attributes: TokenStream, item: TokenStream) -> TokenStream {
     let function = parse_macro_input!(item as ItemFn);
