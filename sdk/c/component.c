@@ -16,7 +16,7 @@ static struct {
 
 static mr_buffer out;
 
-/* Allocates one more byte for a zero at the end of a text, so that readers need not check its length. */
+/* Allocates an extra byte for a NUL terminator, so that the JSON parser needs no length checks. */
 EXPORT("cabi_realloc") void *mr_reallocate(void *old, size_t old_size, size_t align, size_t size) {
   (void)old_size;
   (void)align;

@@ -169,7 +169,7 @@ static void process(const mr_function *function, mr_value item, mr_context *cont
   }
   mr_window times = {mr_as_integer(mr_item(bounds, 0)), mr_as_integer(mr_item(bounds, 1))};
   const mr_window *window = mr_is_null(bounds) ? NULL : &times;
-  /* For two streams, the core sends the first one's records in place of a state. */
+  /* For two streams, the core sends the first stream's records in place of a state. */
   if (function->kind == MR_CALL_JOINED_WINDOW) join(function->is.join, state, records, context);
   else if (function->kind == MR_CALL_CO_GROUP) function->is.co_group(context, key, state, records, window);
   else function->is.window(context, key, records, window);

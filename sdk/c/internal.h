@@ -6,7 +6,7 @@
 
 #include "millrace.h"
 
-/* A text that grows as it is written. */
+/* A growable string buffer. */
 typedef struct {
   char *data;
   size_t length, capacity;

@@ -18,7 +18,7 @@ extern "C" {
 
 /* ---- Values. A value that a function gets or creates is valid until the function returns. ---- */
 
-/* Text in UTF-8, without a zero at its end. */
+/* A UTF-8 string that is not NUL-terminated. */
 typedef struct {
   const char *data;
   size_t length;
@@ -48,7 +48,7 @@ mr_value mr_item(mr_value list, size_t at);
 size_t mr_length(mr_value list);
 /* Gets the next item of a list: while (mr_next(&list, &item)) … */
 bool mr_next(mr_value *list, mr_value *item);
-/* Gets the next word of a text, in which white space separates words. */
+/* Gets the next word of a text. White space separates the words. */
 bool mr_next_word(mr_str *text, mr_str *word);
 
 /* Returns null. */
@@ -86,7 +86,7 @@ typedef struct {
   int64_t start, end;
 } mr_window;
 
-/* Emits a record with the timestamp of the one being handled. */
+/* Emits a record with the current record's timestamp. */
 void mr_emit(mr_context *context, mr_value record);
 /* Emits a record with the given timestamp, in milliseconds since 1970. */
 void mr_emit_at(mr_context *context, mr_value record, int64_t timestamp);
@@ -188,7 +188,7 @@ mr_stream mr_write(mr_stream records, mr_connector sink);
 
 /* Sets the ID by which later versions of the application find the operator's state. Unique in the application. */
 mr_stream mr_uid(mr_stream operator_, const char *uid);
-/* Sets the operator's name that users see. */
+/* Sets the operator's display name. */
 mr_stream mr_name(mr_stream operator_, const char *name);
 /* Sets the number of the operator's subtasks. */
 mr_stream mr_parallelism(mr_stream operator_, int parallelism);
@@ -229,7 +229,7 @@ typedef struct {
   bool processing_time;
   /* How long an event-time window is kept after its end. During that time, a late record fires the window again. */
   int64_t lateness_ms;
-  /* The side output for records whose windows are gone; NULL: they are dropped. */
+  /* The side output for records whose windows have expired; NULL: they are dropped. */
   const char *late;
 } mr_windows;
 
@@ -237,7 +237,7 @@ typedef struct {
 mr_windows mr_end_of_input(void);
 /* Groups records in windows of equal size that do not overlap. */
 mr_windows mr_tumbling(int64_t size_ms);
-/* Groups records in windows of equal size, one of which starts every `slide_ms`. */
+/* Groups records in windows of equal size. A new window starts every `slide_ms`. */
 mr_windows mr_sliding(int64_t size_ms, int64_t slide_ms);
 /* Groups records in windows that end after `gap_ms` without records. */
 mr_windows mr_session(int64_t gap_ms);

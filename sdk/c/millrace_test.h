@@ -16,9 +16,9 @@ typedef struct {
   const char *source, *lines;
   /* The name of the sink whose rows are returned. */
   const char *sink;
-  /* 0 stands for 1. */
+  /* Defaults to 1 if left at 0. */
   int parallelism;
-  /* A seed for discarding instances at random (0: none are), which must not change the results. */
+  /* A seed for discarding instances at random; 0 disables this. Discarding must not change the results. */
   unsigned discard_instances;
   /* The format of the source's records. */
   mr_records records;

@@ -53,7 +53,7 @@ void *mr_allocate(size_t size) {
 }
 
 void mr_release(void) {
-  /* The last block stays for the next call. */
+  /* Keep the last block for the next call. */
   while (blocks && blocks->next) {
     block *next = blocks->next;
     free(blocks);
@@ -123,7 +123,7 @@ const char *mr_c_string(mr_str text) {
 mr_value mr_null(void) { return (mr_value){"null", 4}; }
 mr_value mr_bool(bool is_true) { return is_true ? (mr_value){"true", 4} : (mr_value){"false", 5}; }
 
-/* Does not use printf, which is slow: counting creates very many integers. */
+/* Avoids printf, which is slow. Jobs that count records create many integers. */
 mr_value mr_integer(int64_t number) {
   enum { DIGITS_MAX = 20 };
   char *text = mr_allocate(DIGITS_MAX + 1), *end = text + DIGITS_MAX, *at = end;
@@ -199,7 +199,7 @@ mr_value mr_object(size_t count, ...) {
   return kept(&json);
 }
 
-/* ---- Reading. The core sends valid JSON with a zero at its end. ---- */
+/* ---- Reading. The core sends valid, NUL-terminated JSON. ---- */
 
 static const char *string_end(const char *at) {
   for (at++; *at && *at != '"'; at++) {
@@ -311,7 +311,7 @@ static void refuse(const char *wanted, mr_value value) {
   mr_fail("expected %s, but got %.*s", wanted, (int)(value.length > 100 ? 100 : value.length), value.json);
 }
 
-/* Reads a whole number that surely fits in 64 bits, as nearly all do. Returns false for other values. */
+/* Fast path for integers that are too short to overflow 64 bits. Returns false for other values. */
 static bool read_short(mr_value value, int64_t *number) {
   enum { DIGITS_MAX = 18 };
   bool is_negative = value.length && *value.json == '-';

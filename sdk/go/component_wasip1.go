@@ -15,9 +15,9 @@ var (
 	earlyUsed uintptr
 )
 
-// incoming is the memory for the input of a call. It is reused, because every function takes a single text and has read
-// it before the next call. It lies outside of Go's heap, because a component must not call imports while it allocates,
-// and Go's allocator sometimes reads the clock.
+// incoming is the buffer for a call's input. All calls share it: each function takes one string and reads it before the
+// next call. The buffer is outside Go's heap, because Go's allocator sometimes reads the clock. A component must not
+// call imports while it allocates.
 var incoming, incomingBytes uintptr
 
 // incomingBytesMin is the minimum size of the memory at incoming.

@@ -26,7 +26,7 @@ func (c *Context[U]) Timestamp() (int64, bool) {
 	return read[int64](c.timestamp), !isNull(c.timestamp)
 }
 
-// Emit emits a record with the timestamp of the one being handled.
+// Emit emits a record with the current record's timestamp.
 func (c *Context[U]) Emit(record U) { c.end(c.write(c.beginRecord(), record), "") }
 
 // EmitAt emits a record with the given timestamp, in milliseconds since 1970.

@@ -155,8 +155,8 @@ func readInt(text []byte) int {
 
 func readRaw(text []byte) json.RawMessage { return text }
 
-// readerOf returns the function that reads values of a type. It is chosen once for all records, because checking the
-// type of each would allocate memory.
+// readerOf returns the decoder for a type. Callers choose the decoder once, because a type check for each record would
+// allocate memory.
 func readerOf[T any]() func([]byte) T {
 	for _, simple := range []any{readString, readColumns, readInt, readRaw} {
 		if reader, ok := simple.(func([]byte) T); ok {
@@ -223,7 +223,7 @@ func isPlainText(text string) bool {
 	return true
 }
 
-// separate adds a comma after the last value of a list, if it has one.
+// separate appends a comma unless the list is still empty.
 func separate(out []byte) []byte {
 	if out[len(out)-1] == '[' {
 		return out

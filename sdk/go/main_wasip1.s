@@ -1,1 +1,1 @@
-// Lets this package name a function that has no body here: the main function of the application.
+// This file lets the package declare the application's main function without a body.

@@ -33,7 +33,7 @@ func (s Stream[T]) UID(uid string) Stream[T] {
 	return s
 }
 
-// Name sets the operator's name that users see.
+// Name sets the operator's display name.
 func (s Stream[T]) Name(name string) Stream[T] {
 	s.plan.steps[s.step].Name = name
 	return s
@@ -131,8 +131,8 @@ func (s Stream[T]) Timestamps(f func(T) time.Time, outOfOrder time.Duration) Str
 	return next[T](s.plan, "timestamps", s.step, each(call), map[string]any{"delayMs": milliseconds(outOfOrder)})
 }
 
-// IdleAfter marks a split of the source, or else a subtask, as idle after this long without records, so that the
-// watermark does not wait for it. Call it on the result of Timestamps.
+// IdleAfter marks a source split as idle after this long without records, so that the watermark does not wait for it.
+// Without splits, it marks the subtask as idle. Call IdleAfter on the result of Timestamps.
 func (s Stream[T]) IdleAfter(span time.Duration) Stream[T] {
 	what, ok := s.plan.steps[s.step].Does["timestamps"].(map[string]any)
 	if !ok {

@@ -43,7 +43,7 @@ func Tumbling(size time.Duration) Windows {
 	return Windows{kind: "tumbling"}.with("sizeMs", milliseconds(size))
 }
 
-// Sliding groups records in windows of equal size, one of which starts every slide.
+// Sliding groups records in windows of equal size. A new window starts every slide.
 func Sliding(size, slide time.Duration) Windows {
 	return Windows{kind: "sliding"}.with("sizeMs", milliseconds(size)).with("slideMs", milliseconds(slide))
 }
@@ -68,7 +68,7 @@ func (w Windows) Lateness(span time.Duration) Windows {
 	return w
 }
 
-// LateTo sends records whose windows are gone to a side output instead of dropping them.
+// LateTo sends records whose windows have expired to a side output instead of dropping them.
 func (w Windows) LateTo(tag string) Windows {
 	w.late = &tag
 	return w
@@ -92,7 +92,7 @@ type ended[K any] struct {
 	state, records []byte
 }
 
-// finish adds a step that calls f for each window that has ended. more has the fields that only this kind of step has.
+// finish adds a step that calls f for each window that has ended. The map more holds the step's kind-specific fields.
 func finish[K, T, U any](w WindowedStream[K, T], does string, more map[string]any, f func(ended[K], *Context[U])) Stream[U] {
 	call := func(input []byte) []byte {
 		c := newContext[U]()

@@ -10,7 +10,7 @@ export type Json = null | boolean | number | string | Json[] | { [name: string]:
 export interface About {
   /** The ID by which later versions of the application find the operator's state. Unique in the application. */
   uid?: string;
-  /** The operator's name that users see. */
+  /** The operator's display name. */
   name?: string;
   /** The number of the operator's subtasks. */
   parallelism?: number;
@@ -267,7 +267,7 @@ export const windows: {
   endOfInput(): Windows;
   /** Groups records in windows of equal size that do not overlap. */
   tumbling(size: Duration, options?: WindowOptions): Windows;
-  /** Groups records in windows of equal size, one of which starts every `slide`. */
+  /** Groups records in windows of equal size. A new window starts every `slide`. */
   sliding(size: Duration, slide: Duration, options?: WindowOptions): Windows;
   /** Groups records in windows that end after `gap` without records. */
   session(gap: Duration, options?: { clock?: Clock }): Windows;

@@ -7,7 +7,7 @@ export interface RunOptions {
   /** The records of each source, by its name. */
   inputs?: Record<string, { text: string[] } | { json: Json[] } | { csv: string[][] }>;
   parallelism?: number;
-  /** A seed for discarding instances at random, which must not change the results. */
+  /** A seed for discarding instances at random. Discarding must not change the results. */
   discardInstances?: number;
   /** The names of the sinks whose rows are returned. */
   sinks: string[];

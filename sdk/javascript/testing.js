@@ -10,7 +10,7 @@ export async function run(functions, { args = [], inputs = {}, parallelism = 1, 
   const failed = new Promise((_, reject) => {
     core.on("error", (error) => reject(new Error(`cannot run ${program}, which has to be on the path: ${error.message}`)));
   });
-  // If the program has ended, the code below reports it.
+  // Ignore write errors. If the program has exited, the code below reports that.
   core.stdin.on("error", () => {});
   const say = (/** @type {unknown} */ what) => core.stdin.write(`${JSON.stringify(what)}\n`);
   const answer = async () => {

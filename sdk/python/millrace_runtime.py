@@ -1,7 +1,7 @@
 """The Python runtime. ``millrace build`` compiles it to one component that all Python applications share.
 
-A component has no file system. So the call of ``build`` passes an application's modules. The standard library is read
-while the component is built, and is part of the memory that the component starts with.
+A component has no file system. So ``build`` receives the application's modules. The standard library is read when
+the component is built, and becomes part of the component's initial memory.
 """
 
 import json

@@ -1,4 +1,4 @@
-/* The application of sdk/vectors/application.json, natively. */
+/* Runs the application of sdk/vectors/application.json natively. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

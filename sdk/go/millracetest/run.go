@@ -29,7 +29,7 @@ type Options struct {
 	// Inputs are the records of each source, by its name.
 	Inputs      map[string]Input `json:"inputs,omitempty"`
 	Parallelism int              `json:"parallelism"`
-	// DiscardInstances is a seed for discarding instances at random, which must not change the results.
+	// DiscardInstances is a seed for discarding instances at random. Discarding must not change the results.
 	DiscardInstances *int `json:"discardInstances"`
 	// Sinks are the names of the sinks whose rows are returned.
 	Sinks []string `json:"sinks"`

@@ -23,7 +23,7 @@ def run(
     ``inputs`` maps each source's name to its format and records: ``{"lines": {"text": ["to be"]}}``. The format is
     ``text``, ``json`` or ``csv``.
 
-    ``discard_instances`` is a seed for discarding instances at random, which must not change the results.
+    ``discard_instances`` is a seed for discarding instances at random. Discarding must not change the results.
     """
     command = shlex.split(os.environ.get("MILLRACE_HARNESS", "millrace test-harness"))
     told = {"args": args or [], "inputs": inputs or {}, "parallelism": parallelism, "sinks": sinks}

@@ -37,7 +37,7 @@ def tumbling(size: timedelta, *, offset: timedelta = timedelta(), clock: Clock =
 
 
 def sliding(size: timedelta, slide: timedelta, *, offset: timedelta = timedelta(), clock: Clock = "event") -> Windows:
-    """Groups records in windows of equal size, one of which starts every ``slide``."""
+    """Groups records in windows of equal size. A new window starts every ``slide``."""
     return Windows({"sliding": {"sizeMs": milliseconds(size), "slideMs": milliseconds(slide), **_common(offset, clock)}})
 
 
