@@ -13,7 +13,7 @@ const ROWS: u64 = 10_000;
 /// Size of a state value.
 const VALUE_BYTES: usize = 1_000;
 
-/// The year 2100, in milliseconds since 1970: no timer fires.
+/// The year 2100, in milliseconds since 1970, so that no timer fires.
 const FAR_AWAY_MS: i64 = 4_102_444_800_000;
 
 thread_local! {

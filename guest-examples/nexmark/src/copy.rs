@@ -1,4 +1,4 @@
-//! Copies a topic to another one through a function, which shows the cost of moving records.
+//! Copies one topic to another through a map function, to measure the cost of moving records.
 
 use millrace::prelude::*;
 

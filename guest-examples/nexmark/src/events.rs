@@ -28,7 +28,7 @@ pub struct Auction {
     pub reserve: i64,
     /// Event time, in milliseconds since 1970.
     pub time: i64,
-    /// When it ends, in milliseconds since 1970.
+    /// End of the auction, in milliseconds since 1970.
     pub expires: i64,
     pub seller: i64,
     pub category: i64,

@@ -124,9 +124,8 @@ fn popular(last: u64) -> u64 {
     quotient::<POPULAR_ONE_IN>(last) * POPULAR_ONE_IN
 }
 
-/// Generates events.
 pub struct Generator {
-    /// Created for the first event, so that building the graph does not pay for them.
+    /// Created on first use, so that building the graph stays cheap.
     pools: OnceCell<Pools>,
     events_per_second: u64,
 }
@@ -224,7 +223,7 @@ impl Generate for Generator {
 
     #[inline(always)]
     fn record(&self, index: u64) -> (Event, usize) {
-        // The texts belong to the pools, and few events are boxed.
+        // Reports no heap memory: the texts belong to the pools, and few events are boxed.
         (self.event(index), 0)
     }
 }

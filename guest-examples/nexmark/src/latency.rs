@@ -9,7 +9,7 @@ const SAMPLE_ONE_IN: u32 = 64;
 
 /// Emits the due time of each sampled record, and its latency in milliseconds.
 pub fn sampled<T: Data>() -> impl Fn(T, &mut ProcessContext<(i64, i64)>) -> Result<()> {
-    // It does not matter which records are sampled, so this need not survive the instance.
+    // The counter is not kept in state: it does not matter which records are sampled.
     let passed = Cell::new(0u32);
     move |_, ctx| {
         passed.set(passed.get().wrapping_add(1));

@@ -27,8 +27,8 @@ use source::{Generate, Generated};
 /// Valid values of `--query`.
 const QUERIES: &str = "q0, q0x, q1, q2, q5, q7, q8, wc, wc-twice, keys, chain, copy";
 
-/// Watermark alignment. At full speed a second covers a minute of event time, so a subtask that is a little faster than
-/// another one soon fills many open windows.
+/// Maximum drift for watermark alignment. At full speed one second covers a minute of event time, so without alignment
+/// a slightly faster subtask would soon open many windows.
 const DRIFT_MAX: Duration = Duration::from_secs(5);
 const ALIGNMENT_INTERVAL: Duration = Duration::from_millis(25);
 
@@ -131,7 +131,6 @@ fn source<G: Generate>(env: &Environment, run: &Run, generate: G, name: &str) ->
     env.from_source(Generated { generate, records: run.events, rate: run.rate }, name)
 }
 
-/// All events.
 fn events(env: &Environment, run: &Run) -> Stream<Event> {
     source(env, run, Generator::with_density(run.events_per_second), "events")
 }

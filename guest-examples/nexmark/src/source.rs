@@ -18,8 +18,8 @@ pub struct Generated<G> {
     pub generate: G,
     /// Number of records; `None`: no end.
     pub records: Option<u64>,
-    /// Records per second, in all subtasks together; `None`: no limit. With a rate, a
-    /// record's timestamp is the moment at which it was due.
+    /// Records per second, in all subtasks together; `None`: no limit. With a rate, a record's timestamp is its due
+    /// time.
     pub rate: Option<u64>,
 }
 

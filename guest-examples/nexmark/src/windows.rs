@@ -44,7 +44,7 @@ impl AggregateFunction<Bids> for Count {
 /// (end of the window, auction, bids).
 pub type HotAuction = (i64, i64, u64);
 
-/// q5: the auction with the most bids in each ten seconds, every two seconds. The oldest auction wins a tie.
+/// q5: the auction with the most bids in a ten-second window that slides by two seconds. The oldest auction wins a tie.
 pub fn hot_auctions(bids: &Stream<Bids>) -> Stream<HotAuction> {
     fn hotter(one: HotAuction, other: HotAuction) -> HotAuction {
         let rank = |row: &HotAuction| (row.2, Reverse(row.1));

@@ -29,7 +29,7 @@ export fn cabi_realloc(old: ?[*]u8, old_len: usize, alignment: usize, len: usize
     _ = .{ old, old_len };
     // The allocator returns no valid address for zero bytes, but the caller needs one inside the memory.
     if (len == 0) return @ptrFromInt(alignment);
-    // Lists of 32-bit numbers need their alignment, and nothing here needs more.
+    // Eight bytes are enough: nothing here needs a stricter alignment than lists of 32-bit numbers.
     const memory = allocator.alignedAlloc(u8, .@"8", len) catch @trap();
     return memory.ptr;
 }
