@@ -6,7 +6,7 @@ use std::fmt::Debug;
 /// A crash of the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Crash {
-    /// The step before which it crashes, counted over all leaders.
+    /// The leader crashes before this step. Steps are counted across all leaders.
     pub step: usize,
     /// Whether messages in transit from the leader may be lost with it.
     pub lost: bool,

@@ -20,7 +20,7 @@ pub(crate) struct Ledger {
     acknowledged: BTreeMap<CheckpointId, BTreeSet<AttemptId>>,
     /// Whether a fault has damaged a checkpoint: then the job may fall back to an earlier one, or fail.
     pub(crate) damaged: bool,
-    /// Locations of the savepoints after which jobs must stop, once their pointers are durable.
+    /// Locations of the stop-savepoints whose pointers are durable.
     stops: BTreeMap<(JobId, CheckpointId), Box<str>>,
     /// Attempts that have stopped after a savepoint.
     stopped: BTreeMap<AttemptId, CheckpointId>,

@@ -24,18 +24,18 @@ pub(crate) struct Facts {
     pub(crate) ended: Option<ExecutionState>,
 }
 
-/// A reason against an adoption.
+/// A reason to refuse adoption.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Doubt {
     /// A task has failed.
     Failed,
     /// A task was stopped.
     Canceled,
-    /// A task continues from another checkpoint than the newest.
+    /// A task continues from a checkpoint other than the newest.
     Outdated,
     /// A source was asked to end before its input does.
     Drained,
-    /// A task was asked to prepare other code.
+    /// A task was asked to prepare an upgrade.
     OtherCode,
     /// A TaskManager was lost after it had reported its tasks.
     TaskManagerLost,
@@ -172,7 +172,7 @@ impl Oracle {
         self.introduced.insert(task_manager, tasks);
     }
 
-    /// Records the end of a TaskManager with its tasks.
+    /// Records that these tasks were lost with their TaskManager.
     pub(crate) fn ended(&mut self, tasks: Vec<Facts>, why: Doubt) {
         self.gone.extend(tasks.into_iter().map(|facts| (facts.attempt, why)));
     }

@@ -159,7 +159,8 @@ impl Output {
             assert!(seen <= 1 || !scenario.exactly_once, "{record:?} is visible {seen} times");
         }
         if drained && !scenario.exactly_once {
-            // A drained job may stop before it replays all records after a barrier, but their earlier output stays.
+            // A drained job may stop before it has replayed all records after a barrier. The output that these records
+            // produced before the restart stays visible.
             return;
         }
         let mut windows: BTreeMap<(u16, i64), u32> = BTreeMap::new();

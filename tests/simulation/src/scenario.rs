@@ -16,7 +16,7 @@ pub(crate) enum Shape {
     Spread,
     /// `source -rebalance-> relay -hash-> count -> sink`.
     Relayed,
-    /// Two sources before one `count`.
+    /// Two sources feed one `count`.
     TwoSources,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct Chances {
     pub(crate) write_fails: u64,
     /// A write to the metadata store is applied and reported as failed.
     pub(crate) write_unknown: u64,
-    /// A description cannot be written.
+    /// A checkpoint's description cannot be written.
     pub(crate) store_fails: u64,
     /// A task's part of a checkpoint cannot be written.
     pub(crate) upload_fails: u64,
@@ -66,7 +66,7 @@ pub(crate) enum Fault {
     CrashTaskManager,
     /// A TaskManager is suspended for this many milliseconds.
     StopTaskManager(u64),
-    /// A connection breaks; each side notices it at its own time.
+    /// A connection breaks; the two sides notice independently.
     BreakConnection,
     /// The JobManager's process ends, and a new one starts later.
     CrashJobManager,
@@ -79,11 +79,11 @@ pub(crate) enum Fault {
 pub(crate) enum UserAction {
     Checkpoint,
     Savepoint,
-    /// Switch to other code at a barrier.
+    /// Upgrade the code at a barrier.
     Upgrade,
     /// Stop with a savepoint, and restart from it at another parallelism.
     Rescale,
-    /// Stop with a savepoint after the end of the sources.
+    /// End the sources, then stop with a savepoint.
     Drain,
 }
 
@@ -99,7 +99,7 @@ pub(crate) struct Scenario {
     pub(crate) keys: u16,
     pub(crate) splits: u16,
     pub(crate) split_rows: u16,
-    /// Whether no split ends before all have been started.
+    /// Whether splits stay open until reading has begun on all of them.
     pub(crate) endless: bool,
     /// Earliest end of a split, in milliseconds.
     pub(crate) open_until: u64,

@@ -71,7 +71,7 @@ impl From<Failure> for TaskError {
 enum Phase {
     Deployed,
     Connecting,
-    /// The task had finished at the checkpoint: it finishes again.
+    /// The task had already finished in the restored checkpoint, so it discards its input and finishes again.
     EndingAgain,
     Running,
     /// All input was processed; true if nothing remains to wait for.

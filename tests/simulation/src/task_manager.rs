@@ -16,7 +16,7 @@ use crate::task::{Env, Outcome, Task, report};
 #[derive(Debug)]
 pub(crate) struct TaskManager {
     pub(crate) id: TaskManagerId,
-    /// End of its suspension.
+    /// Time at which the suspended process resumes.
     pub(crate) stopped_until: u64,
     /// Connection to its leader; `None` while it looks for one.
     pub(crate) connection: Option<u64>,
@@ -193,7 +193,7 @@ impl TaskManager {
         self.tasks.values().for_each(|task| task.leave(false, env));
     }
 
-    /// Returns the earliest time from `now` on at which it is not suspended.
+    /// Returns `now`, or the end of the suspension if that is later.
     pub(crate) fn awake_at(&self, now: Timestamp) -> u64 {
         self.stopped_until.max(now.0)
     }

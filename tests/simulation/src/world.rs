@@ -35,7 +35,7 @@ pub(crate) use connections::number_of;
 use job_manager::JobManager;
 use metadata::Proposal;
 
-/// Maximum number of events of a seed; more mean that the job does not end.
+/// Maximum number of events per seed. A job that needs more counts as stuck.
 const EVENTS_MAX: u64 = 400_000;
 
 /// Time for the job to end after the last fault, in milliseconds.
@@ -108,7 +108,7 @@ pub(crate) enum Event {
 }
 
 impl Event {
-    /// Returns whether it is a message in transit over a connection.
+    /// Returns whether the event is a message in transit on this connection.
     fn is_on(&self, of: u64) -> bool {
         match self {
             Self::ToJobManager { connection, .. } | Self::ToTaskManager { connection, .. } => *connection == of,
@@ -160,7 +160,7 @@ pub(crate) struct World {
     task_managers_begun: u32,
     job: Job,
     requests: u128,
-    /// Savepoints that drain the job, and whether one of them has completed. Only then may the job end early.
+    /// Savepoints that drain the job. The job may end early only after one of them has completed (`drained`).
     draining: std::collections::BTreeSet<Box<str>>,
     drained: bool,
     /// Savepoint for the next job, once the current one has ended.

@@ -1,5 +1,5 @@
 //! Runs seeds. `MILLRACE_SEED=7 cargo test --release -p millrace-simulation -- --nocapture` runs one seed and prints
-//! its events; `MILLRACE_SEEDS=100000` runs more, and `MILLRACE_SEEDS_FROM=...` others.
+//! its events. `MILLRACE_SEEDS` sets the number of seeds, and `MILLRACE_SEEDS_FROM` the first seed.
 #![allow(clippy::print_stdout, reason = "tests")]
 
 use std::collections::BTreeMap;

@@ -37,7 +37,7 @@ pub(crate) struct Inputs {
     pub(crate) intake: Intake,
 }
 
-/// The channels of a task, and the rows from them that belong to a snapshot.
+/// A task's input channels, and the in-flight rows captured for a snapshot.
 #[derive(Debug)]
 pub(crate) struct Intake {
     pub(crate) channels: Vec<ChannelId>,

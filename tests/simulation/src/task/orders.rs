@@ -12,7 +12,7 @@ impl OrderBox {
         self.0.get_or_insert_default().add(order);
     }
 
-    /// Puts back orders that were taken but not carried out, before any newer ones.
+    /// Puts unprocessed orders back at the front of the queue.
     pub(crate) fn requeue(&mut self, taken: Orders) {
         let since = self.0.replace(taken);
         self.0.get_or_insert_default().join(since.unwrap_or_default());

@@ -91,7 +91,7 @@ impl World {
         }
     }
 
-    /// Drops all messages on a connection from now on; each side notices at its own time.
+    /// Drops all further messages on a connection. The two sides notice independently.
     pub(crate) fn break_connection(&mut self, number: u32, within_ms: u64) {
         let Some(connection) = self.task_managers.get(&number).and_then(|task_manager| task_manager.connection) else {
             return;
@@ -101,7 +101,7 @@ impl World {
         self.part(number, connection, within_ms);
     }
 
-    /// Ends a connection; each side notices at its own time.
+    /// Closes a connection. The two sides notice independently.
     pub(crate) fn part(&mut self, number: u32, connection: u64, within_ms: u64) {
         let here = self.rng.below(within_ms);
         let there = self.rng.below(within_ms);

@@ -24,7 +24,7 @@ const RESOURCES: ResourceOptions = ResourceOptions {
 pub(crate) struct Master {
     pub(crate) core: JobCore,
     pub(crate) job: JobId,
-    /// Highest checkpoint that it has begun.
+    /// Highest checkpoint that this JobMaster has triggered.
     pub(crate) begun: Option<CheckpointId>,
     /// The first attempt that this JobMaster deploys. The next fields hold the attempts that were recorded when it
     /// started, and whether it has adopted them.
@@ -187,7 +187,7 @@ impl World {
             }
             ResourceCommand::RefuseTaskManager { task_manager, .. } => {
                 let number = number_of(&task_manager);
-                // Each side notices at its own time. Until then a zombie keeps running, and its messages arrive.
+                // The two sides notice independently. Until then a zombie keeps running, and its messages arrive.
                 let connection = self.job_manager.as_ref().and_then(|manager| manager.connected.get(&number).copied());
                 if let Some(connection) = connection {
                     self.part(number, connection, REFUSED_MS_MAX);
@@ -227,7 +227,7 @@ impl World {
     }
 }
 
-/// Returns what the leader must know before it may take over the job's tasks.
+/// Returns the oracle's conditions for adopting the job's tasks.
 fn reconciling(spec: &JobSpec, runs_with: impl Fn(VertexId, u32) -> Option<u32>) -> Reconciling {
     let timeout_ms = spec.adoption.map_or(0, |options| options.timeout_ms);
     let mut reconciling = Reconciling::new(spec.job, timeout_ms);

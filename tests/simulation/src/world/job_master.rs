@@ -192,7 +192,7 @@ impl World {
         }
     }
 
-    /// Checks that the JobMaster knows of no earlier attempt of the subtask that still runs.
+    /// Checks that, in the JobMaster's view, no earlier attempt of the subtask is still running.
     fn check_one_attempt(&mut self, attempt: AttemptId) {
         let Some(master) = self.master() else { return };
         let view = master.core.view();

@@ -141,7 +141,7 @@ impl World {
         }
     }
 
-    /// Lets the store decide a proposal. Returns whether it accepts.
+    /// Applies a proposal to the store. Returns whether the store accepted it.
     pub(crate) fn apply(&mut self, proposal: &Proposal) -> bool {
         let tenant = tenant();
         let job = proposal.job;
