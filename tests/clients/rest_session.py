@@ -1,4 +1,4 @@
-"""A session of flink-rest-client, a public client of Flink's REST API, as it comes from the package index.
+"""A session of flink-rest-client, a public client of Flink's REST API, used unmodified.
 
 Usage: rest_session.py HOST PORT BUNDLE FOLDER
 Every answer is checked; the first one that is wrong ends the session.
@@ -39,7 +39,7 @@ assert client.taskmanagers.get_logs(task_manager)[0]["size"] > 0
 
 jar = client.jars.upload(bundle)["filename"].split("/")[-1]
 assert [file["id"] for file in client.jars.all()["files"]] == [jar]
-# Its arguments go over as {"--KEY": VALUE}, joined to one text.
+# The client turns each entry into `--KEY VALUE` and sends all arguments as one string.
 arguments = {"query": "wc", "events": 100000000, "rate": 2000, "output": f"{folder}/rows"}
 job = client.jars.run(jar, arguments=arguments, parallelism=1)
 wait_for("a job that runs", lambda: client.jobs.get(job)["state"] == "RUNNING")

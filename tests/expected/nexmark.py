@@ -1,9 +1,9 @@
 """The rows of nexmark, computed from the definition of its generator: expected/nexmark.py QUERY RECORDS [PER_SECOND].
 
-Prints the rows of q1, q2, q5, q7, q8 or wc (of wc each word once, with its largest count; where several rows of q5 or q7
-would do, the one of the auction opened first, or of the earliest bid). PER_SECOND is the number of events in a second of
-event time: 100,000 unless stated. With --digest one line instead: the number of rows and the sum, modulo 2^64, of the
-first eight bytes, little-endian, of each row's SHA-256, so that millions of rows can be compared whatever their order.
+Prints the rows of q1, q2, q5, q7, q8 or wc. For wc it prints each word once, with its largest count. Ties go to the
+oldest auction in q5, and to the earliest bid in q7. PER_SECOND is the number of events per second of event time
+(default: 100,000). With --digest it prints one line instead: the number of rows and an order-independent checksum, to
+compare millions of rows. The checksum adds the first eight bytes (little-endian) of each row's SHA-256, modulo 2^64.
 Shares no code with the example.
 """
 
@@ -81,7 +81,7 @@ def bids(events):
 
 
 def busiest_auctions(events):
-    """q5: of each sliding window the auction with the largest number of bids."""
+    """q5: the auction with the most bids in each sliding window."""
     panes = collections.defaultdict(collections.Counter)
     for i in range(events):
         epoch, place = divmod(i, 50)
@@ -100,7 +100,7 @@ def busiest_auctions(events):
 
 
 def highest_bids(events):
-    """q7: of each tumbling window the bid with the highest price."""
+    """q7: the highest bid in each tumbling window."""
     price = prices()
     highest = {}
     for i in range(events):
@@ -122,7 +122,7 @@ def highest_bids(events):
 
 
 def sellers(events):
-    """q8: persons joined with the auctions that they opened in the tumbling window in which they came."""
+    """q8: persons joined with the auctions that they opened in the tumbling window in which they registered."""
     price = prices()
     small = [text(i + 7777, 12) for i in range(1024)]
     names, reserves = collections.defaultdict(dict), collections.defaultdict(list)

@@ -1,5 +1,5 @@
-// An identity provider for tests, with clients that are services. Prints its address, and a token for each combination that a test
-// asks for is had from its token endpoint.
+// An identity provider for tests. Its clients are services, not people. It prints its address, and tests request tokens
+// from its token endpoint.
 import { generateKeyPairSync } from 'node:crypto'
 import { createServer } from 'node:http'
 import Provider from 'oidc-provider'
@@ -17,7 +17,7 @@ const client = id => ({
   response_types: [],
 })
 
-// What the provider knows of its clients.
+// The claims of each client.
 const CLAIMS = {
   etl: { tenant: 'acme', groups: ['data-team', 'others'] },
   nobody: { tenant: 'acme', groups: ['others'] },

@@ -191,8 +191,7 @@ pub struct Taken {
     pub bytes: u64,
     /// Size of the state that the checkpoint refers to, in bytes.
     pub state_bytes: u64,
-    /// Longest time that a subtask did not process because of the checkpoint: waiting for barriers and sealing, in
-    /// milliseconds.
+    /// Longest pause of a subtask for barrier alignment and sealing, in milliseconds.
     pub pause_ms: u64,
 }
 

@@ -1,4 +1,4 @@
-/* Moves the wall clock of a process that loads this before its own libraries, by the milliseconds that a file has. */
+/* A preloaded library that shifts the wall clock. It reads the offset, in ms, from the file $MILLRACE_TEST_CLOCK. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdint.h>

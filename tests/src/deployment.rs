@@ -21,7 +21,7 @@ pub fn check_arguments(arguments: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the options that result from a configuration file, or from none, as `millrace config` prints them.
+/// Returns the effective options as `millrace config` prints them, with an optional configuration file.
 pub fn effective_options(file: Option<&str>) -> Result<BTreeMap<String, String>> {
     let place = tempfile::tempdir()?;
     let mut command = Command::new(repository::millrace()?);

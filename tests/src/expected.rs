@@ -99,7 +99,7 @@ fn difference(expected: &[String], found: &[String]) -> String {
     format!("missing {}, too many {}", name(&missing), name(&surplus))
 }
 
-/// Returns the rest of a sorted list after removing each row of the other once.
+/// Returns the multiset difference `rows - others`. Both lists must be sorted.
 fn without<'a>(rows: &'a [String], others: &[String]) -> Vec<&'a String> {
     let mut others = others.iter().peekable();
     let mut left = Vec::new();
@@ -119,7 +119,7 @@ pub fn committed_rows(folder: &Path) -> Result<Vec<String>> {
     for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let path: PathBuf = entry?.path();
         let hidden = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
-        // After a restore from an earlier state, a job keeps its published files for savepoints.
+        // `.kept` files are allowed: a job that returns to an earlier checkpoint keeps them for savepoints.
         if hidden && path.extension().is_some_and(|ending| ending == "kept") {
             continue;
         }

@@ -14,7 +14,7 @@ pub type FuzzTarget = fn(&[u8]);
 pub const TARGETS: [(&str, FuzzTarget); 4] =
     [("batch", batch), ("frame", frame), ("bundle", bundle), ("manifest", manifest)];
 
-/// Parses a batch of rows. An accepted batch holds the same rows after it is written again.
+/// Parses a batch of rows. An accepted batch must keep its rows in a round trip.
 pub fn batch(bytes: &[u8]) {
     let Ok(view) = BatchView::parse(Bytes::copy_from_slice(bytes)) else { return };
     let mut builder = BatchBuilder::new(view.flags());
@@ -24,7 +24,7 @@ pub fn batch(bytes: &[u8]) {
     assert!(view.rows().zip(again.rows()).all(|(a, b)| a == b), "a batch has other rows when it is written again");
 }
 
-/// Parses frames of the data plane and its handshake. An accepted frame is written as it was read.
+/// Parses frames of the data plane and its handshake. An accepted frame must encode to the same bytes.
 pub fn frame(bytes: &[u8]) {
     let mut rest = Bytes::copy_from_slice(bytes);
     while let Ok(Some((frame, after))) = Frame::decode(rest.clone()) {
@@ -52,7 +52,7 @@ pub fn bundle(bytes: &[u8]) {
     }
 }
 
-/// Parses a manifest. An accepted manifest is the same after it is written again.
+/// Parses a manifest. An accepted manifest must survive a round trip.
 pub fn manifest(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let Ok(manifest) = Manifest::parse(text) else { return };

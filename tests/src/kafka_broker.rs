@@ -64,7 +64,7 @@ impl KafkaBroker {
         let read = |name: &str| std::fs::read_to_string(rest.join(name));
         std::fs::write(&keystore, read("tls.key")? + &read("tls.crt")?)?;
 
-        // Retention is unlimited: records carry their event times, and Kafka would delete the examples' as too old.
+        // Retention is unlimited. Otherwise Kafka would delete the examples' records, whose event times are old.
         let port = free_port()?;
         let secured_port = free_port()?;
         let controller = free_port()?;
@@ -127,7 +127,7 @@ impl KafkaBroker {
         Client::connect(Settings::new(vec![self.address()])).await
     }
 
-    /// Writes values to a topic, in turn to each partition. Creates the topic if needed.
+    /// Writes values to a topic's partitions, round-robin. Creates the topic if needed.
     pub async fn write(&self, topic: &str, values: impl IntoIterator<Item = &str>) -> Result<()> {
         let client = self.client().await?;
         let partitions = client.topics(&[topic.to_owned()], true).await?.remove(0).partitions;
@@ -182,8 +182,7 @@ impl KafkaBroker {
         Ok(ends.values().sum())
     }
 
-    /// Returns the number of records of a topic that a group has yet to read, by the offsets it committed at its
-    /// checkpoints.
+    /// Returns a consumer group's lag on a topic, in records. Jobs commit the group's offsets at checkpoints.
     pub async fn lag(&self, topic: &str, group: &str) -> Result<i64> {
         let client = self.client().await?;
         let partitions = partitions(&client, topic).await?;

@@ -26,7 +26,7 @@ pub struct Network {
     /// Addresses of the relays, by JobManager.
     pub reached: Vec<String>,
     cuts: Arc<watch::Sender<Cuts>>,
-    /// Has its own threads, because tests block theirs.
+    /// The relays need their own runtime, because tests block their threads.
     runtime: Option<Runtime>,
 }
 

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-/// Ends are multiples of this, so that most tests can reuse rows that were computed before.
+/// Input lengths are rounded up to a multiple of this duration, so that most tests can reuse cached expected rows.
 const STEP_SECONDS: u64 = 10;
 
 /// Maximum lead of the machine's wall clock, which the sources use, over the monotonic clock.
@@ -26,7 +26,7 @@ impl Pace {
         Self { per_second, began: Instant::now() }
     }
 
-    /// Returns an end beyond all records that were due so far.
+    /// Returns an input length that exceeds the number of records due so far.
     pub fn end(&self) -> u64 {
         let passed = self.began.elapsed() + CLOCK_AHEAD_MAX;
         (passed.as_secs() / STEP_SECONDS + 1) * STEP_SECONDS * self.per_second

@@ -1,8 +1,8 @@
-//! Addresses for processes that need fixed ones: members of a group know each other before they listen, and keep their
-//! addresses after a restart.
+//! Fixed addresses for the members of a group. Members must know each other's addresses before they listen, and keep
+//! their addresses after a restart.
 //!
-//! The ports are below the range of ephemeral ports. So no other process gets one between its choice and its use, or
-//! while its process is down.
+//! The ports are below the ephemeral range. So the kernel cannot assign them to another process before a member starts
+//! or while it is down.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::Range;
@@ -13,7 +13,7 @@ use anyhow::{Context, Result};
 /// Linux assigns ephemeral ports from 32,768 on.
 const PORTS: Range<u16> = 12_000..32_000;
 
-/// Returns a port of this machine that is free and that this process has not chosen before.
+/// Returns a free local port that this process has not chosen before.
 pub fn free_port() -> Result<u16> {
     /// Number of ports tried so far. The first port depends on the process id, so that processes rarely collide.
     static TRIED: AtomicU16 = AtomicU16::new(0);

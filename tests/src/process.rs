@@ -29,7 +29,7 @@ pub struct Process {
     output: PathBuf,
     log: PathBuf,
     secrets: Vec<String>,
-    /// The line that it printed when it was ready.
+    /// The line that the process printed when it became ready.
     pub announcement: String,
 }
 
@@ -111,31 +111,30 @@ impl Process {
         Ok(line.trim().trim_end_matches(" kB").parse::<u64>()? * 1024)
     }
 
-    /// Returns whether it still runs.
     pub fn is_alive(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
 
-    /// Kills it, as a power cut would.
+    /// Kills the process, as a power cut would.
     pub fn kill(&mut self) -> Result<()> {
         self.child.kill()?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// Asks it to end, and waits until it has ended.
+    /// Asks the process to exit, and waits for it.
     pub fn terminate(&mut self) -> Result<()> {
         self.signal("TERM")?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// Waits until it has ended by itself; returns whether it reported success.
+    /// Waits for the process to exit. Returns whether it succeeded.
     pub fn wait(&mut self) -> Result<bool> {
         Ok(self.child.wait()?.success())
     }
 
-    /// Suspends it without notice, and waits until all its threads have stopped: a signal takes effect asynchronously.
+    /// Suspends the process. Waits until all its threads have stopped, because signals are asynchronous.
     pub fn freeze(&self) -> Result<()> {
         self.signal("STOP")?;
         let deadline = Instant::now() + PATIENCE;
@@ -158,7 +157,7 @@ impl Process {
         }))
     }
 
-    /// Resumes it.
+    /// Resumes the suspended process.
     pub fn thaw(&self) -> Result<()> {
         self.signal("CONT")
     }
@@ -195,7 +194,7 @@ fn bound_to_this_thread(program: &Path) -> Command {
 impl Drop for Process {
     /// Checks in every test that no log contains a token or a key.
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.kill();
         if !std::thread::panicking()
             && let Ok(log) = self.log()

@@ -64,22 +64,21 @@ impl JobManager {
         Ok(Self { process, rest, rpc, name: name.to_owned(), membership: membership.to_vec() })
     }
 
-    /// Returns whether its process runs.
     pub fn is_alive(&mut self) -> bool {
         self.process.is_alive()
     }
 
-    /// Kills it, as a power cut would.
+    /// Kills the process, as a power cut would.
     pub fn kill(&mut self) -> Result<()> {
         self.process.kill()
     }
 
-    /// Asks it to end, and waits until it has ended.
+    /// Asks the process to exit, and waits for it.
     pub fn terminate(&mut self) -> Result<()> {
         self.process.terminate()
     }
 
-    /// Restarts it with the arguments of all members and these additional ones.
+    /// Restarts the process with its membership arguments and `further`.
     fn start_again(&mut self, folder: &Path, further: &[String]) -> Result<()> {
         let addresses = (self.rest.clone(), self.rpc.clone());
         let name = self.name.clone();
@@ -143,7 +142,8 @@ impl Processes {
         let addresses: Vec<(String, String)> = addresses.collect::<Result<_>>()?;
         let reached = addresses.iter().map(|(_, rpc)| rpc.clone()).collect::<Vec<_>>();
         let group = Self::group(access, folder, &addresses, &reached, arguments)?;
-        // A majority may elect the leader before the last member starts. That member answers 503 until it is told.
+        // A majority may elect a leader before the last member starts. That member answers 503 until it learns of the
+        // leader.
         for member in &group.job_managers {
             let client = group.access.jobs(&member.rest)?.client;
             wait::until("each JobManager to reach the leader", async || Ok(client.overview().await.ok())).await?;
@@ -151,8 +151,8 @@ impl Processes {
         group.with_task_managers(task_managers, slots).await
     }
 
-    /// Starts a group without TaskManagers. `addresses` are each member's addresses for clients and for other
-    /// processes; the members advertise `reached` to each other instead of the latter.
+    /// Starts a group without TaskManagers. `addresses` holds each member's REST and RPC address. Members advertise the
+    /// addresses in `reached` instead of their RPC addresses.
     pub fn start_group_before(
         folder: &Path,
         addresses: &[(String, String)],
@@ -279,7 +279,8 @@ impl Processes {
         self.leader_that(|_| true).await
     }
 
-    /// Returns the index of the next leader: the others still name a silent leader until it times out.
+    /// Waits for a leader other than `silent`, and returns its index. Members report a silent leader until it times
+    /// out.
     pub async fn leader_after(&mut self, silent: usize) -> Result<usize> {
         self.leader_that(|found| found != silent).await
     }

@@ -13,7 +13,7 @@ use crate::repository;
 /// Events per second of event time: sparse, so that a short run has many windows.
 const EVENTS_PER_SECOND: u64 = 1_000;
 
-/// Events generated per second; the word count has fewer sentences.
+/// Events generated per second. The word count uses a lower rate.
 const RATE: u64 = 5_000;
 const SENTENCES_RATE: u64 = 500;
 
@@ -86,7 +86,7 @@ impl Query {
         Ok(())
     }
 
-    /// Stops the query and reads the remaining input up to an end; returns the total number of records.
+    /// Stops the query, then resumes it on bounded input until it finishes. Returns the total number of records.
     pub async fn finish(&mut self, jobs: &Jobs) -> Result<u64> {
         let savepoint = checkpoints::stop_at_last(jobs, &self.job, &self.folder.join("savepoints")).await?;
         let records = self.pace.end();

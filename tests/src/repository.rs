@@ -8,7 +8,7 @@ pub fn root() -> PathBuf {
     PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
 }
 
-/// Returns the folder of the programs that were built with this one; tests are in a subfolder of it.
+/// Returns cargo's output folder for this build. Test executables are in a subfolder.
 pub fn programs() -> Result<PathBuf> {
     let own = std::env::current_exe().context("this program's own path")?;
     let folder = own.parent().context("this program's folder")?;

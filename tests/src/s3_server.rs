@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 /// How long the server may take to answer. Idle machines need about three seconds.
 const STARTUP_MAX: Duration = Duration::from_secs(60);
 
-/// Maximum number of starts, if other processes take one of the ports.
+/// Maximum number of attempts to start. An attempt fails if another process takes one of the ports.
 const STARTS_MAX: u32 = 3;
 
 /// The ports of the master, the volumes, the filer and S3, each with a gRPC port.

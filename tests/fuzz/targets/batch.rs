@@ -1,4 +1,4 @@
-//! Searches for bytes on which the reader of a batch breaks a promise.
+//! Fuzzes the batch parser.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| millrace_tests::fuzz_targets::batch(bytes));

@@ -1,4 +1,4 @@
-//! Searches for bytes on which the reader of a bundle breaks a promise.
+//! Fuzzes the bundle reader.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| millrace_tests::fuzz_targets::bundle(bytes));

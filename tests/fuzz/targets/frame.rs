@@ -1,4 +1,4 @@
-//! Searches for bytes on which the reader of a frame breaks a promise.
+//! Fuzzes the parsers of the data plane's frames and handshake.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| millrace_tests::fuzz_targets::frame(bytes));

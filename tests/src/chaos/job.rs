@@ -43,13 +43,12 @@ pub struct Job {
     id: String,
     folder: String,
     output: Output,
-    /// Faults that end by themselves, and when.
+    /// Temporary faults, each with its end time.
     reliefs: Vec<(Instant, Relief)>,
     savepoints: u32,
 }
 
-/// Gives the job a tenant, beside another one that keeps a processor busy. Returns the folder that the job's tenant can
-/// access.
+/// Creates the job's tenant, and a second tenant whose job keeps a processor busy. Returns the first tenant's folder.
 async fn share(cluster: &mut Processes, root: &Path) -> Result<PathBuf> {
     for tenant in [TENANT, NEIGHBOUR] {
         cluster.client.add_tenant(tenant).await?;
@@ -104,7 +103,7 @@ impl Job {
         format!("{}/{ROWS}", self.folder)
     }
 
-    /// Runs the job without an end, or up to a given end at full speed.
+    /// Runs the job on unbounded input, or at full speed up to a given number of records.
     async fn run(&mut self, parallelism: u32, from: Option<&str>, end: Option<u64>) -> Result<()> {
         let JobPlan { query, rate, backend, unaligned_after_ms, interval_ms, tolerated, .. } = &self.plan;
         let (length, number) = end.map_or(("--rate", *rate), |end| ("--events", end));
@@ -279,7 +278,7 @@ impl Job {
         self.run(parallelism, Some(&savepoint), None).await
     }
 
-    /// Stops the job and reads the remaining input up to an end; returns the total number of records.
+    /// Stops the job, then resumes it on bounded input until it finishes. Returns the total number of records.
     pub async fn finish(&mut self) -> Result<u64> {
         let savepoint = self.stop(None).await?;
         let records = self.pace.end();
@@ -351,8 +350,8 @@ impl Job {
         Ok(dead)
     }
 
-    /// Checks that no output that was ever visible was taken back. Without checkpoints nothing is visible before the
-    /// job's final commit, and a failure during that commit takes the output back.
+    /// Checks that visible output was never withdrawn. Jobs without checkpoints are exempt: their output appears at the
+    /// final commit, and a failure during that commit withdraws it.
     pub fn check_output(&self) -> Result<()> {
         if self.plan.interval_ms.is_some() { self.output.check() } else { Ok(()) }
     }

@@ -10,7 +10,7 @@ pub const STEP_TIME_MAX: Duration = Duration::from_secs(60);
 /// Limit for the job to finish after the last fault.
 pub const FINISH_TIME_MAX: Duration = Duration::from_secs(120);
 
-/// Polling interval: short, so that a fault follows its moment at once.
+/// Polling interval. It is short so that faults are injected on time.
 pub const POLL: Duration = Duration::from_millis(3);
 
 /// Polls until there is a value to return, or until the time limit. Retries after errors: a killed JobManager does not

@@ -18,21 +18,21 @@ const QUERIES: [(&str, u64); 5] = [("wc", 3_000), ("q1", 15_000), ("q5", 20_000)
 /// Events per second of event time: sparse, so that a short run has many windows.
 pub const EVENTS_PER_SECOND: u64 = 2_000;
 
-/// Factor for the rate of a heavy round: more than the job can process, so that barriers meet full channels.
+/// Rate multiplier of a heavy round. It overloads the job, so that barriers meet full channels.
 const HEAVY: u64 = 5;
 
 /// One seed in this many has certificates, tokens and a second tenant.
 const SECURED_EACH: u64 = 4;
 
-/// Maximum number of times that a process reaches its crash point until it dies.
+/// A process dies after it has reached its crash point at most this many times.
 const PASSES_MAX: u32 = 6;
 
 /// Size of a round.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Size {
-    /// For the run of all tests.
+    /// For the regular test suite.
     Short,
-    /// For a run of chaos alone.
+    /// For `just chaos`.
     Full,
 }
 
@@ -69,7 +69,7 @@ pub struct JobPlan {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fault {
-    /// When it happens, relative to the fault before.
+    /// When the fault happens, relative to the previous fault.
     pub when: Moment,
     pub harm: Harm,
 }
@@ -86,12 +86,12 @@ pub enum Moment {
     Restarting,
 }
 
-/// A fault. TaskManagers are numbered as they are at that moment.
+/// A fault. An index refers to the list of TaskManagers at the time of the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Harm {
     /// A TaskManager is killed, and another one joins.
     Kill(usize),
-    /// All TaskManagers but one are killed, and as many join.
+    /// All TaskManagers but one are killed and replaced.
     KillMost,
     /// A TaskManager is suspended for this many milliseconds, then continues.
     Freeze(usize, u64),
@@ -161,8 +161,7 @@ fn faults(random: &mut StdRng, job: &JobPlan, size: Size) -> Vec<Fault> {
     let count = if size == Size::Short { 3 } else { random.random_range(4..=8) };
     let mut faults: Vec<Fault> = (0..count).map(|_| fault(random, job.interval_ms.is_some())).collect();
     if job.interval_ms.is_some() && random.random_ratio(1, 3) {
-        // Rescales 2 -> 4 -> 1, or from another start, among the other faults: this also covers fewer readers than
-        // splits.
+        // Adds rescales to 4 and then to 1 among the other faults. This also tests having fewer readers than splits.
         for parallelism in [4, 1] {
             let at = random.random_range(0..=faults.len());
             let victim = random.random_range(0..TASK_MANAGERS);

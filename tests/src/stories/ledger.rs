@@ -2,8 +2,8 @@
 //!
 //! A job that starts where the previous one ended continues in its folder. A job that starts from an older savepoint
 //! begins a branch with its own folder, because the old folder also has the rows written since then. In each folder
-//! every record occurs once and in order, without a gap. A branch begins no later than where the rows before it end: a
-//! job that starts from a savepoint commits the rows that the savepoint has not committed.
+//! every record occurs once and in order, without a gap. There is no gap between a branch and its parent either,
+//! because a job that starts from a savepoint commits the savepoint's uncommitted rows.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -25,7 +25,7 @@ pub struct Ledger {
 
 struct Branch {
     folder: PathBuf,
-    /// The branch that it continues.
+    /// The branch that this branch continues.
     parent: Option<usize>,
 }
 
@@ -46,7 +46,7 @@ impl Ledger {
 
     /// Begins a branch that continues `parent` from some earlier position.
     pub fn branch_off(&mut self, parent: Option<usize>) -> Result<()> {
-        // Check now: later jobs may commit rows that others prepared in this folder, which may also have grown since.
+        // Check now, because the folder can change later: another job may commit rows that were prepared in it.
         self.check_current()?;
         let folder = self.place.join(format!("rows-{}", self.branches.len() + 1));
         self.branches.push(Branch { folder, parent });

@@ -1,8 +1,8 @@
 //! How long to wait for a cluster, however slow the machine is.
 //!
 //! On a slow machine processes are busy for longer, or wait for a processor or a disk, but they sleep no longer than on
-//! a fast one. So the limit applies to the time that all threads of the cluster sleep while somebody waits for it: then
-//! it waits for a timer instead of working.
+//! a fast one. So the limit counts only the time in which all threads of the cluster sleep while the test waits.
+//! During that time the cluster is waiting for a timer instead of working.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::process::{PATIENCE, POLL};
 /// Maximum time that a cluster may sleep while somebody waits for it. Its own delays are below a second.
 const SLEEP_MAX: Duration = Duration::from_secs(6);
 
-/// Interval between checks whether it sleeps.
+/// Interval between checks of whether the cluster sleeps.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// Polls until there is a value to return; stops at the first error. `processes` are the cluster and its client.
@@ -84,7 +84,7 @@ mod tests {
 
     use super::*;
 
-    /// Waits in vain for a program, and returns the error.
+    /// Waits for a program to exit. Returns the error of the wait, or an empty string if there was none.
     async fn wait_for(program: &[&str]) -> String {
         let mut child: Child = Command::new(program[0]).args(&program[1..]).spawn().unwrap();
         let waited = until(&[child.id()], "nothing", async || Ok(child.try_wait()?.map(|_| ()))).await;

@@ -17,7 +17,7 @@ use crate::cluster::Cluster;
 use crate::jobs::all_tasks_started;
 use crate::repository;
 
-/// The adaptive scheduler waits neither for more slots than exist, nor for a checkpoint that may be an hour away.
+/// Keeps the adaptive scheduler from waiting for slots that do not exist, or for a checkpoint that may be an hour away.
 const CLUSTER: [&str; 8] = [
     "-D",
     "jobmanager.adaptive-scheduler.submission.resource-stabilization-timeout=100 ms",
@@ -116,7 +116,7 @@ impl Stage {
         }
     }
 
-    /// Reads all input up to an end, and compares the output.
+    /// Runs the job to the end of a bounded input, and checks the output.
     pub async fn finish(mut self) -> Result<()> {
         let (_, run) = self.job.clone().context("a job")?;
         if run.options.has_checkpoints() {

@@ -26,7 +26,7 @@ const SLOW_MS: u64 = 40;
 const SHUT: u64 = 0;
 const OPEN: u64 = u64::MAX;
 
-/// Answers `/n/7` with `49`, after varying delays. Does not answer for numbers from `answers` on.
+/// Answers `/n/7` with `49`, after varying delays. Holds back the responses for numbers of `answers` or more.
 struct Service {
     origin: String,
     answers: watch::Sender<u64>,
@@ -174,8 +174,8 @@ async fn each_record_has_one_answer_though_a_task_manager_is_killed() -> Result<
     let mut cluster = Processes::start(folder.path(), 3, 1, &arguments).await?;
     let checkpoints = folder.path().join("checkpoints");
     for mode in ["ordered", "unordered"] {
-        // The job cannot finish before the remaining requests are answered. They fit into one queue: a barrier does not
-        // pass a full one.
+        // The job cannot finish before the remaining requests are answered. These requests must fit into one queue,
+        // because a full queue blocks barriers.
         service.answers.send_replace(300);
         let options = format!("mode = \"{mode}\", capacity = 50, timeout-ms = 600000");
         let output = folder.path().join(mode);
@@ -203,7 +203,8 @@ async fn each_record_has_one_answer_though_a_task_manager_is_killed() -> Result<
     Ok(())
 }
 
-/// No answer arrives before the savepoint is complete: it contains all records, which move to the new subtasks.
+/// The service answers only after the savepoint is complete. So the savepoint contains all records, and the restore
+/// distributes them among the new subtasks.
 #[tokio::test]
 async fn what_was_asked_and_not_answered_is_in_a_savepoint() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -277,8 +278,8 @@ async fn a_drain_waits_for_the_last_answers() -> Result<()> {
     Ok(())
 }
 
-/// While the service does not answer, the lookup accepts only as many records as its capacity, and the source is
-/// backpressured. Then it continues.
+/// While the service does not answer, the lookup fills up to its capacity and backpressures the source. The job
+/// continues when the service answers again.
 #[tokio::test]
 async fn a_silent_service_holds_up_the_source() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -321,7 +322,7 @@ async fn no_answer_in_time_fails_the_job_and_says_who_was_asked() -> Result<()> 
     Ok(())
 }
 
-/// The origin was not allowed: a service on loopback is no exception.
+/// An origin must be allowed explicitly, even on loopback.
 #[tokio::test]
 async fn an_origin_that_is_not_named_is_refused_at_submission() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -44,7 +44,7 @@ async fn an_operator_that_misbehaves_fails_its_job_and_nothing_else() -> Result<
     let before = other.wait_for(&neighbour, |details| sent(details) > 0).await?;
     for (fault, texts) in OPERATOR_FAULTS {
         let mut run = run(fault);
-        // Emitting in a flush needs a flush, and flushes only happen when instances are discarded.
+        // This fault needs a flush, and here only discarding an instance causes one.
         run.discard_seed = (fault == "emit-in-flush").then_some(1);
         let job = cluster.run(&bundle, run).await?;
         let failure = cluster.wait_failed(&job).await?;
@@ -65,7 +65,7 @@ async fn an_operator_that_misbehaves_fails_its_job_and_nothing_else() -> Result<
     Ok(())
 }
 
-/// Connects as another tenant, so that the two take turns at the processors.
+/// Connects as a second tenant, so that the two tenants share the processors.
 async fn neighbour_on(cluster: &Cluster) -> Result<Jobs> {
     cluster.client.add_tenant(NEIGHBOUR).await?;
     let options = ClientOptions { tenant: Some(NEIGHBOUR.to_owned()), ..ClientOptions::default() };

@@ -8,11 +8,11 @@ use millrace_types::{CrashAt, CrashPoint};
 /// Number of stories.
 const STORIES: u64 = 20;
 
-/// Number of seeds searched for suitable ones.
+/// Number of seeds that `seeds` searches.
 const SEEDS_MAX: u64 = 400;
 
-/// What the short rounds must cover together: every kind of fault, including crashes of both roles at a point of a
-/// checkpoint, on both backends, with aligned and unaligned barriers.
+/// Together, the short rounds must cover every kind of fault, crash points in both roles, both backends, and both
+/// aligned and unaligned barriers.
 const COVERED: [&str; 15] = [
     "by TLS beside another tenant",
     "kill TaskManager",

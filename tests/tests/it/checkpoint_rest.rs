@@ -15,8 +15,8 @@ fn recorded(name: &str) -> Result<Value> {
     Ok(serde_json::from_str(&text)?)
 }
 
-/// Checks that a recorded answer can be parsed into the server's answer type, and is the same after it is written
-/// again: field for field, value for value.
+/// Checks that a recorded response survives a round trip through the server's response type, with all fields and
+/// values.
 fn assert_same<T: DeserializeOwned + Serialize>(name: &str) -> Result<()> {
     let recorded = recorded(name)?;
     let read: T = serde_json::from_value(recorded.clone()).with_context(|| name.to_owned())?;
@@ -44,7 +44,7 @@ fn the_answers_types_are_those_of_the_recordings() -> Result<()> {
     assert_same::<api::OperationStatus<api::DisposalOutcome>>("savepoint-disposal-status")
 }
 
-/// Answers to wrong requests: the status, and a word of the text.
+/// Checks the status and one word of the error message for each invalid request.
 #[tokio::test]
 async fn wrong_requests_are_refused_by_name() -> Result<()> {
     let folder = tempfile::tempdir()?;

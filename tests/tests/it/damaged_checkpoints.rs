@@ -142,7 +142,7 @@ async fn jobs_whose_checkpoints_cannot_be_read_for_a_while_wait_for_them() -> Re
         let why = cluster.failure(&query.job).await?;
         assert!(why.contains("cannot read") && why.contains("_metadata"), "{why}");
     }
-    // Without a JobMaster their tasks are stopped, and a waiting job can be cancelled.
+    // The waiting jobs have no JobMaster, so their tasks are stopped. Such a job can still be cancelled.
     cluster.wait_for_slots(2, 4).await?;
     let (second, ..) = jobs.pop().context("two jobs")?;
     cluster.client.cancel(&second.job).await?;

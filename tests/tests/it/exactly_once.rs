@@ -1,12 +1,12 @@
-//! State and windows through checkpoints: at several parallelisms, the rows equal those of a separate computation,
-//! although a TaskManager is killed meanwhile.
+//! Exactly-once state and windows: a TaskManager is killed, and the rows must still equal those of an independent
+//! computation, at several parallelisms.
 
 use anyhow::{Context, Result};
 use millrace_tests::checkpoints;
 use millrace_tests::processes::Processes;
 use millrace_tests::query::Query;
 
-/// Frequent, so that a checkpoint is always in progress.
+/// Checkpoints are so frequent that one is always in progress.
 const OPTIONS: [(&str, &str); 4] = [
     ("execution.checkpointing.interval", "50 ms"),
     ("restart-strategy.type", "fixed-delay"),

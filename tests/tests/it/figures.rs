@@ -66,7 +66,7 @@ fn statistic(answer: &Value, id: &str, statistic: &str) -> f64 {
     found.and_then(|metric| metric[statistic].as_f64()).unwrap_or(f64::NAN)
 }
 
-/// A job whose second vertex is slower than its first, which is backpressured.
+/// The job's second vertex is slow and backpressures the first.
 #[tokio::test]
 async fn figures_follow_a_job_that_is_held_up() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -151,7 +151,7 @@ async fn figures_follow_a_job_that_is_held_up() -> Result<()> {
     Ok(())
 }
 
-/// The reported memory is the TaskManager's own, and events have the rates of the job and of its edge.
+/// Checks that a TaskManager reports its own memory use, and that events carry the rates of the job and its edge.
 async fn process_and_edge(cluster: &Processes, job: &str, [source, sink]: [&String; 2]) -> Result<()> {
     let id = cluster.client.task_managers().await?.taskmanagers[0].id.clone();
     let details = get(cluster, &format!("/taskmanagers/{id}")).await?;
@@ -272,7 +272,8 @@ async fn raw(cluster: &Processes, path: &str) -> Result<(String, String)> {
     Ok((kind, answer.error_for_status()?.text().await?))
 }
 
-/// The answer can be parsed, and has Flink's names and labels and all metrics that the dashboard uses.
+/// Checks that the Prometheus output parses, uses Flink's names and labels, and has all metrics that the dashboard
+/// uses.
 async fn prometheus(cluster: &Processes, job: &str) -> Result<()> {
     let (kind, text) = raw(cluster, "/metrics").await?;
     assert!(kind.starts_with("text/plain; version=0.0.4"), "{kind}");

@@ -129,7 +129,7 @@ async fn a_client_library_of_flinks_rest_api_has_its_session() -> Result<()> {
     Ok(())
 }
 
-/// Flink's own variable for headers is enough to send a token from its command line.
+/// Flink's command line can send a token through its own environment variable for headers.
 #[tokio::test]
 async fn the_command_line_of_flink_shows_the_jobs_of_its_token() -> Result<()> {
     const ADMIN: &str = "mrt_0123456789abcdef0123456789abcdef";

@@ -98,7 +98,7 @@ async fn a_leader_that_stands_still_is_replaced_and_does_no_harm_when_it_wakes()
     query.wait_for_checkpoints(&cluster, 1).await?;
     let frozen = cluster.leader().await?;
     cluster.job_managers[frozen].freeze()?;
-    // Its sockets still accept requests, so clients must use another member.
+    // The frozen leader's sockets still accept requests, so clients must use another member.
     let others: Vec<String> =
         (0..3).filter(|which| *which != frozen).map(|which| cluster.job_managers[which].rest.clone()).collect();
     cluster.speak_to(&others.join(","))?;
@@ -110,7 +110,7 @@ async fn a_leader_that_stands_still_is_replaced_and_does_no_harm_when_it_wakes()
     query.wait_for_checkpoints(&cluster, 2).await?;
     let rest = cluster.job_managers[frozen].rest.clone();
     cluster.agree().await?;
-    // As a follower it now forwards requests to the leader.
+    // The old leader is now a follower and forwards requests.
     cluster.speak_to(&rest)?;
     query.is_exact(&cluster).await
 }
@@ -241,7 +241,7 @@ async fn a_run_that_is_sent_twice_is_one_job() -> Result<()> {
     assert_eq!(cluster.client.run(&bundle, &request).await?.jobid, id);
     let leader = cluster.leader().await?;
     cluster.job_managers[leader].kill()?;
-    // Repeats the request, as a client does that did not receive the answer.
+    // Repeats the request, as a client would after a lost response.
     assert_eq!(cluster.client.run(&bundle, &request).await?.jobid, id);
     let other = millrace_client::api::RunRequest { parallelism: Some(2), ..request };
     let refused = cluster.client.run(&bundle, &other).await.expect_err("another job of the same id");

@@ -60,7 +60,7 @@ async fn wordcount_reads_and_writes_topics_as_it_does_files() -> Result<()> {
 /// Records per second written to the growing topic.
 const RATE: u64 = 4_000;
 
-/// Default duration of its growth in seconds; the environment can override it.
+/// How long the topic grows by default, in seconds. An environment variable overrides this.
 const SECONDS: u64 = 20;
 const SECONDS_VARIABLE: &str = "MILLRACE_KAFKA_SECONDS";
 

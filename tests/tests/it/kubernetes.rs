@@ -82,7 +82,7 @@ impl Manifests {
     }
 }
 
-/// Returns the files that the kustomization names, and checks that these are all manifests.
+/// Returns the files that the kustomization lists, and checks that no manifest is missing from the list.
 fn resources() -> Result<Vec<String>> {
     #[derive(Deserialize)]
     struct Kustomization {
@@ -110,7 +110,7 @@ fn typed<T: DeserializeOwned + Serialize + Resource>(value: &Value) -> Result<T>
     Ok(manifest)
 }
 
-/// Checks that a value contains all of another one.
+/// Checks that `whole` contains everything in `part`.
 fn contains(whole: &Value, part: &Value, at: &str) -> Result<()> {
     match (whole, part) {
         (Value::Object(whole), Value::Object(part)) => part.iter().try_for_each(|(key, part)| {

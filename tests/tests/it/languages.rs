@@ -1,5 +1,5 @@
-//! Applications in languages other than Rust: projects of `millrace new` work at once, errors are those of the
-//! language, and the rows equal those of Rust, although a TaskManager is killed.
+//! Applications in languages other than Rust. Projects from `millrace new` work unchanged, failures show the language's
+//! own errors, and the rows equal those of Rust even if a TaskManager is killed.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -25,14 +25,14 @@ const FLIGHTS: usize = 20_000;
 /// Time for a TaskManager to compile all components of the examples, including CPython, and to run them.
 const COMPILED_WITHIN: Duration = Duration::from_secs(15 * 60);
 
-/// A language, and a fault in its first application.
+/// A language, and a bug to insert into the project that `millrace new` creates for it.
 struct Language {
     name: &'static str,
     test: &'static [&'static str],
     module: &'static str,
     right: &'static str,
     wrong: &'static str,
-    /// Texts in the job's failure.
+    /// Strings that the job's failure message must contain.
     error: [&'static str; 2],
 }
 
@@ -86,7 +86,7 @@ fn run(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// Installs a project's packages without a network, where its user would run `npm install`.
+/// Installs a project's packages offline, in place of `npm install`.
 fn install(project: &Path) -> Result<()> {
     let from = repository::root().join(EXAMPLE).join("node_modules");
     let packages = project.join("node_modules");

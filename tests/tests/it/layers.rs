@@ -21,7 +21,7 @@ const CORES: [&str; 9] = [
     "millrace-task-core",
 ];
 
-/// Dependencies that would allow them to do IO, read a clock, or use randomness.
+/// Dependencies that would let a core do IO, read a clock, or use randomness.
 const FORBIDDEN: [&str; 10] =
     ["tokio", "wasmtime", "openraft", "redb", "tonic", "axum", "hyper", "rand", "object_store", "async-std"];
 
@@ -147,7 +147,7 @@ fn paths(text: &str) -> Vec<String> {
     names.0.split([',', '{', ' ', '\n']).filter(|name| !name.is_empty()).map(|name| format!("{head}{name}")).collect()
 }
 
-/// Returns the files that import themselves through others.
+/// Returns the files that are part of an import cycle.
 fn circular(imports: &BTreeMap<String, BTreeSet<String>>) -> Vec<&String> {
     let reaches_itself = |start: &&String| {
         let mut seen = BTreeSet::new();

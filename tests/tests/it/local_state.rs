@@ -16,7 +16,7 @@ use millrace_tests::process::{PATIENCE, POLL};
 use millrace_tests::processes::Processes;
 use millrace_tests::repository;
 
-/// Number of keys, with some 35 bytes of state each; number of keys that repeat; records per second.
+/// Number of keys, each with about 35 bytes of state. `AGAIN` of them repeat. `RATE` is in records per second.
 const KEYS: u64 = 100_000;
 const AGAIN: u64 = 1_000;
 const RATE: u64 = 20_000;

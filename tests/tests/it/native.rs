@@ -38,18 +38,18 @@ const OPTIONS: [(&str, &str); 4] = [
     ("restart-strategy.fixed-delay.delay", "10 ms"),
 ];
 
-/// Starts a JobManager without TaskManagers, and returns it with a view of the TaskManagers that it will start.
+/// Starts a JobManager without TaskManagers. The returned `Workers` finds the TaskManagers that it starts later.
 async fn start(folder: &Path, further: &[&str]) -> Result<(Workers, Processes)> {
     let workers = Workers::of(&folder.join("job-manager"));
     let arguments: Vec<&str> = NATIVE.iter().chain(further).copied().collect();
     let cluster = Processes::start(folder, 0, 2, &arguments).await?;
     assert!(workers.processes()?.is_empty(), "nobody needs any yet");
-    // Dropped in reverse order: a live JobManager would replace the TaskManagers that are killed.
+    // The caller drops the cluster first. Otherwise the JobManager would replace the TaskManagers that `workers` kills.
     Ok((workers, cluster))
 }
 
-/// Starts three members that share a folder for their processes, and returns them with a view of all JobManagers,
-/// including those that they start.
+/// Starts three members that share a process folder. The returned `Workers` finds all JobManagers, including restarted
+/// ones.
 async fn start_group(folder: &Path) -> Result<(Workers, Processes)> {
     let job_managers = Workers::job_managers(folder);
     let place = format!("resourcemanager.process.dir={}", folder.join("taskmanagers").display());
@@ -147,7 +147,7 @@ async fn task_managers_end_with_their_job_manager_if_that_is_wanted() -> Result<
     Ok(())
 }
 
-/// The members share a folder for their processes, so each leader knows those that the previous one started.
+/// The members share a process folder, so each leader knows the processes that its predecessor started.
 #[tokio::test]
 async fn the_next_leader_goes_on_with_the_task_managers_of_its_machine_and_stops_them() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -193,7 +193,7 @@ async fn the_leader_starts_job_managers_again_that_die_and_leaves_those_alone_th
     cluster.wait_running(&job).await?;
     let tasks = cluster.attempts(&job).await?;
     let mut leader = leader_of_all(&cluster).await?;
-    // After the second crash there is no majority without the member that was restarted after the first.
+    // After the second crash, a majority needs the member that was restarted after the first crash.
     for _ in 0..2 {
         let name = format!("job-manager-{leader}");
         let pid = *job_managers.processes()?.get(&name).context("no leader")?;

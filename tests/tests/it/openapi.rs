@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::flink_clients::python_packages;
 
-/// Seed of the generated requests, for the same ones in each run.
+/// A fixed seed, so that every run generates the same requests.
 const SEED: &str = "2026";
 
 /// Number of random requests per operation, besides those for the bounds of its parameters.
@@ -22,7 +22,7 @@ const EXAMPLES_MAX: &str = "5";
 /// Checks of each answer: it must not be a server error, and must match the description.
 const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance";
 
-/// Operations that change a job or a bundle. They get their own job and bundle, apart from the read-only operations.
+/// Operations that change a job or a bundle. They use a different job and bundle than the read-only operations.
 const HARMFUL: [&str; 8] = [
     "applications_cancel",
     "bundles_remove",

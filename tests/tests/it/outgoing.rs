@@ -1,5 +1,5 @@
-//! Outgoing access of guests: only to origins and variables that are granted to their tenant and that their bundle
-//! requests. The only server is this test's own.
+//! A guest can access an origin or variable only if its bundle requests it and its tenant has the grant. The test
+//! connects only to its own server.
 
 use anyhow::{Context, Result};
 use millrace_client::api::TenantGrants;

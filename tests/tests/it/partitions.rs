@@ -74,7 +74,7 @@ async fn a_leader_that_is_cut_off_from_its_peers_stops_before_another_one_leads(
     let before = query.attempts(&cluster).await?;
     for _ in 0..2 {
         let old = cluster.leader().await?;
-        // Its TaskManagers and its clients can still reach it.
+        // TaskManagers and clients can still reach the old leader.
         cut_off(&cluster, &network, old);
         let next = next_leader(&cluster, old).await?;
         let rest = cluster.job_managers[next].rest.clone();
@@ -107,7 +107,8 @@ async fn a_leader_that_is_cut_off_with_a_task_manager_commits_nothing() -> Resul
     let next = next_leader(&cluster, old).await?;
     let rest = cluster.job_managers[next].rest.clone();
     cluster.speak_to(&rest)?;
-    // The others have enough slots: the job continues without the isolated processes, whose tasks run on in vain.
+    // The other TaskManagers have enough slots, so the job continues there. The isolated tasks keep running without
+    // effect.
     query.wait_for_checkpoints(&cluster, 2).await?;
     query.still_runs(&cluster).await?;
     network.heal();

@@ -1,5 +1,4 @@
-//! Options of a run that Flink's clients may send in several ways, and options that are not allowed: a parameter takes
-//! effect, or it is refused.
+//! Flink's clients can send run options in several ways. Each parameter must either take effect or be refused.
 
 use anyhow::{Context, Result, bail};
 use millrace_tests::checkpoints::Savepoint;

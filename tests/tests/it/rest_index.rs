@@ -216,7 +216,8 @@ impl<C: Deref<Target = Jobs>> Session<C> {
         }
     }
 
-    /// Sends a request. If a completed operation was recorded, repeats it until the operation has ended.
+    /// Sends a request. If the recording shows a completed operation, repeats the request until the operation has
+    /// ended.
     async fn answer(&self, recorded: &Recorded, path: &str) -> Result<(u16, String, String)> {
         let deadline = Instant::now() + PATIENCE;
         loop {

@@ -1,5 +1,4 @@
-//! A browser sends requests of any page to any server. A cluster only accepts those of its own page, whichever member
-//! receives them.
+//! A browser lets any page send requests to any server. Every member must refuse requests from pages of other origins.
 
 use anyhow::{Context, Result};
 use millrace_tests::processes::Processes;

@@ -38,7 +38,7 @@ pub(crate) fn compare(path: &str, recorded: &Value, answer: &Value, wrong: &mut 
             }
         }
         (Value::Array(recorded), Value::Array(answer)) => {
-            // The first element represents all.
+            // Only the first element is compared.
             if let (Some(recorded), Some(answer)) = (recorded.first(), answer.first()) {
                 compare(&format!("{path}[0]"), recorded, answer, wrong);
             }

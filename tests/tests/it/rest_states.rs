@@ -23,7 +23,7 @@ use crate::rest_shapes::compare;
 /// Answers, by the names of their recordings.
 type Answers = BTreeMap<String, Value>;
 
-/// Numbers that may always be 0, by a part of their path, and why.
+/// Numbers that may be 0 in every state: a part of the number's path, and the reason.
 const MAY_BE_ZERO: [(&str, &str); 12] = [
     ("processed", "whether records come between the first barrier and the snapshot is a matter of moments"),
     ("alignment", "barriers may come at one moment"),
@@ -49,8 +49,8 @@ fn run(args: &'static str, options: &[(&'static str, &'static str)]) -> Run<'sta
     Run { args: vec![args], parallelism: 2, options: options.to_vec(), ..Run::default() }
 }
 
-/// Starts a job in each state that is missing, and checks all of them. The session has left a finished and a cancelled
-/// job. Returns a running job.
+/// Checks a job in every state, and returns the running job. Reuses the session's finished and cancelled jobs, and
+/// starts the others.
 pub(crate) async fn in_every_state<C: Deref<Target = Jobs>>(
     session: &mut Session<C>,
     index: &[Recorded],
@@ -223,7 +223,7 @@ fn check_reported_activity(answers: &Answers, details: &JobDetails) -> Result<()
     Ok(())
 }
 
-/// Returns an answer with the durations and metrics of another one.
+/// Returns `answer` with the durations and metrics of `other`.
 fn same_but_for_time(answer: &Value, other: &Value) -> Value {
     let mut answer = answer.clone();
     for name in ["duration", "status-duration", "metrics"] {
@@ -232,7 +232,7 @@ fn same_but_for_time(answer: &Value, other: &Value) -> Value {
     answer
 }
 
-/// Short-lived states, held by a suspended TaskManager.
+/// Suspends a TaskManager to keep jobs in states that are normally brief.
 #[tokio::test]
 async fn jobs_that_wait_for_others_say_so() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -95,7 +95,7 @@ async fn a_job_goes_on_at_another_parallelism_with_nothing_lost_and_nothing_doub
         let output = folder.path().join(query);
         let job = case.run(&cluster, (4, Length::Endless), &[], &output)?;
         let savepoint = stop(&cluster, &job).await?;
-        // One reader has all four splits: reading one of them ahead must not make the others' records late.
+        // One reader has all four splits. If one split runs ahead, the records of the others must not become late.
         let job = case.run(&cluster, (1, Length::Endless), &["-s", &savepoint], &output)?;
         let savepoint = stop(&cluster, &job).await?;
         let records = case.pace.end();
@@ -132,7 +132,7 @@ async fn a_savepoint_can_be_moved_and_begun_with_more_than_once() -> Result<()> 
     Ok(())
 }
 
-/// Rows that a savepoint covers and that no checkpoint has published are kept for a job that starts from it.
+/// A savepoint's unpublished rows are kept for a job that starts from the savepoint.
 #[tokio::test]
 async fn a_savepoints_rows_outlive_a_restart_and_the_end_of_its_job() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -32,7 +32,7 @@ async fn collected_rows_reach_the_client_once_and_in_full() -> Result<()> {
     let mut next = 0;
     loop {
         let results = cluster.client.results(&job, next, 1_000).await?;
-        // A lost answer can be requested again. An answer without rows may have some by then.
+        // A client can request a lost response again. Empty responses are skipped: rows may have arrived since.
         if let Some(first) = results.rows.first() {
             assert_eq!(cluster.client.results(&job, next, 0).await?.rows.first(), Some(first));
         }

@@ -100,7 +100,7 @@ fn the_binary_takes_what_the_units_start_it_with() -> Result<()> {
                 assert_eq!(port, defaults[option], "{name}: {flag}");
             }
         }
-        // It may write to its own state folder, and to the one that all processes share.
+        // The service may write to its own state folder and to the shared folder.
         let state = only(&unit, "Service", "StateDirectory")?;
         assert_eq!(value_of(&arguments, "--data-dir")?, format!("/var/lib/{state}"));
         assert_eq!(value_of(&arguments, "--file-root")?, only(&unit, "Service", "ReadWritePaths")?);
@@ -147,13 +147,13 @@ fn services_are_kept_to_themselves_and_come_back() -> Result<()> {
         let files: u32 = only(&unit, "Service", "LimitNOFILE")?.parse()?;
         assert!(files >= 65_536, "{name}: {files} files");
     }
-    // Its TaskManagers must outlive it.
+    // TaskManagers must outlive the JobManager that started them.
     let native = parse(&read("millrace-native.service")?)?;
     assert_eq!(only(&native, "Service", "KillMode")?, "process");
     Ok(())
 }
 
-/// If systemd is installed, it checks the units itself: it knows every key.
+/// If systemd is installed, `systemd-analyze` checks the units. Unlike the other tests, it knows every key.
 #[test]
 fn systemd_finds_nothing_wrong() -> Result<()> {
     let program = "/usr/bin/systemd-analyze";

@@ -89,7 +89,7 @@ fn of_nothing(name: &str) -> String {
     }
 }
 
-/// Returns the status of an answer, and its text unless it is endless.
+/// Returns a response's status, and its body unless that is an endless stream.
 async fn ask(
     http: &reqwest::Client,
     address: &str,
@@ -187,7 +187,7 @@ async fn what_is_another_tenants_is_not_there() -> Result<()> {
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert_eq!(owner.job(&job).await?.state, JobStatus::Running);
-    // A job id is unique in the whole cluster. A tenant that requests another one's id only learns that it is taken.
+    // Job ids are unique across the cluster. A tenant that uses another tenant's id learns only that the id is taken.
     let theirs = client(&cluster, &rival, None)?;
     let same = theirs.upload(&repository::bundle("nexmark")?).await?;
     let intruding = theirs.run(&same, &run.request()).await.err().context("a job writes to another tenant's folder")?;

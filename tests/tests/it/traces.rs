@@ -1,4 +1,4 @@
-//! Jobs leave nothing behind when they end, however they end. Also tests how soon they end on request.
+//! Jobs leak no resources, no matter how they end. Also tests that cancellation is fast.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -93,7 +93,7 @@ async fn two_hundred_jobs_leave_nothing_behind() -> Result<()> {
     let text = folder.path().join("text");
     let output = folder.path().join("output");
     std::fs::write(&text, "a b\nb\n")?;
-    // The first jobs create what is kept on purpose: compiled code, pools, threads.
+    // Warm up: the first jobs create compiled code, pools and threads, which are kept on purpose.
     for number in 0..8 {
         run_one(&cluster, number, &text, &output).await?;
     }

@@ -239,8 +239,8 @@ async fn a_job_that_was_rescaled_keeps_its_parallelism_through_an_upgrade_by_res
     Ok(())
 }
 
-/// In any order of events, the checkpoint's pointer decides: no number is lost or counted twice, and none by two
-/// releases.
+/// Whenever the TaskManager dies, the checkpoint's pointer decides which release continues. No number is lost, counted
+/// twice, or processed by two releases.
 #[tokio::test]
 async fn a_task_manager_that_dies_amid_the_upgrade_costs_nothing() -> Result<()> {
     let folder = tempfile::tempdir()?;
