@@ -14,6 +14,7 @@ pub(crate) mod local;
 pub(crate) mod local_keyed;
 pub(crate) mod pane_list;
 pub(crate) mod panes;
+mod running_totals;
 pub(crate) mod time;
 pub(crate) mod timers;
 pub(crate) mod trigger;

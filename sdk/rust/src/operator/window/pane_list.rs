@@ -1,12 +1,17 @@
 //! The panes of a key.
 
 use std::cmp::Ordering;
+use std::collections::VecDeque;
 
+use super::running_totals::RunningTotals;
 use super::time::TimeWindow;
 use crate::data::{Data, DecodeError, Fingerprint, Reader};
 
+/// Minimum number of earlier panes for running totals. Fewer panes are cheaper to merge for each window.
+const TOTALLED_PANES_MIN: usize = 8;
+
 /// A pane with records.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone)]
 pub(crate) struct KeptPane<C> {
     pub start: i64,
     /// `None` only while it is being changed.
@@ -20,11 +25,26 @@ impl<C> KeptPane<C> {
     }
 }
 
+/// The panes before a key's latest pane.
+#[derive(Clone)]
+struct Earlier<C> {
+    /// Sorted by start, and never empty.
+    panes: VecDeque<KeptPane<C>>,
+    /// A cache that is not part of the stored state. It covers only panes of windows that have fired.
+    totals: RunningTotals<C>,
+}
+
+impl<C> Default for Earlier<C> {
+    fn default() -> Self {
+        Self { panes: VecDeque::new(), totals: RunningTotals::default() }
+    }
+}
+
 /// The panes of a key, and the progress of its windows.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone)]
 pub(crate) struct Panes<C> {
-    /// All panes except the latest, sorted by start time.
-    earlier: Vec<KeptPane<C>>,
+    /// Boxed, because most keys have only one pane.
+    earlier: Option<Box<Earlier<C>>>,
     /// The latest pane. Nearly all records belong to it, so it is stored inline.
     last: Option<KeptPane<C>>,
     /// The latest end of a window whose timer has fired.
@@ -33,43 +53,70 @@ pub(crate) struct Panes<C> {
 
 impl<C> Default for Panes<C> {
     fn default() -> Self {
-        Self { earlier: Vec::new(), last: None, fired_end: i64::MIN }
+        Self { earlier: None, last: None, fired_end: i64::MIN }
     }
+}
+
+/// Returns the panes of a window, in order.
+fn within<'a, C>(
+    earlier: &'a VecDeque<KeptPane<C>>,
+    last: Option<&'a KeptPane<C>>,
+    window: TimeWindow,
+) -> impl DoubleEndedIterator<Item = &'a KeptPane<C>> {
+    let [from, to] = [window.start, window.end].map(|at| earlier.partition_point(|pane| pane.start < at));
+    earlier.range(from..to).chain(last.filter(|pane| pane.is_in(window)))
 }
 
 impl<C: Data> Panes<C> {
     /// Returns the pane that begins at `start`, and whether it is new.
     #[inline]
     pub fn pane(&mut self, start: i64) -> (&mut Option<C>, bool) {
+        if start < self.fired_end {
+            self.reset_totals();
+        }
         let order = self.last.as_ref().map(|last| start.cmp(&last.start));
         match order {
             Some(Ordering::Less) => return self.earlier_pane(start),
-            Some(Ordering::Greater) => self.earlier.extend(self.last.take()),
+            Some(Ordering::Greater) => self.move_last_to_earlier(),
             Some(Ordering::Equal) | None => {}
         }
         let last = self.last.get_or_insert_with(|| KeptPane { start, kept: None });
         (&mut last.kept, order != Some(Ordering::Equal))
     }
 
-    #[inline(never)]
-    fn earlier_pane(&mut self, start: i64) -> (&mut Option<C>, bool) {
-        let place = self.earlier.partition_point(|pane| pane.start < start);
-        let is_new = self.earlier.get(place).is_none_or(|pane| pane.start != start);
-        if is_new {
-            self.earlier.insert(place, KeptPane { start, kept: None });
+    #[cold]
+    fn reset_totals(&mut self) {
+        if let Some(earlier) = &mut self.earlier {
+            earlier.totals = RunningTotals::default();
         }
-        (&mut self.earlier[place].kept, is_new)
     }
 
-    /// Returns the first pane.
+    #[inline(never)]
+    fn move_last_to_earlier(&mut self) {
+        if let Some(last) = self.last.take() {
+            self.earlier.get_or_insert_default().panes.push_back(last);
+        }
+    }
+
+    #[inline(never)]
+    fn earlier_pane(&mut self, start: i64) -> (&mut Option<C>, bool) {
+        let panes = &mut self.earlier.get_or_insert_default().panes;
+        let index = panes.partition_point(|pane| pane.start < start);
+        let is_new = panes.get(index).is_none_or(|pane| pane.start != start);
+        if is_new {
+            panes.insert(index, KeptPane { start, kept: None });
+        }
+        (&mut panes[index].kept, is_new)
+    }
+
     pub fn first(&self) -> Option<&KeptPane<C>> {
-        self.earlier.first().or(self.last.as_ref())
+        self.earlier.as_ref().map_or(self.last.as_ref(), |earlier| earlier.panes.front())
     }
 
     /// Marks a window as fired and returns its pane, if that is the only pane and the window has not fired yet.
     #[inline(always)]
     pub fn fire_single(&mut self, window: TimeWindow) -> Option<&mut KeptPane<C>> {
-        let is_due = self.earlier.is_empty() && self.fired_end < window.end;
+        let is_due = self.earlier.is_none() && self.fired_end < window.end;
         let pane = self.last.as_mut().filter(|pane| is_due && pane.is_in(window))?;
         self.fired_end = window.end;
         Some(pane)
@@ -78,35 +125,61 @@ impl<C: Data> Panes<C> {
     /// Returns whether a window has records.
     #[inline(always)]
     pub fn has(&self, window: TimeWindow) -> bool {
-        self.last.as_ref().is_some_and(|pane| pane.is_in(window)) || self.earlier.iter().any(|pane| pane.is_in(window))
+        self.last.as_ref().is_some_and(|pane| pane.is_in(window))
+            || self.earlier.as_ref().is_some_and(|earlier| earlier.panes.iter().any(|pane| pane.is_in(window)))
     }
 
     /// Returns the merged contents of a window.
-    #[inline(always)]
     pub fn merged(&self, window: TimeWindow, merge: impl Fn(C, C) -> C) -> Option<C> {
         let contents = |pane: &KeptPane<C>| if pane.is_in(window) { pane.kept.clone() } else { None };
         let last = self.last.as_ref().and_then(contents);
-        if self.earlier.is_empty() { last } else { self.earlier.iter().filter_map(contents).chain(last).reduce(merge) }
+        let Some(earlier) = &self.earlier else { return last };
+        earlier.panes.iter().filter_map(contents).chain(last).reduce(merge)
     }
 
-    /// Takes the merged contents of a window out of its panes, which are dropped next.
+    /// Marks a window as fired and returns its merged contents. The window must end after all that have fired.
+    #[inline(always)]
+    pub fn fire(&mut self, window: TimeWindow, merge: impl Fn(C, C) -> C) -> Option<C> {
+        self.fired_end = window.end;
+        if let Some(Earlier { panes, totals }) = self.earlier.as_deref_mut()
+            && panes.len() >= TOTALLED_PANES_MIN
+        {
+            let contents = |start| {
+                let panes = within(panes, self.last.as_ref(), TimeWindow { start, ..window });
+                panes.filter_map(|pane| Some((pane.start, pane.kept.clone()?)))
+            };
+            if let Some(total) = totals.advance(window, contents, &merge) {
+                return Some(total);
+            }
+        }
+        self.merged(window, merge)
+    }
+
+    /// Takes the merged contents of a window out of its panes. The caller must then drop those panes.
     #[inline(always)]
     pub fn take(&mut self, window: TimeWindow, merge: impl Fn(C, C) -> C) -> Option<C> {
         let contents = |pane: &mut KeptPane<C>| if pane.is_in(window) { pane.kept.take() } else { None };
         let last = self.last.as_mut().and_then(contents);
-        if self.earlier.is_empty() {
-            last
-        } else {
-            self.earlier.iter_mut().filter_map(contents).chain(last).reduce(merge)
-        }
+        let Some(earlier) = &mut self.earlier else { return last };
+        earlier
+            .panes
+            .iter_mut()
+            .take_while(|pane| pane.start < window.end)
+            .filter_map(contents)
+            .chain(last)
+            .reduce(merge)
     }
 
-    /// Drops the panes that begin before a time.
+    /// Drops the panes that begin before `start`.
     #[inline(always)]
     pub fn drop_before(&mut self, start: i64) {
         self.last.take_if(|last| last.start < start);
-        if !self.earlier.is_empty() {
-            self.earlier.retain(|pane| pane.start >= start);
+        let Some(earlier) = &mut self.earlier else { return };
+        while earlier.panes.front().is_some_and(|pane| pane.start < start) {
+            earlier.panes.pop_front();
+        }
+        if earlier.panes.is_empty() {
+            self.earlier = None;
         }
     }
 }
@@ -116,8 +189,9 @@ impl<C: Data> Data for Panes<C> {
 
     fn encode(&self, out: &mut Vec<u8>) {
         self.fired_end.encode(out);
-        crate::data::encode_length(self.earlier.len() + usize::from(self.last.is_some()), out);
-        for pane in self.earlier.iter().chain(&self.last) {
+        let earlier = self.earlier.as_ref().map(|earlier| earlier.panes.iter()).unwrap_or_default();
+        crate::data::encode_length(earlier.len() + usize::from(self.last.is_some()), out);
+        for pane in earlier.chain(&self.last) {
             pane.start.encode(out);
             pane.kept.encode(out);
         }
@@ -126,12 +200,70 @@ impl<C: Data> Data for Panes<C> {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let fired_end = i64::decode(input)?;
         let panes = Vec::<(i64, Option<C>)>::decode(input)?;
-        let mut earlier: Vec<_> = panes.into_iter().map(|(start, kept)| KeptPane { start, kept }).collect();
-        let last = earlier.pop();
+        let mut panes: VecDeque<_> = panes.into_iter().map(|(start, kept)| KeptPane { start, kept }).collect();
+        let last = panes.pop_back();
+        let earlier = (!panes.is_empty()).then(|| Box::new(Earlier { panes, totals: RunningTotals::default() }));
         Ok(Self { earlier, last, fired_end })
     }
 
     fn describe(fingerprint: &mut Fingerprint) {
         fingerprint.generic("panes", &[C::describe]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::collections::BTreeMap;
+
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn a_sliding_window_costs_three_merges_however_many_panes_it_has() {
+        const SIZE: i64 = 500;
+        const WINDOWS: i64 = 10_000;
+        let merges = Cell::new(0);
+        let add = |one, other| {
+            merges.set(merges.get() + 1);
+            one + other
+        };
+        let mut panes = Panes::default();
+        for end in 1..=WINDOWS {
+            *panes.pane(end - 1).0 = Some(1);
+            assert_eq!(panes.fire(TimeWindow { start: end - SIZE, end }, add), Some(end.min(SIZE)));
+            panes.drop_before(end + 1 - SIZE);
+        }
+        assert!(merges.get() <= 3 * WINDOWS, "{} merges", merges.get());
+    }
+
+    /// A record: the distance of its pane from the next pane to fire, and its text. Some are late, and some too long
+    /// for running totals.
+    fn record() -> impl Strategy<Value = (i64, String)> {
+        (prop_oneof![20 => 0..4_i64, 1 => -30..0_i64], prop_oneof![100 => "[a-z]", 1 => "[a-z]{300}"])
+    }
+
+    proptest! {
+        #[test]
+        fn a_window_merges_its_panes_in_order(size in 1..40_i64, steps in vec((vec(record(), 0..3), 0..30), 0..200)) {
+            let mut panes = Panes::<String>::default();
+            let mut model = BTreeMap::<i64, String>::new();
+            for (end, (records, chance)) in (1..).zip(steps) {
+                for (distance, text) in records {
+                    let start = end - 1 + distance;
+                    panes.pane(start).0.get_or_insert_default().push_str(&text);
+                    model.entry(start).or_default().push_str(&text);
+                }
+                if chance == 0 {
+                    panes = Panes::from_bytes(&panes.to_bytes()).expect("the panes were just encoded");
+                }
+                let window = TimeWindow { start: end - size, end };
+                let expected: String = model.range(window.start..end).map(|(_, text)| text.as_str()).collect();
+                prop_assert_eq!(panes.fire(window, |one, other| one + &other).unwrap_or_default(), expected);
+                panes.drop_before(window.start + 1);
+            }
+        }
     }
 }

@@ -209,7 +209,7 @@ where
         let ending = tick.ending.as_ref().filter(|(window, _)| window.end > panes.fired_end || fires_once);
         let kept = ending.and_then(|(window, _)| match fires_once {
             true => panes.take(*window, merge),
-            false => panes.merged(*window, merge),
+            false => panes.fire(*window, merge),
         });
         panes.drop_before(tick.kept_from);
         if let Some((window, next)) = ending {
