@@ -15,8 +15,8 @@ use std::rc::Rc;
 compile_error!("short text is kept in little-endian words");
 
 use crate::batch::{
-    WORDS_BYTES_MAX, Words, append_packed, is_packed_ascii, pack, pack_front, packed_count, put_packed,
-    put_packed_counted,
+    WORDS_BYTES_MAX, Words, append_packed, is_packed_ascii, pack, pack_front, packed_bytes, packed_count, put_packed,
+    put_packed_counted, short_word,
 };
 use crate::data::{Data, DecodeError, Fingerprint, Reader, Room, encode_length};
 use crate::format::RawRecord;
@@ -38,7 +38,8 @@ use crate::format::RawRecord;
 pub struct Text {
     /// Short text: the first bytes, laid out so that they form the string in memory. Long text: the address and length
     /// of the shared bytes.
-    front: [u64; 2],
+    first: u64,
+    second: u64,
     /// Short text: the last bytes, the length and [`SHORT`]. Long text: [`SHARED`] or [`LEAKED`].
     last: NonZeroU64,
     /// A long text owns a counted reference to its bytes.
@@ -64,7 +65,7 @@ impl Text {
     /// Creates a text of packed bytes, which have to be UTF-8.
     #[inline(always)]
     fn short([first, second, last]: Words) -> Self {
-        Self { front: [first, second], last: SHORT | last, shared: PhantomData }
+        Self { first, second, last: SHORT | last, shared: PhantomData }
     }
 
     #[inline(always)]
@@ -75,12 +76,12 @@ impl Text {
     /// Returns the packed bytes of a short text.
     #[inline(always)]
     fn packed(&self) -> Words {
-        [self.front[0], self.front[1], self.last.get() ^ SHORT.get()]
+        [self.first, self.second, self.last.get() ^ SHORT.get()]
     }
 
     #[inline(always)]
     fn long(text: &str) -> Self {
-        Self { front: [Self::allocate(text) as u64, text.len() as u64], last: SHARED, shared: PhantomData }
+        Self { first: Self::allocate(text) as u64, second: text.len() as u64, last: SHARED, shared: PhantomData }
     }
 
     /// Copies the bytes of a long text, and returns their address.
@@ -117,7 +118,7 @@ impl Text {
     #[must_use]
     pub fn leak(self) -> Self {
         let last = if self.is_short() { self.last } else { LEAKED };
-        let leaked = Self { front: self.front, last, shared: PhantomData };
+        let leaked = Self { first: self.first, second: self.second, last, shared: PhantomData };
         // Never release this reference.
         std::mem::forget(self);
         leaked
@@ -127,8 +128,8 @@ impl Text {
     /// inlined: a reference or an array would force the whole enclosing record into memory.
     #[inline(always)]
     fn shared(&self) -> *const [u8] {
-        let bytes = std::ptr::with_exposed_provenance::<u8>(self.front[0] as usize);
-        std::ptr::slice_from_raw_parts(bytes, self.front[1] as usize + SPARE_BYTES)
+        let bytes = std::ptr::with_exposed_provenance::<u8>(self.first as usize);
+        std::ptr::slice_from_raw_parts(bytes, self.second as usize + SPARE_BYTES)
     }
 
     /// Increments a long text's reference count.
@@ -180,8 +181,8 @@ impl Text {
             #[expect(unsafe_code, reason = "see the type: a long text is an address and a number")]
             // SAFETY: this text keeps the allocation alive, and the bytes up to its length are UTF-8.
             unsafe {
-                let bytes = std::ptr::with_exposed_provenance(self.front[0] as usize);
-                std::str::from_utf8_unchecked(std::slice::from_raw_parts(bytes, self.front[1] as usize))
+                let bytes = std::ptr::with_exposed_provenance(self.first as usize);
+                std::str::from_utf8_unchecked(std::slice::from_raw_parts(bytes, self.second as usize))
             }
         }
     }
@@ -231,7 +232,7 @@ impl Clone for Text {
         if self.last == SHARED {
             Self::share(self.shared());
         }
-        Self { front: self.front, last: self.last, shared: PhantomData }
+        Self { first: self.first, second: self.second, last: self.last, shared: PhantomData }
     }
 }
 
@@ -300,9 +301,11 @@ impl Data for Text {
     #[inline(always)]
     fn from_packed(packed: &Words) -> Option<Self> {
         // One byte in front of the text holds its length.
-        let [first, second, last] = *packed;
+        let [first, _, last] = *packed;
         let count = first & 0xff;
-        let bytes = [first >> 8 | second << 56, second >> 8 | last << 56, (last << 8) >> 16];
+        // Unaligned loads are cheaper than shifts across words.
+        let word = |at: usize| short_word(&packed_bytes(packed)[at..at + 8]);
+        let bytes = [word(1), word(9), (last << 8) >> 16];
         let is_text = count + 1 == last >> 56 && is_packed_ascii(&bytes);
         is_text.then(|| Self::short([bytes[0], bytes[1], bytes[2] | count << 56]))
     }

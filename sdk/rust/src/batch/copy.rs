@@ -131,6 +131,16 @@ pub(crate) fn is_packed_ascii(words: &Words) -> bool {
     (words[0] | words[1] | words[2]) & 0x8080_8080_8080_8080 == 0
 }
 
+/// Returns the words as bytes, including the padding and the length.
+#[inline(always)]
+pub(crate) fn packed_bytes(words: &Words) -> &[u8; WORDS_BYTES_MAX + 1] {
+    #[expect(unsafe_code, reason = "a safe conversion copies the words")]
+    // SAFETY: the sizes are equal, and bytes need no alignment.
+    unsafe {
+        &*std::ptr::from_ref(words).cast()
+    }
+}
+
 /// Returns the number of packed bytes.
 #[inline(always)]
 pub(crate) fn packed_count(words: &Words) -> usize {

@@ -107,42 +107,39 @@ impl BatchWriter {
         self.ends.push((self.bytes.len() as u32).to_le_bytes());
     }
 
-    /// Writes a row of at most `room` bytes for each record. Stops at the first record that is too long for `write`,
-    /// and returns the unwritten records.
+    /// Writes a row of at most `room` bytes for each record. Stops at the first record that `write` rejects as not
+    /// short. Returns the number of rows written.
     #[inline(always)]
-    pub(crate) fn short_rows<V, I: ExactSizeIterator<Item = V>>(
+    pub(crate) fn short_rows<V>(
         &mut self,
-        mut records: I,
+        records: impl ExactSizeIterator<Item = V>,
         room: usize,
-        write: impl Fn(&V, &mut Room<'_>) -> bool,
-    ) -> Option<(V, I)> {
+        write: impl Fn(V, &mut Room<'_>) -> bool,
+    ) -> usize {
         let count = records.len();
         self.bytes.reserve(count.saturating_mul(room));
         self.ends.reserve(count);
         let mut end = self.bytes.len();
-        let mut rest = None;
         let bytes = self.bytes.as_mut_ptr().cast::<MaybeUninit<u8>>();
-        let mut rows = self.ends.len();
-        for place in &mut self.ends.spare_capacity_mut()[..count] {
-            let Some(record) = records.next() else { break };
+        let mut rows = 0;
+        for (place, record) in self.ends.spare_capacity_mut()[..count].iter_mut().zip(records) {
             #[expect(unsafe_code, reason = "a slice of the remaining room would take two more registers")]
             // SAFETY: `room` bytes are reserved for each of the `count` rows, and no earlier row has used more.
             let mut front = Room::new(unsafe { std::slice::from_raw_parts_mut(bytes.add(end), room) });
-            if !write(&record, &mut front) {
-                rest = Some((record, records));
+            if !write(record, &mut front) {
                 break;
             }
             end += front.used();
             place.write((end as u32).to_le_bytes());
             rows += 1;
         }
-        #[expect(unsafe_code, reason = "as in `append`: rows ask for room together")]
+        #[expect(unsafe_code, reason = "as in `append`: one capacity check covers all rows")]
         // SAFETY: the bytes that `Room` counts as used are initialized, and so is each row's end offset.
         unsafe {
             self.bytes.set_len(end);
-            self.ends.set_len(rows);
+            self.ends.set_len(self.ends.len() + rows);
         }
-        rest
+        rows
     }
 
     /// Removes and returns the last row, which began at this offset.

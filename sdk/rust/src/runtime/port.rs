@@ -3,7 +3,6 @@
 
 pub(crate) mod bulk;
 
-use std::borrow::Borrow;
 use std::cell::RefCell;
 use std::marker::PhantomData;
 use std::rc::Rc;
@@ -45,57 +44,41 @@ impl PortBuffer {
 
     /// Writes a row for each record; `times` has their timestamps, or is empty.
     #[inline(always)]
-    fn rows<T, V: Borrow<T>, W: WriteRow<T>>(
-        &mut self,
-        records: impl ExactSizeIterator<Item = V>,
-        times: &[i64],
-        row: &W,
-    ) -> Result<()> {
+    fn rows<T>(&mut self, records: &[T], times: &[i64], row: &impl WriteRow<T>) -> Result<()> {
         let is_timed = !times.is_empty();
         if self.writer.is_timestamped() != is_timed {
             self.emit();
             self.writer.reset(is_timed, self.is_keyed);
         }
         if is_timed {
-            self.rows_at(records.zip(times.iter().copied()), row)
+            self.rows_at(records, times, row)
         } else {
-            self.rows_at(records.map(|value| (value, ())), row)
+            self.rows_at(records, &[(); usize::MAX][..records.len()], row)
         }
     }
 
-    /// Writes a row for each record and its timestamp. Short rows skip the per-row capacity check.
-    #[inline(always)]
-    fn rows_at<T, V: Borrow<T>, A: At, W: WriteRow<T>>(
-        &mut self,
-        rows: impl ExactSizeIterator<Item = (V, A)>,
-        row: &W,
-    ) -> Result<()> {
+    /// Writes a row for each record and its timestamp. Short rows share one capacity check.
+    #[inline(never)]
+    fn rows_at<T, A: At, W: WriteRow<T>>(&mut self, records: &[T], times: &[A], row: &W) -> Result<()> {
         let room = A::BYTES + W::SHORT_BYTES;
         // This keeps the batch near its target size.
-        if W::SHORT_BYTES == 0 || rows.len() * room > self.batch_bytes / 4 {
-            return self.long_rows(rows, row);
+        if W::SHORT_BYTES == 0 || records.len() * room > self.batch_bytes / 4 {
+            return self.long_rows(records, times, row);
         }
-        let write = |(value, at): &(V, A), room: &mut Room<'_>| at.put(room) && row.write_short(value.borrow(), room);
-        let rest = self.writer.short_rows(rows, room, write);
+        let write = |(value, at): (&T, &A), room: &mut Room<'_>| at.put(room) && row.write_short(value, room);
+        let written = self.writer.short_rows(records.iter().zip(times), room, write);
         if self.writer.size_bytes() >= self.batch_bytes {
             self.emit();
         }
-        match rest {
-            None => Ok(()),
-            Some((first, rest)) => self.long_rows(std::iter::once(first).chain(rest), row),
-        }
+        if written == records.len() { Ok(()) } else { self.long_rows(&records[written..], &times[written..], row) }
     }
 
     /// Writes rows of any length.
     #[inline(never)]
-    fn long_rows<T, V: Borrow<T>, A: At>(
-        &mut self,
-        rows: impl Iterator<Item = (V, A)>,
-        row: &impl WriteRow<T>,
-    ) -> Result<()> {
-        for (value, at) in rows {
+    fn long_rows<T, A: At>(&mut self, records: &[T], times: &[A], row: &impl WriteRow<T>) -> Result<()> {
+        for (value, at) in records.iter().zip(times) {
             let start = at.begin(&mut self.writer);
-            row.write(value.borrow(), &mut self.writer).map_err(|error| self.label.error(error))?;
+            row.write(value, &mut self.writer).map_err(|error| self.label.error(error))?;
             self.writer.end_row();
             if self.writer.size_bytes() >= self.batch_bytes {
                 self.full(start)?;
@@ -241,9 +224,7 @@ struct Rows<W> {
 
 impl<T, W: WriteRow<T>> Receiver<T> for Rows<W> {
     fn push(&mut self, chunk: &mut Chunk<T>) -> Result<()> {
-        let (records, times) = chunk.take();
-        // Drop each record as it is written, which is cheaper than a second pass.
-        self.write(records, times)?;
+        self.write(chunk)?;
         chunk.clear();
         Ok(())
     }
@@ -252,23 +233,23 @@ impl<T, W: WriteRow<T>> Receiver<T> for Rows<W> {
     where
         T: Clone,
     {
-        self.write(chunk.values().iter(), chunk.times())
+        self.write(chunk)
     }
 }
 
 impl<W> Rows<W> {
     #[inline(never)]
-    fn write<T, V: Borrow<T>>(&self, records: impl ExactSizeIterator<Item = V>, times: &[i64]) -> Result<()>
+    fn write<T>(&self, chunk: &Chunk<T>) -> Result<()>
     where
         W: WriteRow<T>,
     {
-        if records.len() == 0 {
+        if chunk.is_empty() {
             return Ok(());
         }
         let port = &mut *self.port.borrow_mut();
         // The key selector is user code, so a panic must name this operator.
         port.label.enter();
-        port.rows(records, times, &*self.row)
+        port.rows(chunk.values(), chunk.times(), &*self.row)
     }
 }
 

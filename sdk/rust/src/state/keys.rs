@@ -147,8 +147,8 @@ impl<K: Data> KeyTable<K> {
 
     /// Returns the key of a slot that is in use, as words.
     #[inline]
-    pub fn packed(&self, slot: u32) -> Packed {
-        self.packed[slot as usize]
+    pub fn packed(&self, slot: u32) -> &Packed {
+        &self.packed[slot as usize]
     }
 
     /// Returns the key of a slot that is in use.

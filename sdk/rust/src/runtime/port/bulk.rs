@@ -48,7 +48,8 @@ impl<K: Data, T: Data> Receiver<T> for BulkRows<K, T> {
             return Err(port.label.error(Error::msg(format_args!("got {keys} keys for {records} records"))));
         }
         let (records, times) = chunk.take();
-        port.rows(keys.into_iter().zip(records), times, &KeyAndRecord)?;
+        let rows: Vec<_> = keys.into_iter().zip(records).collect();
+        port.rows(&rows, times, &KeyAndRecord)?;
         chunk.clear();
         Ok(())
     }
