@@ -6,12 +6,12 @@
 //! - This process loads only files that its own children wrote. It lists them in memory, and keeps them in its own
 //!   directory, which only its user can enter. Nothing outlives the process.
 
-mod bulk;
 mod cache;
 mod child;
 mod directory;
 mod parent;
 mod request;
+mod rewrite;
 
 pub(crate) use cache::{CompileUrgency, Compiler};
 pub use child::compile_child_main;

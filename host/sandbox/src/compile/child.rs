@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 use rustix::process::{Resource, Rlimit, nice, setrlimit};
 
-use super::bulk;
 use super::request::{Request, VARIABLE};
+use super::rewrite::rewrite;
 use crate::engine::compile_engine;
 
 /// The stack of the thread that compiles: deeply nested code makes the compiler recurse deeply.
@@ -69,7 +69,7 @@ fn compile(request: &Request) -> Result<(), String> {
         return Err(format!("the component has more than {} bytes", request.component_bytes_max));
     }
     let engine = compile_engine().map_err(|error| format!("cannot create the Wasm engine: {error:#}"))?;
-    let artifact = engine.precompile_component(&bulk::rewrite(component)).map_err(|error| format!("{error:#}"))?;
+    let artifact = engine.precompile_component(&rewrite(component)).map_err(|error| format!("{error:#}"))?;
     write(request, &artifact).map_err(|error| format!("{}: {error}", request.output.display()))
 }
 

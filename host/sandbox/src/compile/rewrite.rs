@@ -1,19 +1,16 @@
-//! Rewrites the memory copies and fills in a component's modules, so that no guest can block a thread with one of them.
-//!
-//! wasmtime runs each `memory.copy` and `memory.fill` as a host call that cannot be interrupted, whatever its length. A
-//! fill of 16 MB delayed all other guests while the kernel provided the memory. Also, most copies are a few bytes and
-//! cost less than the call. So each module gets two replacement functions. They handle short byte ranges inline, and
-//! long ones piece by piece.
-//!
-//! Compilers move structs by copies of a constant length. wasmtime inlines these, but checks the bounds of both ends,
-//! which takes as many instructions as the copy. They become plain loads and stores, which guard pages check for free.
+//! Rewrites the functions of a component before it is compiled: [`copies`] makes memory copies cheap and interruptible,
+//! and [`control`] makes loops and branches cheaper. The compiler validates the result, so the sandbox does not depend
+//! on this code.
 //!
 //! Invariants:
 //! - Guests see no difference, except that copying zero bytes from or to an address outside of memory does not trap.
 //! - A binary that cannot be parsed stays unchanged: the compiler refuses it with a reason.
 
 mod body;
+mod control;
+mod copies;
 mod functions;
+mod instructions;
 
 use wasm_encoder::{CodeSection, Encode, Section, SectionId};
 use wasmparser::{
@@ -21,7 +18,7 @@ use wasmparser::{
     MemorySectionReader, MemoryType, TypeRef, TypeSectionReader,
 };
 
-use body::Added;
+use copies::Added;
 
 type Parsed<T> = Result<T, BinaryReaderError>;
 
@@ -32,8 +29,9 @@ const CORE_MODULE_SECTION: u8 = 1;
 const COMPONENT_SECTION: u8 = 4;
 /// Id of the function names subsection in a module's name section.
 const FUNCTION_NAMES: u8 = 1;
+/// Maximum code size of a module whose loops are unrolled. Larger modules already take long to compile.
+const UNROLLED_CODE_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// Rewrites a component so that its modules can be interrupted while they copy or fill memory.
 pub(super) fn rewrite(component: Vec<u8>) -> Vec<u8> {
     in_component(&component).unwrap_or(component)
 }
@@ -133,9 +131,10 @@ fn in_module(module: &[u8]) -> Parsed<Vec<u8>> {
             let ty = encoded(types.len() as u32);
             push(&mut rewritten, id, &with_more(content, &[&ty, &ty])?);
         } else if id == SectionId::Code as u8 {
+            let unrolls = content.len() <= UNROLLED_CODE_BYTES_MAX;
             let mut code = CodeSection::new();
             for (at, function) in CodeSectionReader::new(BinaryReader::new(content, 0))?.into_iter().enumerate() {
-                code.raw(&body::rewrite(&function?, parameters.get(at).copied().unwrap_or(0), added)?);
+                code.raw(&body::rewrite(&function?, parameters.get(at).copied().unwrap_or(0), added, unrolls)?);
             }
             code.function(&functions::copy()).function(&functions::fill());
             code.append_to(&mut rewritten);

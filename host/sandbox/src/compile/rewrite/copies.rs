@@ -1,19 +1,26 @@
-//! Rewrites the copies and fills of one function.
+//! Rewrites the memory copies and fills in a component's modules, so that no guest can block a thread with one of them.
+//!
+//! wasmtime runs each `memory.copy` and `memory.fill` as a host call that cannot be interrupted, whatever its length. A
+//! fill of 16 MB delayed all other guests while the kernel provided the memory. Also, most copies are a few bytes and
+//! cost less than the call. So each module gets two replacement functions. They handle short byte ranges inline, and
+//! long ones piece by piece.
+//!
+//! Compilers move structs by copies of a constant length. wasmtime inlines these, but checks the bounds of both ends,
+//! which takes as many instructions as the copy. They become plain loads and stores, which guard pages check for free.
 
 use std::ops::RangeInclusive;
 
-use wasm_encoder::{Encode, InstructionSink, MemArg, ValType};
-use wasmparser::{BinaryReaderError, FunctionBody, Operator};
+use wasm_encoder::{InstructionSink, MemArg};
+use wasmparser::Operator;
+
+use super::Parsed;
+use super::instructions::instructions;
 
 /// wasmtime itself copies up to this many bytes inline if the length is a constant.
 const INLINE_COPY_BYTES: u32 = 128;
 
 /// Constant lengths that are copied by loads and stores. The longest copy still fits into the vector registers.
 const EXPANDED_BYTES: RangeInclusive<u32> = 8..=224;
-
-/// Copies are expanded only in functions within these limits, so that the result stays within the validator's limits.
-const EXPANDED_BODY_BYTES_MAX: usize = 128 * 1024;
-const EXPANDED_LOCALS_MAX: u64 = 10_000;
 
 /// Indices of the added functions in the module.
 #[derive(Debug, Clone, Copy)]
@@ -22,31 +29,19 @@ pub(super) struct Added {
     pub(super) fill: u32,
 }
 
-/// Returns the new body of a function with this many parameters.
-pub(super) fn rewrite(body: &FunctionBody<'_>, parameters: usize, added: Added) -> Result<Vec<u8>, BinaryReaderError> {
-    let mut locals = parameters as u64;
-    for group in body.get_locals_reader()? {
-        locals += u64::from(group?.0);
-    }
-    let may_expand = locals <= EXPANDED_LOCALS_MAX && body.as_bytes().len() <= EXPANDED_BODY_BYTES_MAX;
-    let mut operators = body.get_operators_reader()?;
-    let mut original = body.get_binary_reader();
-    let groups = original.read_var_u32()?;
-    let declarations = original.read_bytes(operators.original_position() - original.original_position())?;
-
-    let mut code = Vec::with_capacity(body.as_bytes().len());
+/// Rewrites the copies and fills of a function. `scratch` is the first of two spare locals. Without them, copies are
+/// not expanded.
+pub(super) fn rewrite(original: &[u8], scratch: Option<u32>, added: Added) -> Parsed<Vec<u8>> {
+    let mut code = Vec::with_capacity(original.len());
     let mut constant = None;
-    let mut is_expanded = false;
-    while !operators.eof() {
-        let operator = operators.read()?;
-        let bytes = original.read_bytes(operators.original_position() - original.original_position())?;
+    for instruction in instructions(original) {
+        let (operator, bytes) = instruction?;
         match operator {
-            Operator::MemoryCopy { dst_mem: 0, src_mem: 0 } => match constant {
-                Some(length) if may_expand && EXPANDED_BYTES.contains(&length) => {
-                    expand_copy(&mut InstructionSink::new(&mut code), length, locals as u32);
-                    is_expanded = true;
+            Operator::MemoryCopy { dst_mem: 0, src_mem: 0 } => match (constant, scratch) {
+                (Some(length), Some(scratch)) if EXPANDED_BYTES.contains(&length) => {
+                    expand_copy(&mut InstructionSink::new(&mut code), length, scratch);
                 }
-                Some(..=INLINE_COPY_BYTES) => code.extend_from_slice(bytes),
+                (Some(..=INLINE_COPY_BYTES), _) => code.extend_from_slice(bytes),
                 _ => _ = InstructionSink::new(&mut code).call(added.copy),
             },
             Operator::MemoryFill { mem: 0 } => _ = InstructionSink::new(&mut code).call(added.fill),
@@ -54,16 +49,7 @@ pub(super) fn rewrite(body: &FunctionBody<'_>, parameters: usize, added: Added) 
         }
         constant = if let Operator::I32Const { value } = operator { Some(value.cast_unsigned()) } else { None };
     }
-
-    let mut rewritten = Vec::new();
-    (groups + u32::from(is_expanded)).encode(&mut rewritten);
-    rewritten.extend_from_slice(declarations);
-    if is_expanded {
-        2_u32.encode(&mut rewritten);
-        ValType::I32.encode(&mut rewritten);
-    }
-    rewritten.append(&mut code);
-    Ok(rewritten)
+    Ok(code)
 }
 
 /// Emits a copy whose three operands are on the stack. The locals `first_local` and `first_local + 1` hold the
