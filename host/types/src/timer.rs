@@ -1,9 +1,7 @@
 //! Timers, as the task, its state and its snapshots keep them.
 
-use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use crate::time::EventTime;
@@ -76,8 +74,9 @@ impl Timer {
         Self(TimerBytes::Short { len: written.len() as u8, bytes })
     }
 
+    /// Returns the timer as [`Self::write`] encodes it.
     #[inline]
-    fn bytes(&self) -> &[u8] {
+    pub fn bytes(&self) -> &[u8] {
         match &self.0 {
             TimerBytes::Short { len, bytes } => bytes.get(..usize::from(*len)).unwrap_or_default(),
             TimerBytes::Long(bytes) => bytes,
@@ -132,19 +131,6 @@ impl Ord for Timer {
 impl PartialOrd for Timer {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
-    }
-}
-
-impl Hash for Timer {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.bytes().hash(state);
-    }
-}
-
-impl Borrow<[u8]> for Timer {
-    #[inline]
-    fn borrow(&self) -> &[u8] {
-        self.bytes()
     }
 }
 

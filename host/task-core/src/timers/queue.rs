@@ -9,7 +9,6 @@
 //! - A slot is either free or in one [`Bucket`]. Deleting a timer empties its slot, which stays in the bucket.
 //! - `added` lists exactly the slots that are marked `is_listed`, among them all slots with a new timer.
 
-use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::BuildHasher;
 
@@ -39,7 +38,7 @@ struct Slot {
 
 impl Slot {
     fn holds(&self, written: &[u8]) -> bool {
-        self.timer.as_ref().map(Borrow::<[u8]>::borrow) == Some(written)
+        self.timer.as_ref().map(Timer::bytes) == Some(written)
     }
 }
 
