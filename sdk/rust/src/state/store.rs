@@ -326,6 +326,31 @@ mod tests {
     }
 
     #[test]
+    fn many_released_values_are_deleted_before_the_next_flush() {
+        let (mut store, table) = filled(10 << 20);
+        let rows = keys(0..2000);
+        let rows = BatchReader::new(&rows).unwrap();
+        store.prepare(&rows).unwrap();
+        let slots: Vec<_> = (0..rows.len()).map(|row| store.select(&rows, row).unwrap()).collect();
+        slots.iter().for_each(|slot| *table.borrow_mut().value_mut(*slot) = Some(vec![1]));
+        store.flush();
+        for slot in &slots {
+            *table.borrow_mut().value_mut(*slot) = None;
+            table.borrow_mut().release(*slot);
+        }
+        *table.borrow_mut().value_mut(slots[0]) = Some(vec![2]);
+        store.end_call();
+        assert_eq!((store.len(), table.borrow().dirty_weight()), (1, 0));
+
+        let mut stored = Vec::new();
+        let scanned = store.backing.scan(table.borrow().id(), &[], SCAN_BYTES, |rows, _| {
+            stored.extend(rows.rows().map(|row| row.payload.to_vec()));
+            Ok(true)
+        });
+        assert_eq!((scanned.unwrap(), stored), (true, vec![vec![2_u8].to_bytes()]));
+    }
+
+    #[test]
     fn nothing_is_forgotten_while_there_is_room() {
         let (mut store, table) = filled(10 << 20);
         assert_eq!(store.len(), 1000);

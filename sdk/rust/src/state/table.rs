@@ -4,13 +4,16 @@ use std::collections::VecDeque;
 use std::hint::black_box;
 use std::rc::Rc;
 
-use super::backing::{ABSENT, Backing, PRESENT, SubKey};
+use super::backing::{ABSENT, Backing, PRESENT, Put, SubKey};
 use super::cached::CachedState;
 use crate::data::Data;
 use crate::error::{Error, Result};
 
 /// Approximate overhead of one change in a `put`, excluding the key, sub-key and value, in bytes.
 pub(crate) const CHANGE_BYTES: usize = 20;
+
+/// Number of released values at which their deletes are sent to the host without waiting for a flush.
+const RELEASED_MAX: usize = 1024;
 
 struct Cell<V> {
     value: Option<V>,
@@ -42,6 +45,8 @@ pub(crate) struct ValueTable<V> {
     missing: Vec<u32>,
     /// Slots that may have become vacant.
     vacated: Vec<u32>,
+    /// Released slots whose values the host still has.
+    released: Vec<u32>,
     weight: usize,
     dirty_weight: usize,
 }
@@ -57,6 +62,7 @@ impl<V: Data> ValueTable<V> {
             dirty: VecDeque::new(),
             missing: Vec::new(),
             vacated: Vec::new(),
+            released: Vec::new(),
             weight: 0,
             dirty_weight: 0,
         }
@@ -100,12 +106,14 @@ impl<V: Data> ValueTable<V> {
         self.dirty_weight += cell.weight as usize + CHANGE_BYTES;
     }
 
-    /// Cancels a slot's pending write if neither the cache nor the host has a value. The key can then be dropped after
-    /// this call instead of after the next flush.
+    /// Lets the cache forget a key whose value was just removed, without waiting for the next flush. This keeps the
+    /// cache small and the flush short. If the host never had the value, it needs no delete.
     #[inline]
     pub fn release(&mut self, slot: u32) {
         let cell = &mut self.cells[slot as usize];
-        if cell.is_dirty && !cell.is_stored && cell.value.is_none() {
+        if cell.is_stored {
+            self.released.push(slot);
+        } else if cell.is_dirty && cell.value.is_none() {
             cell.is_dirty = false;
             self.dirty_weight -= cell.weight as usize + CHANGE_BYTES;
             self.set_weight(slot, 0);
@@ -118,6 +126,26 @@ impl<V: Data> ValueTable<V> {
         let cell = &mut self.cells[slot as usize];
         self.weight = self.weight - cell.weight as usize + weight;
         cell.weight = weight as u32;
+    }
+
+    fn write_if_dirty(&mut self, slot: u32, put: &mut Put<'_>) {
+        let cell = &mut self.cells[slot as usize];
+        if !std::mem::take(&mut cell.is_dirty) {
+            return;
+        }
+        self.dirty_weight -= cell.weight as usize + CHANGE_BYTES;
+        let mut weight = 0;
+        if let Some(value) = &cell.value {
+            weight = put.change(slot, &[], PRESENT, |out| value.encode(out));
+            cell.is_stored = true;
+        } else {
+            if cell.is_stored {
+                put.change(slot, &[], ABSENT, |_| {});
+                cell.is_stored = false;
+            }
+            self.vacated.push(slot);
+        }
+        self.set_weight(slot, weight);
     }
 
     fn wrong(&self, reason: impl std::fmt::Display) -> Error {
@@ -219,24 +247,8 @@ impl<V: Data> CachedState for ValueTable<V> {
         let mut put = backing.put(self.id);
         while self.dirty_weight > weight_max {
             let Some(slot) = self.dirty.pop_front() else { break };
-            let cell = &mut self.cells[slot as usize];
-            cell.is_queued = false;
-            if !std::mem::take(&mut cell.is_dirty) {
-                continue;
-            }
-            self.dirty_weight -= cell.weight as usize + CHANGE_BYTES;
-            let mut weight = 0;
-            if let Some(value) = &cell.value {
-                weight = put.change(slot, &[], PRESENT, |out| value.encode(out));
-                cell.is_stored = true;
-            } else {
-                if cell.is_stored {
-                    put.change(slot, &[], ABSENT, |_| {});
-                    cell.is_stored = false;
-                }
-                self.vacated.push(slot);
-            }
-            self.set_weight(slot, weight);
+            self.cells[slot as usize].is_queued = false;
+            self.write_if_dirty(slot, &mut put);
         }
         put.finish();
     }
@@ -248,6 +260,14 @@ impl<V: Data> CachedState for ValueTable<V> {
     }
 
     fn settle(&mut self, vacated: &mut Vec<u32>) {
+        if self.released.len() >= RELEASED_MAX {
+            let backing = Rc::clone(&self.backing);
+            let mut put = backing.put(self.id);
+            for slot in std::mem::take(&mut self.released) {
+                self.write_if_dirty(slot, &mut put);
+            }
+            put.finish();
+        }
         vacated.append(&mut self.vacated);
     }
 
