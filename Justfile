@@ -83,8 +83,8 @@ verify: compile
     cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false .
     cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
-    cd tests/bench/peers/timely && cargo fmt --check
-    cargo clippy --quiet --locked --manifest-path tests/bench/peers/timely/Cargo.toml --target-dir target/peers -- --deny warnings
+    cd tests/bench/peers/rust && cargo fmt --check
+    cargo clippy --quiet --locked --manifest-path tests/bench/peers/rust/Cargo.toml --target-dir target/peers -- --deny warnings
     cd guest-examples && cargo deny --log-level error --all-features --config ../deny.toml check bans licenses sources
 
 # Measure the dashboard in Chromium, with a large job and many jobs.

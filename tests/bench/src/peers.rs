@@ -134,7 +134,7 @@ fn programs() -> PathBuf {
 fn build_timely() -> Result<PathBuf> {
     let target = repository::root().join("target/peers");
     let mut build = Command::new("cargo");
-    build.args(["build", "--release", "--quiet", "--manifest-path"]).arg(programs().join("timely/Cargo.toml"));
+    build.args(["build", "--release", "--quiet", "--manifest-path"]).arg(programs().join("rust/Cargo.toml"));
     output_of(build.arg("--target-dir").arg(&target))?;
     Ok(target.join("release/timely-nexmark"))
 }
