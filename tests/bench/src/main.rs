@@ -1,11 +1,13 @@
 //! Measures a standalone cluster: records per CPU-second of each query compared with a plain Rust loop that does the
 //! same work, with and without checkpoints; start, run, memory and latency; the time to recover from a dead
 //! TaskManager; and, on request, other engines compared with Millrace. Prints a table and writes `target/bench.json`.
+//! `against BINARY BUNDLE` instead compares this build with another one.
 //!
 //! The results depend on the machine and its current load. Compare ratios within one run, not numbers of two runs: the
 //! loop runs right before the query that it is compared with.
 #![allow(clippy::print_stdout, reason = "the table is what this program is for")]
 
+mod against;
 mod flink;
 mod group;
 mod growth;
@@ -22,6 +24,7 @@ mod stateful;
 mod tenants;
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use millrace_tests::repository;
@@ -36,11 +39,22 @@ fn main() -> Result<()> {
     let queries = QUERIES.iter().map(|query| query.name).chain(STATEFUL.iter().map(|query| query.name));
     let known: BTreeSet<&str> =
         queries.chain([RECOVERY, CHECKPOINT, GROUP, TENANTS, NEIGHBOURS, CROWD, GROWTH, KAFKA, PEERS]).collect();
-    let usage = || format!("usage: millrace-bench [{}]...", Vec::from_iter(known.iter().copied()).join("|"));
-    ensure!(wanted.iter().all(|name| known.contains(name.as_str())), usage());
+    let names = Vec::from_iter(known.iter().copied()).join("|");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    if let [command, binary, bundle] = wanted.as_slice()
+        && command == AGAINST
+    {
+        return runtime.block_on(Box::pin(against::measure(Path::new(binary), Path::new(bundle))));
+    }
+    ensure!(
+        wanted.iter().all(|name| known.contains(name.as_str())),
+        "usage: millrace-bench [{names}]...\n       millrace-bench {AGAINST} BINARY BUNDLE"
+    );
     runtime.block_on(measure(&wanted))
 }
+
+/// Compares this build with another build's `millrace` binary and nexmark bundle, and measures nothing else.
+const AGAINST: &str = "against";
 
 /// Measures the recovery from a dead TaskManager. Select it by name on the command line, like a query.
 const RECOVERY: &str = "recovery";

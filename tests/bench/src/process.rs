@@ -35,10 +35,15 @@ impl Standalone {
 
     /// Like [`Self::start`], with additional arguments.
     pub fn start_with(folder: &Path, arguments: &[&str]) -> Result<Self> {
-        let began = Instant::now();
         // The binary was built with this program.
         let program = std::env::current_exe()?.with_file_name("millrace");
         ensure!(program.exists(), "{} is not there: `just build` makes it", program.display());
+        Self::start_program(&program, folder, arguments)
+    }
+
+    /// Like [`Self::start_with`], with the `millrace` binary of any build.
+    pub fn start_program(program: &Path, folder: &Path, arguments: &[&str]) -> Result<Self> {
+        let began = Instant::now();
         let mut command = Command::new(program);
         command.args(["standalone", "--listen", "127.0.0.1:0", "--data-dir"]).arg(folder).args(arguments);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -91,6 +96,18 @@ impl Standalone {
             }
             tokio::time::sleep(POLL).await;
         }
+    }
+
+    /// Confines all threads to one processor. Threads that start later inherit this.
+    pub fn pin(&self, processor: u32) -> Result<()> {
+        let mut command = Command::new("taskset");
+        command.args(["--all-tasks", "--pid", "--cpu-list", &processor.to_string(), &self.process.id().to_string()]);
+        let mut run = || command.output().context("cannot start taskset, which is part of util-linux");
+        // taskset fails if a thread ends meanwhile, and misses one that starts meanwhile. A second pass covers both.
+        run()?;
+        let output = run()?;
+        ensure!(output.status.success(), "taskset failed: {}", String::from_utf8_lossy(&output.stderr).trim());
+        Ok(())
     }
 
     /// Returns the processor time of the process and of the compilers that it started, in seconds.
