@@ -1,20 +1,12 @@
 //! wc, q5, q7 and q8 on timely dataflow: event time is the dataflow's own time, and windows end when the frontier has
 //! passed them.
-//!
-//! Run as `QUERY EVENTS PARALLELISM`. Prints the processor time of all threads, in seconds, and the number of rows.
-use std::cmp::Reverse;
+
 use std::collections::{BTreeMap, VecDeque};
-use std::hash::{BuildHasher, Hash};
-use std::hint::black_box;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use compact_str::CompactString;
-use foldhash::fast::FixedState;
 use nexmark::events::Event;
 use nexmark::generator::Generator;
-use nexmark::sentences::Sentences;
-use rustix::time::{ClockId, clock_gettime};
+use peers::{HashMap, HighestBid, HotAuction, Run, SLIDE_MS, Sink, USAGE, WINDOW_MS, higher, hotter, route, sentence};
 use timely::ExchangeData;
 use timely::container::CapacityContainerBuilder;
 use timely::dataflow::channels::pact::{Exchange, Pipeline};
@@ -24,31 +16,17 @@ use timely::dataflow::operators::generic::operator::source;
 use timely::dataflow::operators::vec::{Filter, Map};
 use timely::dataflow::{Scope, Stream};
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-const WINDOW_MS: i64 = 10_000;
-const SLIDE_MS: i64 = 2_000;
-
-type HashMap<K, V> = std::collections::HashMap<K, V, FixedState>;
 type Vecs<T> = CapacityContainerBuilder<Vec<T>>;
 
 /// Records that a source generates before it yields.
 const BURST: u64 = 4096;
 
-/// The query, and a counter for its rows.
-#[derive(Clone)]
-struct Run {
-    query: String,
-    events: u64,
-    rows: Arc<AtomicU64>,
-}
-
-/// Generates the records i = worker, worker + p, ... with their times; a burst has the time of its first record.
+/// Generates the records i = worker, worker + p, ... A burst has the time of its first record.
 fn generated<'s, T: Clone + 'static>(
     scope: Scope<'s, u64>,
     run: &Run,
-    make: impl Fn(u64) -> (u64, T) + 'static,
+    time: impl Fn(u64) -> u64 + 'static,
+    make: impl Fn(u64) -> T + 'static,
 ) -> Stream<'s, u64, Vec<T>> {
     let step = scope.peers() as u64;
     let end = run.events;
@@ -58,14 +36,14 @@ fn generated<'s, T: Clone + 'static>(
         let mut capability = Some(capability);
         move |output| {
             let Some(cap) = &mut capability else { return };
-            let mut records = (next..end).step_by(step as usize).take(BURST as usize).map(&make).peekable();
-            if let Some((time, _)) = records.peek() {
-                cap.downgrade(time);
-            }
+            cap.downgrade(&time(next));
             let mut session = output.session(&*cap);
-            records.for_each(|(_, record)| session.give(record));
+            let burst_end = end.min(next + BURST * step);
+            while next < burst_end {
+                session.give(make(next));
+                next += step;
+            }
             drop(session);
-            next += BURST * step;
             if next >= end {
                 capability = None;
             } else {
@@ -76,34 +54,21 @@ fn generated<'s, T: Clone + 'static>(
 }
 
 fn events<'s>(scope: Scope<'s, u64>, run: &Run) -> Stream<'s, u64, Vec<Event>> {
-    let generator = Generator::default();
-    generated(scope, run, move |index| {
-        let event = generator.event(index);
-        (event.time() as u64, event)
-    })
+    let generator: &'static Generator = Box::leak(Box::default());
+    generated(scope, run, move |index| generator.event(index).time() as u64, move |index| generator.event(index))
 }
 
 /// Counts rows.
-fn count<T: Clone + 'static>(rows: Stream<'_, u64, Vec<T>>, run: &Run) {
-    let counted = Arc::clone(&run.rows);
+fn count<T: Clone + 'static>(rows: Stream<'_, u64, Vec<T>>) {
+    let mut sink = Sink::default();
     rows.sink(Pipeline, "rows", move |(input, _)| {
-        input.for_each(|_, rows| {
-            counted.fetch_add(rows.len() as u64, Ordering::Relaxed);
-            rows.drain(..).for_each(|row| drop(black_box(row)));
-        });
+        input.for_each(|_, rows| rows.drain(..).for_each(|row| sink.take(&row)));
     });
 }
 
-/// Returns the upper half of the hash: maps use the lower one.
-#[inline]
-fn route<K: Hash + ?Sized>(key: &K) -> u64 {
-    FixedState::default().hash_one(key) >> 32
-}
-
 fn wc(scope: Scope<'_, u64>, run: &Run) {
-    let sentences = Sentences::default();
-    let words = generated(scope, run, move |index| (index / 100, sentences.sentence(index).clone()))
-        .flat_map(|sentence| sentence.split(' ').map(CompactString::from).collect::<Vec<_>>());
+    let words = generated(scope, run, |index| index / 100, sentence)
+        .flat_map(|sentence| sentence.split(' ').map(CompactString::from));
     let pact = Exchange::new(|word: &CompactString| route(word));
     let counts = words.unary::<Vecs<(CompactString, u64)>, _, _, _>(pact, "count", |_, _| {
         let mut counts: HashMap<CompactString, u64> = HashMap::default();
@@ -126,7 +91,7 @@ fn wc(scope: Scope<'_, u64>, run: &Run) {
             });
         }
     });
-    count(counts, run);
+    count(counts);
 }
 
 /// Counts bids per pane of two seconds. A window is the sum of five panes, updated by adding one pane and removing
@@ -137,11 +102,8 @@ fn q5(scope: Scope<'_, u64>, run: &Run) {
         Event::Bid(bid) => Some((bid.auction, bid.time)),
         _ => None,
     });
-    let hotter = |one: (i64, i64, u64), other: (i64, i64, u64)| {
-        if (one.2, Reverse(one.1)) >= (other.2, Reverse(other.1)) { one } else { other }
-    };
     let pact = Exchange::new(|(auction, _): &(i64, i64)| route(auction));
-    let counts = bids.unary_frontier::<Vecs<(i64, i64, u64)>, _, _, _>(pact, "count", |_, _| {
+    let counts = bids.unary_frontier::<Vecs<HotAuction>, _, _, _>(pact, "count", |_, _| {
         let mut panes: BTreeMap<i64, HashMap<i64, u64>> = BTreeMap::new();
         let mut window: HashMap<i64, u64> = HashMap::default();
         let mut summed: VecDeque<(i64, HashMap<i64, u64>)> = VecDeque::new();
@@ -194,7 +156,7 @@ fn q5(scope: Scope<'_, u64>, run: &Run) {
             }
         }
     });
-    count(best(counts, |row| row.0, hotter), run);
+    count(best(counts, |row| row.0, hotter));
 }
 
 /// Returns the best row of each window over all workers, once the window's time has passed.
@@ -222,13 +184,7 @@ fn best<'s, R: ExchangeData + Copy>(
     })
 }
 
-type HighestBid = (i64, i64, i64, i64);
-
 fn q7(scope: Scope<'_, u64>, run: &Run) {
-    fn higher(one: HighestBid, other: HighestBid) -> HighestBid {
-        let rank = |row: &HighestBid| (row.1, Reverse((row.3, row.0, row.2)));
-        if rank(&one) >= rank(&other) { one } else { other }
-    }
     let bids = events(scope, run).flat_map(|event| match event {
         Event::Bid(bid) => Some((bid.auction, bid.price, bid.bidder, bid.time)),
         _ => None,
@@ -256,7 +212,7 @@ fn q7(scope: Scope<'_, u64>, run: &Run) {
             }
         }
     });
-    count(best(here, |row| row.3 / WINDOW_MS, higher), run);
+    count(best(here, |row| row.3 / WINDOW_MS, higher));
 }
 
 /// Persons and auctions of a window, joined at its end.
@@ -316,30 +272,25 @@ fn q8(scope: Scope<'_, u64>, run: &Run) {
             }
         },
     );
-    count(sellers, run);
+    count(sellers);
 }
 
 fn main() {
-    let usage = "usage: timely-nexmark wc|q5|q7|q8 EVENTS PARALLELISM";
-    let mut args = std::env::args().skip(1);
-    let query = args.next().expect(usage);
-    let events = args.next().and_then(|events| events.parse().ok()).expect(usage);
-    let parallelism = args.next().and_then(|parallelism| parallelism.parse().ok()).expect(usage);
-    let rows = Arc::new(AtomicU64::new(0));
-    let run = Run { query, events, rows: Arc::clone(&rows) };
-    let config = if parallelism == 1 { timely::Config::thread() } else { timely::Config::process(parallelism) };
+    peers::measure(execute);
+}
+
+fn execute(run: Run) {
+    let config = if run.parallelism == 1 { timely::Config::thread() } else { timely::Config::process(run.parallelism) };
     let workers = timely::execute(config, move |worker| {
         worker.dataflow::<u64, _, _>(|scope| match run.query.as_str() {
             "wc" => wc(scope, &run),
             "q5" => q5(scope, &run),
             "q7" => q7(scope, &run),
             "q8" => q8(scope, &run),
-            other => panic!("unknown query {other}; {usage}"),
+            other => panic!("unknown query {other}; {USAGE}"),
         });
     });
     for outcome in workers.expect("the workers start").join() {
         outcome.expect("a worker runs to its end");
     }
-    let used = clock_gettime(ClockId::ProcessCPUTime);
-    println!("{} {}", used.tv_sec as f64 + used.tv_nsec as f64 * 1e-9, rows.load(Ordering::Relaxed));
 }
