@@ -1,5 +1,5 @@
-//! Word count and three queries of Nexmark on other engines and on Millrace, alternately in one run: timely dataflow, a
-//! library without a sandbox or checkpoints; Hazelcast Jet, with and without snapshots; and Apache Flink.
+//! Word count and three queries of Nexmark on other engines and on Millrace, alternately in one run: timely dataflow
+//! and Renoir, libraries without a sandbox or checkpoints; Hazelcast Jet, with and without snapshots; and Apache Flink.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -53,9 +53,13 @@ pub struct Measured {
     hazelcast: f64,
     hazelcast_with_snapshots: f64,
     flink_with_checkpoints: f64,
+    renoir: f64,
 }
 
-pub const HEADER: &str = "query  p   timely  Millrace  with checkpoints  of timely   Hazelcast  with snapshots  Millrace ×     Flink  Millrace ×";
+pub const HEADER: &str = concat!(
+    "query  p   timely  Millrace  with checkpoints  of timely   Hazelcast  with snapshots  Millrace ×",
+    "     Flink  Millrace ×    Renoir  of Renoir"
+);
 
 impl fmt::Display for Measured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -74,13 +78,14 @@ impl fmt::Display for Measured {
             checkpointed / self.hazelcast_with_snapshots,
             self.flink_with_checkpoints,
             checkpointed / self.flink_with_checkpoints
-        )
+        )?;
+        write!(f, " {:>7.2} M {:>10.2}", self.renoir, checkpointed / self.renoir)
     }
 }
 
 /// Measures all queries, and prints each result at once.
 pub async fn measure(folder: &Path) -> Result<Vec<Measured>> {
-    let timely = build_timely()?;
+    let binaries = build_rust_peers()?;
     let hazelcast = Hazelcast::build(folder)?;
     let flinks_jar = flink::session::program("Nexmark", folder, "")?;
     let cluster = Standalone::start(&folder.join("beside-peers"))?;
@@ -97,9 +102,18 @@ pub async fn measure(folder: &Path) -> Result<Vec<Measured>> {
                 Ok(*records as f64 / (cluster.cpu_seconds()? - before) / 1e6)
             };
             let [hazelcast, hazelcast_with_snapshots] = hazelcast.rates(name, parallelism)?;
+            let peer = |program: &str| run_rust_peer(&binaries.join(program), name, *records, parallelism);
+            let renoir = peer("renoir-nexmark")?;
             let mut rounds = Vec::new();
             for _ in 0..ROUNDS {
-                rounds.push((timely_rate(&timely, name, *records, parallelism)?, millrace(&CHECKPOINTS).await?));
+                let timely = peer("timely-nexmark")?;
+                ensure!(
+                    renoir.rows == timely.rows,
+                    "{name} at parallelism {parallelism} gives {} rows on Renoir, but {} on timely",
+                    renoir.rows,
+                    timely.rows
+                );
+                rounds.push((timely.rate, millrace(&CHECKPOINTS).await?));
             }
             let (timely, millrace_with_checkpoints) = median_by_ratio(rounds)?;
             let measured = Measured {
@@ -111,6 +125,7 @@ pub async fn measure(folder: &Path) -> Result<Vec<Measured>> {
                 hazelcast,
                 hazelcast_with_snapshots,
                 flink_with_checkpoints: flink::rate(folder, &flinks_jar, name, parallelism).await?,
+                renoir: renoir.rate,
             };
             println!("{measured}");
             all.push(measured);
@@ -131,19 +146,28 @@ fn programs() -> PathBuf {
     repository::root().join("tests/bench/peers")
 }
 
-fn build_timely() -> Result<PathBuf> {
+/// Builds the programs of timely and Renoir, and returns the folder of their binaries.
+fn build_rust_peers() -> Result<PathBuf> {
     let target = repository::root().join("target/peers");
     let mut build = Command::new("cargo");
     build.args(["build", "--release", "--quiet", "--manifest-path"]).arg(programs().join("rust/Cargo.toml"));
     output_of(build.arg("--target-dir").arg(&target))?;
-    Ok(target.join("release/timely-nexmark"))
+    Ok(target.join("release"))
 }
 
-fn timely_rate(program: &Path, query: &str, records: u64, parallelism: u32) -> Result<f64> {
+/// The result of one run of timely or Renoir.
+struct Outcome {
+    /// Million records per second of processor time.
+    rate: f64,
+    rows: u64,
+}
+
+fn run_rust_peer(program: &Path, query: &str, records: u64, parallelism: u32) -> Result<Outcome> {
     let mut run = Command::new(program);
     let printed = output_of(run.args([query, &records.to_string(), &parallelism.to_string()]))?;
-    let cpu_s: f64 = printed.split_whitespace().next().context("timely's program printed nothing")?.parse()?;
-    Ok(records as f64 / cpu_s / 1e6)
+    let figures = printed.trim().split_once(' ');
+    let (cpu_s, rows) = figures.with_context(|| format!("{} printed {printed:?}", program.display()))?;
+    Ok(Outcome { rate: records as f64 / cpu_s.parse::<f64>()? / 1e6, rows: rows.parse()? })
 }
 
 /// The class path of Hazelcast's program.
