@@ -2,6 +2,7 @@
 
 use millrace_graph::Partitioning;
 use millrace_types::{KeyGroupRange, key_group_amid};
+use millrace_wire::Rows;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
@@ -33,10 +34,35 @@ pub(crate) struct KeyShare {
     pub max_parallelism: u32,
 }
 
+/// The consumer and the length of a row.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Route {
+    pub channel: u32,
+    pub row_bytes: u32,
+}
+
 impl KeyShare {
+    /// Takes as many rows as `routes` can hold, and returns their routes. Each key begins at `key_at` in its row.
+    ///
+    /// In a separate pass, the processor overlaps the hashes of several keys. A copy would have to wait for each hash.
+    #[inline(never)]
+    pub(crate) fn route<'a>(self, rows: &mut Rows<'_>, key_at: usize, routes: &'a mut [Route]) -> &'a [Route] {
+        let count = rows.len().min(routes.len());
+        // A local iterator stays in registers.
+        let mut rest = rows.clone();
+        for route in &mut routes[..count] {
+            let encoded = rest.encoded();
+            let Some(row) = rest.next() else { break };
+            let channel = self.channel(encoded, key_at, row.key.map_or(0, <[u8]>::len));
+            *route = Route { channel: channel as u32, row_bytes: row.bytes.len() as u32 };
+        }
+        *rows = rest;
+        &routes[..count]
+    }
+
     /// Returns the consumer of the key `rows[at..at + len]`.
     #[inline]
-    pub(crate) fn channel(self, rows: &[u8], at: usize, len: usize) -> usize {
+    fn channel(self, rows: &[u8], at: usize, len: usize) -> usize {
         let group = key_group_amid(rows, at, len, self.max_parallelism);
         KeyGroupRange::subtask_of(group, self.parallelism, self.max_parallelism) as usize
     }

@@ -24,10 +24,13 @@ use crate::channel::ChannelSender;
 use crate::credit::Credit;
 use crate::error::{ChannelClosed, WriteError};
 use crate::item::Item;
-use crate::selector::{KeyShare, Selector};
+use crate::selector::{KeyShare, Route, Selector};
 
 /// Number of batches to collect before waking a consumer. Waking a thread costs about as much as handling a batch.
 const BATCHES_TOGETHER: usize = 4;
+
+/// Number of rows whose keys are hashed before any of the rows is copied.
+const ROUTED_TOGETHER: usize = 256;
 
 /// Options of an edge's writer.
 #[derive(Debug, Clone)]
@@ -166,20 +169,25 @@ impl OutputEdgeWriter {
         }
         let key_at = batch.flags().row_bytes_min() as usize;
         let mut rows = batch.rows();
-        loop {
-            let encoded = rows.encoded();
-            let Some(row) = rows.next() else { return Ok(()) };
-            let channel = keys.channel(encoded, key_at, row.key.map_or(0, <[u8]>::len));
-            if row.bytes.len() >= target_bytes {
-                // A row that is larger than a batch travels alone.
-                self.finish_builder(channel);
-            }
-            let builder = &mut self.builders[channel];
-            builder.push_front(encoded, row.bytes.len());
-            if builder.byte_len() >= target_bytes {
-                self.finish_builder(channel);
+        let mut routes = [Route::default(); ROUTED_TOGETHER];
+        while rows.len() > 0 {
+            let mut encoded = rows.encoded();
+            for route in keys.route(&mut rows, key_at, &mut routes) {
+                let channel = route.channel as usize;
+                let row_bytes = route.row_bytes as usize;
+                if row_bytes >= target_bytes {
+                    // A row that is larger than a batch travels alone.
+                    self.finish_builder(channel);
+                }
+                let builder = &mut self.builders[channel];
+                builder.push_front(encoded, row_bytes);
+                if builder.byte_len() >= target_bytes {
+                    self.finish_builder(channel);
+                }
+                encoded = &encoded[row_bytes..];
             }
         }
+        Ok(())
     }
 
     fn finish_builder(&mut self, builder: usize) {
