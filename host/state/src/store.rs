@@ -98,12 +98,16 @@ impl Store {
         }
     }
 
-    /// Determines the exact size of the entries in memory, and returns how the total changes.
-    pub(crate) fn settle_accounts(&mut self) -> Growth {
-        match self {
-            Self::Memory(tables) => tables.iter_mut().map(Table::settle_accounts).fold(Growth::default(), Growth::and),
-            Self::Scratch(_) => Growth::default(),
+    /// Drops replaced entries until the backend's size is at most `bytes_max`, and returns the new size. If the result
+    /// exceeds `bytes_max`, it is the exact size of the live entries.
+    #[cold]
+    pub(crate) fn shrink(&mut self, total_bytes: u64, bytes_max: u64) -> u64 {
+        let Self::Memory(tables) = self else { return total_bytes };
+        let compacted = tables.iter_mut().fold(total_bytes, |total, table| table.compact(total, bytes_max));
+        if compacted <= bytes_max {
+            return compacted;
         }
+        tables.iter_mut().map(Table::settle_accounts).fold(Growth::default(), Growth::and).applied_to(compacted)
     }
 
     /// Returns the size change that reads have caused since the last write. The total does not include it yet.

@@ -119,7 +119,7 @@ impl State {
             *total_bytes = growth.applied_to(*total_bytes);
             if growth.after > growth.before && *total_bytes > limits.total_bytes_max {
                 // The total may include entries that were already replaced.
-                *total_bytes = store.settle_accounts().applied_to(*total_bytes);
+                *total_bytes = store.shrink(*total_bytes, limits.total_bytes_max);
                 if *total_bytes > limits.total_bytes_max {
                     return Err(Refusal::TotalTooLarge { max: limits.total_bytes_max });
                 }

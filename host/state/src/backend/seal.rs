@@ -64,7 +64,7 @@ impl KeyedBackend {
             return Ok(());
         }
         // The total may include entries that were already replaced.
-        self.total_bytes = self.store.settle_accounts().applied_to(self.total_bytes);
+        self.total_bytes = self.store.shrink(self.total_bytes, bytes_max);
         if self.total_bytes <= bytes_max {
             return Ok(());
         }

@@ -13,6 +13,9 @@ use crate::store::arena::{Arena, Run};
 /// Runs are merged when the newer runs together exceed the last merge's result by this factor.
 const GROWTH_MAX: usize = 2;
 
+/// When memory is short, runs are merged once the newer runs exceed the first run's size divided by this.
+const URGENT_GROWTH_DIVISOR: usize = 4;
+
 /// A slot with more runs than this merges them, even if they are small.
 const RUNS_MAX: usize = 16;
 
@@ -72,9 +75,22 @@ impl Log {
 
     /// Returns a merge for another thread to do, if it is worthwhile. [`Self::end_merge`] uses the result.
     pub(crate) fn begin_merge(&mut self) -> Option<Arc<LogMerge>> {
+        self.begin_merge_if(|first, newer| newer > GROWTH_MAX * first)
+    }
+
+    /// Merges the runs on this thread, unless that could free only little memory. [`Self::end_merge`] uses the result.
+    pub(crate) fn merge_now(&mut self) {
+        self.begin_merge_if(|first, newer| newer > first / URGENT_GROWTH_DIVISOR);
+        if let Some(merge) = &self.merge {
+            merge.merged();
+        }
+    }
+
+    /// `has_grown` compares the size of the first run with the total size of the newer runs.
+    fn begin_merge_if(&mut self, has_grown: impl Fn(usize, usize) -> bool) -> Option<Arc<LogMerge>> {
         let mut sizes = self.runs.iter().map(|run| run.bytes());
         let first = sizes.next().unwrap_or_default();
-        let is_long = self.runs.len() > RUNS_MAX || sizes.sum::<usize>() > GROWTH_MAX * first;
+        let is_long = self.runs.len() > RUNS_MAX || has_grown(first, sizes.sum());
         if self.merge.is_some() || !is_long {
             return None;
         }

@@ -179,6 +179,21 @@ impl Table {
         std::mem::take(&mut self.owed)
     }
 
+    /// Merges logs, slot by slot, until the backend's size is at most `bytes_max`. Returns the new size. This is much
+    /// cheaper than applying the logs to the trees.
+    pub(crate) fn compact(&mut self, total_bytes: u64, bytes_max: u64) -> u64 {
+        // The results of background merges are free, so they come first.
+        self.slots.iter_mut().for_each(|slot| end_merge(slot, &mut self.owed));
+        for slot in &mut self.slots {
+            if self.owed.applied_to(total_bytes) <= bytes_max {
+                break;
+            }
+            slot.log.merge_now();
+            end_merge(slot, &mut self.owed);
+        }
+        std::mem::take(&mut self.owed).applied_to(total_bytes)
+    }
+
     pub(crate) fn get(&mut self, slot: usize, key: &[u8]) -> Option<&[u8]> {
         self.settle_for_reading();
         let value = self.slots.get(slot)?.entries.get(key)?;
@@ -344,6 +359,14 @@ impl Table {
 
 /// Returns a slot's logged changes since the last seal. The log keeps them. Adds a merge to `merges` if one is due.
 fn seal_log(slot: &mut Slot, owed: &mut Growth, merges: &mut Vec<Arc<LogMerge>>) -> Option<Arc<Run>> {
+    end_merge(slot, owed);
+    let changes = slot.log.seal()?;
+    merges.extend(slot.log.begin_merge());
+    Some(changes)
+}
+
+/// Uses the result of a slot's merge, if it is ready. Adds the size change to `owed`.
+fn end_merge(slot: &mut Slot, owed: &mut Growth) {
     let Slot { entries, log, .. } = slot;
     owed.before += log.cost();
     for run in log.end_merge() {
@@ -355,12 +378,7 @@ fn seal_log(slot: &mut Slot, owed: &mut Growth, merges: &mut Vec<Arc<LogMerge>>)
             owed.before += replaced.map_or(0, |value| StateLimits::cost(key, value.bytes.len()));
         }
     }
-    let changes = log.seal();
-    if changes.is_some() {
-        merges.extend(log.begin_merge());
-    }
     owed.after += log.cost();
-    changes
 }
 
 fn set(slot: &mut Slot, key: &[u8], bytes: &[u8], epoch: u32, tracked: bool) -> Growth {
@@ -432,3 +450,6 @@ pub(crate) fn check_entry(key: &[u8], value_len: usize, limits: &StateLimits) ->
     let max = limits.entry_bytes_max;
     if len <= u64::from(max) { Ok(()) } else { Err(Refusal::EntryTooLong { key: show_key(key), len, max }) }
 }
+
+#[cfg(test)]
+mod tests;
