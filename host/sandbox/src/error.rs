@@ -99,7 +99,7 @@ impl ComponentError {
                 "remove the code that needs this import: a guest may import only millrace:app and WASI 0.2"
             }
             Self::UnknownVersion { .. } | Self::Link { .. } | Self::NoOperator => {
-                "build the component with the SDK of this Millrace's version"
+                "build the component with the SDK for this Millrace version"
             }
             Self::Compile { .. } => "compile for plain WebAssembly, without the feature that the message names",
             Self::CompileLimit { .. } => {
@@ -206,7 +206,7 @@ impl GuestError {
                 "emit less for one input, or raise taskmanager.sandbox.output-per-call, and limits.output-per-call in \
                  millrace.toml if that is lower"
             }
-            GuestErrorKind::Contract => "build the component with the SDK of this Millrace's version",
+            GuestErrorKind::Contract => "build the component with the SDK for this Millrace version",
             GuestErrorKind::TooMuch => "declare fewer or smaller operators, splits or states",
             GuestErrorKind::NonDeterministicGraph => {
                 "the builder must return the same graph whenever it is given the same arguments: remove iteration \

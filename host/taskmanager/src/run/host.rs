@@ -136,7 +136,7 @@ impl SegmentHost {
 
     fn bad_batch(&self, node: Option<NodeId>, call: &str, error: &BatchError) -> HostError {
         let failure = Failure::new(FailureKind::Contract, format!("`{call}` got a malformed batch: {error}"));
-        self.refuse(node, failure.with_remedy("build the component with the SDK of this Millrace's version"))
+        self.refuse(node, failure.with_remedy("build the component with the SDK for this Millrace version"))
     }
 
     fn parse(&self, node: Option<NodeId>, call: &str, batch: Bytes) -> Result<BatchView, HostError> {

@@ -135,7 +135,11 @@ impl Inputs {
                 continue;
             }
             if task.intake.gate.is_finished() && !task.operators.chain.awaits_answers() {
-                return Err(Failure::new(FailureKind::Internal, "the input has ended and the task has not").into());
+                return Err(Failure::new(
+                    FailureKind::Internal,
+                    "the input has ended, but the operators have not finished",
+                )
+                .into());
             }
             if let Some(Received { channel, item }) = task.next(gates.next_deadline(), &participation.orders).await? {
                 match signal_of(item) {

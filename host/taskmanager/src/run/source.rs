@@ -178,7 +178,7 @@ impl SourceDriver {
                     if chain.awaits_answers() {
                         self.wait(None, chain, participation).await?;
                     } else if !chain.has_ended() {
-                        let message = "the source has ended and the task has not";
+                        let message = "the source has ended, but the operators have not finished";
                         return Err(Failure::new(FailureKind::Internal, message).into());
                     }
                 }

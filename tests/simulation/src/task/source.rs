@@ -68,7 +68,11 @@ impl SourceDriver {
             Step::Done => {
                 chain.apply(Input::SourceFinished { node: self.node }, env)?;
                 if !chain.has_ended() {
-                    return Err(Failure::new(FailureKind::Internal, "the source has ended and the task has not").into());
+                    return Err(Failure::new(
+                        FailureKind::Internal,
+                        "the source has ended, but the operators have not finished",
+                    )
+                    .into());
                 }
             }
         }
