@@ -85,14 +85,15 @@ impl Standalone {
     pub async fn wait_finished(&self, job: &str) -> Result<()> {
         let deadline = Instant::now() + JOB_TIME_MAX;
         loop {
-            let details = self.client.job(job).await?;
-            if details.state == JobStatus::Finished {
+            // A request for the job's details would also make the cluster collect metrics.
+            let status = self.client.status(job).await?.status;
+            if status == JobStatus::Finished {
                 return Ok(());
             }
-            if details.state.is_terminal() || Instant::now() > deadline {
+            if status.is_terminal() || Instant::now() > deadline {
                 let history = self.client.exceptions(job).await?.exception_history;
                 let cause = history.entries.first().map(|entry| entry.stacktrace.clone()).unwrap_or_default();
-                bail!("job {job} is {}: {cause}", details.state);
+                bail!("job {job} is {status}: {cause}");
             }
             tokio::time::sleep(POLL).await;
         }
