@@ -166,7 +166,7 @@ impl JobCore {
             return Err(format!("{name} was told to prepare an upgrade, and may be running the new code"));
         }
         if task.reader.as_ref().is_some_and(|reader| reader.drained) {
-            return Err(format!("{name} was told to end before the end of its input"));
+            return Err(format!("{name} was told to stop or drain"));
         }
         let newest = self.coordinator.ladder().next_back();
         let id = newest.map(|kept| kept.id());

@@ -80,7 +80,7 @@ async fn upload(State(state): State<RestState>, Tenant(tenant): Tenant, form: Fo
 /// `DELETE /jars/:id`.
 async fn remove(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Empty> {
     // Flink answers 400 if there is no such file.
-    let missing = || RestError::bad_request(format!("File {id} does not exist: GET /jars lists those that do"));
+    let missing = || RestError::bad_request(format!("File {id} does not exist: GET /jars lists the uploaded bundles"));
     let bundle: BundleId = id.parse().map_err(|_| missing())?;
     tenant.bundle(&bundle).map_err(|_| missing())?;
     tenant.delete_bundle(&bundle).await?;
@@ -201,7 +201,8 @@ async fn run_application(
 }
 
 pub(crate) fn bundle_id(id: &str) -> Result<BundleId, RestError> {
-    id.parse().map_err(|_| RestError::not_found(format!("Bundle {id} does not exist: GET /jars lists those that do")))
+    id.parse()
+        .map_err(|_| RestError::not_found(format!("Bundle {id} does not exist: GET /jars lists the uploaded bundles")))
 }
 
 /// Returns the options of a run. Restore settings such as `savepointPath` override the equivalent options.

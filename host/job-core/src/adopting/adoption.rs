@@ -87,7 +87,7 @@ impl Adoption {
             if *shared_by.entry(slot.clone()).or_insert(shared) != shared
                 || *slots.entry(shared).or_insert(slot.clone()) != slot
             {
-                return Err("its tasks do not share slots as they should".to_owned());
+                return Err("the placement of its tasks violates its slot sharing".to_owned());
             }
         }
         for (shared, slot) in self.tasks.iter().filter(|(_, found)| has_ended(found)).map(place) {

@@ -129,7 +129,7 @@ impl TenantDispatcher {
 }
 
 pub(crate) fn no_such_bundle(id: &str) -> DispatcherError {
-    DispatcherError::NotFound(format!("Bundle {id} does not exist: GET /jars lists those that do"))
+    DispatcherError::NotFound(format!("Bundle {id} does not exist: GET /jars lists the uploaded bundles"))
 }
 
 /// Returns the bytes of a bundle and of each of its components, by their storage keys.

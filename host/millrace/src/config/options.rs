@@ -118,7 +118,7 @@ const PROCESS_OPTIONS: &[OptionSpec] = &[
         FILE_ROOTS,
         Kind::Text,
         "",
-        "folders that connectors and savepoints of clients may use, separated by ':'; for savepoints also s3://bucket/prefix",
+        "allowed folders for connectors and savepoints, separated by ':'; savepoints may also use s3://bucket/prefix",
     ),
     option(HTTP_ORIGINS, Kind::Text, "", "origins that HTTP connectors may reach, http://HOST:PORT, separated by ','"),
     option(

@@ -175,7 +175,7 @@ fn check_json(path: &str, line: Line<'_>) -> Result<(), ConnectorError> {
     let checked: Result<IgnoredAny, _> = serde_json::from_slice(line.content);
     checked.map(|_| ()).map_err(|error| {
         let remedy = if line.end == LineEnd::None {
-            "the file ends in this line: if a program still writes to it, run the job again when the line is complete"
+            "the last line may be incomplete: if a program is still writing the file, run the job again later"
         } else {
             "each line must be exactly one JSON value; correct the line"
         };
