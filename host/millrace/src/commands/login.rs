@@ -78,7 +78,7 @@ fn ask_for_token() -> Result<String> {
 pub(crate) fn forget(options: &Logout) -> Result<()> {
     let mut known = Clusters::load()?;
     if known.clusters.remove(&options.name).is_none() {
-        bail!("no cluster is called \"{}\" here: `millrace login` lists those that are known", options.name);
+        bail!("no cluster is called \"{}\" here: `millrace login` lists the known clusters", options.name);
     }
     known.current.take_if(|current| *current == options.name);
     known.save()?;
