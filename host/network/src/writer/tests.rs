@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 
-use millrace_types::Alignment;
+use millrace_types::{Alignment, KeyGroupRange, key_group_for_key};
 use proptest::prelude::*;
 use rand::SeedableRng;
 
@@ -88,7 +88,8 @@ async fn run(
 
 fn batches() -> impl Strategy<Value = Vec<(Vec<u8>, usize)>> {
     let batch = (prop::collection::vec(any::<u8>(), 0..20), prop_oneof![Just(10usize), Just(600), Just(3_000)]);
-    prop::collection::vec(batch, 0..12)
+    let many_rows = (prop::collection::vec(any::<u8>(), ROUTED_TOGETHER..3 * ROUTED_TOGETHER), Just(10usize));
+    prop::collection::vec(prop_oneof![9 => batch, 1 => many_rows], 0..12)
 }
 
 proptest! {
@@ -125,8 +126,8 @@ proptest! {
                 Partitioning::Broadcast => prop_assert_eq!(&rows, &sent),
                 Partitioning::Global => prop_assert!(*channel == 0 || rows.is_empty()),
                 Partitioning::Hash => {
-                    let keys = KeyShare { parallelism: count, max_parallelism: 128 };
-                    prop_assert!(rows.iter().all(|(key, _)| keys.channel(&[*key], 0, 1) == *channel));
+                    let groups = KeyGroupRange::of_subtask(*channel as u32, count, 128);
+ prop_assert!(rows.iter().all(|(key, _)| groups.contains(key_group_for_key(&[*key], 128))));
                 }
                 _ => {}
             }
