@@ -85,7 +85,7 @@ impl MetadataState {
         self.tenants.get(tenant)?.bundles.get(id)
     }
 
-    /// Returns a tenant's bundles by id.
+    /// Returns all of a tenant's bundles, ordered by id.
     pub fn bundles(&self, tenant: &TenantId) -> impl Iterator<Item = &Arc<BundleRecord>> {
         self.tenants.get(tenant).into_iter().flat_map(|tenant| tenant.bundles.values())
     }

@@ -39,7 +39,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 pub struct Measured {
     /// From `kill -9` of the leader to the first answer of the next one, in milliseconds: the median and the longest.
     pub new_leader_ms: (u64, u64),
-    /// From that first answer until the new leader has adopted a running job without restarting its tasks.
+    /// From the kill until the new leader has adopted a running job without restarting its tasks.
     pub adoption_ms: (u64, u64),
     /// From `kill -9` of the leader and of the job's TaskManager to the first record processed again.
     pub resume_ms: u64,

@@ -86,7 +86,7 @@ impl State {
         let slots = self.space.slots_from(prefix, after)?;
         let after = after.map(|after| Ok::<_, Refusal>((self.space.slot_of(after)?, after))).transpose()?;
         let mut visit = |key: &[u8], value: &[u8]| {
-            // The row's own length and its place in the index are 4 bytes each.
+            // Each row also takes 4 bytes for the key's length and 4 for its entry in the index.
             let with_row = answer.byte_len() as u64 + (key.len() + value.len()) as u64 + 8;
             let fits = answer.is_empty() || with_row <= u64::from(bytes_max);
             if fits {

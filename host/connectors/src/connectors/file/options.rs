@@ -52,8 +52,8 @@ pub enum Compression {
 /// Compressed files, UTF-16 and CSV with `multiline` are read once, when they are found, so move them into the folder
 /// when they are complete. Delete files only after they were read.
 ///
-/// A quote inside a quoted CSV field has to be doubled. An undoubled quote is kept as text if the text after it
-/// cannot follow the end of a field, as in `"5" pipe"`. If that is ambiguous, the record is refused.
+/// A quote inside a quoted CSV field has to be doubled. An undoubled quote is kept as text if it clearly does not end
+/// the field, like the middle quote in `"5" pipe"`. If that is ambiguous, the record is refused.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct FileSourceOptions {

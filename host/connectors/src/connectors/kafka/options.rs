@@ -219,8 +219,7 @@ pub struct SinkOptions {
     /// Compression of batches.
     #[serde(default)]
     pub compression: CompressionType,
-    /// Prefix of the transactional ids; the ids of the job and the sink unless set. Kafka's access rules may refer to
-    /// it.
+    /// Prefix of the transactional ids; `millrace-` and the job's id unless set. Kafka's access rules may refer to it.
     pub transactional_id_prefix: Option<String>,
     /// Maximum duration of a transaction, in milliseconds. It has to exceed the time for a checkpoint plus any downtime
     /// of the job. Brokers limit it by `transaction.max.timeout.ms`.
