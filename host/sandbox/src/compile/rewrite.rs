@@ -131,10 +131,17 @@ fn in_module(module: &[u8]) -> Parsed<Vec<u8>> {
             let ty = encoded(types.len() as u32);
             push(&mut rewritten, id, &with_more(content, &[&ty, &ty])?);
         } else if id == SectionId::Code as u8 {
-            let unrolls = content.len() <= UNROLLED_CODE_BYTES_MAX;
+            let bodies =
+                CodeSectionReader::new(BinaryReader::new(content, 0))?.into_iter().collect::<Parsed<Vec<_>>>()?;
+            let defined = (functions - parameters.len() as u32..).zip(&parameters).zip(&bodies);
+            let empty = defined.filter(|((_, parameters), body)| **parameters == 0 && body::is_empty(body));
+            let options = control::Options {
+                unrolls: content.len() <= UNROLLED_CODE_BYTES_MAX,
+                empty_functions: empty.map(|((index, _), _)| index).collect(),
+            };
             let mut code = CodeSection::new();
-            for (at, function) in CodeSectionReader::new(BinaryReader::new(content, 0))?.into_iter().enumerate() {
-                code.raw(&body::rewrite(&function?, parameters.get(at).copied().unwrap_or(0), added, unrolls)?);
+            for (at, function) in bodies.iter().enumerate() {
+                code.raw(&body::rewrite(function, parameters.get(at).copied().unwrap_or(0), added, &options)?);
             }
             code.function(&functions::copy()).function(&functions::fill());
             code.append_to(&mut rewritten);

@@ -12,8 +12,18 @@ const LOCALS_MAX: u64 = 10_000;
 
 const SCRATCH_LOCALS: u32 = 2;
 
+/// Returns whether a body has no locals, and only an `end` or a `return` and an `end`.
+pub(super) fn is_empty(body: &FunctionBody<'_>) -> bool {
+    matches!(body.as_bytes(), [0, 0x0b] | [0, 0x0f, 0x0b])
+}
+
 /// Returns the new body of a function with this many parameters.
-pub(super) fn rewrite(body: &FunctionBody<'_>, parameters: usize, added: Added, unrolls: bool) -> Parsed<Vec<u8>> {
+pub(super) fn rewrite(
+    body: &FunctionBody<'_>,
+    parameters: usize,
+    added: Added,
+    options: &control::Options,
+) -> Parsed<Vec<u8>> {
     let mut locals = parameters as u64;
     for group in body.get_locals_reader()? {
         locals += u64::from(group?.0);
@@ -32,7 +42,7 @@ pub(super) fn rewrite(body: &FunctionBody<'_>, parameters: usize, added: Added, 
         SCRATCH_LOCALS.encode(&mut rewritten);
         ValType::I32.encode(&mut rewritten);
         if code.len() <= BODY_BYTES_MAX {
-            code = control::rewrite(&code, scratch, unrolls)?;
+            code = control::rewrite(&code, scratch, options)?;
         }
     }
     rewritten.append(&mut code);

@@ -165,3 +165,20 @@ fn a_module_with_an_empty_code_section_stays_valid() {
     let module = b"\0asm\x01\0\0\0\x05\x03\x01\0\x01\x0a\x01\0";
     Module::new(&Engine::default(), in_module(module).unwrap()).unwrap();
 }
+
+#[test]
+fn only_calls_of_empty_functions_without_parameters_are_removed() {
+    let module = r#"(module (import "" "" (func)) (memory 0)
+        (func) (func (param i32)) (func return) (func unreachable)
+        (func (call 0) (call 1) (call 2 (i32.const 0)) (call 3) (call 4)))"#;
+    let rewritten = in_module(&wat::parse_str(module).unwrap()).unwrap();
+    wasmparser::Validator::new().validate_all(&rewritten).unwrap();
+    let (_, sections) = sections(&rewritten).unwrap();
+    let (_, code) = sections.iter().find(|(id, _)| *id == SectionId::Code as u8).unwrap();
+    let caller = CodeSectionReader::new(BinaryReader::new(code, 0)).unwrap().into_iter().nth(4).unwrap().unwrap();
+    let called = caller.get_operators_reader().unwrap().into_iter().filter_map(|operator| match operator.unwrap() {
+        wasmparser::Operator::Call { function_index } => Some(function_index),
+        _ => None,
+    });
+    assert_eq!(called.collect::<Vec<_>>(), [0, 2, 4]);
+}
