@@ -1,6 +1,8 @@
 //! The cost of reading and writing Kafka, compared with a bare loop of the same client and with Apache Flink's own
 //! connector.
 
+mod batches;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -89,9 +91,7 @@ pub async fn measure(folder: &Path) -> Result<Vec<Way>> {
         let writes = !arguments.is_empty();
         let mut rounds = Vec::new();
         for _ in 0..ROUNDS {
-            let before = cpu_seconds_of(std::process::id())?;
-            native(&broker, writes.then_some("native-copies")).await?;
-            let native_s = cpu_seconds_of(std::process::id())? - before;
+            let native_s = native_seconds(&broker, writes.then_some("native-copies"), Copies::None).await?;
 
             let before = cluster.cpu_seconds()?;
             let arguments = arguments.iter().map(ToString::to_string).collect();
@@ -106,7 +106,33 @@ pub async fn measure(folder: &Path) -> Result<Vec<Way>> {
         println!("{way}");
         ways.push(way);
     }
+    let ceiling = ceiling(&broker).await?;
+    println!("the bare loop with only the copies that a guest needs: {ceiling:.2} of its rate");
     Ok(ways)
+}
+
+/// Whether the native loop also makes the copies of the guest contract.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Copies {
+    None,
+    Batches,
+}
+
+/// Returns the fraction of the bare loop's rate that the map would reach if Wasm, tasks and checkpoints cost nothing.
+async fn ceiling(broker: &KafkaBroker) -> Result<f64> {
+    let mut rounds = Vec::new();
+    for _ in 0..ROUNDS {
+        let bare_s = native_seconds(broker, Some("native-copies"), Copies::None).await?;
+        rounds.push((bare_s, native_seconds(broker, Some("native-copies"), Copies::Batches).await?));
+    }
+    let (bare_s, batches_s) = median_by_ratio(rounds)?;
+    Ok(bare_s / batches_s)
+}
+
+async fn native_seconds(broker: &KafkaBroker, output: Option<&str>, copies: Copies) -> Result<f64> {
+    let before = cpu_seconds_of(std::process::id())?;
+    native(broker, output, copies).await?;
+    Ok(cpu_seconds_of(std::process::id())? - before)
 }
 
 /// Apache Flink with its connector.
@@ -144,13 +170,13 @@ impl Flink {
 }
 
 /// Reads all records, and writes them in upper case to another topic, if one is given.
-async fn native(broker: &KafkaBroker, copies: Option<&str>) -> Result<()> {
+async fn native(broker: &KafkaBroker, output: Option<&str>, copies: Copies) -> Result<()> {
     let client = Client::connect(Settings::new(vec![broker.address()])).await?;
     let partitions = partitions(&client, "input").await?;
     let ends = client.offsets(&partitions, Place::Latest, Isolation::ReadCommitted).await?;
     let arrived = Arc::new(Notify::new());
     let fetcher = Fetcher::new(client.clone(), Isolation::ReadCommitted, Arc::clone(&arrived));
-    let writing = match copies {
+    let writing = match output {
         Some(topic) => Some(Copying::begin(&client, topic).await?),
         None => None,
     };
@@ -166,6 +192,9 @@ async fn native(broker: &KafkaBroker, copies: Option<&str>) -> Result<()> {
                 producer.ready().await?;
             }
             let mut writer = writing.as_ref().map(|copying| (copying.producer.writer(), copying.number));
+            if let (Some((writer, number)), Copies::Batches) = (&mut writer, copies) {
+                bytes += batches::map_all(&mut records, writer, *number)?;
+            }
             while let Some(record) = records.next_record()? {
                 let value = record.value.unwrap_or_default();
                 bytes += value.len();
