@@ -244,12 +244,12 @@ const WRONGS: [Wrong; 16] = [
     ("does not continue from checkpoint 5", |presence| presence.tasks[1].acknowledged = vec![CheckpointId(4)]),
     ("may be running the new code", |presence| presence.tasks[1].code_in_doubt = true),
     ("collect sink", |presence| presence.tasks[1].collects = true),
-    ("before the end of its input", |presence| presence.tasks[0].reader.as_mut().unwrap().drained = true),
+    ("told to stop or drain", |presence| presence.tasks[0].reader.as_mut().unwrap().drained = true),
     ("does not report its splits", |presence| presence.tasks[0].reader = None),
     ("two readers have split 2", |presence| presence.tasks[0].reader = Some(reader(&[1, 2], &[]))),
     ("report different parallelisms", |presence| presence.tasks[0].parallelism = 3),
     ("does not report", |presence| presence.slots.clear()),
-    ("do not share slots", |presence| {
+    ("violates its slot sharing", |presence| {
         presence.slots.push(offer("b", 1, 9));
         presence.tasks[1].allocation = allocation(9);
     }),
