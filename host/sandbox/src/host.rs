@@ -58,16 +58,16 @@ pub trait OperatorHost: Any + Send {
     fn emit_watermark(&mut self, node: NodeId, timestamp: i64) -> Result<(), HostError>;
 
     /// Reads state: takes a keyed batch of keys and returns a batch of answers.
-    fn get(&mut self, state: u32, keys: &[u8]) -> Result<Vec<u8>, HostError>;
+    fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError>;
 
     /// Reads state in order, about `max_bytes` of it.
     fn scan(&mut self, state: u32, prefix: &[u8], after: Option<&[u8]>, max_bytes: u32) -> Result<Vec<u8>, HostError>;
 
     /// Changes state.
-    fn put(&mut self, state: u32, changes: &[u8]) -> Result<(), HostError>;
+    fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError>;
 
     /// Sets and deletes timers of a node.
-    fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: &[u8]) -> Result<(), HostError>;
+    fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: Bytes) -> Result<(), HostError>;
 
     /// Adds to an accumulator of a node. Hosts that do not report accumulators ignore it.
     fn accumulate(&mut self, _node: NodeId, _name: &str, _added: Accumulated) -> Result<(), HostError> {

@@ -41,7 +41,7 @@ impl OperatorHost for Nowhere {
         Ok(())
     }
 
-    fn get(&mut self, _: u32, _: &[u8]) -> Result<Vec<u8>, HostError> {
+    fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
         Ok(no_rows())
     }
 
@@ -49,11 +49,11 @@ impl OperatorHost for Nowhere {
         Ok(no_rows())
     }
 
-    fn put(&mut self, _: u32, _: &[u8]) -> Result<(), HostError> {
+    fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
 
-    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: &[u8]) -> Result<(), HostError> {
+    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
 

@@ -99,7 +99,7 @@ impl OperatorHost for TrialHost {
         Ok(())
     }
 
-    fn get(&mut self, _: u32, _: &[u8]) -> Result<Vec<u8>, HostError> {
+    fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
         Err(no_state())
     }
 
@@ -107,11 +107,11 @@ impl OperatorHost for TrialHost {
         Err(no_state())
     }
 
-    fn put(&mut self, _: u32, _: &[u8]) -> Result<(), HostError> {
+    fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
         Err(no_state())
     }
 
-    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: &[u8]) -> Result<(), HostError> {
+    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
 

@@ -92,7 +92,7 @@ impl host::Host for StoreData {
     }
 
     fn get(&mut self, state: u32, keys: Vec<u8>) -> wasmtime::Result<Vec<u8>> {
-        self.task("get")?.get(state, &keys).map_err(|error| refused("get", error))
+        self.task("get")?.get(state, keys.into()).map_err(|error| refused("get", error))
     }
 
     fn scan(
@@ -109,14 +109,14 @@ impl host::Host for StoreData {
     fn put(&mut self, state: u32, changes: Vec<u8>) -> wasmtime::Result<()> {
         self.task("put")?;
         self.admit_output(changes.len())?;
-        self.task("put")?.put(state, &changes).map_err(|error| refused("put", error))
+        self.task("put")?.put(state, changes.into()).map_err(|error| refused("put", error))
     }
 
     fn set_timers(&mut self, node: u32, timers_clock: host::Clock, changes: Vec<u8>) -> wasmtime::Result<()> {
         self.task("set-timers")?;
         self.admit_output(changes.len())?;
         let task = self.task("set-timers")?;
-        task.set_timers(NodeId(node), clock(timers_clock), &changes).map_err(|error| refused("set-timers", error))
+        task.set_timers(NodeId(node), clock(timers_clock), changes.into()).map_err(|error| refused("set-timers", error))
     }
 
     fn accumulate(&mut self, additions: Vec<host::Addition>) -> wasmtime::Result<()> {

@@ -109,7 +109,7 @@ impl OperatorHost for Host {
         Ok(())
     }
 
-    fn get(&mut self, state: u32, keys: &[u8]) -> Result<Vec<u8>, HostError> {
+    fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError> {
         if state > 0 { Err(HostError::Contract(format!("no state {state}"))) } else { Ok(keys.to_vec()) }
     }
 
@@ -117,12 +117,12 @@ impl OperatorHost for Host {
         Ok(Vec::new())
     }
 
-    fn put(&mut self, state: u32, changes: &[u8]) -> Result<(), HostError> {
+    fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError> {
         self.put.push((state, changes.to_vec()));
         Ok(())
     }
 
-    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: &[u8]) -> Result<(), HostError> {
+    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
 

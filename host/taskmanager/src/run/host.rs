@@ -167,8 +167,8 @@ impl OperatorHost for SegmentHost {
         Ok(())
     }
 
-    fn get(&mut self, state: u32, keys: &[u8]) -> Result<Vec<u8>, HostError> {
-        let keys = self.parse(None, "get", Bytes::copy_from_slice(keys))?;
+    fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError> {
+        let keys = self.parse(None, "get", keys)?;
         self.count(state, OperatorCounter::StateReads, keys.len());
         let answer = self.states.resolve(state).and_then(|state| self.backend.get(state, &keys));
         answer.map(Vec::from).map_err(|error| self.refuse(None, error))
@@ -179,9 +179,9 @@ impl OperatorHost for SegmentHost {
         answer.map(Vec::from).map_err(|error| self.refuse(None, error))
     }
 
-    fn put(&mut self, state: u32, changes: &[u8]) -> Result<(), HostError> {
+    fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError> {
         self.count(state, OperatorCounter::FlushBytes, changes.len());
-        let changes = self.parse(None, "put", Bytes::copy_from_slice(changes))?;
+        let changes = self.parse(None, "put", changes)?;
         let result = self.states.resolve(state).and_then(|state| {
             self.backend.put(state, &changes)?;
             self.backend.sweep(wall_clock_ms(), changes.len())
@@ -189,12 +189,12 @@ impl OperatorHost for SegmentHost {
         result.map_err(|error| self.refuse(None, error))
     }
 
-    fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: &[u8]) -> Result<(), HostError> {
+    fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: Bytes) -> Result<(), HostError> {
         if !self.operators.contains_key(&node) {
             let message = format!("set timers of node {node}, which does not run in this instance");
             return Err(self.refuse(None, Failure::new(FailureKind::Contract, message)));
         }
-        let changes = self.parse(Some(node), "set-timers", Bytes::copy_from_slice(changes))?;
+        let changes = self.parse(Some(node), "set-timers", changes)?;
         let rows = read_timer_changes(&changes).map_err(|error| self.bad_batch(Some(node), "set-timers", &error))?;
         for change in rows {
             let change = change.map_err(|error| self.bad_batch(Some(node), "set-timers", &error))?;

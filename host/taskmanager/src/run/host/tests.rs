@@ -41,9 +41,9 @@ async fn state_counts_for_the_operator_that_it_is_of() {
     host.bind_states(&[state(2, "counts"), state(1, "seen"), state(2, "sums")]).unwrap();
 
     let nothing = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true }).finish();
-    host.put(0, &nothing).unwrap();
-    host.put(2, &nothing).unwrap();
-    host.put(1, &nothing).unwrap();
+    host.put(0, nothing.clone()).unwrap();
+    host.put(2, nothing.clone()).unwrap();
+    host.put(1, nothing.clone()).unwrap();
     let detail = metrics.detail(attempt);
     let flushed = |of: &OperatorDetail| of.counts.total(OperatorCounter::FlushBytes);
     let bytes = nothing.len() as u64;
