@@ -46,22 +46,33 @@ impl Space {
         }
     }
 
-    /// Returns the slot of a state key.
+    /// Returns the slot of a state key; `None` if the key is malformed or does not belong here.
     #[inline(always)]
-    pub(crate) fn slot_of(self, state_key: &[u8]) -> Result<usize, Refusal> {
-        let Some(key) = key_of(state_key) else {
-            return Err(Refusal::MalformedKey { key: show_key(state_key), len: state_key.len() });
-        };
+    pub(crate) fn own_slot(self, state_key: &[u8]) -> Option<usize> {
+        let key = key_of(state_key)?;
         match self {
             Self::Keyed { range, max_parallelism } => {
                 let group = key_group_amid(state_key, LEN_BYTES, key.len(), max_parallelism);
-                if range.contains(group) {
-                    return Ok(usize::from(group.0 - range.start));
-                }
-                Err(Refusal::ForeignKey { key: show_key(key), group, range })
+                range.contains(group).then(|| usize::from(group.0 - range.start))
             }
-            Self::Subtask if key.is_empty() => Ok(0),
-            Self::Subtask => Err(Refusal::KeyWithoutKeys { key: show_key(key) }),
+            Self::Subtask => key.is_empty().then_some(0),
+        }
+    }
+
+    /// Like [`Self::own_slot`], but says why a state key has no slot.
+    #[inline(always)]
+    pub(crate) fn slot_of(self, state_key: &[u8]) -> Result<usize, Refusal> {
+        self.own_slot(state_key).ok_or_else(|| self.refusal(state_key))
+    }
+
+    #[cold]
+    fn refusal(self, state_key: &[u8]) -> Refusal {
+        match (key_of(state_key), self) {
+            (None, _) => Refusal::MalformedKey { key: show_key(state_key), len: state_key.len() },
+            (Some(key), Self::Keyed { range, max_parallelism }) => {
+                Refusal::ForeignKey { key: show_key(key), group: key_group_for_key(key, max_parallelism), range }
+            }
+            (Some(key), Self::Subtask) => Refusal::KeyWithoutKeys { key: show_key(key) },
         }
     }
 

@@ -2,6 +2,8 @@
 
 use millrace_types::RECORD_BYTES_MAX;
 
+use crate::error::{Refusal, show_key};
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StateLimits {
     /// Maximum total length of a state key and its value, in bytes, including appended parts. A longer entry could not
@@ -25,6 +27,14 @@ impl StateLimits {
     /// Returns the size of an entry with its overhead, in bytes.
     pub(crate) fn cost(key: &[u8], value_len: usize) -> u64 {
         (key.len() + value_len) as u64 + Self::ENTRY_BYTES
+    }
+
+    /// Refuses an entry that is too long to be read back.
+    #[inline(always)]
+    pub(crate) fn check_entry(&self, key: &[u8], value_len: usize) -> Result<(), Refusal> {
+        let len = (key.len() + value_len) as u64;
+        let max = self.entry_bytes_max;
+        if len <= u64::from(max) { Ok(()) } else { Err(Refusal::EntryTooLong { key: show_key(key), len, max }) }
     }
 }
 

@@ -11,7 +11,8 @@ use crate::segment::{
     SegmentWriter, Stamp, TIMERS,
 };
 
-/// Maximum number of segments read at once: each takes the memory of its index and one block.
+/// Maximum number of segments read at once: each takes the memory of its index and one block, or of its unsorted
+/// blocks.
 pub const MERGE_SEGMENTS_MAX: usize = 64;
 
 /// How segments are merged.
@@ -126,8 +127,7 @@ impl<S: SegmentSource> Merger<S> {
     }
 }
 
-/// Merges up to [`MERGE_SEGMENTS_MAX`] segments, given oldest first, into one. Holds the index and one block of each
-/// segment in memory.
+/// Merges up to [`MERGE_SEGMENTS_MAX`] segments, given oldest first, into one. The result is sorted.
 pub fn merge<S: SegmentSource>(
     segments: Vec<SegmentInput<S>>,
     options: &MergeOptions,

@@ -83,7 +83,7 @@ impl SealedSegment {
     /// Returns the merges that the backend has deferred; `None`: there are none.
     pub fn into_merges(self) -> Option<LogMerges> {
         match self.body {
-            Body::Copied { merges, .. } if !merges.is_empty() => Some(LogMerges(merges)),
+            Body::Memory { merges, .. } if !merges.is_empty() => Some(LogMerges(merges)),
             _ => None,
         }
     }
@@ -109,7 +109,7 @@ impl LogMerges {
     /// Runs the merges. This may take long: do not call it on a task's thread.
     pub fn run(&self) {
         for merge in &self.0 {
-            merge.merged();
+            merge.run();
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Stores keyed entries: in memory, or in a scratch file with a buffer.
 
 pub(crate) mod arena;
+pub(crate) mod batches;
 pub(crate) mod body;
 pub(crate) mod buffer;
 mod disk;
@@ -12,16 +13,13 @@ pub(crate) mod table;
 use std::path::Path;
 use std::sync::Arc;
 
-use millrace_types::KeyGroup;
-use millrace_wire::Change;
+use millrace_wire::{BatchView, Change};
 
 use crate::address::Space;
 use crate::error::Refusal;
 use crate::expiry::Sweep;
 use crate::limits::StateLimits;
-use crate::segment::Section;
-use arena::Run;
-use body::Body;
+use body::{Body, Entries};
 use buffer::Buffer;
 use scratch::ScratchStore;
 use table::{Growth, ScanRange, Table};
@@ -74,6 +72,19 @@ impl Store {
                 Ok(())
             }
             Self::Scratch(store) => store.scan(table, range, visit),
+        }
+    }
+
+    /// See [`Table::log`].
+    pub(crate) fn log(
+        &mut self,
+        table: usize,
+        changes: &BatchView,
+        limits: &StateLimits,
+    ) -> Result<Option<Growth>, Refusal> {
+        match self {
+            Self::Memory(tables) => tables.get_mut(table).map_or(Ok(None), |table| table.log(changes, limits)),
+            Self::Scratch(_) => Ok(None),
         }
     }
 
@@ -131,11 +142,8 @@ impl Store {
         match self {
             Self::Memory(all) => {
                 let mut merges = Vec::new();
-                let mut take = |table: &usize| {
-                    all.get_mut(*table).map(|table| table.take_changes(&mut merges)).unwrap_or_default()
-                };
-                let sections = sections(tables.iter().map(&mut take));
-                (!sections.is_empty()).then_some(Body::Copied { sections, merges })
+                let states: Vec<_> = tables.iter().map(|table| all[*table].take_changes(&mut merges)).collect();
+                (!states.iter().all(Entries::is_empty)).then_some(Body::Memory { states, merges })
             }
             Self::Scratch(_) => {
                 let buffer = frozen.0.clone()?;
@@ -150,8 +158,8 @@ impl Store {
     pub(crate) fn snapshot(&mut self, tables: &[usize]) -> Result<Body, Refusal> {
         match self {
             Self::Memory(all) => {
-                let copy = |table: &usize| all.get_mut(*table).map(Table::copy).unwrap_or_default();
-                Ok(Body::Copied { sections: sections(tables.iter().map(copy)), merges: Vec::new() })
+                let states = tables.iter().map(|table| all[*table].copy()).collect();
+                Ok(Body::Memory { states, merges: Vec::new() })
             }
             Self::Scratch(store) => {
                 let picture = store.take_picture()?;
@@ -204,9 +212,3 @@ impl Store {
 
 /// The frozen changes of a scratch store. Empty for an in-memory store, which copies its changes one by one.
 pub(crate) struct Frozen(Option<Arc<Buffer>>);
-
-/// Lists the entries of some tables, numbered by their positions.
-fn sections(tables: impl Iterator<Item = Vec<(KeyGroup, Arc<Run>)>>) -> Vec<(Section, Arc<Run>)> {
-    let numbered = (0u32..).zip(tables);
-    numbered.flat_map(|(state, groups)| groups.into_iter().map(move |(group, run)| ((state, group.0), run))).collect()
-}

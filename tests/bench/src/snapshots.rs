@@ -29,8 +29,8 @@ const FILLING_ROUNDS: u32 = (KEYS / CHANGED as u64) as u32;
 
 const VALUE_BYTES: usize = 24;
 
-/// Number of checkpoints, whose median is reported.
-const ROUNDS: u32 = 15;
+/// Number of checkpoints, whose median is reported. They include two merges of the log.
+const ROUNDS: u32 = 23;
 
 const KEY_GROUPS: KeyGroupRange = KeyGroupRange { start: 0, end: 127 };
 
@@ -45,8 +45,9 @@ pub struct Parts {
 }
 
 impl Parts {
+    /// Leaves out the merge, for which no checkpoint waits.
     fn of_copy(&self) -> f64 {
-        (self.put_ms + self.seal_ms + self.write_ms + self.merge_ms) / self.copy_ms
+        (self.put_ms + self.seal_ms + self.write_ms) / self.copy_ms
     }
 }
 
@@ -56,20 +57,21 @@ pub struct Measured {
     backend: &'static str,
     changed_bytes: usize,
     parts: Parts,
+    /// Average over all checkpoints, few of which start a merge.
+    merge_mean_ms: f64,
 }
 
 impl fmt::Display for Measured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { backend, changed_bytes, parts } = self;
+        let Self { backend, changed_bytes, parts, merge_mean_ms } = self;
         let mb = *changed_bytes as f64 / 1e6;
         write!(
             f,
-            "{backend:<8} {CHANGED} changed entries, {mb:.1} MB: taken over in {:.1} ms, sealed in {:.1}, written in {:.1}, merged \
-             in {:.1}: {:.1} times a copy ({:.2} ms)",
+            "{backend:<8} {CHANGED} changed entries, {mb:.1} MB: taken over in {:.1} ms, sealed in {:.1}, written in {:.1}: \
+             {:.1} times a copy ({:.2} ms); merges in the background add {merge_mean_ms:.1} ms on average",
             parts.put_ms,
             parts.seal_ms,
             parts.write_ms,
-            parts.merge_ms,
             parts.of_copy(),
             parts.copy_ms
         )
@@ -149,9 +151,10 @@ fn of_backend(backend: &'static str, storage: Storage) -> Result<Measured> {
     for round in 0..ROUNDS {
         rounds.push(checkpoint(&mut opened, state, FILLING_ROUNDS + round)?);
     }
+    let merge_mean_ms = rounds.iter().map(|(parts, _)| parts.merge_ms).sum::<f64>() / f64::from(ROUNDS);
     rounds.sort_by(|(one, _), (other, _)| one.of_copy().total_cmp(&other.of_copy()));
     let (parts, changed_bytes) = rounds.into_iter().nth(ROUNDS as usize / 2).context("a round")?;
-    Ok(Measured { backend, changed_bytes, parts })
+    Ok(Measured { backend, changed_bytes, parts, merge_mean_ms })
 }
 
 /// Measures both backends, and prints the results.

@@ -8,7 +8,7 @@ use crate::error::{Refusal, StateError};
 use crate::limits::StateLimits;
 use crate::registry::StateId;
 use crate::store::Store;
-use crate::store::table::ScanRange;
+use crate::store::table::{Growth, ScanRange};
 
 impl KeyedBackend {
     /// Reads the values of a batch of state keys, in order. Stops when the answer is full, but reads at least one
@@ -109,6 +109,11 @@ impl State {
         total_bytes: &mut u64,
         tracked: bool,
     ) -> Result<(), Refusal> {
+        if let (Place::Keyed(table), true) = (&self.place, tracked)
+            && let Some(growth) = store.log(*table, changes, limits)?
+        {
+            return grow(store, growth, limits, total_bytes);
+        }
         for change in read_changes(changes)? {
             let (key, change) = change?;
             let slot = self.space.slot_of(key)?;
@@ -116,15 +121,22 @@ impl State {
                 Place::Keyed(table) => store.change(*table, slot, key, change, limits, tracked)?,
                 Place::Subtask(table) => table.change(slot, key, change, limits, false)?,
             };
-            *total_bytes = growth.applied_to(*total_bytes);
-            if growth.after > growth.before && *total_bytes > limits.total_bytes_max {
-                // The total may include entries that were already replaced.
-                *total_bytes = store.shrink(*total_bytes, limits.total_bytes_max);
-                if *total_bytes > limits.total_bytes_max {
-                    return Err(Refusal::TotalTooLarge { max: limits.total_bytes_max });
-                }
-            }
+            grow(store, growth, limits, total_bytes)?;
         }
         Ok(())
     }
+}
+
+/// Updates the size of the backend, and fails if it has grown beyond the limit.
+#[inline]
+fn grow(store: &mut Store, growth: Growth, limits: &StateLimits, total_bytes: &mut u64) -> Result<(), Refusal> {
+    *total_bytes = growth.applied_to(*total_bytes);
+    if growth.after > growth.before && *total_bytes > limits.total_bytes_max {
+        // The total may include entries that were already replaced.
+        *total_bytes = store.shrink(*total_bytes, limits.total_bytes_max);
+        if *total_bytes > limits.total_bytes_max {
+            return Err(Refusal::TotalTooLarge { max: limits.total_bytes_max });
+        }
+    }
+    Ok(())
 }

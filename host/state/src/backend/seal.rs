@@ -114,7 +114,7 @@ impl KeyedBackend {
             let mut segments = self.cut.remove(&uid).unwrap_or_default();
             let changes = self.store.changes(&frozen, &tables);
             if changes.is_some() || !timers.is_empty() {
-                let body = changes.unwrap_or(Body::Copied { sections: Vec::new(), merges: Vec::new() });
+                let body = changes.unwrap_or(Body::Memory { states: Vec::new(), merges: Vec::new() });
                 segments.push(SealedSegment { stamp, key_groups: self.options.key_groups, body, timers });
             }
             let operator = self.sealed_operator(&uid, segments);

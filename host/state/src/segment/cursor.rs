@@ -4,22 +4,27 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use millrace_types::{KeyGroup, KeyGroupRange, key_head};
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::{SegmentError, SegmentFault};
-use super::footer::{Block, Footer, read};
+use super::footer::{Block, Footer};
 use super::source::{SegmentInput, SegmentSource};
+use super::unsorted::Unsorted;
 use super::{Entry, Section, SegmentState};
 
 const OUT_OF_ORDER: &str = "its entries are out of order";
 
-/// Walks over the entries of some key groups. Holds one block.
+/// Walks over the entries of some key groups, in order.
 #[derive(Debug)]
 pub(crate) struct Cursor<S> {
     source: S,
     states: Vec<SegmentState>,
     /// The unread blocks, in reverse order.
     blocks: Vec<Block>,
+    /// The key groups to visit.
+    range: KeyGroupRange,
+    max_parallelism: u32,
+    /// The rest of the current state, if its blocks are unsorted.
+    unsorted: Option<Unsorted>,
     block: Option<Block>,
     bytes: Bytes,
     /// The current entry's range in the block.
@@ -43,12 +48,24 @@ impl<S: SegmentSource> Cursor<S> {
         if found != max_parallelism {
             return Err(blame(SegmentFault::MaxParallelism { found, expected: max_parallelism }));
         }
+        let range = KeyGroupRange { start: key_groups.start.max(own.start), end: key_groups.end.min(own.end) };
         blocks.retain(|block| {
-            let group = KeyGroup(block.section.1);
-            key_groups.contains(group) && own.contains(group)
+            if block.is_unsorted() { range.start <= range.end } else { range.contains(KeyGroup(block.section.1)) }
         });
         blocks.reverse();
-        Ok(Self { source, states, blocks, block: None, bytes: Bytes::new(), entry: 0..0, head: 0, left: 0 })
+        Ok(Self {
+            source,
+            states,
+            blocks,
+            range,
+            max_parallelism,
+            unsorted: None,
+            block: None,
+            bytes: Bytes::new(),
+            entry: 0..0,
+            head: 0,
+            left: 0,
+        })
     }
 
     pub(crate) fn states(&self) -> &[SegmentState] {
@@ -62,14 +79,17 @@ impl<S: SegmentSource> Cursor<S> {
 
     fn step(&mut self) -> Result<bool, SegmentFault> {
         if self.left == 0 {
-            let Some(block) = self.blocks.pop() else {
+            let Some((block, bytes)) = self.next_block()? else {
                 self.block = None;
                 self.entry = 0..0;
                 return Ok(false);
             };
             let continues = self.section() == Some(block.section);
             let last_key = self.key().filter(|_| continues).map(<[u8]>::to_vec);
-            self.load(block)?;
+            self.bytes = bytes;
+            self.entry = 0..0;
+            self.left = block.entries;
+            self.block = Some(block);
             self.read_entry()?;
             if last_key.as_deref() >= self.key() {
                 return Err(self.malformed(OUT_OF_ORDER));
@@ -84,19 +104,19 @@ impl<S: SegmentSource> Cursor<S> {
         Ok(true)
     }
 
-    fn load(&mut self, block: Block) -> Result<(), SegmentFault> {
-        let bytes = read(&self.source, block.offset, u64::from(block.len))?;
-        let found = xxh3_64(&bytes);
-        if found != block.checksum {
-            let offset = block.offset;
-            let expected = block.checksum;
-            return Err(SegmentFault::Checksum { part: "block", offset, expected, found });
+    /// Returns the next sorted block, with its bytes.
+    fn next_block(&mut self) -> Result<Option<(Block, Bytes)>, SegmentFault> {
+        loop {
+            if let Some(sorted) = self.unsorted.as_mut().and_then(Iterator::next) {
+                return Ok(Some(sorted));
+            }
+            let Some(block) = self.blocks.pop() else { return Ok(None) };
+            if !block.is_unsorted() {
+                return Ok(Some((block, block.read(&self.source)?)));
+            }
+            let later = std::iter::from_fn(|| self.blocks.pop_if(|later| later.section == block.section));
+            self.unsorted = Some(Unsorted::read(&self.source, block, later, self.range, self.max_parallelism)?);
         }
-        self.bytes = bytes;
-        self.entry = 0..0;
-        self.left = block.entries;
-        self.block = Some(block);
-        Ok(())
     }
 
     /// Moves to the next entry of the block, and checks that it comes after the current one.

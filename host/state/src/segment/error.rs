@@ -39,10 +39,10 @@ pub enum SegmentFault {
         offset: u64,
     },
     /// Another version of Millrace wrote the segment.
-    #[error("it has the version {found}, and this Millrace reads version {known}")]
+    #[error("it has the version {found}, and this Millrace reads versions up to {known}")]
     Version {
         found: u32,
-        /// The version that this Millrace reads.
+        /// The newest version that this Millrace reads.
         known: u32,
     },
     /// A checksum does not match.

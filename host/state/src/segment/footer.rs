@@ -5,7 +5,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::SegmentFault;
 use super::source::SegmentSource;
-use super::{END_MAGIC, FOOTER_BYTES_MAX, HEADER_BYTES, MAGIC, Section, TIMERS, TRAILER_BYTES, VERSION};
+use super::{
+    END_MAGIC, FOOTER_BYTES_MAX, HEADER_BYTES, MAGIC, OLDEST_VERSION, Section, TIMERS, TRAILER_BYTES, UNSORTED,
+    UNSORTED_BYTES_MAX, VERSION,
+};
 
 const FOOTER: &str = "footer";
 /// Minimum size of a state and of a block in the footer, in bytes.
@@ -27,6 +30,22 @@ pub(crate) struct Block {
     pub(crate) len: u32,
     pub(crate) entries: u32,
     pub(crate) checksum: u64,
+}
+
+impl Block {
+    pub(crate) fn is_unsorted(&self) -> bool {
+        self.section.1 == UNSORTED
+    }
+
+    /// Reads the block's bytes and verifies their checksum.
+    pub(crate) fn read(&self, source: &impl SegmentSource) -> Result<Bytes, SegmentFault> {
+        let bytes = read(source, self.offset, u64::from(self.len))?;
+        let found = xxh3_64(&bytes);
+        if found != self.checksum {
+            return Err(SegmentFault::Checksum { part: "block", offset: self.offset, expected: self.checksum, found });
+        }
+        Ok(bytes)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,7 +99,8 @@ impl Footer {
         if rest.array::<8>()? != MAGIC {
             return Err(SegmentFault::Magic { part: "header", offset: 0 });
         }
-        check_version(rest.u32()?)?;
+        let version = rest.u32()?;
+        check_version(version)?;
 
         let at = len - TRAILER_BYTES;
         let trailer = read(source, at, TRAILER_BYTES)?;
@@ -88,12 +108,14 @@ impl Footer {
         let offset = rest.u64()?;
         let footer_len = rest.u64()?;
         let checksum = rest.u64()?;
-        let version = rest.u32()?;
+        let repeated_version = rest.u32()?;
         if rest.array::<8>()? != END_MAGIC {
             return Err(SegmentFault::Magic { part: "trailer", offset: at });
         }
-        check_version(version)?;
         let malformed = |reason| SegmentFault::Malformed { part: "trailer", offset: at, reason };
+        if repeated_version != version {
+            return Err(malformed("its version differs from the header's"));
+        }
         if footer_len > FOOTER_BYTES_MAX {
             return Err(malformed("the footer exceeds the maximum length"));
         }
@@ -148,13 +170,22 @@ impl Footer {
         if !self.blocks.is_sorted_by_key(|block| block.section) {
             return malformed("its blocks are out of order");
         }
+        let is_mixed =
+            |[one, next]: &[Block; 2]| one.section.0 == next.section.0 && one.is_unsorted() != next.is_unsorted();
+        if self.blocks.array_windows().any(is_mixed) {
+            return malformed("a state has both sorted and unsorted blocks");
+        }
+        let unsorted = self.blocks.iter().filter(|block| block.is_unsorted());
+        if unsorted.map(|block| u64::from(block.len)).sum::<u64>() > UNSORTED_BYTES_MAX as u64 {
+            return malformed("its unsorted blocks exceed the maximum length");
+        }
         let mut end = HEADER_BYTES;
         for block in &self.blocks {
             let (state, group) = block.section;
             if state != TIMERS && state as usize >= self.states.len() {
                 return malformed("a block belongs to no state");
             }
-            if u32::from(group) >= self.max_parallelism {
+            if u32::from(group) >= self.max_parallelism && (!block.is_unsorted() || state == TIMERS) {
                 return malformed("a block belongs to no key group");
             }
             if block.offset != end || block.entries == 0 {
@@ -167,11 +198,15 @@ impl Footer {
 }
 
 fn check_version(found: u32) -> Result<(), SegmentFault> {
-    if found == VERSION { Ok(()) } else { Err(SegmentFault::Version { found, known: VERSION }) }
+    if (OLDEST_VERSION..=VERSION).contains(&found) {
+        Ok(())
+    } else {
+        Err(SegmentFault::Version { found, known: VERSION })
+    }
 }
 
 /// Reads a range; all callers have checked that it lies within the segment's length.
-pub(crate) fn read(source: &impl SegmentSource, offset: u64, len: u64) -> Result<Bytes, SegmentFault> {
+fn read(source: &impl SegmentSource, offset: u64, len: u64) -> Result<Bytes, SegmentFault> {
     let count = usize::try_from(len).unwrap_or(usize::MAX);
     let bytes = source.read_at(offset, count).map_err(|error| SegmentFault::io("reading", offset, &error))?;
     if bytes.len() != count {

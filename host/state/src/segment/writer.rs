@@ -3,11 +3,12 @@
 use std::io;
 
 use bytes::Bytes;
-use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
+use millrace_wire::BatchView;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::{SegmentError, SegmentFault};
 use super::footer::{Block, Footer, SegmentState};
-use super::{BLOCK_BYTES, Entry, MAGIC, SEGMENT_CHUNK_BYTES, Section, VERSION};
+use super::{BLOCK_BYTES, Entry, MAGIC, SEGMENT_CHUNK_BYTES, Section, UNSORTED, VERSION};
 
 /// Receives a segment's chunks, in order, each of [`SEGMENT_CHUNK_BYTES`] at most.
 pub type SegmentSink<'a> = dyn FnMut(Bytes) -> io::Result<()> + 'a;
@@ -18,17 +19,19 @@ const NAME: &str = "that is being written";
 /// Size at which the writer passes complete blocks to the sink, in bytes.
 const FLUSH_BYTES: usize = 2 * BLOCK_BYTES;
 
+/// Length from which a batch goes to the sink without a copy, in bytes. Shorter batches share a chunk, since each chunk
+/// costs a system call.
+const SHARED_BYTES_MIN: usize = BLOCK_BYTES / 2;
+
 /// Leaves room for one more block. The allocator reuses buffers of this size; the kernel would have to zero larger
 /// ones.
 const CHUNK_CAPACITY_BYTES: usize = FLUSH_BYTES + BLOCK_BYTES + BLOCK_BYTES / 8;
 
-/// Size and checksum of a whole segment.
+/// The size of a whole segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentSummary {
     /// Its length, in bytes.
     pub bytes: u64,
-    /// Its `xxh3_64` with seed 0.
-    pub checksum: u64,
     /// Number of entries, deletes and timers included.
     pub entries: u64,
 }
@@ -54,7 +57,6 @@ pub(crate) struct SegmentWriter<'a> {
     block_at: usize,
     block_entries: u32,
     section: Section,
-    checksum: Xxh3Default,
 }
 
 impl<'a> SegmentWriter<'a> {
@@ -69,7 +71,6 @@ impl<'a> SegmentWriter<'a> {
             chunk,
             block_entries: 0,
             section: (0, 0),
-            checksum: Xxh3Default::new(),
         }
     }
 
@@ -88,6 +89,27 @@ impl<'a> SegmentWriter<'a> {
             self.chunk.extend_from_slice(entry.bytes);
         }
         Ok(())
+    }
+
+    /// Appends a batch of changes as an unsorted block.
+    pub(crate) fn push_batch(&mut self, state: u32, batch: &BatchView) -> Result<(), SegmentError> {
+        self.end_block();
+        self.section = (state, UNSORTED);
+        let bytes = batch.as_bytes();
+        self.footer.blocks.push(Block {
+            section: self.section,
+            offset: self.offset + self.chunk.len() as u64,
+            len: bytes.len() as u32,
+            entries: batch.len() as u32,
+            checksum: xxh3_64(bytes),
+        });
+        if bytes.len() >= SHARED_BYTES_MIN {
+            self.flush()?;
+            return self.send(bytes.clone());
+        }
+        self.chunk.extend_from_slice(bytes);
+        self.block_at = self.chunk.len();
+        if self.chunk.len() >= FLUSH_BYTES { self.flush() } else { Ok(()) }
     }
 
     #[inline(always)]
@@ -122,10 +144,13 @@ impl<'a> SegmentWriter<'a> {
 
     /// Passes the chunk to the sink, between two blocks.
     fn flush(&mut self) -> Result<(), SegmentError> {
-        let mut rest = Bytes::from(std::mem::take(&mut self.chunk));
-        self.checksum.update(&rest);
-        self.offset += rest.len() as u64;
+        let chunk = std::mem::take(&mut self.chunk);
         self.block_at = 0;
+        self.send(chunk.into())
+    }
+
+    fn send(&mut self, mut rest: Bytes) -> Result<(), SegmentError> {
+        self.offset += rest.len() as u64;
         while !rest.is_empty() {
             let written = (self.sink)(rest.split_to(rest.len().min(SEGMENT_CHUNK_BYTES)));
             written.map_err(|error| SegmentFault::io("writing before", self.offset, &error).of(NAME))?;
@@ -140,6 +165,6 @@ impl<'a> SegmentWriter<'a> {
         self.chunk.extend_from_slice(&footer);
         self.flush()?;
         let entries = self.footer.blocks.iter().map(|block| u64::from(block.entries)).sum();
-        Ok(SegmentSummary { bytes: self.offset, checksum: self.checksum.digest(), entries })
+        Ok(SegmentSummary { bytes: self.offset, entries })
     }
 }

@@ -1,7 +1,5 @@
 //! Copied entries, stored back to back in the encoding of segments: copying one costs no allocation.
 
-use std::sync::Arc;
-
 use super::sort::latest_by_key;
 use crate::limits::StateLimits;
 use crate::segment::Entry;
@@ -39,7 +37,7 @@ impl Arena {
 
 /// Immutable entries. If a key has several changes, the last change wins.
 ///
-/// The reader of a run sorts the entries. That reader is usually the thread that writes the segment, not the task.
+/// The reader of a run sorts the entries. That reader is usually a background thread, not the task.
 #[derive(Debug)]
 pub(crate) struct Run {
     entries: Arena,
@@ -48,22 +46,18 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    pub(crate) fn new(mut entries: Arena) -> Self {
-        entries.bytes.shrink_to_fit();
+    pub(crate) fn new(entries: Arena) -> Self {
         Self { entries, is_sorted: false }
     }
 
     /// Returns a run of entries that are in order and have different keys.
-    pub(crate) fn in_order(entries: Arena) -> Self {
-        Self { is_sorted: true, ..Self::new(entries) }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+    pub(crate) fn in_order(mut entries: Arena) -> Self {
+        entries.bytes.shrink_to_fit();
+        Self { entries, is_sorted: true }
     }
 
     /// Returns all changes in the order in which they were added.
-    pub(crate) fn changes(&self) -> impl Iterator<Item = Entry<'_>> {
+    fn changes(&self) -> impl Iterator<Item = Entry<'_>> {
         let mut rest = self.entries.bytes.as_slice();
         std::iter::from_fn(move || {
             let entry = Entry::parse(rest).ok()?;
@@ -84,19 +78,21 @@ impl Run {
         self.entries.cost()
     }
 
-    /// Returns its size in memory, in bytes.
-    pub(crate) fn bytes(&self) -> usize {
-        self.entries.bytes.len()
-    }
-
-    /// Merges runs, the earliest first, and leaves out deleted entries.
-    pub(crate) fn merged(runs: &[Arc<Self>]) -> Self {
-        let mut changes = Vec::with_capacity(runs.iter().map(|run| run.entries.len).sum());
-        runs.iter().for_each(|run| changes.extend(run.changes()));
-        let mut live = latest_by_key(&changes);
-        live.retain(|entry| entry.value().is_some());
-        let mut merged = Arena::with_capacity(live.iter().map(|entry| entry.bytes.len()).sum());
-        live.iter().for_each(|entry| merged.push(entry.key(), entry.value()));
+    /// Applies changes to the result of an earlier merge. The result is sorted and has no deletes.
+    pub(crate) fn merged(older: Option<&Self>, newer: &Self) -> Self {
+        let older_bytes = older.map_or(0, |older| older.entries.bytes.len());
+        let mut merged = Arena::with_capacity(older_bytes + newer.entries.bytes.len());
+        let mut older = older.into_iter().flat_map(Self::changes).peekable();
+        for change in newer.sorted() {
+            while let Some(kept) = older.next_if(|old| old.key() < change.key()) {
+                merged.push(kept.key(), kept.value());
+            }
+            older.next_if(|replaced| replaced.key() == change.key());
+            if let Some(value) = change.value() {
+                merged.push(change.key(), Some(value));
+            }
+        }
+        older.for_each(|kept| merged.push(kept.key(), kept.value()));
         Self::in_order(merged)
     }
 }
@@ -119,10 +115,10 @@ mod tests {
         vec((key, any::<Option<u8>>()), 0..150)
     }
 
-    fn run(changes: &Changes) -> Arc<Run> {
+    fn run(changes: &Changes) -> Run {
         let mut arena = Arena::default();
         changes.iter().for_each(|(key, value)| arena.push(key, value.as_ref().map(std::slice::from_ref)));
-        Arc::new(Run::new(arena))
+        Run::new(arena)
     }
 
     fn entries(run: &Run) -> Vec<(Vec<u8>, Option<u8>)> {
@@ -131,7 +127,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_last_change_of_a_key_counts(all in vec(changes(), 0..4)) {
+        fn the_last_change_of_a_key_counts(all in [changes(), changes()]) {
             let runs: Vec<_> = all.iter().map(run).collect();
             for (run, changes) in runs.iter().zip(&all) {
                 let expected: BTreeMap<_, _> = changes.iter().cloned().collect();
@@ -139,7 +135,7 @@ mod tests {
             }
             let expected: BTreeMap<_, _> = all.into_iter().flatten().collect();
             let live: Vec<_> = expected.into_iter().filter(|(_, value)| value.is_some()).collect();
-            prop_assert_eq!(entries(&Run::merged(&runs)), live);
+            prop_assert_eq!(entries(&Run::merged(Some(&Run::merged(None, &runs[0])), &runs[1])), live);
         }
     }
 }

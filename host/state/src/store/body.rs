@@ -4,16 +4,55 @@ use std::fmt;
 use std::fs::File;
 use std::sync::Arc;
 
-use crate::segment::{Section, SegmentError, SegmentFault, SegmentSummary, SegmentWriter};
+use millrace_types::KeyGroup;
+
+use crate::address::Space;
+use crate::segment::{SegmentError, SegmentFault, SegmentSummary, SegmentWriter, UNSORTED_BYTES_MAX};
 use crate::store::arena::Run;
+use crate::store::batches::Batches;
 use crate::store::buffer::{Buffer, split_place};
 use crate::store::log::LogMerge;
 use crate::store::scratch::Picture;
 
+/// The entries of one state that is kept in memory.
+pub(crate) enum Entries {
+    /// Copies, by key group.
+    Sorted(Vec<(KeyGroup, Run)>),
+    /// The guest's own batches.
+    Logged(Space, Batches),
+}
+
+impl Entries {
+    pub(crate) fn is_empty(&self) -> bool {
+        match self {
+            Self::Sorted(groups) => groups.is_empty(),
+            Self::Logged(_, batches) => batches.is_empty(),
+        }
+    }
+
+    /// Writes the entries. `room` is the number of bytes that the segment may still store unsorted.
+    fn write(&self, state: u32, room: &mut usize, writer: &mut SegmentWriter<'_>) -> Result<(), SegmentError> {
+        match self {
+            Self::Sorted(groups) => {
+                groups.iter().try_for_each(|(group, run)| writer.push_all((state, group.0), &run.sorted()))
+            }
+            Self::Logged(_, batches) if batches.byte_len() <= *room => {
+                *room -= batches.byte_len();
+                batches.as_slice().iter().try_for_each(|batch| writer.push_batch(state, batch))
+            }
+            Self::Logged(space, batches) => {
+                batches.by_slot(*space).into_iter().enumerate().try_for_each(|(slot, changes)| {
+                    writer.push_all((state, space.group(slot).0), &Run::new(changes).sorted())
+                })
+            }
+        }
+    }
+}
+
 /// The entries of a segment that is not written yet.
 pub(crate) enum Body {
-    /// Runs sorted by state number and key group, and the merges that the backend has deferred.
-    Copied { sections: Vec<(Section, Arc<Run>)>, merges: Vec<Arc<LogMerge>> },
+    /// Entries by state number, and the merges that the backend has deferred.
+    Memory { states: Vec<Entries>, merges: Vec<Arc<LogMerge>> },
     /// Changes of some tables; a state's number is its position in `tables`.
     Buffered { buffer: Arc<Buffer>, tables: Vec<usize> },
     /// All entries of some tables; a state's number is its position in `tables`.
@@ -25,7 +64,7 @@ pub(crate) enum Body {
 impl fmt::Debug for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Copied { .. } => "Copied",
+            Self::Memory { .. } => "Memory",
             Self::Buffered { .. } => "Buffered",
             Self::Stored { .. } => "Stored",
             Self::Written { .. } => "Written",
@@ -34,12 +73,13 @@ impl fmt::Debug for Body {
 }
 
 impl Body {
-    /// Writes all entries in order, without timers.
+    /// Writes all entries, without timers.
     pub(crate) fn write(&self, writer: &mut SegmentWriter<'_>) -> Result<(), SegmentError> {
         match self {
-            Self::Copied { sections, .. } => {
-                for (section, run) in sections {
-                    writer.push_all(*section, &run.sorted())?;
+            Self::Memory { states, .. } => {
+                let mut room = UNSORTED_BYTES_MAX;
+                for (state, entries) in (0u32..).zip(states) {
+                    entries.write(state, &mut room, writer)?;
                 }
             }
             Self::Buffered { buffer, tables } => {

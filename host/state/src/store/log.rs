@@ -1,136 +1,133 @@
-//! The log of a slot: changes that have not been read, kept as copied bytes without a tree.
+//! The log of a table: a guest's batches of changes, kept as they came, for as long as nobody reads the table.
 //!
-//! A guest that caches all of its state writes its changes at each barrier, and reads nothing. The log keeps these
-//! changes in the order in which they came. The thread that writes them to a segment sorts them, and merges the log
-//! when it has become long. So the task itself does little more than copy them.
+//! A guest that caches all of its state writes its changes at each barrier, and reads nothing. The task only checks
+//! such a batch, and a segment stores it unchanged. Another thread merges the log when it has become long.
 //!
-//! Invariant: an entry of the log takes precedence over the one in the tree of the slot.
+//! Invariant: an entry of the log takes precedence over the one in the table's trees.
 
 use std::sync::{Arc, OnceLock};
 
+use crate::address::Space;
 use crate::store::arena::{Arena, Run};
+use crate::store::batches::Batches;
 
-/// Runs are merged when the newer runs together exceed the last merge's result by this factor.
-const GROWTH_MAX: usize = 2;
+/// When memory is short, the log is merged once the newer changes exceed the merged entries' size divided by this.
+const URGENT_GROWTH_DIVISOR: u64 = 4;
 
-/// When memory is short, runs are merged once the newer runs exceed the first run's size divided by this.
-const URGENT_GROWTH_DIVISOR: usize = 4;
+/// The result of a merge: the live entries of each slot, in order.
+#[derive(Debug, Default)]
+struct Merged {
+    runs: Vec<Run>,
+    /// Size of the entries, including their overhead.
+    cost: u64,
+}
 
-/// A slot with more runs than this merges them, even if they are small.
-const RUNS_MAX: usize = 16;
-
-/// A pending merge of runs. Any thread may perform it.
+/// A pending merge of newer changes into the result of the last merge. Any thread may perform it.
 #[derive(Debug)]
 pub(crate) struct LogMerge {
-    runs: Vec<Arc<Run>>,
-    merged: OnceLock<Arc<Run>>,
+    space: Space,
+    older: Arc<Merged>,
+    newer: Batches,
+    result: OnceLock<Arc<Merged>>,
 }
 
 impl LogMerge {
-    /// Returns the merged run. The first call performs the merge, which processes all entries.
-    pub(crate) fn merged(&self) -> &Arc<Run> {
-        self.merged.get_or_init(|| Arc::new(Run::merged(&self.runs)))
+    /// Performs the merge, unless that is done. It processes all entries.
+    pub(crate) fn run(&self) {
+        self.result();
+    }
+
+    fn result(&self) -> &Arc<Merged> {
+        self.result.get_or_init(|| {
+            let newer = self.newer.by_slot(self.space).into_iter().enumerate();
+            let merge = |(slot, newer): (usize, Arena)| Run::merged(self.older.runs.get(slot), &Run::new(newer));
+            let runs: Vec<_> = newer.map(merge).collect();
+            Arc::new(Merged { cost: runs.iter().map(Run::cost).sum(), runs })
+        })
     }
 }
 
-/// The changes of a slot.
+/// The logged changes of a table. The fields go from the oldest changes to the newest.
 #[derive(Debug, Default)]
 pub(crate) struct Log {
-    /// Changes since the last seal, in the order in which they were made.
-    recent: Arena,
-    /// Size of the changes of the last seal, in bytes. The next ones are probably as large.
-    last_bytes: usize,
-    /// Changes of earlier seals.
-    runs: Vec<Arc<Run>>,
-    /// The pending merge, whose result will replace the first runs.
+    merged: Arc<Merged>,
+    /// The pending merge, whose result will replace `merged`.
     merge: Option<Arc<LogMerge>>,
-    /// Whether the first run is the result of a merge, and so has no deletes.
-    is_merged: bool,
+    sealed: Batches,
+    /// Changes since the last seal.
+    recent: Batches,
 }
 
 impl Log {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.recent.is_empty() && self.runs.is_empty()
-    }
-
-    /// Adds a change; `None`: a delete.
-    #[inline(always)]
-    pub(crate) fn push(&mut self, key: &[u8], value: Option<&[u8]>) {
-        if self.recent.is_empty() {
-            self.recent = Arena::with_capacity(self.last_bytes + self.last_bytes / 8);
-        }
-        self.recent.push(key, value);
-    }
-
-    /// Seals and returns the changes since the last seal; `None`: there are none.
-    pub(crate) fn seal(&mut self) -> Option<Arc<Run>> {
-        if self.recent.is_empty() {
-            return None;
-        }
-        let run = Arc::new(Run::new(std::mem::take(&mut self.recent)));
-        self.last_bytes = run.bytes();
-        self.runs.push(Arc::clone(&run));
-        Some(run)
-    }
-
-    /// Returns a merge for another thread to do, if it is worthwhile. [`Self::end_merge`] uses the result.
-    pub(crate) fn begin_merge(&mut self) -> Option<Arc<LogMerge>> {
-        self.begin_merge_if(|first, newer| newer > GROWTH_MAX * first)
-    }
-
-    /// Merges the runs on this thread, unless that could free only little memory. [`Self::end_merge`] uses the result.
-    pub(crate) fn merge_now(&mut self) {
-        self.begin_merge_if(|first, newer| newer > first / URGENT_GROWTH_DIVISOR);
-        if let Some(merge) = &self.merge {
-            merge.merged();
-        }
-    }
-
-    /// `has_grown` compares the size of the first run with the total size of the newer runs.
-    fn begin_merge_if(&mut self, has_grown: impl Fn(usize, usize) -> bool) -> Option<Arc<LogMerge>> {
-        let mut sizes = self.runs.iter().map(|run| run.bytes());
-        let first = sizes.next().unwrap_or_default();
-        let is_long = self.runs.len() > RUNS_MAX || has_grown(first, sizes.sum());
-        if self.merge.is_some() || !is_long {
-            return None;
-        }
-        let merge = Arc::new(LogMerge { runs: self.runs.clone(), merged: OnceLock::new() });
-        self.merge = Some(Arc::clone(&merge));
-        Some(merge)
-    }
-
-    /// Replaces runs by their merged run, if the merge is done. Returns the replaced runs whose keys may be in the
-    /// tree. The caller must remove those keys from the tree.
-    pub(crate) fn end_merge(&mut self) -> Vec<Arc<Run>> {
-        let Some(merge) = &self.merge else { return Vec::new() };
-        // Another thread may still be merging. Leaves the merge pending, unless the log has doubled meanwhile.
-        let bytes = |runs: &[Arc<Run>]| runs.iter().map(|run| run.bytes()).sum::<usize>();
-        let since = self.runs.get(merge.runs.len()..).unwrap_or_default();
-        let may_wait = Arc::strong_count(merge) > 1 && bytes(since) < bytes(&merge.runs);
-        if merge.merged.get().is_none() && may_wait {
-            return Vec::new();
-        }
-        let merged = Arc::clone(merge.merged());
-        let count = merge.runs.len();
-        self.merge = None;
-        let is_empty = merged.is_empty();
-        let mut replaced: Vec<_> = self.runs.splice(..count, (!is_empty).then_some(merged)).collect();
-        if std::mem::replace(&mut self.is_merged, !is_empty) {
-            replaced.remove(0);
-        }
-        replaced
-    }
-
-    /// Removes all changes and passes each to `change`, in an order in which they can be applied. The last argument
-    /// says whether the change was sealed.
-    pub(crate) fn drain(&mut self, mut change: impl FnMut(&[u8], Option<&[u8]>, bool)) {
-        let Self { recent, runs, .. } = std::mem::take(self);
-        runs.iter().flat_map(|run| run.sorted()).for_each(|entry| change(entry.key(), entry.value(), true));
-        Run::new(recent).sorted().iter().for_each(|entry| change(entry.key(), entry.value(), false));
-    }
-
     /// Returns the size of the changes, including their overhead.
     pub(crate) fn cost(&self) -> u64 {
-        self.recent.cost() + self.runs.iter().map(|run| run.cost()).sum::<u64>()
+        let merging = self.merge.as_ref().map_or(0, |merge| merge.newer.cost());
+        self.merged.cost + merging + self.sealed.cost() + self.recent.cost()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.cost() == 0
+    }
+
+    pub(crate) fn append(&mut self, changes: &Batches) {
+        self.recent.append(changes);
+    }
+
+    /// Seals and returns the changes since the last seal.
+    pub(crate) fn seal(&mut self) -> Batches {
+        self.sealed.append(&self.recent);
+        std::mem::take(&mut self.recent)
+    }
+
+    /// Returns a merge for another thread to do, once the newer changes outweigh the merged entries.
+    /// [`Self::end_merge`] uses the result.
+    pub(crate) fn begin_merge(&mut self, space: Space) -> Option<Arc<LogMerge>> {
+        self.begin_merge_above(space, self.merged.cost)
+    }
+
+    /// Merges the log on this thread, unless that could free only little memory. [`Self::end_merge`] uses the result.
+    pub(crate) fn merge_now(&mut self, space: Space) {
+        self.begin_merge_above(space, self.merged.cost / URGENT_GROWTH_DIVISOR);
+        if let Some(merge) = &self.merge {
+            merge.run();
+        }
+    }
+
+    fn begin_merge_above(&mut self, space: Space, cost: u64) -> Option<Arc<LogMerge>> {
+        if self.merge.is_some() || self.sealed.cost() <= cost {
+            return None;
+        }
+        let older = Arc::clone(&self.merged);
+        let newer = std::mem::take(&mut self.sealed);
+        self.merge = Some(Arc::new(LogMerge { space, older, newer, result: OnceLock::new() }));
+        self.merge.clone()
+    }
+
+    /// Uses the result of the pending merge, if it is done, and returns the changes that went into it. The result has
+    /// no deletes, so the caller must remove the keys of these changes from the trees.
+    pub(crate) fn end_merge(&mut self) -> Option<Batches> {
+        // Another thread may still be merging. Leaves the merge pending, unless the log has doubled meanwhile.
+        let may_wait = |merge: &Arc<LogMerge>| {
+            Arc::strong_count(merge) > 1 && self.sealed.cost() < merge.older.cost + merge.newer.cost()
+        };
+        let merge = self.merge.take_if(|merge| merge.result.get().is_some() || !may_wait(merge))?;
+        self.merged = Arc::clone(merge.result());
+        Some(merge.newer.clone())
+    }
+
+    /// Removes all changes and passes each to `change` with its slot, in an order in which they can be applied. The
+    /// last argument says whether the change was sealed.
+    pub(crate) fn drain(&mut self, space: Space, mut change: impl FnMut(usize, &[u8], Option<&[u8]>, bool)) {
+        let Self { merged, merge, sealed, recent } = std::mem::take(self);
+        let mut apply = |slot, run: &Run, is_sealed| {
+            run.sorted().iter().for_each(|entry| change(slot, entry.key(), entry.value(), is_sealed));
+        };
+        merged.runs.iter().enumerate().for_each(|(slot, run)| apply(slot, run, true));
+        let merging = merge.as_ref().map(|merge| (&merge.newer, true));
+        for (changes, is_sealed) in merging.into_iter().chain([(&sealed, true), (&recent, false)]) {
+            for (slot, changes) in changes.by_slot(space).into_iter().enumerate() {
+                apply(slot, &Run::new(changes), is_sealed);
+            }
+        }
     }
 }

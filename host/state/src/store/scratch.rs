@@ -24,7 +24,7 @@ use crate::expiry::Sweep;
 use crate::limits::StateLimits;
 use crate::store::buffer::{Buffer, place, split_place};
 use crate::store::disk::ScratchFile;
-use crate::store::table::{ScanRange, Table, check_entry};
+use crate::store::table::{ScanRange, Table};
 
 const ENTRIES: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("entries");
 
@@ -260,7 +260,7 @@ impl ScratchStore {
         match change {
             Change::Delete => self.buffer.set(&place, None),
             Change::Set(bytes) => {
-                check_entry(key, bytes.len(), limits)?;
+                limits.check_entry(key, bytes.len())?;
                 self.buffer.set(&place, Some(bytes));
             }
             Change::Append(bytes) => {
@@ -268,7 +268,7 @@ impl ScratchStore {
                     Some(known) => known.map_or(0, <[u8]>::len),
                     None => self.stored(&place)?.map_or(0, |value| value.value().len()),
                 };
-                check_entry(key, old + bytes.len(), limits)?;
+                limits.check_entry(key, old + bytes.len())?;
                 if !self.buffer.append(&place, bytes) {
                     let mut value = Vec::with_capacity(old + bytes.len());
                     self.get(table, slot, key, |old| value.extend_from_slice(old.unwrap_or_default()))?;

@@ -1,25 +1,26 @@
 //! Stores the entries of one state in memory, by key group and then by state key. Tracks which entries have changed.
 //!
-//! If the state is new, or was not read between two seals, tracked changes go to the [log](crate::store::log) of their
-//! slot instead. The first read applies them.
+//! If the state is new, or was not read between two seals, batches of tracked changes go to the
+//! [log](crate::store::log) instead. The first read applies them.
 //!
-//! Invariant: while changes are tracked, each entry that changed since the last seal is in its slot's log or on its
-//! slot's change list. An existing entry's epoch keeps it from being listed twice.
+//! Invariant: while changes are tracked, each entry that changed since the last seal is in the log or on its slot's
+//! change list. An existing entry's epoch keeps it from being listed twice.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
 use millrace_types::KeyGroup;
-use millrace_wire::Change;
+use millrace_wire::{BatchView, Change};
 
 use crate::address::Space;
-use crate::error::{Refusal, show_key};
+use crate::error::Refusal;
 use crate::expiry::Sweep;
 use crate::key::Key;
 use crate::limits::StateLimits;
-use crate::segment::Entry;
 use crate::store::arena::{Arena, Run};
+use crate::store::batches::Batches;
+use crate::store::body::Entries;
 use crate::store::log::{Log, LogMerge};
 
 /// A list of changes is deduplicated only above this length. Deletes cause the duplicates.
@@ -38,7 +39,6 @@ struct Slot {
     changed: Vec<Key>,
     /// Length at which the list is next searched for duplicates.
     tidy_at: usize,
-    log: Log,
 }
 
 impl Slot {
@@ -52,7 +52,7 @@ impl Slot {
     }
 
     /// Takes the changed entries, in order.
-    fn take_changed(&mut self) -> Option<Arc<Run>> {
+    fn take_changed(&mut self) -> Option<Run> {
         let mut changed = std::mem::take(&mut self.changed);
         self.tidy_at = 0;
         changed.sort_unstable();
@@ -62,7 +62,7 @@ impl Slot {
             let key = key.as_slice();
             arena.push(key, self.entries.get(key).map(|value| value.bytes.as_slice()));
         }
-        (!changed.is_empty()).then(|| Arc::new(Run::in_order(arena)))
+        (!changed.is_empty()).then(|| Run::in_order(arena))
     }
 }
 
@@ -83,11 +83,12 @@ pub(crate) struct Table {
     epoch: u32,
     /// The slot that is swept next, and the key to continue after; `None`: from its beginning.
     swept: (usize, Option<Key>),
-    /// Whether changes go to the logs.
+    log: Log,
+    /// Whether changes go to the log.
     is_logging: bool,
     /// Whether the state was read since the last seal.
     is_read: bool,
-    /// The size change from merging and applying the logs since the last write.
+    /// The size change from merging and applying the log since the last write.
     owed: Growth,
 }
 
@@ -117,13 +118,14 @@ impl Table {
             slots: (0..space.slots()).map(|_| Slot::default()).collect(),
             epoch: 1,
             swept: (0, None),
+            log: Log::default(),
             is_logging: matches!(space, Space::Keyed { .. }),
             is_read: false,
             owed: Growth::default(),
         }
     }
 
-    /// Applies the logs before a read.
+    /// Applies the log before a read.
     fn settle_for_reading(&mut self) {
         self.is_read = true;
         if self.is_logging {
@@ -131,23 +133,36 @@ impl Table {
         }
     }
 
-    /// Applies the logs. Until the next seal, changes go to the trees.
+    /// Applies the log. Until the next seal, changes go to the trees.
     fn settle(&mut self) {
-        if !std::mem::take(&mut self.is_logging) {
+        self.is_logging = false;
+        if self.log.is_empty() {
             return;
         }
-        for slot in &mut self.slots {
-            if slot.log.is_empty() {
-                continue;
-            }
-            let mut log = std::mem::take(&mut slot.log);
-            self.owed.before += log.cost();
-            log.drain(|key, value, was_sealed| {
-                let growth = match value {
-                    Some(value) => set(slot, key, value, self.epoch, !was_sealed),
-                    None => delete(slot, key, self.epoch, !was_sealed),
-                };
-                self.owed = self.owed.and(growth);
+        self.owed.before += self.log.cost();
+        self.log.drain(self.space, |slot, key, value, was_sealed| {
+            let slot = &mut self.slots[slot];
+            let growth = match value {
+                Some(value) => set(slot, key, value, self.epoch, !was_sealed),
+                None => delete(slot, key, self.epoch, !was_sealed),
+            };
+            self.owed = self.owed.and(growth);
+        });
+    }
+
+    fn has_tree_entries(&self) -> bool {
+        self.slots.iter().any(|slot| !slot.entries.is_empty())
+    }
+
+    /// Uses the result of the log's merge, if it is ready.
+    fn end_merge(&mut self) {
+        let before = self.log.cost();
+        let Some(merged) = self.log.end_merge() else { return };
+        self.owed = self.owed.and(Growth { before, after: self.log.cost() });
+        if self.has_tree_entries() {
+            merged.for_each(self.space, |slot, key, _| {
+                let replaced = self.slots[slot].entries.remove(key);
+                self.owed.before += replaced.map_or(0, |value| StateLimits::cost(key, value.bytes.len()));
             });
         }
     }
@@ -173,25 +188,32 @@ impl Table {
         self.space
     }
 
-    /// Applies the logs, so that the size of the state is known exactly. Returns how the size has changed.
+    /// Applies the log, so that the size of the state is known exactly. Returns how the size has changed.
     pub(crate) fn settle_accounts(&mut self) -> Growth {
         self.settle();
         std::mem::take(&mut self.owed)
     }
 
-    /// Merges logs, slot by slot, until the backend's size is at most `bytes_max`. Returns the new size. This is much
-    /// cheaper than applying the logs to the trees.
+    /// Merges the log if the backend's size exceeds `bytes_max`. Returns the new size. This is much cheaper than applying
+    /// the log to the trees.
     pub(crate) fn compact(&mut self, total_bytes: u64, bytes_max: u64) -> u64 {
-        // The results of background merges are free, so they come first.
-        self.slots.iter_mut().for_each(|slot| end_merge(slot, &mut self.owed));
-        for slot in &mut self.slots {
-            if self.owed.applied_to(total_bytes) <= bytes_max {
-                break;
-            }
-            slot.log.merge_now();
-            end_merge(slot, &mut self.owed);
+        // The result of a background merge is free, so it comes first.
+        self.end_merge();
+        if self.owed.applied_to(total_bytes) > bytes_max {
+            self.log.merge_now(self.space);
+            self.end_merge();
         }
         std::mem::take(&mut self.owed).applied_to(total_bytes)
+    }
+
+    /// Adds a batch of tracked changes to the log. Returns `None` if the changes have to be applied one by one instead.
+    pub(crate) fn log(&mut self, changes: &BatchView, limits: &StateLimits) -> Result<Option<Growth>, Refusal> {
+        if !self.is_logging {
+            return Ok(None);
+        }
+        let Some(changes) = Batches::check(changes, self.space, limits)? else { return Ok(None) };
+        self.log.append(&changes);
+        Ok(Some(std::mem::take(&mut self.owed).and(Growth { before: 0, after: changes.cost() })))
     }
 
     pub(crate) fn get(&mut self, slot: usize, key: &[u8]) -> Option<&[u8]> {
@@ -210,8 +232,7 @@ impl Table {
         limits: &StateLimits,
         tracked: bool,
     ) -> Result<Growth, Refusal> {
-        let is_plain = matches!(change, Change::Set(_) | Change::Delete);
-        if self.is_logging && !(is_plain && tracked) {
+        if self.is_logging {
             self.settle_for_reading();
         }
         let owed = std::mem::take(&mut self.owed);
@@ -221,17 +242,8 @@ impl Table {
         };
         let made = match change {
             Change::Set(bytes) => {
-                check_entry(key, bytes.len(), limits)?;
-                if self.is_logging {
-                    slot.log.push(key, Some(bytes));
-                    Growth { before: 0, after: StateLimits::cost(key, bytes.len()) }
-                } else {
-                    set(slot, key, bytes, epoch, tracked)
-                }
-            }
-            Change::Delete if self.is_logging => {
-                slot.log.push(key, None);
-                Growth { before: 0, after: StateLimits::cost(key, 0) }
+                limits.check_entry(key, bytes.len())?;
+                set(slot, key, bytes, epoch, tracked)
             }
             Change::Delete => delete(slot, key, epoch, tracked),
             Change::DeletePrefix => delete_prefix(slot, key, epoch, tracked),
@@ -240,9 +252,9 @@ impl Table {
         Ok(owed.and(made))
     }
 
-    /// Returns all entries of a non-keyed state. Such a state never uses the logs.
+    /// Returns all entries of a non-keyed state. Such a state never uses the log.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        debug_assert!(!self.is_logging, "changes may be in the logs");
+        debug_assert!(!self.is_logging, "changes may be in the log");
         let entries = self.slots.iter().flat_map(|slot| &slot.entries);
         entries.map(|(key, value)| (key.as_slice(), value.bytes.as_slice()))
     }
@@ -257,8 +269,7 @@ impl Table {
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) {
         // A scan of an empty state does not count as a read: a new instance scans its states, but may never read again.
-        let is_empty = |slot: &Slot| slot.entries.is_empty() && slot.log.is_empty();
-        if self.is_logging && prefix.is_empty() && self.slots.iter().all(is_empty) {
+        if self.is_logging && prefix.is_empty() && self.log.is_empty() && !self.has_tree_entries() {
             return;
         }
         self.settle_for_reading();
@@ -316,15 +327,20 @@ impl Table {
         true
     }
 
-    /// Takes the entries that changed since the last time, by key group. Adds the merges that other threads should do.
-    pub(crate) fn take_changes(&mut self, merges: &mut Vec<Arc<LogMerge>>) -> Vec<(KeyGroup, Arc<Run>)> {
-        let mut taken = Vec::new();
-        for (at, slot) in self.slots.iter_mut().enumerate() {
-            let changes = if self.is_logging { seal_log(slot, &mut self.owed, merges) } else { slot.take_changed() };
-            if let Some(changes) = changes {
-                taken.push((self.space.group(at), changes));
+    /// Takes the changes since the last time. Adds a merge to `merges` if another thread should do one.
+    pub(crate) fn take_changes(&mut self, merges: &mut Vec<Arc<LogMerge>>) -> Entries {
+        let taken = if self.is_logging {
+            self.end_merge();
+            let batches = self.log.seal();
+            // A merge travels with a segment, and only changes make one.
+            if !batches.is_empty() {
+                merges.extend(self.log.begin_merge(self.space));
             }
-        }
+            Entries::Logged(self.space, batches)
+        } else {
+            let changed = |(at, slot): (usize, &mut Slot)| Some((self.space.group(at), slot.take_changed()?));
+            Entries::Sorted(self.slots.iter_mut().enumerate().filter_map(changed).collect())
+        };
         self.is_logging = !std::mem::take(&mut self.is_read);
         self.next_epoch();
         taken
@@ -345,40 +361,16 @@ impl Table {
     }
 
     /// Copies all entries, by key group.
-    pub(crate) fn copy(&mut self) -> Vec<(KeyGroup, Arc<Run>)> {
+    pub(crate) fn copy(&mut self) -> Entries {
         self.settle();
         let mut copied = Vec::new();
         for (at, slot) in self.slots.iter().enumerate().filter(|(_, slot)| !slot.entries.is_empty()) {
             let mut arena = Arena::default();
             slot.entries.iter().for_each(|(key, value)| arena.push(key.as_slice(), Some(&value.bytes)));
-            copied.push((self.space.group(at), Arc::new(Run::in_order(arena))));
+            copied.push((self.space.group(at), Run::in_order(arena)));
         }
-        copied
+        Entries::Sorted(copied)
     }
-}
-
-/// Returns a slot's logged changes since the last seal. The log keeps them. Adds a merge to `merges` if one is due.
-fn seal_log(slot: &mut Slot, owed: &mut Growth, merges: &mut Vec<Arc<LogMerge>>) -> Option<Arc<Run>> {
-    end_merge(slot, owed);
-    let changes = slot.log.seal()?;
-    merges.extend(slot.log.begin_merge());
-    Some(changes)
-}
-
-/// Uses the result of a slot's merge, if it is ready. Adds the size change to `owed`.
-fn end_merge(slot: &mut Slot, owed: &mut Growth) {
-    let Slot { entries, log, .. } = slot;
-    owed.before += log.cost();
-    for run in log.end_merge() {
-        if entries.is_empty() {
-            break;
-        }
-        for key in run.changes().map(Entry::key) {
-            let replaced = entries.remove(key);
-            owed.before += replaced.map_or(0, |value| StateLimits::cost(key, value.bytes.len()));
-        }
-    }
-    owed.after += log.cost();
 }
 
 fn set(slot: &mut Slot, key: &[u8], bytes: &[u8], epoch: u32, tracked: bool) -> Growth {
@@ -412,11 +404,11 @@ fn append(
     limits: &StateLimits,
 ) -> Result<Growth, Refusal> {
     let Some(value) = slot.entries.get_mut(key) else {
-        check_entry(key, bytes.len(), limits)?;
+        limits.check_entry(key, bytes.len())?;
         return Ok(set(slot, key, bytes, epoch, tracked));
     };
     let before = StateLimits::cost(key, value.bytes.len());
-    check_entry(key, value.bytes.len() + bytes.len(), limits)?;
+    limits.check_entry(key, value.bytes.len() + bytes.len())?;
     value.bytes.extend_from_slice(bytes);
     if tracked && value.epoch != epoch {
         value.epoch = epoch;
@@ -441,14 +433,6 @@ fn delete_prefix(slot: &mut Slot, prefix: &[u8], epoch: u32, tracked: bool) -> G
     let keys: Vec<Key> = keys.cloned().collect();
     let before = keys.iter().map(|key| delete(slot, key.as_slice(), epoch, tracked).before).sum();
     Growth { before, after: 0 }
-}
-
-/// Refuses an entry that is too long to be read back.
-#[inline(always)]
-pub(crate) fn check_entry(key: &[u8], value_len: usize, limits: &StateLimits) -> Result<(), Refusal> {
-    let len = (key.len() + value_len) as u64;
-    let max = limits.entry_bytes_max;
-    if len <= u64::from(max) { Ok(()) } else { Err(Refusal::EntryTooLong { key: show_key(key), len, max }) }
 }
 
 #[cfg(test)]

@@ -29,7 +29,6 @@ fn segment(entries: u32, value: usize) -> Bytes {
     let segments = sealed.remove("op").unwrap().segments;
     let (bytes, summary) = segments[0].encode().unwrap();
     assert_eq!(summary.bytes, bytes.len() as u64);
-    assert_eq!(summary.checksum, xxhash_rust::xxh3::xxh3_64(&bytes));
     assert_eq!(summary.entries, u64::from(2 * entries + 1));
     bytes
 }
@@ -54,12 +53,33 @@ fn merged(bytes: Bytes) -> Result<Vec<u8>, String> {
 }
 
 #[test]
-fn a_merge_of_one_segment_is_that_segment() {
-    for (entries, value) in [(0, 0), (30, 10), (200, 3000)] {
-        let bytes = segment(entries, value);
-        assert_eq!(merged(bytes.clone()).unwrap(), bytes);
-        assert_eq!(restore(bytes), Ok(1));
+fn a_merge_sorts_a_segment_and_then_changes_nothing() {
+    for (entries, value) in [(30, 10), (200, 3000)] {
+        let unsorted = segment(entries, value);
+        let sorted = Bytes::from(merged(unsorted.clone()).unwrap());
+        assert_ne!(sorted, unsorted);
+        assert_eq!(merged(sorted.clone()).unwrap(), sorted);
+        assert_eq!(restore(sorted), Ok(1));
     }
+}
+
+#[test]
+fn changes_that_are_too_large_to_sort_when_read_are_written_sorted() {
+    let bytes = segment(100, 90_000);
+    assert_eq!(merged(bytes.clone()).unwrap(), bytes);
+    // Here only the first state fits.
+    let partly_sorted = segment(100, 50_000);
+    assert!(merged(partly_sorted.clone()).unwrap() != partly_sorted);
+    assert_eq!(restore(partly_sorted), Ok(1));
+}
+
+#[test]
+fn a_segment_of_version_1_is_read() {
+    let sorted = merged(segment(30, 10)).unwrap();
+    let mut old = sorted.clone();
+    old[8] = 1;
+    old[sorted.len() - 12] = 1;
+    assert_eq!(merged(old.into()).unwrap(), sorted);
 }
 
 #[test]
@@ -75,7 +95,7 @@ fn errors_say_what_is_damaged_and_where() {
         block.starts_with("operator \"op\": the state segment within the metadata: the block at offset 12 is damaged")
     );
     assert!(damaged(0).contains("its header at offset 0 has the wrong magic"));
-    assert!(damaged(8).contains("it has the version 0"));
+    assert!(damaged(8).contains("it has the version 3"));
     assert!(damaged(bytes.len() - 1).contains("its trailer at offset"));
     assert!(damaged(bytes.len() - 40).contains("the footer at offset"));
     assert!(restore(bytes.slice(..40)).unwrap_err().contains("it is truncated: it has 40 bytes"));
@@ -83,8 +103,9 @@ fn errors_say_what_is_damaged_and_where() {
 
 proptest! {
     #[test]
-    fn no_damage_goes_unseen(entries in 0u32..40, at in any::<prop::sample::Index>(), bit in 0u8..8) {
+    fn no_damage_goes_unseen(entries in 0u32..40, sorts: bool, at: prop::sample::Index, bit in 0u8..8) {
         let bytes = segment(entries, 5);
+        let bytes = if sorts { merged(bytes).unwrap().into() } else { bytes };
         let at = at.index(bytes.len());
         let mut flipped = bytes.to_vec();
         flipped[at] ^= 1 << bit;

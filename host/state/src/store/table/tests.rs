@@ -1,27 +1,32 @@
-//! Compaction of a table whose changes are in logs.
+//! Compaction of a table whose changes are in its log.
 
 use millrace_types::KeyGroupRange;
+use millrace_wire::{BatchBuilder, BatchFlags};
 
 use super::*;
+use crate::address::state_key;
 
 #[test]
-fn compaction_frees_the_requested_memory_without_building_trees() {
-    const SLOTS: usize = 8;
-    let mut table = Table::new(Space::Keyed { range: KeyGroupRange { start: 0, end: 7 }, max_parallelism: 8 });
+fn compaction_frees_memory_without_building_trees() {
+    let space = Space::Keyed { range: KeyGroupRange { start: 0, end: 7 }, max_parallelism: 8 };
+    let keys: Vec<_> = (0..8).map(|key| state_key(&[key], &[])).collect();
+    let mut table = Table::new(space);
     let mut total = 0;
+    // Holding the merges keeps them pending, like a busy background thread.
+    let mut merges = Vec::new();
     for round in 0..3 {
-        table.take_changes(&mut Vec::new());
-        for slot in 0..SLOTS {
-            let growth = table.change(slot, b"key", Change::Set(&[round]), &StateLimits::default(), true);
-            total = growth.expect("the entry is short").applied_to(total);
-        }
+        table.take_changes(&mut merges);
+        let mut batch = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true });
+        keys.iter().for_each(|key| batch.push_change(key, Change::Set(&[round])));
+        let growth = table.log(&batch.finish_view(), &StateLimits::default()).expect("the entries are short");
+        total = growth.expect("nobody has read the table").applied_to(total);
     }
-    let entry = StateLimits::cost(b"key", 1);
+    let entry = StateLimits::cost(&keys[0], 1);
     assert_eq!(total, 24 * entry);
-    assert_eq!(table.compact(total, 21 * entry), 21 * entry);
-    // Each slot keeps one merged entry, and its unsealed change.
-    assert_eq!(table.compact(21 * entry, 0), 16 * entry);
-    assert!(table.slots.iter().all(|slot| slot.entries.is_empty()));
-    assert_eq!(table.take_changes(&mut Vec::new()).len(), SLOTS);
-    assert!((0..SLOTS).all(|slot| table.get(slot, b"key") == Some(&[2])));
+    assert_eq!(table.compact(total, 24 * entry), 24 * entry);
+    // Each key keeps one merged entry, and its unsealed change.
+    assert_eq!(table.compact(total, 0), 16 * entry);
+    assert!(!table.has_tree_entries());
+    assert!(matches!(table.take_changes(&mut merges), Entries::Logged(_, batches) if batches.cost() == 8 * entry));
+    assert!(keys.iter().all(|key| table.get(space.slot_of(key).expect("the key is ours"), key) == Some(&[2])));
 }
