@@ -4,7 +4,8 @@
 //! - After a call that failed, or whose future was dropped, the instance is never entered again.
 //! - When a call ends for any reason, all lines that the guest has written are in the log.
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +24,9 @@ use crate::shares::Member;
 use crate::store::{Call, Phase, SharedLog, StoreData, new_store};
 use crate::ticker::Ticker;
 use crate::trap::{Circumstances, explain, explain_returned};
+
+/// A call that has run for this many slices needs the clock to interrupt it after each further one.
+const LONG_CALL_SLICES: u32 = 4;
 
 /// The outcome of a call: blocked for too long, a trap, an error from the guest, or a result.
 pub(crate) type Outcome<R> = Result<wasmtime::Result<Result<R, String>>, BlockedTooLong>;
@@ -48,10 +52,23 @@ pub(crate) struct Started {
 }
 
 impl Started {
-    /// Runs the call.
+    /// Runs the call. Yields first if the earlier calls have used up a slice.
     pub(crate) async fn run<R>(self, call: impl Future<Output = R>) -> Result<R, BlockedTooLong> {
+        let slice = self.ticker.slice();
+        if self.meter.end_slice(slice) {
+            tokio::task::yield_now().await;
+        }
         let _running = self.ticker.run_call();
-        metered(self.meter, self.budget, self.member.claim(), call).await
+        let call = pin!(call);
+        let mut call = pin!(metered(Arc::clone(&self.meter), self.budget, self.member.claim(), call));
+        poll_fn(|cx| {
+            let polled = call.as_mut().poll(cx);
+            if self.meter.call_time() >= slice * LONG_CALL_SLICES {
+                self.ticker.hurry();
+            }
+            polled
+        })
+        .await
     }
 }
 
@@ -103,6 +120,10 @@ impl Guest {
         data.call = Call { name, node, output_bytes: 0 };
         data.panic = None;
         data.limiter.take_refusal();
+        // A guest reports its stack when a tick interrupts it.
+        if data.host.as_ref().is_some_and(|host| host.wants_sample()) {
+            self.ticker.hurry();
+        }
         let budget = CallBudget { run: self.deadline, blocked: self.blocked_time_max };
         let meter = Arc::clone(&data.meter);
         Ok(Started { ticker: Arc::clone(&self.ticker), meter, budget, member: Arc::clone(&self.member) })

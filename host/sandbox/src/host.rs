@@ -80,7 +80,7 @@ pub trait OperatorHost: Any + Send {
     /// Writes a line to the task's log. Its rate and length are already checked.
     fn log(&mut self, level: LogLevel, line: &str, from: LogSource);
 
-    /// Returns whether to call [`Self::sampled`]. Called at the end of every slice.
+    /// Returns whether to call [`Self::sampled`]. Called before every call, and whenever one is interrupted.
     fn wants_sample(&self) -> bool {
         false
     }

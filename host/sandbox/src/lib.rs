@@ -13,7 +13,7 @@
 //!    the one that the job was submitted with, gives the guest the real clocks and its task ([`OperatorHost`]), and
 //!    calls `open`.
 //! 5. **Running.** The functions of [`OperatorInstance`] call the exports, one at a time. A running guest yields to its
-//!    neighbours at the end of every slice (a millisecond).
+//!    neighbours after each slice (a millisecond). A tenant that is alone may overrun its slice; see `ticker`.
 //! 6. **Closed.** Dropped after any flush, after an error, or with [`OperatorInstance::into_host`], which returns the
 //!    host for another instance in its place. Nobody ever sees its memory again.
 //!

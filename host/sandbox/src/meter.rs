@@ -8,8 +8,7 @@
 //!   So no guest can sleep forever.
 //!
 //! Reading a thread's CPU clock costs a microsecond on some machines, as much as a whole small call. So the meter uses
-//! the wall clock until a call's first slice ends, which takes at most two slice lengths. After that it uses the CPU
-//! clock.
+//! the wall clock until a tick interrupts the call for the first time. After that it uses the CPU clock.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
@@ -23,8 +22,9 @@ use tokio::time::{Instant, Sleep};
 
 use crate::shares::Claim;
 
-/// Maximum time counted for a poll that was measured by the wall clock: the thread may have been descheduled.
-const ROUGH_POLL_NS_MAX: u64 = 5_000_000;
+/// Maximum time counted for a poll that was measured by the wall clock: the thread may have been descheduled. It
+/// exceeds the time between two slow ticks.
+const ROUGH_POLL_NS_MAX: u64 = 10_000_000;
 
 /// Limits of one call.
 #[derive(Debug, Clone, Copy)]
@@ -51,6 +51,8 @@ pub(crate) struct Meter {
     call_ns: AtomicU64,
     /// Running time of all earlier calls, in nanoseconds.
     past_calls_ns: AtomicU64,
+    /// Running time since the instance last yielded or waited, over all calls, in nanoseconds.
+    slice_ns: AtomicU64,
     /// Limit of the call's running time, in nanoseconds.
     budget_ns: AtomicU64,
     /// Whether the call waits for buffers.
@@ -95,10 +97,26 @@ impl Meter {
     }
 
     /// Returns the running time of the poll, in nanoseconds.
-    fn end_poll(&self) -> u64 {
+    fn end_poll(&self, is_pending: bool) -> u64 {
         let ran_ns = self.poll_ns();
         self.call_ns.fetch_add(ran_ns, Ordering::Relaxed);
+        let slice_ns = if is_pending { 0 } else { self.slice_ns.load(Ordering::Relaxed) + ran_ns };
+        self.slice_ns.store(slice_ns, Ordering::Relaxed);
         ran_ns
+    }
+
+    /// Ends the current slice if the finished calls have used it up. Returns whether they have.
+    pub(crate) fn end_slice(&self, slice: Duration) -> bool {
+        let is_over = Duration::from_nanos(self.slice_ns.load(Ordering::Relaxed)) >= slice;
+        if is_over {
+            self.slice_ns.store(0, Ordering::Relaxed);
+        }
+        is_over
+    }
+
+    /// Returns the running time of the current call's finished polls.
+    pub(crate) fn call_time(&self) -> Duration {
+        Duration::from_nanos(self.call_ns.load(Ordering::Relaxed))
     }
 
     /// Returns whether the call has used up its budget. Valid only while it is polled.
@@ -181,7 +199,7 @@ pub(crate) async fn metered<F: Future>(
         ready!(claim.poll_begin(cx));
         meter.begin_poll();
         let polled = call.as_mut().poll(cx);
-        let ran_ns = meter.end_poll();
+        let ran_ns = meter.end_poll(polled.is_pending());
         claim.end(ran_ns, polled.is_pending() && meter.has_yielded());
         match polled {
             Poll::Ready(output) => Poll::Ready(Ok(output)),
@@ -236,6 +254,22 @@ mod tests {
         while clock_ns(ClockId::ThreadCPUTime) - began < u64::try_from(duration.as_nanos()).unwrap() {}
         meter.mark_yield();
         tokio::task::yield_now().await;
+    }
+
+    #[tokio::test]
+    async fn short_calls_use_up_a_slice_together() {
+        const SLICE: Duration = Duration::from_millis(1);
+        let meter = meter();
+        let member = alone();
+        let short_call = async || {
+            let began = clock_ns(ClockId::ThreadCPUTime);
+            while clock_ns(ClockId::ThreadCPUTime) - began < 300_000 {}
+        };
+        for _ in 0..4 {
+            metered(Arc::clone(&meter), BUDGET, member.claim(), short_call()).await.unwrap();
+        }
+        assert!(meter.end_slice(SLICE));
+        assert!(!meter.end_slice(SLICE), "a new slice has begun");
     }
 
     #[tokio::test]

@@ -104,7 +104,7 @@ pub struct SandboxOptions {
     pub instances_max: u32,
     /// Number of guests that run concurrently if several tenants compete.
     pub processors: usize,
-    /// Time after which a running call yields to others.
+    /// Time after which a running guest yields to others.
     ///
     /// Longer slices save a little processor time but leave processors idle: Tokio runs a task that a guest has woken
     /// on the same thread, after the guest yields.

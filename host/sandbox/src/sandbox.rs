@@ -43,8 +43,9 @@ impl Sandbox {
         let mut linker = Linker::new(&engine);
         capability::link_all(&mut linker).map_err(engine_error)?;
         let compiler = Arc::new(Compiler::new(&engine, linker, &options)?);
-        let ticker = Arc::new(Ticker::start(&engine, options.slice).map_err(SandboxError::Thread)?);
         let shares = Shares::new(options.processors, options.instances_max as usize);
+        let ticker = Ticker::start(&engine, options.slice, Arc::clone(&shares));
+        let ticker = Arc::new(ticker.map_err(SandboxError::Thread)?);
         Ok(Self(Arc::new(Shared { engine, ticker, options, faults: Arc::default(), shares, compiler })))
     }
 

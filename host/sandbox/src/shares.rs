@@ -51,6 +51,11 @@ impl Shares {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns whether more than one tenant has instances.
+    pub(crate) fn has_several_tenants(&self) -> bool {
+        self.tenants.load(Ordering::Relaxed) > 1
+    }
+
     fn change_members<T>(&self, change: impl FnOnce(&mut Places) -> T) -> T {
         let mut state = self.lock();
         let changed = change(&mut state.places);
@@ -116,7 +121,7 @@ impl Claim<'_> {
         let shares = &self.member.shares;
         match self.stand {
             Stand::Holds => return Poll::Ready(()),
-            Stand::Away if shares.tenants.load(Ordering::Relaxed) <= 1 => return Poll::Ready(()),
+            Stand::Away if !shares.has_several_tenants() => return Poll::Ready(()),
             Stand::Away => {
                 let mut state = shares.lock();
                 if let Some(waiter) = state.places.begin(&self.member.tenant) {
