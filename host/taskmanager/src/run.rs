@@ -13,6 +13,7 @@ mod open;
 mod orders;
 mod outlet;
 mod overtaken;
+mod poll_size;
 mod replay;
 mod restore;
 mod segment;

@@ -12,6 +12,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::run::host::SegmentHost;
+use crate::run::poll_size::within_output_limit;
 use crate::run::shared::{TaskError, TaskShared};
 
 /// When `GuestPlan::discard` is set, the instance is discarded after one in this many calls, on average.
@@ -191,6 +192,7 @@ impl GuestSegment {
         offset: &Bytes,
         max_bytes: u32,
     ) -> Result<Polled, TaskError> {
+        let max_bytes = within_output_limit(max_bytes, self.plan.spec.limits.output_bytes_per_call_max);
         let result = self.instance().poll(node, split, offset, max_bytes).await;
         self.ended(node, result).await
     }

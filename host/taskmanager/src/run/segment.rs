@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use millrace_connectors::{PollStatus, Sink, SourceReader};
 use millrace_sandbox::PollStatus as GuestPollStatus;
-use millrace_types::{
-    BATCH_BYTES, Barrier, CheckpointId, CrashPoint, CrashPoints, EventTime, Failure, FailureKind, NodeId,
-};
+use millrace_types::{Barrier, CheckpointId, CrashPoint, CrashPoints, EventTime, Failure, FailureKind, NodeId};
 use millrace_wire::{BatchBuilder, BatchView};
 
 use crate::run::asynchronous::AsyncSegment;
@@ -15,9 +13,6 @@ use crate::run::guest::GuestSegment;
 use crate::run::outlet::{NATIVE_PORT, Outlet};
 use crate::run::shared::{TaskError, connector_failed};
 use crate::splits::{ReadStatus, Split};
-
-/// Number of bytes requested from a guest's source per call. One call emits several batches, to amortize its cost.
-const POLL_BYTES: u32 = 4 * BATCH_BYTES;
 
 /// Maximum number of incomplete checkpoints whose offsets are kept. Older ones were aborted.
 const BARRIERS_MAX: usize = 100;
@@ -107,11 +102,16 @@ impl Segment {
         }
     }
 
-    /// Continues to read a split and emits its records. Returns the offset to continue from.
-    pub(crate) async fn read(&mut self, node: NodeId, split: &Split) -> Result<(Bytes, ReadStatus), TaskError> {
+    /// Reads about `bytes` more from a split, and emits the records. Returns the offset to continue from.
+    pub(crate) async fn read(
+        &mut self,
+        node: NodeId,
+        split: &Split,
+        bytes: u32,
+    ) -> Result<(Bytes, ReadStatus), TaskError> {
         match self {
             Self::Guest(guest) => {
-                let polled = guest.poll(node, &split.bytes, &split.offset, POLL_BYTES).await?;
+                let polled = guest.poll(node, &split.bytes, &split.offset, bytes).await?;
                 let status = match polled.status {
                     GuestPollStatus::More => ReadStatus::More,
                     GuestPollStatus::Idle(ms) => ReadStatus::IdleMs(ms),
@@ -119,7 +119,7 @@ impl Segment {
                 };
                 Ok((polled.offset, status))
             }
-            Self::Source(source) => source.read(split).await,
+            Self::Source(source) => source.read(split, bytes).await,
             Self::Async(_) | Self::Sink(_) => Err(not_meant("an operator that is not a source was read")),
         }
     }
@@ -204,8 +204,8 @@ impl NativeSource {
         }
     }
 
-    async fn read(&mut self, split: &Split) -> Result<(Bytes, ReadStatus), TaskError> {
-        let polled = self.reader.poll(&split.bytes, &split.offset, &mut self.rows, BATCH_BYTES as usize).await;
+    async fn read(&mut self, split: &Split, bytes: u32) -> Result<(Bytes, ReadStatus), TaskError> {
+        let polled = self.reader.poll(&split.bytes, &split.offset, &mut self.rows, bytes as usize).await;
         let polled = polled.map_err(|error| connector_failed(&self.name, error))?;
         self.outlet.count_errors(self.node, self.reader.take_errors());
         if !self.rows.is_empty() {

@@ -15,8 +15,9 @@ use crate::run::chain::Chain;
 use crate::run::checkpoints::{Operators, Participation, SnapshotExtras, Snapshots, end};
 use crate::run::generators::EXPECTED_SPLITS;
 use crate::run::input::sleep_until;
+use crate::run::poll_size::PollSize;
 use crate::run::shared::{TaskError, TaskShared};
-use crate::splits::{Reading, SplitQueue, Step};
+use crate::splits::{ReadStatus, Reading, SplitQueue, Step};
 use crate::time_account::Activity;
 
 /// Capacity of the queue of split assignments for a source task. Each request gets one answer, and there is one request
@@ -41,6 +42,7 @@ struct Reader {
     node: NodeId,
     uid: String,
     queue: SplitQueue,
+    poll_size: PollSize,
     began: Instant,
     /// The chain was told that all splits were read.
     is_finished: bool,
@@ -79,7 +81,8 @@ impl SourceDriver {
             next_report: began,
             watermark_max: EventTime::MAX,
         });
-        let reader = Reader { node, uid, queue: queue_of(kind), began, is_finished: false };
+        let poll_size = PollSize::new(matches!(kind, Some(NodeKind::NativeSource(_))));
+        let reader = Reader { node, uid, queue: queue_of(kind), poll_size, began, is_finished: false };
         Self { reader, assignments, outbound, alignment, arrived: None }
     }
 
@@ -240,7 +243,11 @@ impl Reader {
 
     async fn read(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
         if let Some(split) = self.queue.front() {
-            let (offset, status) = chain.read(self.node, split).await?;
+            let began = Instant::now();
+            let (offset, status) = chain.read(self.node, split, self.poll_size.bytes()).await?;
+            if status == ReadStatus::More {
+                self.poll_size.adjust(began.elapsed());
+            }
             let now_ms = self.now_ms();
             self.queue.read(offset, status, now_ms);
         }

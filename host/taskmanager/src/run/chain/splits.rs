@@ -13,13 +13,18 @@ use crate::run::shared::TaskError;
 use crate::splits::{ReadStatus, Split};
 
 impl Chain {
-    /// Reads from a split of a source.
-    pub(crate) async fn read(&mut self, node: NodeId, split: &Split) -> Result<(Bytes, ReadStatus), TaskError> {
+    /// Reads about `bytes` from a split of a source.
+    pub(crate) async fn read(
+        &mut self,
+        node: NodeId,
+        split: &Split,
+        bytes: u32,
+    ) -> Result<(Bytes, ReadStatus), TaskError> {
         if self.generators.current() != Some(split.id) {
             self.turn(split.id).await?;
         }
         self.generators.read_begins(Instant::now());
-        let polled = self.segment(node)?.read(node, split).await?;
+        let polled = self.segment(node)?.read(node, split, bytes).await?;
         self.settle().await?;
         // If the split has ended, report its last watermark now, while it is still the current split.
         self.note_watermarks(polled.1 == ReadStatus::Finished)?;
