@@ -13,7 +13,7 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest};
 use tokio::sync::Notify;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::{self, JoinHandle, JoinSet};
 use tokio::time::Instant;
 
 use crate::client::{Client, TopicPartition};
@@ -137,31 +137,28 @@ impl Shared {
 
     /// Fetches from all leaders, with one fetch at a time for each.
     async fn run(self: Arc<Self>) {
-        let mut fetches: JoinSet<String> = JoinSet::new();
-        let mut asked: Vec<String> = Vec::new();
+        let mut fetches = JoinSet::new();
+        let mut asked: BTreeMap<String, task::Id> = BTreeMap::new();
         loop {
             let (wanted, all) = self.wanted();
             let count = wanted.len();
             let leaders = self.leaders(wanted).await;
             let has_leaders = leaders.values().map(Wanted::len).sum::<usize>() == count;
             for (leader, wanted) in leaders {
-                if asked.contains(&leader) {
+                if asked.contains_key(&leader) {
                     continue;
                 }
-                asked.push(leader.clone());
                 let shared = Arc::clone(&self);
                 let wait = if all { WAIT } else { SHORT_WAIT };
-                fetches.spawn(async move {
-                    shared.fetch(&leader, &wanted, wait).await;
-                    leader
-                });
+                let address = leader.clone();
+                let fetch = fetches.spawn(async move { shared.fetch(&address, &wanted, wait).await });
+                asked.insert(leader, fetch.id());
             }
             tokio::select! {
-                Some(done) = fetches.join_next() => match done {
-                    Ok(leader) => asked.retain(|other| *other != leader),
-                    // A fetch panicked, and the error does not name its leader. Allows a new fetch from every leader.
-                    Err(_) => asked.clear(),
-                },
+                Some(done) = fetches.join_next_with_id() => {
+                    let ended = done.map_or_else(|panicked| panicked.id(), |(id, ())| id);
+                    asked.retain(|_, fetch| *fetch != ended);
+                }
                 () = self.wanted.notified() => {}
                 () = tokio::time::sleep(PAUSE), if !has_leaders => {}
             }
