@@ -30,6 +30,10 @@ use crate::transactions::Transaction;
 /// Size at which the producer starts a new batch, in bytes. Brokers accept 1 MiB by default.
 const BATCH_BYTES: usize = 512 * 1024;
 
+/// Number of full batches that may wait for one partition. A partition gets one batch per round, so more would not be
+/// sent sooner. They would only take memory, and delay the next checkpoint.
+const WAITING_BATCHES_MAX: usize = 2;
+
 /// Extra room for the overhead of a batch's last record, in bytes.
 const BATCH_SLACK_BYTES: usize = 4 * 1024;
 
@@ -174,7 +178,7 @@ impl Producer {
     /// The error that kept earlier records from being stored. The producer is then unusable.
     pub async fn ready(&self) -> Result<(), KafkaError> {
         let limit = self.shared.settings.buffer_bytes;
-        self.wait(|outgoing| outgoing.bytes < limit).await
+        self.wait(|outgoing| outgoing.has_room(limit)).await
     }
 
     /// Waits until all written records are stored.
@@ -211,6 +215,10 @@ impl Producer {
 }
 
 impl Outgoing {
+    fn has_room(&self, buffer_bytes: usize) -> bool {
+        self.bytes < buffer_bytes && self.partitions.iter().all(|partition| partition.full.len() < WAITING_BATCHES_MAX)
+    }
+
     /// Keeps the buffers of stored batches for reuse.
     fn keep(&mut self, stored: Vec<Bytes>, buffer_bytes: usize) {
         for mut batch in stored {
