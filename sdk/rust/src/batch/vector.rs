@@ -38,6 +38,12 @@ impl Vector {
         u8x16_bitmask(self.0) == 0
     }
 
+    /// Returns a bit mask of the bytes that equal `byte`. Bit 0 stands for the first byte.
+    #[inline(always)]
+    pub fn equal_to(self, byte: u8) -> u16 {
+        u8x16_bitmask(u8x16_eq(self.0, u8x16_splat(byte)))
+    }
+
     /// Returns a bit mask of the bytes that are ASCII white space. Bit 0 stands for the first byte.
     #[inline(always)]
     pub fn white_space(self) -> u16 {
@@ -63,7 +69,18 @@ impl Vector {
     /// Returns a bit mask of the bytes that are ASCII white space. Bit 0 stands for the first byte.
     #[inline(always)]
     pub fn white_space(self) -> u16 {
-        let flags = u128::from_le_bytes(self.0.to_le_bytes().map(|byte| u8::from(byte.is_ascii_whitespace())));
+        self.mask(|byte| byte.is_ascii_whitespace())
+    }
+
+    /// Returns a bit mask of the bytes that equal `byte`. Bit 0 stands for the first byte.
+    #[inline(always)]
+    pub fn equal_to(self, byte: u8) -> u16 {
+        self.mask(|other| other == byte)
+    }
+
+    #[inline(always)]
+    fn mask(self, is_set: impl Fn(u8) -> bool) -> u16 {
+        let flags = u128::from_le_bytes(self.0.to_le_bytes().map(|byte| u8::from(is_set(byte))));
         // The product gathers the lowest bits of eight bytes in its highest byte.
         let gather = |flags: u64| (flags.wrapping_mul(0x0102_0408_1020_4080) >> 56) as u8;
         u16::from_le_bytes([gather(flags as u64), gather((flags >> 64) as u64)])

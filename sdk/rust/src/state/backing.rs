@@ -3,7 +3,7 @@
 //! A *state key* identifies an entry in the host. It consists of the record's key, which determines the key group, and
 //! a sub-key. Only this module builds state keys, when it writes a batch for the host.
 
-use std::cell::{Cell, RefCell, RefMut};
+use std::cell::{Cell, Ref, RefCell, RefMut};
 use std::rc::Rc;
 
 use super::hash::Packed;
@@ -21,16 +21,12 @@ pub(crate) const PRESENT: u8 = 1;
 pub(crate) const APPEND: u8 = 2;
 pub(crate) const DELETE_ALL: u8 = 3;
 
-/// The bytes of a key. Keys are added and removed often, and most are short: those need no allocation.
-enum KeyBytes {
-    Short(Packed),
-    Long(Box<[u8]>),
-}
-
 /// The host, and the bytes of the keys by slot.
 pub(crate) struct Backing {
     pub host: Rc<dyn Host>,
-    keys: RefCell<Vec<KeyBytes>>,
+    packed: RefCell<Vec<Packed>>,
+    /// The bytes of the keys that are too long to pack. It ends after the last slot that has had one.
+    long: RefCell<Vec<Box<[u8]>>>,
     batch: RefCell<BatchWriter>,
     /// The wall clock, cached for the current call.
     now_ms: Cell<Option<i64>>,
@@ -39,7 +35,7 @@ pub(crate) struct Backing {
 impl Backing {
     pub fn new(host: Rc<dyn Host>) -> Rc<Self> {
         let batch = RefCell::new(BatchWriter::new(false, true));
-        Rc::new(Self { host, keys: RefCell::default(), batch, now_ms: Cell::new(None) })
+        Rc::new(Self { host, packed: RefCell::default(), long: RefCell::default(), batch, now_ms: Cell::new(None) })
     }
 
     /// Returns the wall clock, in milliseconds since 1970. It is read once per call and stays the same during it.
@@ -57,21 +53,41 @@ impl Backing {
     /// Calls a function with the key bytes of an occupied slot. The bytes are empty for unkeyed state.
     #[inline(always)]
     pub fn with_key<R>(&self, slot: u32, look: impl FnOnce(&[u8]) -> R) -> R {
-        match self.keys.borrow().get(slot as usize) {
-            Some(KeyBytes::Short(packed)) => packed.with_bytes(look),
-            Some(KeyBytes::Long(bytes)) => look(bytes),
+        match self.packed().get(slot as usize) {
+            Some(packed) if packed.is_long() => look(&self.long.borrow()[slot as usize]),
+            Some(packed) => packed.with_bytes(look),
             None => look(&[]),
         }
     }
 
-    /// Sets the bytes of a slot's key.
+    /// Returns the packed keys, by slot.
+    #[inline(always)]
+    pub fn packed(&self) -> Ref<'_, [Packed]> {
+        Ref::map(self.packed.borrow(), Vec::as_slice)
+    }
+
+    /// Sets the key of a free slot.
     #[inline(always)]
     pub fn set_key(&self, slot: u32, packed: Packed, bytes: &[u8]) {
-        let mut keys = self.keys.borrow_mut();
-        if keys.len() <= slot as usize {
-            keys.resize_with(slot as usize + 1, || KeyBytes::Short(Packed::new(&[])));
+        let mut all = self.packed.borrow_mut();
+        if all.len() <= slot as usize {
+            all.resize(slot as usize + 1, Packed::new(&[]));
         }
-        keys[slot as usize] = if packed.is_long() { KeyBytes::Long(bytes.into()) } else { KeyBytes::Short(packed) };
+        all[slot as usize] = packed;
+        if packed.is_long() {
+            self.set_long_key(slot, bytes);
+        }
+    }
+
+    /// Sets the bytes of a long key. Empty bytes free the old ones.
+    #[cold]
+    #[inline(never)]
+    pub fn set_long_key(&self, slot: u32, bytes: &[u8]) {
+        let mut long = self.long.borrow_mut();
+        if long.len() <= slot as usize {
+            long.resize_with(slot as usize + 1, Box::default);
+        }
+        long[slot as usize] = bytes.into();
     }
 
     /// Appends the state key of an entry.

@@ -1,10 +1,9 @@
 //! The cached keys of an operator. Each has a slot, which all of the operator's states share.
 //!
 //! Key look-ups are the most frequent work of a keyed operator, and with many keys, cache misses dominate their cost.
-//! So a look-up reads only an index entry and the packed key. Each step of a look-up runs for many keys at once, so
+//! So a look-up reads only the index and the packed key. Each step of a look-up runs for many keys at once, so
 //! that their cache misses overlap.
 
-use std::hint::black_box;
 use std::rc::Rc;
 
 use super::backing::Backing;
@@ -42,9 +41,8 @@ pub(crate) struct KeyTable<K> {
     index: Index,
     /// Stores the keys' bytes, by slot.
     backing: Rc<Backing>,
-    /// These three vectors are indexed by slot: the packed key, the eviction clock's reference bit, and the decoded key
-    /// (`None` for a free slot).
-    packed: Vec<Packed>,
+    /// These two vectors are indexed by slot: the eviction clock's reference bit, and the decoded key (`None` for a free
+    /// slot).
     is_used: Vec<bool>,
     keys: Vec<Option<K>>,
     free: Vec<u32>,
@@ -59,7 +57,6 @@ impl<K: Data> KeyTable<K> {
         Self {
             index: Index::new(),
             backing,
-            packed: Vec::new(),
             is_used: Vec::new(),
             keys: Vec::new(),
             free: Vec::new(),
@@ -87,7 +84,7 @@ impl<K: Data> KeyTable<K> {
         Ok(count > 0)
     }
 
-    /// Finds the slots of short keys that are in their home bucket. Returns a bit mask of the keys not found.
+    /// Finds the slots of short keys that the index finds at the first try. Returns a bit mask of the keys not found.
     // Like `pack_keys`, this is a separate leaf function so that the loop variables stay in registers. The first loop
     // has no branches, so the processor loads the data of many keys at once.
     #[inline(never)]
@@ -95,11 +92,12 @@ impl<K: Data> KeyTable<K> {
         for (slot, wanted) in slots.iter_mut().zip(&*self.wanted) {
             *slot = self.index.first(wanted.hash);
         }
-        let is_used = &mut self.is_used[..self.packed.len()];
+        let known = self.backing.packed();
+        let is_used = &mut self.is_used[..known.len()];
         let mut missed = 0;
         for (slot, wanted) in slots.iter().zip(&*self.wanted).rev() {
             missed = missed << 1 | 1;
-            if let Some(packed) = self.packed.get(*slot as usize) {
+            if let Some(packed) = known.get(*slot as usize) {
                 let is_found = packed.is_short_key(&wanted.packed);
                 is_used[*slot as usize] |= is_found;
                 missed ^= u64::from(is_found);
@@ -115,29 +113,27 @@ impl<K: Data> KeyTable<K> {
     }
 
     /// Like [`Self::slot`], for a packed key. Needs the key's bytes only if the key is long or new.
-    #[inline(always)]
+    #[inline(never)]
     fn slot_of<'a>(&mut self, key: impl Fn() -> &'a [u8], packed: Packed, hash: u64) -> Result<u32, DecodeError> {
         let is_key = |slot: u32| {
-            let known = &self.packed[slot as usize];
-            known.is_short_key(&packed) || (*known == packed && self.backing.with_key(slot, |bytes| bytes == key()))
+            let known = self.packed(slot);
+            known.is_short_key(&packed) || (known == packed && self.backing.with_key(slot, |bytes| bytes == key()))
         };
         let Some(slot) = self.index.find(hash, is_key) else { return self.insert(packed, key()) };
         self.is_used[slot as usize] = true;
         Ok(slot)
     }
 
-    #[inline(never)]
+    #[inline(always)]
     fn insert(&mut self, packed: Packed, bytes: &[u8]) -> Result<u32, DecodeError> {
         let key = Some(K::from_bytes(bytes)?);
         self.weight += SLOT_BYTES + size_of::<K>() + bytes.len();
         let slot = self.free.pop().unwrap_or_else(|| {
-            self.packed.push(packed);
             self.is_used.push(true);
             self.keys.push(None);
             self.keys.len() as u32 - 1
         });
         let at = slot as usize;
-        self.packed[at] = packed;
         self.is_used[at] = true;
         self.backing.set_key(slot, packed, bytes);
         self.keys[at] = key;
@@ -147,8 +143,8 @@ impl<K: Data> KeyTable<K> {
 
     /// Returns the key of a slot that is in use, as words.
     #[inline]
-    pub fn packed(&self, slot: u32) -> &Packed {
-        &self.packed[slot as usize]
+    pub fn packed(&self, slot: u32) -> Packed {
+        self.backing.packed()[slot as usize]
     }
 
     /// Returns the key of a slot that is in use.
@@ -173,20 +169,16 @@ impl<K: Data> KeyTable<K> {
 
     /// Forgets the keys of these slots.
     pub fn remove_all(&mut self, slots: &[u32]) {
-        for slots in slots.chunks(LOOKED_UP_TOGETHER) {
-            // Lets the processor fetch many entries of the index at once.
-            black_box(slots.iter().fold(0, |all, slot| all ^ self.index.first(self.packed(*slot).hash())));
-            slots.iter().for_each(|slot| self.remove(*slot));
-        }
+        slots.iter().for_each(|slot| self.remove(*slot));
     }
 
     #[inline]
     fn remove(&mut self, slot: u32) {
-        let packed = self.packed[slot as usize];
+        let packed = self.packed(slot);
         if packed.is_long() {
-            self.backing.set_key(slot, Packed::new(&[]), &[]);
+            self.backing.set_long_key(slot, &[]);
         }
-        self.index.remove(packed.hash(), slot);
+        self.index.remove(slot);
         self.weight -= SLOT_BYTES + size_of::<K>() + packed.key_len();
         self.keys[slot as usize] = None;
         self.free.push(slot);

@@ -291,14 +291,13 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
         let found = &self.entries[entry as usize];
         debug_assert!(!found.is_dirty, "only what the host has is forgotten");
         let slot = found.slot;
-        let hash = hash_of(found);
         let bytes = Self::entry_bytes(found);
         if found.is_stored {
             self.is_complete = false;
             self.heads[slot as usize].is_whole = false;
         }
         self.weight -= bytes;
-        self.index.remove(hash, entry);
+        self.index.remove(entry);
         self.heads[slot as usize].entries.remove(&mut self.entries, entry, Entry::of_key);
         let found = &mut self.entries[entry as usize];
         (found.slot, found.value, found.bytes) = (NO_SLOT, None, Vec::new());
@@ -348,10 +347,6 @@ impl<N: Data, V: Data> NamespacedTable<N, V> {
         self.set_weight(entry, value.len());
         Ok(())
     }
-}
-
-fn hash_of<V>(entry: &Entry<V>) -> u64 {
-    entry.packed.hash_of(entry.slot + 1)
 }
 
 impl<N: Data, V: Data> CachedState for NamespacedTable<N, V> {
