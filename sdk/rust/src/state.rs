@@ -20,6 +20,7 @@ pub(crate) mod map;
 pub(crate) mod namespaced;
 pub(crate) mod operator_list;
 pub(crate) mod registry;
+pub(crate) mod slots;
 pub(crate) mod store;
 pub(crate) mod table;
 pub(crate) mod timers;

@@ -7,6 +7,7 @@ use super::backing::{Backing, split_state_key};
 use super::cached::{CachedState, OperatorState, SCAN_BYTES};
 use super::keys::KeyTable;
 use super::registry::States;
+use super::slots::sort_and_dedup;
 use crate::batch::{BatchReader, Place};
 use crate::data::Data;
 use crate::error::{Error, Result};
@@ -245,8 +246,7 @@ impl<K: Data> KeyedStore<K> {
             table.borrow().retain_vacant(&mut vacated);
         }
         // New keys get the slots in ascending order, so that keys of the same age are neighbours in memory.
-        vacated.sort();
-        vacated.dedup();
+        sort_and_dedup(&mut vacated);
         vacated.reverse();
         self.forget(&vacated);
         vacated.clear();

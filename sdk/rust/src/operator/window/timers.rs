@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::data::Data;
 use crate::host::Clock;
+use crate::state::slots::sort_and_dedup;
 use crate::state::store::KeyedStore;
 
 /// Target size of a batch of timers, in bytes.
@@ -46,9 +47,7 @@ impl HeldTimers {
         let first = self.slots.first_entry().filter(|first| *first.key() <= up_to)?;
         let (timestamp, mut slots) = first.remove_entry();
         self.count -= slots.len();
-        // The slots are mostly sorted already, which makes the stable sort fast.
-        slots.sort();
-        slots.dedup();
+        sort_and_dedup(&mut slots);
         Some((timestamp, slots))
     }
 
