@@ -6,7 +6,7 @@
 
 use std::mem::needs_drop;
 
-use crate::batch::NO_TIMESTAMP;
+use crate::batch::{NO_TIMESTAMP, Rows};
 
 /// Approximate size of a chunk's records: a fraction of the L1 cache.
 const CHUNK_BYTES: usize = 8192;
@@ -105,14 +105,10 @@ impl<T> Chunk<T> {
         &self.times
     }
 
-    /// Returns the earliest timestamp; `i64::MAX` if there is none.
-    pub fn earliest(&self) -> i64 {
-        fold_times(&self.times, i64::MAX, i64::min)
-    }
-
-    /// Returns the latest timestamp; `i64::MIN` if there is none.
-    pub fn latest(&self) -> i64 {
-        fold_times(&self.times, i64::MIN, i64::max)
+    /// Returns the earliest and the latest timestamp; `None` if the records have none.
+    #[inline]
+    pub fn span(&self) -> Option<(i64, i64)> {
+        span(&self.times)
     }
 
     pub fn clear(&mut self) {
@@ -134,16 +130,54 @@ impl<T> Chunk<T> {
     pub fn filter_map_from<S>(&mut self, other: &Chunk<S>, mut map: impl FnMut(&S) -> Option<T>) {
         self.values.reserve(other.values.len());
         self.times.reserve(other.times.len());
-        // Move the vectors into locals, so that their lengths stay in registers.
-        let Self { mut values, mut times } = std::mem::replace(self, Self::new());
-        for (index, value) in other.values.iter().enumerate() {
-            let Some(value) = map(value) else { continue };
-            push_reserved(&mut values, value);
-            if let Some(at) = other.times.get(index) {
-                push_reserved(&mut times, *at);
+        let values = self.values.spare_capacity_mut();
+        let mut kept = 0;
+        if other.is_timed() {
+            let times = self.times.spare_capacity_mut();
+            for (value, at) in other.values.iter().zip(&other.times) {
+                if let Some(value) = map(value) {
+                    values[kept].write(value);
+                    times[kept].write(*at);
+                    kept += 1;
+                }
+            }
+        } else {
+            for value in other.values.iter().filter_map(map) {
+                values[kept].write(value);
+                kept += 1;
             }
         }
-        *self = Self { values, times };
+        #[expect(unsafe_code, reason = "pushing would keep two lengths and two capacities in registers")]
+        // SAFETY: the first `kept` spare elements were written, those of `times` only if the records have timestamps.
+        unsafe {
+            self.values.set_len(self.values.len() + kept);
+            self.times.set_len(self.times.len() + if other.is_timed() { kept } else { 0 });
+        }
+    }
+
+    /// Fills this empty, prepared chunk with the next rows of a batch. After an error, it holds the rows before the one
+    /// that failed.
+    #[inline(never)]
+    pub fn decode_from<E>(&mut self, rows: &mut Rows<'_>, decode: impl Fn(&[u8]) -> Result<T, E>) -> Result<(), E> {
+        let (times, payloads) = rows.take_payloads(Self::CAPACITY);
+        if let Some(times) = times {
+            self.times.extend(times);
+        }
+        // In a local vector, the length stays in a register.
+        let mut values = std::mem::take(&mut self.values);
+        let mut result = Ok(());
+        for payload in payloads {
+            match decode(payload) {
+                Ok(value) => push_reserved(&mut values, value),
+                Err(error) => {
+                    result = Err(error);
+                    break;
+                }
+            }
+        }
+        self.times.truncate(values.len());
+        self.values = values;
+        result
     }
 
     /// Sets the timestamps, computed from the records and their current timestamps.
@@ -151,7 +185,7 @@ impl<T> Chunk<T> {
     pub fn set_times(&mut self, mut time_of: impl FnMut(&T, Option<i64>) -> i64) {
         if self.is_timed() {
             for (value, at) in self.values.iter().zip(&mut self.times) {
-                *at = time_of(value, Some(*at));
+                *at = time_of(value, (*at != NO_TIMESTAMP).then_some(*at));
             }
         } else {
             self.times.extend(self.values.iter().map(|value| time_of(value, None)));
@@ -199,16 +233,18 @@ impl<T> Chunk<T> {
     }
 }
 
-/// Folds eight timestamps per iteration, because the engine's interruption check costs more than one comparison.
-#[inline(always)]
-fn fold_times(times: &[i64], start: i64, pick: impl Fn(i64, i64) -> i64 + Copy) -> i64 {
-    let (groups, rest) = times.as_chunks::<8>();
-    let mut lanes = [start; 2];
-    for group in groups {
-        lanes =
-            [0, 1].map(|at| pick(lanes[at], pick(pick(group[at], group[at + 2]), pick(group[at + 4], group[at + 6]))));
+/// Returns the earliest and the latest timestamp.
+#[inline(never)]
+fn span(times: &[i64]) -> Option<(i64, i64)> {
+    let first = *times.first()?;
+    let last = *times.last()?;
+    // Usually these two are the answer. Checking that needs only subtractions, whereas Wasm has no vector instruction for
+    // the maximum of 64-bit numbers. A timestamp outside of the span sets the sign bit.
+    let signs = times.iter().fold(0, |signs, at| signs | at.wrapping_sub(first) | last.wrapping_sub(*at));
+    if signs >= 0 && first <= last && last.checked_sub(first).is_some() {
+        return Some((first, last));
     }
-    rest.iter().copied().fold(pick(lanes[0], lanes[1]), pick)
+    Some(times.iter().fold((first, first), |(earliest, latest), at| (earliest.min(*at), latest.max(*at))))
 }
 
 /// Pushes into reserved capacity, so that the compiler omits the code that grows the vector.
@@ -252,6 +288,15 @@ mod tests {
     }
 
     #[test]
+    fn filtered_records_without_timestamps_get_none() {
+        let mut odd = Chunk::new();
+        let numbers = chunk(&[1, 2, 3].map(|value| (value, NO_TIMESTAMP)));
+        odd.filter_map_from(&numbers, |value| (value % 2 == 1).then(|| value.to_string()));
+        assert_eq!(odd.values(), ["1", "3"]);
+        assert!(odd.times().is_empty());
+    }
+
+    #[test]
     fn records_with_and_without_timestamps_do_not_mix() {
         for (usual, other) in [(NO_TIMESTAMP, 5), (5, NO_TIMESTAMP)] {
             for records in 1..4 {
@@ -280,8 +325,13 @@ mod tests {
             let mut records = [(0, 5); 19];
             records[place].1 = 9;
             records[(place + 1) % 19].1 = -3;
-            assert_eq!((chunk(&records).earliest(), chunk(&records).latest()), (-3, 9));
+            assert_eq!(chunk(&records).span(), Some((-3, 9)));
         }
+        let extremes = [i64::MIN, i64::MIN + 1, -1, 0, 1, i64::MAX];
+        for times in extremes.map(|a| extremes.map(|b| extremes.map(|c| [a, b, c]))).as_flattened().as_flattened() {
+            assert_eq!(span(times), times.iter().copied().min().zip(times.iter().copied().max()));
+        }
+        assert_eq!(span(&[]), None);
     }
 
     #[test]

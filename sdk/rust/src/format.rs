@@ -187,6 +187,13 @@ impl<T: RawRecord> Encode<T> for Raw {
         append(out, value.as_raw());
         Ok(())
     }
+
+    const SHORT_BYTES: usize = 248;
+
+    #[inline(always)]
+    fn encode_short(value: &T, room: &mut Room<'_>) -> bool {
+        room.put_slice(value.as_raw())
+    }
 }
 
 impl<T: RawRecord> Decode<T> for Raw {

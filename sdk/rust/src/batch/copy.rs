@@ -69,18 +69,27 @@ unsafe fn copy(bytes: &[u8], to: *mut u8) -> bool {
             word
         }};
     }
+    /// Copies two vectors at an offset, and returns their bitwise or.
+    macro_rules! pair {
+        ($at:expr) => {
+            word!(Vector, $at).or(word!(Vector, $at + 16))
+        };
+    }
     // SAFETY: every word lies within the first `count` bytes of both source and destination.
     unsafe {
         match count {
-            33.. => {
-                let mut joined = word!(Vector, count - 32).or(word!(Vector, count - 16));
+            129.. => {
+                let mut joined = pair!(count - 32);
                 let mut at = 0;
                 while at < count - 32 {
-                    joined = joined.or(word!(Vector, at)).or(word!(Vector, at + 16));
+                    joined = joined.or(pair!(at));
                     at += 32;
                 }
                 joined.is_ascii()
             }
+            // Most records are this short. A loop would cost them a check for interruption in each iteration.
+            65..=128 => pair!(0).or(pair!(32)).or(pair!(count - 64)).or(pair!(count - 32)).is_ascii(),
+            33..=64 => pair!(0).or(pair!(count - 32)).is_ascii(),
             16..=32 => word!(Vector, 0).or(word!(Vector, count - 16)).is_ascii(),
             8..=15 => (word!(u64, 0) | word!(u64, count - 8)) & 0x8080_8080_8080_8080 == 0,
             4..=7 => (word!(u32, 0) | word!(u32, count - 4)) & 0x8080_8080 == 0,
@@ -230,6 +239,21 @@ impl<'a> Room<'a> {
             place.as_mut_ptr().cast::<[u8; N]>().write_unaligned(bytes);
         }
         self.used += count.min(N);
+        true
+    }
+
+    /// Writes bytes. Returns `false` if they do not fit.
+    #[inline(always)]
+    pub fn put_slice(&mut self, bytes: &[u8]) -> bool {
+        let Some(place) = self.bytes.get_mut(self.used..).filter(|place| place.len() >= bytes.len()) else {
+            return false;
+        };
+        #[expect(unsafe_code, reason = "see `append`")]
+        // SAFETY: `place` is at least as long as the bytes.
+        unsafe {
+            copy(bytes, place.as_mut_ptr().cast());
+        }
+        self.used += bytes.len();
         true
     }
 

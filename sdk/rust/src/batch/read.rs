@@ -1,6 +1,7 @@
 //! Reads batches. A batch is checked once, in advance; after that, rows are slices.
 
 use std::fmt;
+use std::ops::Range;
 
 use super::{HEADER_BYTES, KEYED, MAGIC, NO_TIMESTAMP, TIMESTAMPED};
 use crate::data::{Data, DecodeError, Reader};
@@ -258,6 +259,36 @@ impl<'a> Rows<'a> {
             start = u32::from_le_bytes(*end) as usize;
             (u32_at(length, 0) as usize, onwards)
         })
+    }
+
+    /// Skips up to `count` rows. Returns their timestamps, if they have any, and their payloads.
+    #[inline(always)]
+    pub(crate) fn take_payloads(
+        &mut self,
+        count: usize,
+    ) -> (Option<impl Iterator<Item = i64> + use<'a>>, impl Iterator<Item = &'a [u8]> + use<'a>) {
+        let (ends, later) = self.ends.as_slice().split_at(count.min(self.len()));
+        let first = self.start;
+        self.start = ends.last().map_or(first, |end| u32::from_le_bytes(*end) as usize);
+        self.ends = later.iter();
+        let ranges = move || {
+            let mut start = first;
+            ends.iter().map(move |end| {
+                let end = u32::from_le_bytes(*end) as usize;
+                std::mem::replace(&mut start, end)..end
+            })
+        };
+        let bytes = self.batch.bytes;
+        let is_timed = self.batch.is_timestamped();
+        let time =
+            |row: Range<usize>| bytes[row.start..].first_chunk().map_or(NO_TIMESTAMP, |at| i64::from_le_bytes(*at));
+        let skipped = if is_timed { 8 } else { 0 };
+        let is_keyed = self.batch.is_keyed();
+        let payload = move |row: Range<usize>| {
+            let rest = &bytes[row.start + skipped..row.end];
+            if is_keyed { &rest[4 + u32_at(rest, 0) as usize..] } else { rest }
+        };
+        (is_timed.then(|| ranges().map(time)), ranges().map(payload))
     }
 
     /// Returns the row that is `rows` rows ahead.

@@ -252,7 +252,7 @@ impl<T: 'static> Receiver<T> for Watermarks<T> {
         (self.stamp)(chunk).map_err(|error| self.label.error(error))?;
         match &mut self.current.running {
             Running::Bounded(bounded) => {
-                bounded.latest = bounded.latest.max(chunk.latest());
+                bounded.latest = bounded.latest.max(chunk.span().map_or(i64::MIN, |(_, latest)| latest));
             }
             Running::Custom(generator) => {
                 for (value, at) in chunk.values().iter().zip(chunk.times()) {

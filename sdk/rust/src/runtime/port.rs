@@ -53,24 +53,36 @@ impl PortBuffer {
         if is_timed {
             self.rows_at(records, times, row)
         } else {
+            // Units stand for the absent timestamps. An array of them takes no memory.
             self.rows_at(records, &[(); usize::MAX][..records.len()], row)
         }
     }
 
-    /// Writes a row for each record and its timestamp. Short rows share one capacity check.
-    #[inline(never)]
+    /// Writes a row for each record and its timestamp.
+    #[inline(always)]
     fn rows_at<T, A: At, W: WriteRow<T>>(&mut self, records: &[T], times: &[A], row: &W) -> Result<()> {
-        let room = A::BYTES + W::SHORT_BYTES;
         // This keeps the batch near its target size.
-        if W::SHORT_BYTES == 0 || records.len() * room > self.batch_bytes / 4 {
+        let together = self.batch_bytes / 4 / (A::BYTES + W::SHORT_BYTES).max(1);
+        if W::SHORT_BYTES == 0 || together == 0 {
             return self.long_rows(records, times, row);
         }
-        let write = |(value, at): (&T, &A), room: &mut Room<'_>| at.put(room) && row.write_short(value, room);
-        let written = self.writer.short_rows(records.iter().zip(times), room, write);
-        if self.writer.size_bytes() >= self.batch_bytes {
-            self.emit();
+        for (records, times) in records.chunks(together).zip(times.chunks(together)) {
+            let written = self.short_rows(records, times, row);
+            if self.writer.size_bytes() >= self.batch_bytes {
+                self.emit();
+            }
+            if written < records.len() {
+                self.long_rows(&records[written..], &times[written..], row)?;
+            }
         }
-        if written == records.len() { Ok(()) } else { self.long_rows(&records[written..], &times[written..], row) }
+        Ok(())
+    }
+
+    /// Writes rows up to the first one that is not short, with one capacity check. Returns their number.
+    #[inline(never)]
+    fn short_rows<T, A: At, W: WriteRow<T>>(&mut self, records: &[T], times: &[A], row: &W) -> usize {
+        let write = |(value, at): (&T, &A), room: &mut Room<'_>| at.put(room) && row.write_short(value, room);
+        self.writer.short_rows(records.iter().zip(times), A::BYTES + W::SHORT_BYTES, write)
     }
 
     /// Writes rows of any length.
@@ -274,7 +286,7 @@ mod tests {
 
     use super::*;
     use crate::batch::{BatchReader, NO_TIMESTAMP};
-    use crate::format::Internal;
+    use crate::format::{Internal, Raw};
     use crate::testing::host::{Output, ToyHost};
     use crate::text::Text;
 
@@ -284,7 +296,12 @@ mod tests {
     /// Timestamp, key and payload.
     type Written = (i64, Vec<u8>, Vec<u8>);
 
-    fn through(factory: &PortFactory<Record>, is_keyed: bool, batch_bytes: usize, calls: &[Chunked]) -> Vec<Written> {
+    fn through<T: Clone>(
+        factory: &PortFactory<T>,
+        is_keyed: bool,
+        batch_bytes: usize,
+        calls: &[Chunked<T>],
+    ) -> Vec<Written> {
         let host = Rc::new(ToyHost::new(128));
         let port = Rc::new(RefCell::new(PortBuffer {
             host: Rc::clone(&host) as Rc<dyn Host>,
@@ -314,9 +331,9 @@ mod tests {
     }
 
     /// Records that arrive together, with their timestamp.
-    type Chunked = (i64, Vec<Record>);
+    type Chunked<T> = (i64, Vec<T>);
 
-    fn calls() -> impl Strategy<Value = Vec<Chunked>> {
+    fn calls() -> impl Strategy<Value = Vec<Chunked<Record>>> {
         let record = (prop_oneof![4 => 0..=23_usize, 1 => 24..200_usize], any::<u64>());
         let record = record.prop_map(|(len, number)| (Text::from("a".repeat(len).as_str()), number));
         let at = prop_oneof![Just(NO_TIMESTAMP), 0..1000_i64];
@@ -324,6 +341,17 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn raw_rows_are_the_bytes_in_order_however_long(
+            records in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..300), 0..100),
+            at in prop_oneof![Just(NO_TIMESTAMP), Just(7)],
+            batch_bytes in 64..16_384_usize,
+        ) {
+            let written = through(&plain_port::<Vec<u8>, Raw>(), false, batch_bytes, &[(at, records.clone())]);
+            let expected = records.iter().chain(&records).map(|record| (at, Vec::new(), record.clone()));
+            prop_assert_eq!(written, expected.collect::<Vec<_>>());
+        }
+
         #[test]
         fn rows_are_the_records_in_order_however_long(calls in calls(), batch_bytes in 64..65_536_usize) {
             let twice = || calls.iter().flat_map(|(at, records)| records.iter().chain(records).map(|record| (*at, record)));

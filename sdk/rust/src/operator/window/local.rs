@@ -46,8 +46,8 @@ impl<T, F: Fn(T, T) -> T> LocalReduce<T, F> {
     #[inline(never)]
     fn add_all(&mut self, chunk: &mut Chunk<T>) -> bool {
         let Some(held) = self.held.last_mut() else { return false };
-        let latest = chunk.latest();
-        if latest == NO_TIMESTAMP || chunk.earliest() < held.window.start || latest >= held.window.end {
+        let Some((earliest, latest)) = chunk.span() else { return false };
+        if latest == NO_TIMESTAMP || earliest < held.window.start || latest >= held.window.end {
             return false;
         }
         held.value = held.value.take().map(|so_far| chunk.take().0.fold(so_far, &self.function));
