@@ -14,7 +14,7 @@ use millrace_types::JobStatus;
 const IDLE_TIME: Duration = Duration::from_secs(1);
 
 /// Polling interval for a job's end: long, because each request is work for the cluster.
-const POLL: Duration = Duration::from_millis(50);
+const POLL: Duration = Duration::from_millis(250);
 
 /// Time limit for a job.
 const JOB_TIME_MAX: Duration = Duration::from_secs(900);

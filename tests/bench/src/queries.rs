@@ -1,7 +1,6 @@
 //! Runs each query over enough records for some seconds of processor time, and compares it with its native loop.
 
 use std::fmt;
-use std::time::Instant;
 
 use anyhow::{Context, Result};
 use rustix::time::{ClockId, clock_gettime};
@@ -38,7 +37,7 @@ pub struct Measured {
     records_per_cpu_s: u64,
     native_records_per_cpu_s: u64,
     rss_mb: u64,
-    /// Records per second of wall-clock time, from the request to the job's end.
+    /// Records per second of wall-clock time, from the job's submission to its end.
     #[serde(skip)]
     pub records_per_s: f64,
 }
@@ -94,13 +93,12 @@ impl Query {
         let native_s = thread_seconds() - began;
 
         cluster.forget_peak()?;
-        let began = Instant::now();
         let cpu_before = cluster.cpu_seconds()?;
         let arguments = ["--query", self.name, "--events", &self.records.to_string()].map(str::to_owned);
         let job = cluster.run(bundle, arguments.to_vec(), parallelism).await?;
         cluster.wait_finished(&job).await?;
-        let wall_s = began.elapsed().as_secs_f64();
         let cpu_s = cluster.cpu_seconds()? - cpu_before;
+        let wall_s = cluster.client.job(&job).await?.duration as f64 / 1e3;
         Ok(Measured {
             name: self.name,
             parallelism,
