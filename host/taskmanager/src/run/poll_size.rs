@@ -11,6 +11,13 @@ use millrace_types::BATCH_BYTES;
 /// The size grows while a poll would still take less than this.
 const TARGET: Duration = Duration::from_millis(1);
 
+/// A poll that takes longer than this has probably met backpressure.
+const STALL: Duration = Duration::from_millis(20);
+
+/// Number of polls that keep the minimum size at the start and after a stall. While buffers fill up, even a chain with
+/// a slow consumer seems fast.
+const CAUTIOUS_POLLS: u32 = 32;
+
 /// A guest emits a poll's records in several batches.
 const GUEST_BYTES: RangeInclusive<u32> = 4 * BATCH_BYTES..=16 * BATCH_BYTES;
 
@@ -30,12 +37,13 @@ pub(crate) fn within_output_limit(bytes: u32, output_bytes_max: u64) -> u32 {
 pub(crate) struct PollSize {
     bytes: u32,
     range: RangeInclusive<u32>,
+    cautious_polls: u32,
 }
 
 impl PollSize {
     pub(crate) fn new(is_native: bool) -> Self {
         let range = if is_native { NATIVE_BYTES } else { GUEST_BYTES };
-        Self { bytes: *range.start(), range }
+        Self { bytes: *range.start(), range, cautious_polls: CAUTIOUS_POLLS }
     }
 
     pub(crate) fn bytes(&self) -> u32 {
@@ -44,7 +52,12 @@ impl PollSize {
 
     /// Adjusts the size after a poll that left more to read. `took` includes the chain's work and any backpressure.
     pub(crate) fn adjust(&mut self, took: Duration) {
-        if took > TARGET {
+        if took > STALL {
+            self.bytes = *self.range.start();
+            self.cautious_polls = CAUTIOUS_POLLS;
+        } else if self.cautious_polls > 0 {
+            self.cautious_polls -= 1;
+        } else if took > TARGET {
             self.bytes = (self.bytes / 2).max(*self.range.start());
         } else if took < TARGET / 2 {
             self.bytes = (self.bytes * 2).min(*self.range.end());
@@ -56,14 +69,26 @@ impl PollSize {
 mod tests {
     use super::*;
 
+    /// Returns the size in batches after a poll of this duration.
+    fn batches_after(size: &mut PollSize, micros: u64) -> u32 {
+        size.adjust(Duration::from_micros(micros));
+        size.bytes() / BATCH_BYTES
+    }
+
     #[test]
     fn polls_grow_for_a_fast_chain_and_shrink_when_it_slows_down() {
+        let mut size = PollSize { cautious_polls: 0, ..PollSize::new(false) };
+        let sizes = [100, 200, 400, 700, 1500, 700, 3000, 3000].map(|micros| batches_after(&mut size, micros));
+        assert_eq!(sizes, [8, 16, 16, 16, 8, 8, 4, 4]);
+    }
+
+    #[test]
+    fn polls_stay_small_while_buffers_fill_up() {
         let mut size = PollSize::new(false);
-        let mut batches_after = |micros| {
-            size.adjust(Duration::from_micros(micros));
-            size.bytes() / BATCH_BYTES
-        };
-        assert_eq!([100, 200, 400, 700, 1500, 700, 3000, 3000].map(&mut batches_after), [8, 16, 16, 16, 8, 8, 4, 4]);
+        for _ in 0..2 {
+            assert!((0..CAUTIOUS_POLLS).all(|_| batches_after(&mut size, 100) == 4));
+            assert_eq!([100, 100, 50_000].map(|micros| batches_after(&mut size, micros)), [8, 16, 4]);
+        }
     }
 
     #[test]

@@ -245,7 +245,8 @@ impl Reader {
         if let Some(split) = self.queue.front() {
             let began = Instant::now();
             let (offset, status) = chain.read(self.node, split, self.poll_size.bytes()).await?;
-            if status == ReadStatus::More {
+            // An asynchronous operator only queues its input, so the time of a poll says nothing about its speed.
+            if status == ReadStatus::More && !chain.awaits_answers() {
                 self.poll_size.adjust(began.elapsed());
             }
             let now_ms = self.now_ms();
