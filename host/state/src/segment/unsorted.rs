@@ -59,3 +59,41 @@ impl Iterator for Unsorted {
         Some((Block { section, entries: entries.len() as u32, ..self.first }, bytes.into()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use millrace_wire::{BatchBuilder, BatchFlags, Change};
+
+    use super::*;
+    use crate::address::state_key;
+    use crate::segment::{Cursor, SegmentInput, SegmentState, SegmentWriter, Stamp};
+
+    /// Writes a change as an unsorted block with a valid checksum, and reads it.
+    fn write_and_read(key: &[u8], change: Change<'_>) -> Result<bool, String> {
+        let mut batch = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true });
+        batch.push_change(key, change);
+        let mut bytes = Vec::new();
+        let mut sink = |chunk: Bytes| {
+            bytes.extend_from_slice(&chunk);
+            Ok(())
+        };
+        let states = vec![SegmentState { name: "state".to_owned(), expires: false }];
+        let mut writer = SegmentWriter::new(Stamp { max_parallelism: 8, base: false, states }, &mut sink);
+        writer.push_batch(0, &batch.finish_view()).unwrap();
+        writer.finish().unwrap();
+        let key_groups = KeyGroupRange { start: 0, end: 7 };
+        let mut cursor = Cursor::open(SegmentInput { source: Bytes::from(bytes), key_groups }, key_groups, 8).unwrap();
+        cursor.advance().map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn rows_that_cannot_be_restored_are_refused_not_skipped() {
+        let key = state_key(b"key", &[]);
+        assert_eq!(write_and_read(&key, Change::Delete), Ok(true));
+        for (key, change) in [(&key[..], Change::Append(b"more")), (&key[..5], Change::Delete)] {
+            let error = write_and_read(key, change).unwrap_err();
+            assert!(error.contains("not a batch of sets and deletes"), "{error}");
+        }
+    }
+}
