@@ -1,9 +1,9 @@
 //! The clock that ends slices: a thread that advances the engine's epoch while guests run, and sleeps otherwise, so
 //! that an idle process stays idle.
 //!
-//! On a virtual machine, a tick in each slice costs about 5 % of a processor. Most calls are shorter than a slice, and a
-//! task can yield between two of them without a tick. So the clock ticks slowly, unless tenants compete or somebody
-//! calls [`Ticker::hurry`].
+//! On a virtual machine, a tick in each slice costs about 5 % of a processor. Most calls are shorter than a slice, and
+//! a task can yield between two of them without a tick. So the clock ticks slowly, unless tenants compete or a call
+//! needs it ([`Ticker::hurry`]).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};

@@ -238,8 +238,8 @@ impl<T> Chunk<T> {
 fn span(times: &[i64]) -> Option<(i64, i64)> {
     let first = *times.first()?;
     let last = *times.last()?;
-    // Usually these two are the answer. Checking that needs only subtractions, whereas Wasm has no vector instruction for
-    // the maximum of 64-bit numbers. A timestamp outside of the span sets the sign bit.
+    // Usually these two are the answer. Checking that needs only subtractions, whereas Wasm has no vector instruction
+    // for the maximum of 64-bit numbers. A timestamp outside of the span sets the sign bit.
     let signs = times.iter().fold(0, |signs, at| signs | at.wrapping_sub(first) | last.wrapping_sub(*at));
     if signs >= 0 && first <= last && last.checked_sub(first).is_some() {
         return Some((first, last));

@@ -67,8 +67,8 @@ impl fmt::Display for Measured {
         let mb = *changed_bytes as f64 / 1e6;
         write!(
             f,
-            "{backend:<8} {CHANGED} changed entries, {mb:.1} MB: taken over in {:.1} ms, sealed in {:.1}, written in {:.1}: \
-             {:.1} times a copy ({:.2} ms); merges in the background add {merge_mean_ms:.1} ms on average",
+            "{backend:<8} {CHANGED} changed entries, {mb:.1} MB: taken over in {:.1} ms, sealed in {:.1}, written in \
+             {:.1}: {:.1} times a copy ({:.2} ms); merges in the background add {merge_mean_ms:.1} ms on average",
             parts.put_ms,
             parts.seal_ms,
             parts.write_ms,

@@ -194,8 +194,8 @@ impl Table {
         std::mem::take(&mut self.owed)
     }
 
-    /// Merges the log if the backend's size exceeds `bytes_max`. Returns the new size. This is much cheaper than applying
-    /// the log to the trees.
+    /// Merges the log if the backend's size exceeds `bytes_max`. Returns the new size. This is much cheaper than
+    /// applying the log to the trees.
     pub(crate) fn compact(&mut self, total_bytes: u64, bytes_max: u64) -> u64 {
         // The result of a background merge is free, so it comes first.
         self.end_merge();

@@ -1,15 +1,15 @@
 //! Finds the slot of a key by its hash.
 //!
 //! With many keys, cache misses dominate look-ups. So a bucket has a one-byte tag for each of its keys, and the tags of
-//! all buckets are stored apart from the slots. They fit into the processor's cache, and one vector instruction searches
-//! a bucket. Removing a key touches only tags.
+//! all buckets are stored apart from the slots. They fit into the processor's cache, and one vector instruction
+//! searches a bucket. Removing a key touches only tags.
 //!
 //! A key whose home bucket is full goes to the next one with room. Each bucket counts the keys that passed it, so a
 //! search knows when to stop, and a removal leaves no tombstone.
 
 use crate::batch::Vector;
 
-/// Number of keys that fit into a bucket. The byte after their tags is the bucket's overflow count.
+/// Number of ways of a bucket, each of which holds one key. The byte after their tags is the overflow count.
 const WAYS: usize = Vector::BYTES - 1;
 
 /// The index grows beyond this many keys per bucket. About one bucket in twenty overflows then.

@@ -41,8 +41,8 @@ pub(crate) struct KeyTable<K> {
     index: Index,
     /// Stores the keys' bytes, by slot.
     backing: Rc<Backing>,
-    /// These two vectors are indexed by slot: the eviction clock's reference bit, and the decoded key (`None` for a free
-    /// slot).
+    /// These two vectors are indexed by slot: the eviction clock's reference bit, and the decoded key (`None` for a
+    /// free slot).
     is_used: Vec<bool>,
     keys: Vec<Option<K>>,
     free: Vec<u32>,

@@ -32,7 +32,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn dense_and_sparse_lists_are_sorted(mut slots in prop_oneof![vec(0..300_u32, 0..400), vec(any::<u32>(), 0..9)]) {
+        fn all_lists_are_sorted(mut slots in prop_oneof![vec(0..300_u32, 0..400), vec(any::<u32>(), 0..9)]) {
             let expected = Vec::from_iter(BTreeSet::from_iter(slots.clone()));
             sort_and_dedup(&mut slots);
             prop_assert_eq!(slots, expected);
