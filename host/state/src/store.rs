@@ -5,6 +5,7 @@ pub(crate) mod batches;
 pub(crate) mod body;
 pub(crate) mod buffer;
 mod disk;
+pub(crate) mod entries;
 pub(crate) mod log;
 pub(crate) mod scratch;
 mod sort;
@@ -19,8 +20,9 @@ use crate::address::Space;
 use crate::error::Refusal;
 use crate::expiry::Sweep;
 use crate::limits::StateLimits;
-use body::{Body, Entries};
+use body::Body;
 use buffer::Buffer;
+use entries::Entries;
 use scratch::ScratchStore;
 use table::{Growth, ScanRange, Table};
 

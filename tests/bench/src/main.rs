@@ -76,7 +76,7 @@ const GROWTH: &str = "growth";
 /// Measures reading and writing Kafka. Runs only if named, because the broker is a Java process.
 const KAFKA: &str = "kafka";
 
-/// Compares other engines with Millrace. Runs only if named, because it needs a JDK, Maven and twenty minutes.
+/// Compares other engines with Millrace. Runs only if named, because it needs a JDK, Maven and fifteen minutes.
 const PEERS: &str = "peers";
 
 /// The content of `target/bench.json`.

@@ -20,7 +20,7 @@ use crate::key::Key;
 use crate::limits::StateLimits;
 use crate::store::arena::{Arena, Run};
 use crate::store::batches::Batches;
-use crate::store::body::Entries;
+use crate::store::entries::Entries;
 use crate::store::log::{Log, LogMerge};
 
 /// A list of changes is deduplicated only above this length. Deletes cause the duplicates.
