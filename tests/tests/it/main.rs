@@ -9,6 +9,7 @@ mod async_lookup;
 mod bad_bundles;
 mod bad_guests;
 mod bad_requests;
+mod build_cache;
 mod chaos;
 mod checkpoint_rest;
 mod clock;
