@@ -5,21 +5,21 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
-    ApiKey, ApiVersionsRequest, ApiVersionsResponse, RequestHeader, ResponseHeader, SaslAuthenticateRequest,
-    SaslHandshakeRequest,
+    ApiVersionsRequest, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslHandshakeRequest,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, StrBytes};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::calls::Call;
 use crate::error::{KafkaError, check};
+use crate::frame::Frame;
 use crate::sasl::Exchange;
 use crate::settings::{Sasl, Settings};
 
@@ -31,7 +31,7 @@ const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// headers fit, so that one can be read while the next arrives.
 const SPARES_BYTES_MAX: usize = 34 * 1024 * 1024;
 
-/// Requests and responses of at least this length reuse buffers, because the kernel would have to zero new memory. A
+/// Responses of at least this length reuse buffers, because the kernel would have to zero new memory. A
 /// shorter response means that the reader has caught up, so the connection frees the buffers. The size of a response
 /// buffer is a multiple of this length.
 const SPARE_BYTES: usize = 256 * 1024;
@@ -57,8 +57,6 @@ pub(crate) struct Connection {
     /// Whether a request was sent but its response was not read, because the caller was cancelled. The connection is
     /// then unusable.
     is_busy: bool,
-    /// Buffer of the last request, if it was long; the next request reuses it.
-    frame: BytesMut,
     /// Buffers of earlier responses. A buffer can be reused after all records in it are dropped.
     spares: VecDeque<Spare>,
 }
@@ -108,7 +106,6 @@ impl Connection {
             versions: Vec::new(),
             next_correlation: 0,
             is_busy: false,
-            frame: BytesMut::new(),
             spares: VecDeque::new(),
         };
         connection.learn_versions().await?;
@@ -125,7 +122,7 @@ impl Connection {
     /// Sends a request and waits for the response. `patience` is how long the broker may hold the request.
     pub(crate) async fn call<C: Call>(&mut self, request: &C, patience: Duration) -> Result<C::Response, KafkaError> {
         let version = self.version_of::<C>()?;
-        self.exchange::<C, C::Response>(request, C::KEY, version, patience).await
+        self.exchange(request, version, patience).await
     }
 
     fn version_of<C: Call>(&self) -> Result<i16, KafkaError> {
@@ -143,17 +140,16 @@ impl Connection {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("millrace"))
             .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-        let answer: ApiVersionsResponse =
-            self.exchange(&request, ApiKey::ApiVersions, API_VERSIONS, Duration::ZERO).await.map_err(|error| {
-                // A TLS listener closes connections that do not use TLS.
-                match error {
-                    KafkaError::Unreachable { address, reason } => KafkaError::Unreachable {
-                        address,
-                        reason: format!("{reason} (is it a TLS listener, or not a Kafka port?)"),
-                    },
-                    other => other,
-                }
-            })?;
+        let answer = self.exchange(&request, API_VERSIONS, Duration::ZERO).await.map_err(|error| {
+            // A TLS listener closes connections that do not use TLS.
+            match error {
+                KafkaError::Unreachable { address, reason } => KafkaError::Unreachable {
+                    address,
+                    reason: format!("{reason} (is it a TLS listener, or not a Kafka port?)"),
+                },
+                other => other,
+            }
+        })?;
         if answer.error_code == ResponseError::UnsupportedVersion.code() {
             let what = "the protocol of Kafka 2.4 or later".to_owned();
             return Err(KafkaError::Unsupported { address: self.address.clone(), what });
@@ -187,65 +183,45 @@ impl Connection {
         Ok(())
     }
 
-    async fn exchange<Q, A>(
+    async fn exchange<C: Call>(
         &mut self,
-        request: &Q,
-        key: ApiKey,
+        request: &C,
         version: i16,
         patience: Duration,
-    ) -> Result<A, KafkaError>
-    where
-        Q: Encodable + HeaderVersion,
-        A: Decodable + HeaderVersion,
-    {
+    ) -> Result<C::Response, KafkaError> {
         self.next_correlation = self.next_correlation.wrapping_add(1);
         let correlation = self.next_correlation;
-        let mut frame = std::mem::take(&mut self.frame);
-        self.encode(request, key, version, correlation, &mut frame)?;
+        let frame = self.encode(request, version, correlation)?;
         self.is_busy = true;
         let limit = self.timeout + patience;
         let answered = tokio::time::timeout(limit, transfer(&mut self.stream, &frame, &mut self.spares)).await;
-        if frame.len() >= SPARE_BYTES {
-            self.frame = frame;
-        }
         let answered = answered.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer")));
         let mut answer = answered.map_err(|error| unreachable(&self.address, &error))?;
-        let header_version = A::header_version(version);
+        let header_version = C::Response::header_version(version);
         let header = ResponseHeader::decode(&mut answer, header_version).map_err(|error| malformed(&error))?;
         if header.correlation_id != correlation {
             return Err(KafkaError::Malformed("it is the response to another request".to_owned()));
         }
-        let answer = A::decode(&mut answer, version).map_err(|error| malformed(&error))?;
+        let answer = C::Response::decode(&mut answer, version).map_err(|error| malformed(&error))?;
         self.is_busy = false;
         Ok(answer)
     }
 
-    fn encode<Q: Encodable + HeaderVersion>(
-        &self,
-        request: &Q,
-        key: ApiKey,
-        version: i16,
-        correlation: i32,
-        frame: &mut BytesMut,
-    ) -> Result<(), KafkaError> {
+    fn encode<C: Call>(&self, request: &C, version: i16, correlation: i32) -> Result<Frame, KafkaError> {
         let header = RequestHeader::default()
-            .with_request_api_key(key as i16)
+            .with_request_api_key(C::KEY as i16)
             .with_request_api_version(version)
             .with_correlation_id(correlation)
             .with_client_id(Some(self.client_id.clone()));
-        frame.clear();
-        frame.put_u32(0);
-        header.encode(frame, Q::header_version(version)).map_err(|error| malformed(&error))?;
-        request.encode(frame, version).map_err(|error| malformed(&error))?;
-        let length = (frame.len() - 4) as u32;
-        frame[..4].copy_from_slice(&length.to_be_bytes());
-        Ok(())
+        let mut frame = Frame::default();
+        header.encode(frame.tail(), C::header_version(version)).map_err(|error| malformed(&error))?;
+        request.put(&mut frame, version)?;
+        Ok(frame)
     }
 }
 
-async fn transfer(stream: &mut Box<dyn Duplex>, frame: &[u8], spares: &mut VecDeque<Spare>) -> io::Result<Bytes> {
-    stream.write_all(frame).await?;
-    stream.flush().await?;
+async fn transfer(stream: &mut Box<dyn Duplex>, frame: &Frame, spares: &mut VecDeque<Spare>) -> io::Result<Bytes> {
+    frame.write_to(stream).await?;
     let length = stream.read_u32().await? as usize;
     if length > RESPONSE_BYTES_MAX {
         let reason = format!("it declares a response of {length} bytes, but the limit is {RESPONSE_BYTES_MAX}");

@@ -10,6 +10,7 @@ mod client;
 mod connection;
 mod error;
 mod fetcher;
+mod frame;
 mod offsets;
 mod partitioner;
 mod producer;
