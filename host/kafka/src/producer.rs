@@ -279,14 +279,16 @@ impl Writer<'_> {
     ///
     /// # Panics
     /// As for [`append`](Self::append).
-    pub fn append_values<'a>(&mut self, number: usize, records: impl Iterator<Item = (i64, &'a [u8])>) {
-        let Outgoing { partitions, bytes, spares, .. } = &mut *self.outgoing;
-        let partition = &mut partitions[number];
-        for (timestamp, value) in records {
-            partition.make_room(value.len(), spares, self.shared.settings.compression);
-            let before = partition.open.len();
-            partition.open.append(timestamp, None, Some(value), std::iter::empty());
-            *bytes += partition.open.len() - before;
+    pub fn append_values<'a>(&mut self, number: usize, mut records: impl Iterator<Item = (i64, &'a [u8])>) {
+        let mut next = records.next();
+        while let Some((timestamp, value)) = next {
+            // This starts a new batch if necessary, and handles any record that the fast loop refuses.
+            self.append(number, timestamp, None, Some(value), std::iter::empty());
+            let Outgoing { partitions, bytes, .. } = &mut *self.outgoing;
+            let open = &mut partitions[number].open;
+            let before = open.len();
+            next = open.append_values(&mut records, BATCH_BYTES);
+            *bytes += open.len() - before;
         }
     }
 }

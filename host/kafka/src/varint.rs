@@ -38,6 +38,31 @@ pub(crate) fn len(value: i64) -> usize {
     }
 }
 
+/// An encoded integer of at most four bytes, in a register.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Short {
+    /// The bytes, in little-endian order.
+    pub bytes: u64,
+    pub len: usize,
+}
+
+impl Short {
+    /// Returns `None` if the integer needs more than four bytes.
+    #[inline(always)]
+    pub(crate) fn new(value: i64) -> Option<Self> {
+        let value = zigzag(value);
+        let group = |at: u32| (value >> (7 * at) & 0x7f) << (8 * at);
+        let (bytes, len) = match value {
+            0..0x80 => (value, 1),
+            0x80..0x4000 => (group(0) | group(1) | 0x80, 2),
+            0x4000..0x20_0000 => (group(0) | group(1) | group(2) | 0x8080, 3),
+            0x20_0000..0x1000_0000 => (group(0) | group(1) | group(2) | group(3) | 0x80_8080, 4),
+            _ => return None,
+        };
+        Some(Self { bytes, len })
+    }
+}
+
 /// Takes an integer off the front. Returns `None` if the bytes end too early.
 #[inline(always)]
 pub fn take(bytes: &mut &[u8]) -> Option<i64> {
