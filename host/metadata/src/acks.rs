@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use tokio::sync::Notify;
+
 use crate::disk::Fault;
 use crate::leadership::Lease;
 use crate::types::{MemberId, Vote};
@@ -29,6 +31,7 @@ pub(crate) struct Acks {
     duration: Duration,
     fault: Fault,
     inner: Mutex<Inner>,
+    invitation: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -43,11 +46,13 @@ struct Inner {
     lease: Option<Lease>,
     /// Whether other members are being added as voters. If so, the long lease [`ALONE`] no longer applies.
     invited: bool,
+    /// Whether the lease was last renewed for [`ALONE`].
+    is_alone: bool,
 }
 
 impl Acks {
     pub(crate) fn new(member: MemberId, duration: Duration, fault: Fault) -> Self {
-        Self { member, duration, fault, inner: Mutex::default() }
+        Self { member, duration, fault, inner: Mutex::default(), invitation: Notify::new() }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -93,6 +98,7 @@ impl Acks {
         let duration = if is_alone { ALONE } else { self.duration };
         let until = quorum_time(voters, times).map(|time| time + duration);
         let until = until.filter(|until| Instant::now() < *until);
+        inner.is_alone = is_alone;
         let lease = inner.lease.get_or_insert_with(|| Lease::new(self.fault.clone())).clone();
         lease.set(until);
         until.map(|_| lease)
@@ -103,10 +109,23 @@ impl Acks {
     pub(crate) fn invite(&self) {
         let mut inner = self.lock();
         inner.invited = true;
+        inner.is_alone = false;
         if let Some(lease) = &inner.lease {
             let latest = Instant::now() + self.duration;
             lease.set(lease.valid_until().map(|until| until.min(latest)));
         }
+        self.invitation.notify_one();
+    }
+
+    /// Waits for a call of [`Self::invite`], after which the lease needs frequent renewals.
+    pub(crate) async fn invited(&self) {
+        self.invitation.notified().await;
+    }
+
+    /// Returns whether this member holds the long lease of a leader that is the only voter.
+    pub(crate) fn is_alone(&self) -> bool {
+        let inner = self.lock();
+        inner.is_alone && inner.lease.as_ref().is_some_and(Lease::is_valid)
     }
 
     /// Ends the lease, since this member does not lead.
@@ -160,6 +179,8 @@ fn quorum_time(voters: &[BTreeSet<MemberId>], time: impl Fn(&MemberId) -> Option
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt;
+
     use super::*;
 
     const LEASE: Duration = Duration::from_millis(320);
@@ -182,8 +203,12 @@ mod tests {
         let (acks, vote) = acks_of_leader();
         let lease = acks.renew(vote, &[BTreeSet::from([1])], Instant::now()).unwrap();
         assert!(lease.valid_until().unwrap() > Instant::now() + LEASE);
+        assert!(acks.is_alone());
+        assert!(acks.invited().now_or_never().is_none());
         acks.invite();
         assert!(lease.valid_until().unwrap() <= Instant::now() + LEASE);
+        assert!(!acks.is_alone());
+        assert!(acks.invited().now_or_never().is_some(), "the task that renews the lease is woken");
         let lease = acks.renew(vote, &[BTreeSet::from([1])], Instant::now()).unwrap();
         assert!(lease.valid_until().unwrap() <= Instant::now() + LEASE);
     }

@@ -15,6 +15,10 @@ use crate::types::{MemberAddresses, MemberId, Raft, Vote};
 /// Longest interval between two leadership checks. Much shorter than any lease.
 const LOOK_INTERVAL: Duration = Duration::from_millis(15);
 
+/// Replaces [`LOOK_INTERVAL`] while the leader is the only voter. Its lease is long, and frequent checks would cost an idle
+/// process a percent of a processor.
+const LONE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// A snapshot of Raft's state.
 struct View {
     vote: Vote,
@@ -38,6 +42,7 @@ pub(crate) struct Follower {
 impl Follower {
     /// Runs until Raft stops. Closing the metadata store ends this task first.
     pub(crate) async fn follow(self, published: watch::Sender<Leadership>) {
+        let mut role = self.raft.server_metrics();
         loop {
             let as_of = Instant::now();
             let view = tokio::select! {
@@ -50,8 +55,12 @@ impl Follower {
             };
             let Some(view) = view else { break };
             publish(&published, self.leadership_of(view, as_of));
+            let is_alone = self.acks.is_alone();
             tokio::select! {
-                () = tokio::time::sleep(LOOK_INTERVAL) => {}
+                () = tokio::time::sleep(if is_alone { LONE_LOOK_INTERVAL } else { LOOK_INTERVAL }) => {}
+                () = self.acks.invited(), if is_alone => {}
+                _ = role.changed(), if is_alone => {}
+                _ = self.fault.wait(), if is_alone => {}
                 () = lease_end(&published) => publish(&published, Leadership::NoLeader),
             }
         }
