@@ -3,7 +3,8 @@
 
 use bytes::Bytes;
 use millrace_types::{Accumulated, NodeId, TimerClock};
-use wasmtime::component::{HasSelf, Linker};
+use wasmtime::StoreContextMut;
+use wasmtime::component::{HasSelf, Linker, WasmList};
 
 use super::Capability;
 use crate::bindings::millrace::app::{graph, host};
@@ -12,13 +13,28 @@ use crate::host::{HostError, LogLevel, LogSource, OperatorHost};
 use crate::log_gate::LINE_BYTES_MAX;
 use crate::store::{Phase, StoreData};
 
+const INTERFACE: &str = "millrace:app/host@0.4.0";
+
 pub(super) struct MillraceHost;
 
 impl Capability for MillraceHost {
     fn link(&self, linker: &mut Linker<StoreData>) -> wasmtime::Result<()> {
         graph::add_to_linker::<_, HasSelf<StoreData>>(linker, |data| data)?;
-        host::add_to_linker::<_, HasSelf<StoreData>>(linker, |data| data)
+        host::add_to_linker::<_, HasSelf<StoreData>>(linker, |data| data)?;
+        linker.allow_shadowing(true);
+        linker.instance(INTERFACE)?.func_wrap_async("emit", emit)?;
+        linker.allow_shadowing(false);
+        Ok(())
     }
+}
+
+/// Replaces the generated binding of `emit`, whose loop copies a batch half as fast as `memcpy`.
+fn emit(
+    mut store: StoreContextMut<'_, StoreData>,
+    (node, port, batch): (u32, u32, WasmList<u8>),
+) -> Box<dyn Future<Output = wasmtime::Result<()>> + Send + '_> {
+    let batch = batch.as_le_slice(&store).to_vec();
+    Box::new(async move { host::Host::emit(store.data_mut(), node, port, batch).await })
 }
 
 impl StoreData {
