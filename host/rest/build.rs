@@ -35,8 +35,10 @@ fn main() -> std::io::Result<()> {
     names.sort();
     let mut table = String::from("&[\n");
     for (number, name) in names.iter().enumerate() {
-        let path = dist.join(name).canonicalize()?;
-        let contents = std::fs::read(&path)?;
+        let contents = std::fs::read(dist.join(name))?;
+        // The crate embeds a copy, so that it does not depend on a folder that Cargo does not watch.
+        let path = out.join(number.to_string());
+        std::fs::write(&path, &contents)?;
         let packed = out.join(format!("{number}.gz"));
         let mut encoder = GzEncoder::new(std::fs::File::create(&packed)?, Compression::best());
         encoder.write_all(&contents)?;
@@ -44,8 +46,6 @@ fn main() -> std::io::Result<()> {
         let mut hasher = DefaultHasher::new();
         contents.hash(&mut hasher);
         let tag = format!("\"{:016x}\"", hasher.finish());
-        // Cargo detects an added file through its folder, and a changed file through its own path.
-        println!("cargo::rerun-if-changed={DIST}/{name}");
         let _ = writeln!(
             table,
             "    File {{ path: {:?}, tag: {tag:?}, plain: include_bytes!({path:?}), packed: include_bytes!({packed:?}) }},",
