@@ -62,7 +62,9 @@ fn build_core() -> Result<PathBuf> {
     for name in INHERITED {
         command.env_remove(name);
     }
-    command.current_dir(&project).args(["build", "--release", "--locked", "--lib", "--package", "millrace-core"]);
+    command.current_dir(&project).args(["rustc", "--release", "--locked", "--lib", "--package", "millrace-core"]);
+    // The crate type is set here, because cargo skips link-time optimisation for a crate that is also an ordinary library.
+    command.args(["--crate-type", "cdylib"]);
     command.args(&toolchain.arguments).envs(PROFILE).env("CARGO_TARGET_DIR", &target);
     command.envs(toolchain.environment.iter().map(|(name, value)| (name, value)));
     let output = command.output().context("cannot run cargo")?;
