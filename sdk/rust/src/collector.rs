@@ -9,6 +9,7 @@ use crate::chunk::Chunk;
 use crate::data::Data;
 use crate::error::{Error, Result};
 use crate::runtime::current::Label;
+use crate::runtime::port::PortHandle;
 use crate::runtime::receiver::{BoxReceiver, Receiver};
 
 /// Takes the records that an operator emits.
@@ -102,6 +103,11 @@ impl<T> Collector<T> {
             None => Ok(()),
             Some(error) => Err(error),
         }
+    }
+
+    /// Like [`Receiver::raw_port`].
+    pub(crate) fn raw_port(&self) -> Option<PortHandle> {
+        self.receiver.raw_port()
     }
 
     pub(crate) fn label(&self) -> &Label {

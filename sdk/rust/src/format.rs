@@ -3,6 +3,7 @@
 #[cfg(feature = "message-pack")]
 pub(crate) mod message_pack;
 
+use std::any::TypeId;
 use std::marker::PhantomData;
 
 use serde::{Serialize, de::DeserializeOwned};
@@ -55,6 +56,11 @@ pub(crate) struct Internal;
 /// The record is text, or bytes.
 #[derive(Debug, Clone, Copy)]
 pub struct Raw;
+
+/// Returns whether a format is [`Raw`]. Other formats also declare their edges as raw, but encode their records.
+pub(crate) fn is_raw<F: 'static>() -> bool {
+    TypeId::of::<F>() == TypeId::of::<Raw>()
+}
 
 /// The record is one JSON value; `U` is the type that another component sends back.
 #[derive(Debug, Clone, Copy)]

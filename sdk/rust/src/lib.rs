@@ -65,8 +65,8 @@ pub use operator::window::{
 };
 pub use operator::{
     AggregateFunction, BroadcastContext, BroadcastProcessFunction, KeyedBroadcastProcessFunction,
-    KeyedCoProcessFunction, KeyedContext, KeyedProcessFunction, ProcessContext, ProcessFunction, Source, SourceOutput,
-    SourceStatus, WatermarkGenerator, WatermarkOutput, WatermarkStrategy,
+    KeyedCoProcessFunction, KeyedContext, KeyedProcessFunction, ProcessContext, ProcessFunction, RecordBuffer, Source,
+    SourceOutput, SourceStatus, WatermarkGenerator, WatermarkOutput, WatermarkStrategy,
 };
 pub use program::Program;
 pub use state::{

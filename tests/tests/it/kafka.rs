@@ -57,6 +57,28 @@ async fn wordcount_reads_and_writes_topics_as_it_does_files() -> Result<()> {
     Ok(())
 }
 
+/// The jobs that `just bench kafka` measures, on more values than fit into one batch.
+#[tokio::test]
+async fn values_are_mapped_as_bytes_and_as_strings() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let broker = KafkaBroker::start(folder.path()).await?;
+    let cluster = Cluster::start(folder.path(), &["--slots", "1"])?;
+    let values: Vec<_> = (0..20_000).map(|number| format!("{number} {}", "café ".repeat(number % 60))).collect();
+    broker.write("values", values.iter().map(String::as_str)).await?;
+    let input = broker.url("values");
+    let output = broker.url("copies");
+    for query in ["copy-bytes", "copy"] {
+        let args = vec!["--query", query, "--input", &input, "--output", &output];
+        let job = cluster.run(&repository::bundle("nexmark")?, Run { args, parallelism: 1, ..Run::default() }).await?;
+        cluster.wait_finished(&job).await?;
+    }
+    let mut expected: Vec<_> = values.iter().chain(&values).map(|value| value.to_ascii_uppercase()).collect();
+    expected.sort_unstable();
+    let copies = broker.committed("copies")?;
+    assert!(copies == expected, "{} copies of {} values", copies.len(), values.len());
+    Ok(())
+}
+
 /// Records per second written to the growing topic.
 const RATE: u64 = 4_000;
 

@@ -44,6 +44,14 @@ impl KafkaSource {
         Self::of(brokers, topics)
     }
 
+    /// Reads each value as it is.
+    pub fn bytes(
+        brokers: impl Into<String>,
+        topics: impl IntoIterator<Item: Into<String>>,
+    ) -> NativeSource<Vec<u8>, Raw> {
+        Self::of(brokers, topics)
+    }
+
     /// Reads each value as JSON.
     pub fn json<T: Data + DeserializeOwned>(
         brokers: impl Into<String>,
@@ -107,8 +115,13 @@ impl KafkaSource {
 }
 
 impl KafkaSink {
-    /// Writes each record as a value.
+    /// Writes each text as a value.
     pub fn lines(brokers: impl Into<String>, topic: impl Into<String>) -> NativeSink<Raw> {
+        Self::bytes(brokers, topic)
+    }
+
+    /// Writes the bytes of each record as a value.
+    pub fn bytes(brokers: impl Into<String>, topic: impl Into<String>) -> NativeSink<Raw> {
         Self::of(brokers).option("topic", topic.into())
     }
 

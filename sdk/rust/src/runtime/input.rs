@@ -7,7 +7,7 @@ use super::receiver::BoxReceiver;
 use crate::batch::BatchReader;
 use crate::chunk::Chunk;
 use crate::error::Result;
-use crate::format::Decode;
+use crate::format::{Decode, is_raw};
 
 /// Processes the batches of one input port.
 pub(crate) trait BatchInput {
@@ -27,6 +27,11 @@ struct Plain<T, D> {
 
 impl<T, D: Decode<T>> BatchInput for Plain<T, D> {
     fn process(&mut self, batch: &BatchReader<'_>) -> Result<()> {
+        if is_raw::<D>()
+            && let Some(pushed) = self.output.push_raw(batch)
+        {
+            return pushed;
+        }
         let mut rows = batch.rows();
         while rows.len() > 0 {
             let first = batch.len() - rows.len();

@@ -9,11 +9,11 @@ use std::rc::Rc;
 
 use super::current::Label;
 use super::receiver::{BoxReceiver, Receiver};
-use crate::batch::BatchWriter;
+use crate::batch::{BatchReader, BatchWriter};
 use crate::chunk::Chunk;
 use crate::data::{Data, Room, short_bytes};
 use crate::error::Result;
-use crate::format::Encode;
+use crate::format::{Encode, is_raw};
 use crate::host::Host;
 
 /// The buffer of one port.
@@ -42,14 +42,33 @@ impl PortBuffer {
         }
     }
 
-    /// Writes a row for each record; `times` has their timestamps, or is empty.
-    #[inline(always)]
-    fn rows<T>(&mut self, records: &[T], times: &[i64], row: &impl WriteRow<T>) -> Result<()> {
-        let is_timed = !times.is_empty();
+    /// Sets whether the next rows have timestamps. A batch cannot hold rows with and without them.
+    #[inline]
+    fn set_timed(&mut self, is_timed: bool) {
         if self.writer.is_timestamped() != is_timed {
             self.emit();
             self.writer.reset(is_timed, self.is_keyed);
         }
+    }
+
+    /// Writes a row for each row of a batch, with the same timestamp. `map` gets the old payload and appends the new one.
+    #[inline(never)]
+    pub fn map_rows(&mut self, batch: &BatchReader<'_>, map: impl Fn(&[u8], &mut Vec<u8>) -> Result<()>) -> Result<()> {
+        self.set_timed(batch.is_timestamped());
+        self.label.enter();
+        for row in batch.rows() {
+            let start = self.writer.begin_row(row.timestamp);
+            map(row.payload, self.writer.payload()).map_err(|error| self.label.error(error))?;
+            self.end_row(start)?;
+        }
+        Ok(())
+    }
+
+    /// Writes a row for each record; `times` has their timestamps, or is empty.
+    #[inline(always)]
+    fn rows<T>(&mut self, records: &[T], times: &[i64], row: &impl WriteRow<T>) -> Result<()> {
+        let is_timed = !times.is_empty();
+        self.set_timed(is_timed);
         if is_timed {
             self.rows_at(records, times, row)
         } else {
@@ -91,12 +110,16 @@ impl PortBuffer {
         for (value, at) in records.iter().zip(times) {
             let start = at.begin(&mut self.writer);
             row.write(value, &mut self.writer).map_err(|error| self.label.error(error))?;
-            self.writer.end_row();
-            if self.writer.size_bytes() >= self.batch_bytes {
-                self.full(start)?;
-            }
+            self.end_row(start)?;
         }
         Ok(())
+    }
+
+    /// Ends the row that began at an offset.
+    #[inline(always)]
+    fn end_row(&mut self, start: usize) -> Result<()> {
+        self.writer.end_row();
+        if self.writer.size_bytes() >= self.batch_bytes { self.full(start) } else { Ok(()) }
     }
 
     /// Sends the batch once a row has filled it. A row that is larger than a batch is sent alone.
@@ -172,6 +195,11 @@ pub(crate) trait WriteRow<T>: 'static {
 
     /// Like [`Self::write`], for short rows. Returns `false` if the row is not short.
     fn write_short(&self, value: &T, room: &mut Room<'_>) -> bool;
+
+    /// Returns whether a row is the record's bytes and nothing else.
+    fn is_raw(&self) -> bool {
+        false
+    }
 }
 
 /// Writes records in a format, without keys.
@@ -188,6 +216,10 @@ impl<T, E: Encode<T> + 'static> WriteRow<T> for Formatted<E> {
     #[inline(always)]
     fn write(&self, value: &T, writer: &mut BatchWriter) -> Result<()> {
         E::encode(value, writer.payload())
+    }
+
+    fn is_raw(&self) -> bool {
+        is_raw::<E>()
     }
 }
 
@@ -247,6 +279,10 @@ impl<T, W: WriteRow<T>> Receiver<T> for Rows<W> {
     {
         self.write(chunk)
     }
+
+    fn raw_port(&self) -> Option<PortHandle> {
+        self.row.is_raw().then(|| Rc::clone(&self.port))
+    }
 }
 
 impl<W> Rows<W> {
@@ -285,7 +321,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::batch::{BatchReader, NO_TIMESTAMP};
+    use crate::batch::NO_TIMESTAMP;
     use crate::format::{Internal, Raw};
     use crate::testing::host::{Output, ToyHost};
     use crate::text::Text;

@@ -3,6 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use super::port::PortHandle;
+use crate::batch::BatchReader;
 use crate::chunk::Chunk;
 use crate::error::Result;
 
@@ -19,6 +21,17 @@ pub(crate) trait Receiver<T> {
     {
         self.push(&mut chunk.clone())
     }
+
+    /// Takes the rows of a batch in the format [`Raw`](crate::Raw) without decoding them. Returns `None` if this receiver
+    /// needs decoded records.
+    fn push_raw(&mut self, _batch: &BatchReader<'_>) -> Option<Result<()>> {
+        None
+    }
+
+    /// Returns this receiver's port, if all it does is write records to that port in the format [`Raw`](crate::Raw).
+    fn raw_port(&self) -> Option<PortHandle> {
+        None
+    }
 }
 
 pub(crate) type BoxReceiver<T> = Box<dyn Receiver<T>>;
@@ -34,6 +47,14 @@ impl<T, R: Receiver<T> + ?Sized> Receiver<T> for Box<R> {
     {
         (**self).push_shared(chunk)
     }
+
+    fn push_raw(&mut self, batch: &BatchReader<'_>) -> Option<Result<()>> {
+        (**self).push_raw(batch)
+    }
+
+    fn raw_port(&self) -> Option<PortHandle> {
+        (**self).raw_port()
+    }
 }
 
 /// An operator shared by several inputs, or by an input and the host's control calls. The graph has no cycles, so the
@@ -48,6 +69,10 @@ impl<T, R: Receiver<T> + ?Sized> Receiver<T> for Rc<RefCell<R>> {
         T: Clone,
     {
         self.borrow_mut().push_shared(chunk)
+    }
+
+    fn push_raw(&mut self, batch: &BatchReader<'_>) -> Option<Result<()>> {
+        self.borrow_mut().push_raw(batch)
     }
 }
 

@@ -17,6 +17,7 @@ use crate::definition::{MAIN_OUTPUT, NodeDef, SideDef};
 use crate::error::Result;
 use crate::format::{Decode, ForeignFormat};
 use crate::graph::GuestCode;
+use crate::operator::map_bytes::{MapBytes, RecordBuffer};
 use crate::operator::process::{Process, ProcessContext};
 use crate::operator::stateless::{Filter, FilterMap, FlatMap, Map, TryFlatMap, TryMap};
 use crate::operator::watermarks::{WatermarkStrategy, Watermarks};
@@ -253,5 +254,35 @@ impl<T: Data> Stream<T> {
         self.feed_outside::<F>(node);
         let format = <F as Decode<F::Output>>::FORMAT;
         Stream::of_outside(&self.definition, node, format, plain_input::<F::Output, F>)
+    }
+}
+
+impl Stream<Vec<u8>> {
+    /// Maps each record to one record, whose bytes the function appends to a buffer; an error fails the application.
+    ///
+    /// Directly between a source and a sink of bytes this is faster than [`map`](Self::map), because the function reads
+    /// from the incoming batch and writes into the outgoing one.
+    ///
+    /// ```
+    /// use millrace::prelude::*;
+    ///
+    /// # fn build(env: &Environment) {
+    /// env.from_source(KafkaSource::bytes("kafka:9092", ["payments"]), "payments")
+    ///     .map_bytes(|value, masked| {
+    ///         masked.extend(value.iter().map(|byte| if byte.is_ascii_digit() { b'#' } else { *byte }));
+    ///         Ok(())
+    ///     })
+    ///     .sink_to(KafkaSink::bytes("kafka:9092", "masked"), "masked");
+    /// # }
+    /// ```
+    pub fn map_bytes(&self, function: impl Fn(&[u8], &mut RecordBuffer<'_>) -> Result<()> + 'static) -> Self {
+        self.operator(NodeDef::operator(
+            "map",
+            "Map",
+            Box::new(|assembly| {
+                let output = assembly.collector()?;
+                assembly.accept::<Vec<u8>>(0, Box::new(MapBytes::new(function, output)))
+            }),
+        ))
     }
 }

@@ -7,6 +7,7 @@ mod data;
 mod every_record;
 mod graph;
 mod local_reduce;
+mod map_bytes;
 mod operators;
 mod own_triggers;
 mod pipelines;
