@@ -9,6 +9,9 @@ examples := "wordcount flights flights-c flights-go flights-py flights-ts wordco
 # Clippy lints our crates while it compiles them, so that lints and tests share one build.
 linted := "RUSTC_WORKSPACE_WRAPPER=clippy-driver"
 
+# Selecting the binary's package gives dependencies the same features as in `just build`, so they are not compiled again.
+beside_binary := "--release --locked --package millrace-cli"
+
 # The test harness for the SDKs of other languages.
 harness := "MILLRACE_HARNESS='" + justfile_directory() + "/target/debug/millrace test-harness'"
 
@@ -97,12 +100,12 @@ fuzz TARGET SECONDS="60":
 
 # Kill, stop and starve processes while jobs run, and check the committed output. `--rounds N --seed S`.
 chaos *ARGS: guests
-    cargo build --release --locked --package millrace-tests --bin millrace-chaos
+    cargo build {{beside_binary}} --package millrace-tests --bin millrace-chaos
     target/release/millrace-chaos {{ARGS}}
 
 # Run all benchmarks of throughput, latency and memory, or the named ones. `just bench peers` compares with Apache Flink and other engines.
 bench *ARGS: guests
-    cargo build --release --locked --package millrace-bench --bins
+    cargo build {{beside_binary}} --package millrace-bench --bin millrace-bench
     target/release/millrace-bench {{ARGS}}
 
 # Build packages in target/packages: all formats, or `archive`, `deb`, `wheel`.
