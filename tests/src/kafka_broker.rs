@@ -54,6 +54,11 @@ impl KafkaBroker {
     /// Starts a broker with its data below a folder. Besides the open listener it has one with SCRAM and TLS, with a
     /// certificate from `millrace certs`.
     pub async fn start(folder: &Path) -> Result<Self> {
+        Self::start_with(folder, "").await
+    }
+
+    /// Like [`Self::start`], with additional lines for `server.properties`.
+    pub async fn start_with(folder: &Path, more_properties: &str) -> Result<Self> {
         let folder = folder.join("kafka");
         std::fs::create_dir_all(&folder)?;
         let certificates = folder.join("certificates");
@@ -80,7 +85,7 @@ impl KafkaBroker {
              log.dirs={}\nnum.partitions={PARTITIONS}\noffsets.topic.replication.factor=1\noffsets.topic.num.partitions=4\n\
              transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n\
              transaction.state.log.num.partitions=4\ngroup.initial.rebalance.delay.ms=0\n\
-             log.retention.ms=-1\n",
+             log.retention.ms=-1\n{more_properties}",
             keystore.display(),
             folder.join("data").display(),
         );

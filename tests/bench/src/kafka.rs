@@ -1,8 +1,6 @@
 //! The cost of reading and writing Kafka, compared with a bare loop of the same client and with Apache Flink's own
 //! connector.
 
-mod batches;
-
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -24,12 +22,17 @@ use crate::flink::session::{self, Session};
 use crate::process::{Standalone, cpu_seconds_of};
 use crate::queries::median_by_ratio;
 
-const RECORDS: u64 = 4_000_000;
+/// Enough that the start of a job and the clock's resolution of 10 ms matter little, even for a job that only reads.
+const RECORDS: u64 = 16_000_000;
 
 const VALUE_BYTES: usize = 100;
 
-/// Number of times that the loop and Millrace run in turns. The round with the median ratio is reported: a single one
-/// takes about a second, and varies with the machine.
+/// Makes the broker delete the output of earlier rounds. A partition of the input stays below the limit.
+const RETENTION: &str = "log.retention.bytes=500000000\nlog.segment.bytes=250000000\n\
+                         log.retention.check.interval.ms=5000\nlog.segment.delete.delay.ms=1000\n";
+
+/// Number of times that the loop and Millrace run in turns. The round with the median ratio is reported, because single
+/// rounds vary with the machine.
 const ROUNDS: usize = 5;
 
 /// The transactions of a writing job end with its checkpoints.
@@ -53,7 +56,7 @@ impl fmt::Display for Way {
         let mb = millrace * VALUE_BYTES as f64;
         write!(
             f,
-            "{name:<20} {millrace:>5.2} M records ({mb:.0} MB) per CPU-second: {:.2} of a bare loop ({native:.2} M), {:.1} times \
+            "{name:<28} {millrace:>5.2} M records ({mb:.0} MB) per CPU-second: {:.2} of a bare loop ({native:.2} M), {:.1} times \
              Apache Flink ({flink:.2} M)",
             millrace / native,
             millrace / flink
@@ -67,7 +70,7 @@ fn rate(cpu_s: f64) -> f64 {
 
 /// Measures with its own broker and clusters, and prints the results.
 pub async fn measure(folder: &Path) -> Result<Vec<Way>> {
-    let broker = KafkaBroker::start(folder).await?;
+    let broker = KafkaBroker::start_with(folder, RETENTION).await?;
     let value = "x".repeat(VALUE_BYTES);
     broker.write("input", (0..RECORDS).map(|_| value.as_str())).await?;
     let flink = Flink::start(folder).await?;
@@ -82,56 +85,43 @@ pub async fn measure(folder: &Path) -> Result<Vec<Way>> {
     );
     let reading = cluster.client.upload(&write_bundle(folder, &reading)?).await?;
     let copying = cluster.client.upload(&repository::bundle("nexmark")?).await?;
-    let copy = ["--query", "copy", "--input", &broker.url("input"), "--output", &broker.url("copies")];
+    let input = broker.url("input");
+    let output = broker.url("copies");
+    let copy = |query| vec!["--query", query, "--input", &input, "--output", &output];
 
+    let flink_reads_s = flink.cpu_seconds(&broker, None, &[]).await?;
+    let flink_copies_s = flink.cpu_seconds(&broker, Some("flinks-copies"), &CHECKPOINTS).await?;
     let mut ways = Vec::new();
-    for (name, bundle, arguments, options) in
-        [("kafka → nothing", reading, &[][..], &[][..]), ("kafka → map → kafka", copying, &copy[..], &CHECKPOINTS[..])]
-    {
+    // The loop and Flink always map bytes. The last job does more: it validates each value and allocates a `String`.
+    for (name, bundle, arguments, flink_s) in [
+        ("kafka → nothing", &reading, Vec::new(), flink_reads_s),
+        ("kafka → map bytes → kafka", &copying, copy("copy-bytes"), flink_copies_s),
+        ("kafka → map strings → kafka", &copying, copy("copy"), flink_copies_s),
+    ] {
         let writes = !arguments.is_empty();
+        let options = if writes { &CHECKPOINTS[..] } else { &[] };
         let mut rounds = Vec::new();
         for _ in 0..ROUNDS {
-            let native_s = native_seconds(&broker, writes.then_some("native-copies"), Copies::None).await?;
+            let native_s = native_seconds(&broker, writes.then_some("native-copies")).await?;
 
             let before = cluster.cpu_seconds()?;
             let arguments = arguments.iter().map(ToString::to_string).collect();
-            let job = cluster.run_with(&bundle, arguments, 1, options).await?;
+            let job = cluster.run_with(bundle, arguments, 1, options).await?;
             cluster.wait_finished(&job).await?;
             rounds.push((native_s, cluster.cpu_seconds()? - before));
         }
         let (native_s, millrace_s) = median_by_ratio(rounds)?;
 
-        let flink_s = flink.cpu_seconds(&broker, writes.then_some("flinks-copies"), options).await?;
         let way = Way { name, native: rate(native_s), millrace: rate(millrace_s), flink: rate(flink_s) };
         println!("{way}");
         ways.push(way);
     }
-    let ceiling = ceiling(&broker).await?;
-    println!("the bare loop with only the copies that a guest needs: {ceiling:.2} of its rate");
     Ok(ways)
 }
 
-/// Whether the native loop also makes the copies of the guest contract.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Copies {
-    None,
-    Batches,
-}
-
-/// Returns the fraction of the bare loop's rate that the map would reach if Wasm, tasks and checkpoints cost nothing.
-async fn ceiling(broker: &KafkaBroker) -> Result<f64> {
-    let mut rounds = Vec::new();
-    for _ in 0..ROUNDS {
-        let bare_s = native_seconds(broker, Some("native-copies"), Copies::None).await?;
-        rounds.push((bare_s, native_seconds(broker, Some("native-copies"), Copies::Batches).await?));
-    }
-    let (bare_s, batches_s) = median_by_ratio(rounds)?;
-    Ok(bare_s / batches_s)
-}
-
-async fn native_seconds(broker: &KafkaBroker, output: Option<&str>, copies: Copies) -> Result<f64> {
+async fn native_seconds(broker: &KafkaBroker, output: Option<&str>) -> Result<f64> {
     let before = cpu_seconds_of(std::process::id())?;
-    native(broker, output, copies).await?;
+    native(broker, output).await?;
     Ok(cpu_seconds_of(std::process::id())? - before)
 }
 
@@ -170,7 +160,7 @@ impl Flink {
 }
 
 /// Reads all records, and writes them in upper case to another topic, if one is given.
-async fn native(broker: &KafkaBroker, output: Option<&str>, copies: Copies) -> Result<()> {
+async fn native(broker: &KafkaBroker, output: Option<&str>) -> Result<()> {
     let client = Client::connect(Settings::new(vec![broker.address()])).await?;
     let partitions = partitions(&client, "input").await?;
     let ends = client.offsets(&partitions, Place::Latest, Isolation::ReadCommitted).await?;
@@ -192,9 +182,6 @@ async fn native(broker: &KafkaBroker, output: Option<&str>, copies: Copies) -> R
                 producer.ready().await?;
             }
             let mut writer = writing.as_ref().map(|copying| (copying.producer.writer(), copying.number));
-            if let (Some((writer, number)), Copies::Batches) = (&mut writer, copies) {
-                bytes += batches::map_all(&mut records, writer, *number)?;
-            }
             while let Some(record) = records.next_record()? {
                 let value = record.value.unwrap_or_default();
                 bytes += value.len();
