@@ -31,9 +31,9 @@ const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// headers fit, so that one can be read while the next arrives.
 const SPARES_BYTES_MAX: usize = 34 * 1024 * 1024;
 
-/// Responses of at least this length reuse buffers, because the kernel would have to zero new memory. A
-/// shorter response means that the reader has caught up, so the connection frees the buffers. The size of a response
-/// buffer is a multiple of this length.
+/// Responses of at least this length reuse buffers, because the kernel would have to zero new memory. A shorter
+/// response means that the reader has caught up, so the connection frees the buffers. The size of a response buffer is
+/// a multiple of this length.
 const SPARE_BYTES: usize = 256 * 1024;
 
 /// Time limit for opening a connection.
