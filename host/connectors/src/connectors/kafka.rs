@@ -8,18 +8,21 @@
 
 mod columns;
 mod dead_letters;
-mod options;
 mod properties;
 mod reader;
+mod registry_option;
 mod sink;
+mod sink_options;
 mod source;
+mod source_options;
 mod split;
 mod transactions;
 mod writer;
 
-pub use options::{SinkOptions, SourceOptions};
 pub use sink::KafkaSink;
+pub use sink_options::SinkOptions;
 pub use source::KafkaSource;
+pub use source_options::SourceOptions;
 
 use millrace_kafka::KafkaError;
 

@@ -9,7 +9,7 @@ use millrace_wire::{BatchBuilder, BatchFlags};
 
 use super::columns::{self, Parts};
 use super::dead_letters::DeadLetters;
-use super::options::{Missing, SourceOptions, Undecodable};
+use super::source_options::{Missing, SourceOptions, Undecodable};
 use super::split::{Split, decode_offset, encode_offset};
 use crate::connector::Arrived;
 use crate::formats::{DELIMITER, Decoder, delimiter};

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use millrace_graph::Format;
 use millrace_kafka::KafkaError;
 
-use super::options::{Guarantee, SinkOptions};
+use super::sink_options::{Guarantee, SinkOptions};
 use super::writer::KafkaWriter;
 use crate::connector::SinkConnector;
 use crate::formats::WrittenFormat;

@@ -9,8 +9,8 @@ use globset::Glob;
 use millrace_graph::Format;
 use millrace_kafka::{Client, Isolation, KafkaError, Place, TopicPartition};
 
-use super::options::{Offsets, SourceOptions, Start, Stop, partition_of};
 use super::reader::KafkaReader;
+use super::source_options::{Offsets, SourceOptions, Start, Stop, partition_of};
 use super::split::{Seen, Split};
 use crate::connector::{Listing, SourceConnector, SplitOrder};
 use crate::formats::ValueFormat;

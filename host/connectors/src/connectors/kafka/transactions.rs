@@ -13,7 +13,7 @@ use millrace_kafka::{Client, Committed, Transaction};
 use millrace_types::SnapshotKind;
 use serde::{Deserialize, Serialize};
 
-use super::options::{Lost, SinkOptions};
+use super::sink_options::{Lost, SinkOptions};
 use crate::{ConnectorError, SinkContext};
 
 /// Number of characters of a job's id in the ids of its transactions.

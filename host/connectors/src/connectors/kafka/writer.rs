@@ -12,7 +12,7 @@ use millrace_wire::{BatchView, Row};
 use tokio::time::Instant;
 
 use super::columns::{self, Parts};
-use super::options::{Guarantee, Partitioner, SinkOptions};
+use super::sink_options::{Guarantee, Partitioner, SinkOptions};
 use super::transactions::Transactions;
 use crate::clock::now_ms;
 use crate::formats::Encoder;

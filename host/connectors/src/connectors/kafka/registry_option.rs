@@ -1,0 +1,11 @@
+//! The check of the option `schema-registry`, which the source and the sink share.
+
+use crate::formats::RegistryOptions;
+
+pub fn check_registry(is_needed: bool, stated: Option<&RegistryOptions>) -> Result<(), String> {
+    if is_needed == stated.is_some() {
+        return Ok(());
+    }
+    Err("option \"schema-registry\": it is required for Avro and Protobuf formats, and not allowed for others"
+        .to_owned())
+}
