@@ -1,27 +1,36 @@
-//! A real Apache Kafka broker on this machine, which `scripts/setup --tests` fetches, and Kafka's own consumer.
+//! A real Apache Kafka broker on this machine, which `scripts/setup --tests` fetches, and another client of it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::sync::Arc;
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock, mpsc};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use millrace_kafka::{Client, Isolation, KafkaError, Place, Producer, ProducerSettings, Settings, TopicPartition};
+use serde_json::Value;
 
+use crate::kafka_client::OtherClient;
 use crate::ports::free_port;
 use crate::process::{Process, run_to_end};
 
-/// The version in `tests/kafka/pom.xml`.
+/// The version in `tests/kafka/pom.xml`, and the variable that selects another one.
 const VERSION: &str = "4.1.1";
+const VERSION_VARIABLE: &str = "MILLRACE_TEST_KAFKA_VERSION";
+
+/// Names a running broker on this machine, `127.0.0.1:PORT`, to use instead of the shared one. It has no TLS listener.
+const RUNNING_VARIABLE: &str = "MILLRACE_TEST_KAFKA";
+
+/// Lets tests see compaction, retention and the timeout of transactions within a second.
+const PROMPT: &str = "log.cleaner.backoff.ms=200\nlog.cleaner.dedupe.buffer.size=8388608\n\
+                      log.retention.check.interval.ms=500\nlog.initial.task.delay.ms=0\n\
+                      transaction.abort.timed.out.transaction.cleanup.interval.ms=200\n";
 
 /// Number of partitions of a topic that is created by writing to it.
 pub const PARTITIONS: usize = 4;
 
 /// Number of values written before checking whether there is room for more.
 const VALUES_AT_ONCE: usize = 10_000;
-
-/// Time that Kafka's consumer waits for another record, in milliseconds.
-const CONSUMER_TIMEOUT_MS: &str = "10000";
 
 /// User of the listener with passwords.
 pub const USER: &str = "alice";
@@ -30,16 +39,22 @@ pub const PASSWORD: &str = "wonderland-7";
 /// A broker; killed when dropped.
 pub struct KafkaBroker {
     folder: PathBuf,
-    process: Process,
+    /// `None` if somebody else runs the broker.
+    process: Option<Process>,
     port: u16,
     secured_port: u16,
+}
+
+/// Returns the version of the brokers that tests start.
+pub fn version() -> String {
+    std::env::var(VERSION_VARIABLE).unwrap_or_else(|_| VERSION.to_owned())
 }
 
 /// Returns the class path of all of Kafka's jars.
 fn class_path() -> Result<String> {
     let home = || Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache"));
     let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(home).context("a home folder")?;
-    let jars = cache.join("millrace").join(format!("kafka-{VERSION}"));
+    let jars = cache.join("millrace").join(format!("kafka-{}", version()));
     ensure!(jars.is_dir(), "{} is not there: `scripts/setup --tests` fetches it", jars.display());
     Ok(format!("{}/*", jars.display()))
 }
@@ -51,6 +66,45 @@ fn java(class: &str, arguments: &[&str]) -> Result<Vec<String>> {
 }
 
 impl KafkaBroker {
+    /// Returns the broker that all tests of this process share, since a broker takes many seconds to start. They must
+    /// not kill it, and name their topics with [`Self::topic`].
+    pub async fn shared() -> Result<&'static Self> {
+        static SHARED: OnceLock<Result<KafkaBroker, String>> = OnceLock::new();
+        let shared = SHARED.get_or_init(|| Self::start_shared().map_err(|error| format!("{error:#}")));
+        let broker = shared.as_ref().map_err(|error| anyhow!("the shared broker did not start: {error}"))?;
+        broker.client().await?;
+        Ok(broker)
+    }
+
+    fn start_shared() -> Result<Self> {
+        if let Ok(address) = std::env::var(RUNNING_VARIABLE) {
+            let port = address.strip_prefix("127.0.0.1:").and_then(|port| port.parse().ok());
+            let port = port.with_context(|| format!("{RUNNING_VARIABLE} has to be 127.0.0.1:PORT"))?;
+            return Ok(Self { folder: PathBuf::new(), process: None, port, secured_port: 0 });
+        }
+        let folder = tempfile::tempdir()?.keep();
+        // Statics are never dropped. The shell's input ends when this process does, and the broker with it.
+        let mut remove = Command::new("sh");
+        remove.args(["-c", "read -r _; sleep 1; rm -rf \"$0\""]).arg(&folder);
+        let remover = remove.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        let (started, broker) = mpsc::channel();
+        // A process dies with the thread that started it, so this thread never ends.
+        std::thread::spawn(move || {
+            let _remover = remover;
+            let _ = started.send(Self::launch(&folder, ""));
+            loop {
+                std::thread::park();
+            }
+        });
+        broker.recv()?
+    }
+
+    /// Returns a name for a topic that no other test uses, and that is not the beginning of another such name.
+    pub fn topic(&self, name: &str) -> String {
+        static NAMED: AtomicU32 = AtomicU32::new(0);
+        format!("t{}-{}-{name}", std::process::id(), NAMED.fetch_add(1, Ordering::Relaxed))
+    }
+
     /// Starts a broker with its data below a folder. Besides the open listener it has one with SCRAM and TLS, with a
     /// certificate from `millrace certs`.
     pub async fn start(folder: &Path) -> Result<Self> {
@@ -59,6 +113,12 @@ impl KafkaBroker {
 
     /// Like [`Self::start`], with additional lines for `server.properties`.
     pub async fn start_with(folder: &Path, more_properties: &str) -> Result<Self> {
+        let broker = Self::launch(folder, more_properties)?;
+        broker.client().await?;
+        Ok(broker)
+    }
+
+    fn launch(folder: &Path, more_properties: &str) -> Result<Self> {
         let folder = folder.join("kafka");
         std::fs::create_dir_all(&folder)?;
         let certificates = folder.join("certificates");
@@ -85,7 +145,7 @@ impl KafkaBroker {
              log.dirs={}\nnum.partitions={PARTITIONS}\noffsets.topic.replication.factor=1\noffsets.topic.num.partitions=4\n\
              transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n\
              transaction.state.log.num.partitions=4\ngroup.initial.rebalance.delay.ms=0\n\
-             log.retention.ms=-1\n{more_properties}",
+             log.retention.ms=-1\n{PROMPT}{more_properties}",
             keystore.display(),
             folder.join("data").display(),
         );
@@ -95,16 +155,13 @@ impl KafkaBroker {
         let format = ["format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", path, "--add-scram", &user];
         let output = Command::new("java").args(java("kafka.tools.StorageTool", &format)?).output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let process = launch(&folder)?;
-        let broker = Self { folder, process, port, secured_port };
-        broker.client().await?;
-        Ok(broker)
+        Ok(Self { process: Some(run_broker(&folder)?), folder, port, secured_port })
     }
 
     /// Kills the broker, as a power cut would, and restarts it on the same data.
     pub fn kill_and_restart(&mut self) -> Result<()> {
-        self.process.kill()?;
-        self.process = launch(&self.folder)?;
+        self.process.as_mut().context("the broker is not this test's own")?.kill()?;
+        self.process = Some(run_broker(&self.folder)?);
         Ok(())
     }
 
@@ -153,23 +210,17 @@ impl KafkaBroker {
         Ok(producer.flush().await?)
     }
 
-    /// Returns the committed records of a topic as Kafka's own consumer reads them, sorted.
+    /// Runs Python code with librdkafka and the functions of `tests/kafka/client.py`. Returns the JSON that it prints,
+    /// or null if it prints nothing.
+    pub fn python(&self, code: &str) -> Result<Value> {
+        OtherClient::start(&self.address())?.run(code)
+    }
+
+    /// Returns the committed records of a topic as librdkafka reads them, sorted. Brokers show a transaction's
+    /// records a moment after its commit, so this first gives open transactions some time to end.
     pub fn committed(&self, topic: &str) -> Result<Vec<String>> {
-        let address = self.address();
-        let arguments = [
-            "--bootstrap-server",
-            &address,
-            "--topic",
-            topic,
-            "--from-beginning",
-            "--isolation-level",
-            "read_committed",
-            "--timeout-ms",
-            CONSUMER_TIMEOUT_MS,
-        ];
-        let class = "org.apache.kafka.tools.consumer.ConsoleConsumer";
-        let output = Command::new("java").args(java(class, &arguments)?).output()?;
-        let mut rows: Vec<String> = String::from_utf8(output.stdout)?.lines().map(str::to_owned).collect();
+        let code = format!("settle({topic:?})\nanswer(values({topic:?}))");
+        let mut rows: Vec<String> = serde_json::from_value(self.python(&code)?)?;
         rows.sort_unstable();
         Ok(rows)
     }
@@ -216,7 +267,7 @@ async fn partitions(client: &Client, topic: &str) -> Result<Vec<TopicPartition>>
     Ok(found.map(|partition| TopicPartition { topic: Arc::from(topic), partition }).collect())
 }
 
-fn launch(folder: &Path) -> Result<Process> {
+fn run_broker(folder: &Path) -> Result<Process> {
     let properties = folder.join("server.properties");
     let arguments = java("kafka.Kafka", &[properties.to_str().context("a path")?])?;
     Process::launch(folder, "broker", Path::new("java"), &arguments)

@@ -16,9 +16,13 @@ pub fn programs() -> Result<PathBuf> {
     Ok(folder.to_owned())
 }
 
-/// Returns the binary that was built with the tests.
+/// Returns the binary that was built with the tests, or the one that `MILLRACE_TEST_BINARY` names. With an earlier
+/// release's binary, a new test shows that it finds that release's fault.
 pub fn millrace() -> Result<PathBuf> {
-    let binary = programs()?.join("millrace");
+    let binary = match std::env::var_os("MILLRACE_TEST_BINARY") {
+        Some(path) => PathBuf::from(path),
+        None => programs()?.join("millrace"),
+    };
     ensure!(binary.exists(), "{} is not there: `just build` makes it", binary.display());
     Ok(binary)
 }

@@ -1,4 +1,4 @@
-//! The Kafka connector against a real broker, whose own consumer shows what readers of committed records see.
+//! The Kafka connector against a real broker, with another client that shows what readers of committed records see.
 
 use std::path::Path;
 use std::time::Duration;
@@ -22,29 +22,30 @@ use tokio::net::TcpListener;
 #[tokio::test]
 async fn wordcount_reads_and_writes_topics_as_it_does_files() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let broker = KafkaBroker::start(folder.path()).await?;
+    let broker = KafkaBroker::shared().await?;
     let cluster = Cluster::start(folder.path(), &["--slots", "2"])?;
     let text = "to be or not to be\n\nthat is the question\n".repeat(500);
     let file = folder.path().join("text");
     let counts = folder.path().join("counts");
     std::fs::write(&file, &text)?;
-    broker.write("lines", text.lines()).await?;
+    let [lines_topic, counts_topic, their_topic] = ["lines", "counts", "theirs"].map(|name| broker.topic(name));
+    broker.write(&lines_topic, text.lines()).await?;
     let file = file.to_str().context("a path")?;
     let counts = counts.to_str().context("a path")?;
-    let topics = [broker.url("lines"), broker.url("counts")];
+    let topics = [broker.url(&lines_topic), broker.url(&counts_topic)];
     for [input, output] in [[file, counts], [&topics[0], &topics[1]]] {
         let run = Run { args: vec!["--input", input, "--output", output], parallelism: 2, ..Run::default() };
         let job = cluster.run(&repository::bundle("wordcount")?, run).await?;
         cluster.wait_finished(&job).await?;
     }
-    let rows = broker.committed("counts")?;
+    let rows = broker.committed(&counts_topic)?;
     assert_eq!(rows, sorted_rows(counts.as_ref())?);
     assert!(rows.contains(&"be,1000".to_owned()), "{rows:?}");
 
     cluster.client.add_tenant("acme").await?;
     let options = ClientOptions { tenant: Some("acme".to_owned()), ..ClientOptions::default() };
     let acme = Jobs { client: Client::new(cluster.client.base_url(), &options)? };
-    let output = broker.url("theirs");
+    let output = broker.url(&their_topic);
     let run = Run { args: vec!["--input", &topics[0], "--output", &output], parallelism: 1, ..Run::default() };
     let refused = acme.run(&repository::bundle("wordcount")?, run.clone()).await.unwrap_err().to_string();
     assert!(refused.contains("millrace tenant allow"), "{refused}");
@@ -52,8 +53,8 @@ async fn wordcount_reads_and_writes_topics_as_it_does_files() -> Result<()> {
     cluster.client.set_grants("acme", &grants).await?;
     let job = acme.run(&repository::bundle("wordcount")?, run).await?;
     acme.wait_finished(&job).await?;
-    assert_eq!(broker.committed("theirs")?, rows);
-    assert!(broker.open_transactions().await?.is_empty());
+    assert_eq!(broker.committed(&their_topic)?, rows);
+    assert!(broker.is_readable(&counts_topic).await? && broker.is_readable(&their_topic).await?);
     Ok(())
 }
 
@@ -61,12 +62,13 @@ async fn wordcount_reads_and_writes_topics_as_it_does_files() -> Result<()> {
 #[tokio::test]
 async fn values_are_mapped_as_bytes_and_as_strings() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let broker = KafkaBroker::start(folder.path()).await?;
+    let broker = KafkaBroker::shared().await?;
     let cluster = Cluster::start(folder.path(), &["--slots", "1"])?;
     let values: Vec<_> = (0..20_000).map(|number| format!("{number} {}", "café ".repeat(number % 60))).collect();
-    broker.write("values", values.iter().map(String::as_str)).await?;
-    let input = broker.url("values");
-    let output = broker.url("copies");
+    let [from, to] = ["values", "copies"].map(|name| broker.topic(name));
+    broker.write(&from, values.iter().map(String::as_str)).await?;
+    let input = broker.url(&from);
+    let output = broker.url(&to);
     for query in ["copy-bytes", "copy"] {
         let args = vec!["--query", query, "--input", &input, "--output", &output];
         let job = cluster.run(&repository::bundle("nexmark")?, Run { args, parallelism: 1, ..Run::default() }).await?;
@@ -74,7 +76,7 @@ async fn values_are_mapped_as_bytes_and_as_strings() -> Result<()> {
     }
     let mut expected: Vec<_> = values.iter().chain(&values).map(|value| value.to_ascii_uppercase()).collect();
     expected.sort_unstable();
-    let copies = broker.committed("copies")?;
+    let copies = broker.committed(&to)?;
     assert!(copies == expected, "{} copies of {} values", copies.len(), values.len());
     Ok(())
 }
@@ -170,11 +172,11 @@ async fn each_record_counts_once_whatever_dies() -> Result<()> {
 }
 
 /// Returns the graph of a bundle that copies one topic to another.
-fn copying(properties: &str) -> String {
+fn copying(from: &str, to: &str, properties: &str) -> String {
     format!(
-        "[graph.nodes.from]\nnative-source = {{ connector = \"kafka\", options = {{ topics = [\"lines\"], stop = \"latest\", \
+        "[graph.nodes.from]\nnative-source = {{ connector = \"kafka\", options = {{ topics = [\"{from}\"], stop = \"latest\", \
          properties = {{ {properties} }} }} }}\n\n\
-         [graph.nodes.to]\nnative-sink = {{ connector = \"kafka\", options = {{ topic = \"copies\", properties = {{ {properties} }} }} }}\n\n\
+         [graph.nodes.to]\nnative-sink = {{ connector = \"kafka\", options = {{ topic = \"{to}\", properties = {{ {properties} }} }} }}\n\n\
          [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"forward\"\nformat = \"raw\"\n"
     )
 }
@@ -182,8 +184,9 @@ fn copying(properties: &str) -> String {
 #[tokio::test]
 async fn passwords_and_certificates_are_checked_while_the_user_waits() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let broker = KafkaBroker::start(folder.path()).await?;
-    broker.write("lines", ["one", "two"]).await?;
+    let broker = KafkaBroker::shared().await?;
+    let [from, to] = ["lines", "copies"].map(|name| broker.topic(name));
+    broker.write(&from, ["one", "two"]).await?;
     let secrets = folder.path().join("secrets");
     std::fs::create_dir(&secrets)?;
     std::fs::write(secrets.join("right"), PASSWORD)?;
@@ -200,7 +203,7 @@ async fn passwords_and_certificates_are_checked_while_the_user_waits() -> Result
     };
     let authority = format!(", \"ssl.truststore.certificates\" = {authority:?}");
     let refused = async |properties: &str| -> Result<String> {
-        let bundle = write_bundle(folder.path(), &copying(properties))?;
+        let bundle = write_bundle(folder.path(), &copying(&from, &to, properties))?;
         Ok(cluster.run(&bundle, Run::default()).await.err().context("it was accepted")?.to_string())
     };
     let wrong = refused(&properties("wrong", &authority)).await?;
@@ -212,20 +215,20 @@ async fn passwords_and_certificates_are_checked_while_the_user_waits() -> Result
     let away = refused("\"bootstrap.servers\" = \"127.0.0.1:9\"").await?;
     assert!(away.contains("127.0.0.1:9 cannot be reached"), "{away}");
 
-    let bundle = write_bundle(folder.path(), &copying(&properties("right", &authority)))?;
+    let bundle = write_bundle(folder.path(), &copying(&from, &to, &properties("right", &authority)))?;
     let job = cluster.run(&bundle, Run::default()).await?;
     cluster.wait_finished(&job).await?;
-    assert_eq!(broker.committed("copies")?, ["one", "two"]);
+    assert_eq!(broker.committed(&to)?, ["one", "two"]);
     Ok(())
 }
 
-/// Returns a graph that reads all topics that begin with "orders", including later ones.
-fn following(address: &str) -> String {
+/// Returns a graph that reads all topics that begin with `orders`, including later ones.
+fn following(address: &str, orders: &str, dead: &str, copies: &str) -> String {
     let properties = format!("properties = {{ \"bootstrap.servers\" = \"{address}\" }}");
     format!(
-        "[graph.nodes.from]\nnative-source = {{ connector = \"kafka\", options = {{ topic-pattern = \"orders*\", \
-         start = \"latest\", discovery-interval = \"200 ms\", format = \"json\", undecodable = {{ topic = \"dead\" }}, {properties} }} }}\n\n\
-         [graph.nodes.to]\nnative-sink = {{ connector = \"kafka\", options = {{ topic = \"copies\", guarantee = \"at-least-once\", \
+        "[graph.nodes.from]\nnative-source = {{ connector = \"kafka\", options = {{ topic-pattern = \"{orders}*\", \
+         start = \"latest\", discovery-interval = \"200 ms\", format = \"json\", undecodable = {{ topic = \"{dead}\" }}, {properties} }} }}\n\n\
+         [graph.nodes.to]\nnative-sink = {{ connector = \"kafka\", options = {{ topic = \"{copies}\", guarantee = \"at-least-once\", \
          {properties} }} }}\n\n\
          [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"forward\"\nformat = \"json\"\n"
     )
@@ -234,23 +237,24 @@ fn following(address: &str) -> String {
 #[tokio::test]
 async fn topics_that_come_later_are_read_in_every_format_and_what_cannot_be_read_is_kept() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let broker = KafkaBroker::start(folder.path()).await?;
-    broker.write("orders", ["0"]).await?;
+    let broker = KafkaBroker::shared().await?;
+    let [orders, dead, copies] = ["orders", "dead", "copies"].map(|name| broker.topic(name));
+    broker.write(&orders, ["0"]).await?;
     let cluster = Cluster::start(folder.path(), &["--slots", "2"])?;
-    let bundle = write_bundle(folder.path(), &following(&broker.address()))?;
+    let bundle = write_bundle(folder.path(), &following(&broker.address(), &orders, &dead, &copies))?;
     let job = cluster.run(&bundle, Run { parallelism: 2, ..Run::default() }).await?;
     cluster.wait_running(&job).await?;
     let copied = async |count| {
-        let arrived = async || Ok((broker.count("copies").await? >= count).then_some(()));
+        let arrived = async || Ok((broker.count(&copies).await? >= count).then_some(()));
         wait::until("the records to be copied", arrived).await
     };
-    broker.write("orders", ["1", "2", "3", "4"]).await?;
+    broker.write(&orders, ["1", "2", "3", "4"]).await?;
     copied(4).await?;
     // All records of a new topic are read, although the job started at the latest offsets.
-    broker.write("orders-of-today", ["5", "six", "7"]).await?;
+    broker.write(&format!("{orders}-of-today"), ["5", "six", "7"]).await?;
     copied(6).await?;
-    assert_eq!(broker.committed("copies")?, ["1", "2", "3", "4", "5", "7"]);
-    assert_eq!(broker.committed("dead")?, ["six"]);
+    assert_eq!(broker.committed(&copies)?, ["1", "2", "3", "4", "5", "7"]);
+    assert_eq!(broker.committed(&dead)?, ["six"]);
     let source = cluster.client.job(&job).await?.vertices.remove(0).id;
     let metric = "0.from.numRecordsInErrors,1.from.numRecordsInErrors";
     let counted = async || {
@@ -260,7 +264,7 @@ async fn topics_that_come_later_are_read_in_every_format_and_what_cannot_be_read
     };
     wait::until("the record to be counted", counted).await?;
     cluster.client.cancel(&job).await?;
-    json_becomes_avro_and_json_again(folder.path(), &broker, &cluster).await
+    json_becomes_avro_and_json_again(folder.path(), broker, &cluster).await
 }
 
 /// Answers every request with a schema.
@@ -284,9 +288,10 @@ async fn json_becomes_avro_and_json_again(folder: &Path, broker: &KafkaBroker, c
     let server = tokio::spawn(serve_schema(listener));
     let avro = format!("format = \"avro-confluent\", {registry}");
     let orders = [r#"{"id":1}"#, r#"{"id":-2}"#, r#"{"id":300}"#];
-    broker.write("json", orders).await?;
+    let [as_json, as_avro, again] = ["json", "avro", "again"].map(|name| broker.topic(name));
+    broker.write(&as_json, orders).await?;
     for (from, source, to, sink) in
-        [("json", "format = \"json\"", "avro", avro.as_str()), ("avro", &avro, "again", "format = \"raw\"")]
+        [(&as_json, "format = \"json\"", &as_avro, avro.as_str()), (&as_avro, &avro, &again, "format = \"raw\"")]
     {
         let properties = format!("properties = {{ \"bootstrap.servers\" = \"{}\" }}", broker.address());
         let graph = format!(
@@ -301,7 +306,7 @@ async fn json_becomes_avro_and_json_again(folder: &Path, broker: &KafkaBroker, c
     }
     let mut expected = orders.map(str::to_owned);
     expected.sort();
-    assert_eq!(broker.committed("again")?, expected);
+    assert_eq!(broker.committed(&again)?, expected);
     server.abort();
     Ok(())
 }
