@@ -13,6 +13,7 @@ use serde_json::Value;
 use crate::kafka_client::OtherClient;
 use crate::ports::free_port;
 use crate::process::{Process, run_to_end};
+use crate::repository;
 
 /// The version in `tests/kafka/pom.xml`, and the variable that selects another one.
 const VERSION: &str = "4.1.1";
@@ -52,9 +53,7 @@ pub fn version() -> String {
 
 /// Returns the class path of all of Kafka's jars.
 fn class_path() -> Result<String> {
-    let home = || Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache"));
-    let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(home).context("a home folder")?;
-    let jars = cache.join("millrace").join(format!("kafka-{}", version()));
+    let jars = repository::cache()?.join(format!("kafka-{}", version()));
     ensure!(jars.is_dir(), "{} is not there: `scripts/setup --tests` fetches it", jars.display());
     Ok(format!("{}/*", jars.display()))
 }

@@ -24,6 +24,7 @@ pub mod pace;
 pub mod ports;
 pub mod process;
 pub mod processes;
+pub mod project;
 pub mod python;
 pub mod query;
 pub mod repository;

@@ -1,11 +1,19 @@
 //! Python with the packages of `tests/clients/requirements.txt`: the other implementations that tests compare with.
 
 use std::io::Write;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
 use crate::repository;
+
+/// Returns the folder of the packages.
+pub fn packages() -> Result<PathBuf> {
+    let folder = PathBuf::from(String::from_utf8(run(&["--packages"], b"")?)?.trim_end());
+    ensure!(folder.is_dir(), "{} is not there: `scripts/setup --tests` fetches it", folder.display());
+    Ok(folder)
+}
 
 /// Runs Python with these arguments and this standard input. Returns its standard output.
 pub fn run(arguments: &[&str], input: &[u8]) -> Result<Vec<u8>> {

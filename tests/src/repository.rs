@@ -40,3 +40,10 @@ pub fn data(name: &str) -> Result<PathBuf> {
     ensure!(path.exists(), "{} is not there: `scripts/setup` fetches it", path.display());
     Ok(path.canonicalize()?)
 }
+
+/// Returns the folder where `scripts/setup` puts files that outlive a clean clone.
+pub fn cache() -> Result<PathBuf> {
+    let home = || std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache"));
+    let cache = std::env::var_os("XDG_CACHE_HOME").filter(|folder| !folder.is_empty()).map(PathBuf::from).or_else(home);
+    Ok(cache.context("HOME is not set")?.join("millrace"))
+}

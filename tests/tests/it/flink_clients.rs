@@ -8,23 +8,8 @@ use anyhow::{Context, Result, ensure};
 use millrace_client::api::NewToken;
 use millrace_client::{Client, ClientOptions, Token};
 use millrace_tests::cluster::{Cluster, Run};
-use millrace_tests::{checkpoints, flink, repository};
+use millrace_tests::{checkpoints, flink, python, repository};
 use millrace_types::{JobStatus, Role};
-use sha2::{Digest, Sha256};
-
-/// Returns the folder of the packages in `tests/clients/requirements.txt`.
-pub(crate) fn python_packages() -> Result<PathBuf> {
-    let wanted = std::fs::read(repository::root().join("tests/clients/requirements.txt"))?;
-    let digest: String = Sha256::digest(wanted).iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-    let begins = format!("clients-{digest}-py");
-    let folders = std::fs::read_dir(flink::cache()?).context("`scripts/setup` fetches what is needed")?;
-    let mut folders = folders.flatten().map(|entry| entry.path());
-    let is_it = |path: &PathBuf| {
-        path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&begins))
-            && path.extension().is_none_or(|end| end != "new")
-    };
-    folders.find(is_it).with_context(|| format!("there is no {begins}…: `scripts/setup` fetches it"))
-}
 
 /// Flink's command line, configured for a cluster.
 struct Flink {
@@ -121,7 +106,7 @@ async fn a_client_library_of_flinks_rest_api_has_its_session() -> Result<()> {
         .args([host, port])
         .arg(repository::bundle("nexmark")?)
         .arg(folder.path())
-        .env("PYTHONPATH", python_packages()?)
+        .env("PYTHONPATH", python::packages()?)
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .output()?;
     let stderr = String::from_utf8_lossy(&output.stderr);

@@ -3,21 +3,17 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use millrace_tests::cluster::{Cluster, Run};
 use millrace_tests::process::{POLL, Process};
 use millrace_tests::processes::Processes;
-use millrace_tests::{repository, rows, wait};
+use millrace_tests::project::Project;
+use millrace_tests::{python, repository, rows, wait};
 use millrace_types::JobStatus;
 
-use crate::flink_clients::python_packages;
 use crate::tools::{fails, succeeds};
-
-/// The example whose npm packages the projects reuse.
-const EXAMPLE: &str = "guest-examples/flights-ts";
 
 /// Number of flights read: the whole year would not test more.
 const FLIGHTS: usize = 20_000;
@@ -36,102 +32,98 @@ struct Language {
     error: [&'static str; 2],
 }
 
-const LANGUAGES: [Language; 5] = [
-    Language {
-        name: "js",
-        test: &["npm", "test"],
-        module: "app.js",
-        right: "line.toLowerCase()",
-        wrong: "JSON.parse(line)",
-        error: ["SyntaxError: unexpected token", "(app.js:"],
-    },
-    Language {
-        name: "ts",
-        test: &["npm", "test"],
-        module: "src/app.ts",
-        right: "line.toLowerCase()",
-        wrong: "JSON.parse(line)",
-        error: ["SyntaxError: unexpected token", "(src/app.ts:"],
-    },
-    Language {
-        name: "python",
-        test: &["python3", "-m", "unittest"],
-        module: "app.py",
-        right: "line.lower().split()",
-        wrong: "__import__('statistics').mode(line[:0])",
-        error: ["StatisticsError: no mode for empty data", "File \"app.py\", line"],
-    },
-    Language {
-        name: "go",
-        test: &["go", "test"],
-        module: "main.go",
-        right: "strings.ToLower(line)",
-        wrong: "strings.ToLower(line)[len(line)+1:]",
-        error: ["slice bounds out of range", "main.go:"],
-    },
-    Language {
-        name: "c",
-        test: &["make", "test"],
-        module: "app.c",
-        right: "mr_as_integer(total) + 1",
-        wrong: "mr_as_integer(total) + mr_as_integer(word)",
-        error: ["expected a whole number", "\"one\""],
-    },
-];
+const JAVASCRIPT: Language = Language {
+    name: "js",
+    test: &["npm", "test"],
+    module: "app.js",
+    right: "line.toLowerCase()",
+    wrong: "JSON.parse(line)",
+    error: ["SyntaxError: unexpected token", "(app.js:"],
+};
 
-fn run(command: &mut Command) -> Result<()> {
-    let output = command.output()?;
-    let text = [&output.stdout[..], &output.stderr].concat();
-    ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&text));
-    Ok(())
-}
+const TYPESCRIPT: Language = Language {
+    name: "ts",
+    test: &["npm", "test"],
+    module: "src/app.ts",
+    right: "line.toLowerCase()",
+    wrong: "JSON.parse(line)",
+    error: ["SyntaxError: unexpected token", "(src/app.ts:"],
+};
 
-/// Installs a project's packages offline, in place of `npm install`.
-fn install(project: &Path) -> Result<()> {
-    let from = repository::root().join(EXAMPLE).join("node_modules");
-    let packages = project.join("node_modules");
-    run(Command::new("cp").arg("-r").args([&from, &packages]))?;
-    std::fs::remove_dir_all(packages.join("millrace"))?;
-    run(Command::new("cp").arg("-r").args([&project.join(".millrace/sdk/javascript"), &packages.join("millrace")]))
-}
+const PYTHON: Language = Language {
+    name: "python",
+    test: &["python3", "-m", "unittest"],
+    module: "app.py",
+    right: "line.lower().split()",
+    wrong: "__import__('statistics').mode(line[:0])",
+    error: ["StatisticsError: no mode for empty data", "File \"app.py\", line"],
+};
 
-#[tokio::test]
-async fn a_new_project_tests_builds_and_runs_at_once() -> Result<()> {
+const GO: Language = Language {
+    name: "go",
+    test: &["go", "test"],
+    module: "main.go",
+    right: "strings.ToLower(line)",
+    wrong: "strings.ToLower(line)[len(line)+1:]",
+    error: ["slice bounds out of range", "main.go:"],
+};
+
+const C: Language = Language {
+    name: "c",
+    test: &["make", "test"],
+    module: "app.c",
+    right: "mr_as_integer(total) + 1",
+    wrong: "mr_as_integer(total) + mr_as_integer(word)",
+    error: ["expected a whole number", "\"one\""],
+};
+
+/// A new project passes its own test, builds and runs; with a bug, the failure shows the language's own error.
+fn works_at_once(language: &Language) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), &[])?;
-    let packages = python_packages()?;
-    let programs = repository::programs()?;
-    let path = format!("{}:{}/bin:{}", programs.display(), packages.display(), std::env::var("PATH")?);
-    for language in LANGUAGES {
-        let name = format!("words-{}", language.name);
-        succeeds(folder.path(), &["new", "--lang", language.name, &name])?;
-        let project = folder.path().join(&name);
-        if project.join("package.json").exists() {
-            install(&project)?;
-        }
-        let python_path = format!("{}:{}", project.join(".millrace/sdk/python").display(), packages.display());
-        let in_project = |command: &[&str]| {
-            let environment = [("PATH", &path), ("PYTHONPATH", &python_path)];
-            run(Command::new(command[0]).args(&command[1..]).current_dir(&project).envs(environment))
-        };
-        in_project(language.test)?;
-        in_project(&["millrace", "build"])?;
-        std::fs::write(project.join("in.txt"), "One two two\n")?;
-        let address = cluster.address();
-        let bundle = format!("target/bundles/{name}.mrb");
-        let run = ["run", "-m", &address, &bundle, "--", "--input", "in.txt", "--output", "out"];
-        assert!(succeeds(&project, &run)?.contains("finished"));
-        assert_eq!(rows::sorted_rows(&project.join("out"))?, ["one,1", "two,2"], "{name}");
+    let project = Project::new(folder.path(), language.name, &format!("words-{}", language.name))?;
+    project.run(language.test)?;
+    let bundle = project.build()?;
+    std::fs::write(project.folder.join("in.txt"), "One two two\n")?;
+    let address = cluster.address();
+    let run = ["run", "-m", &address, &bundle.to_string_lossy(), "--", "--input", "in.txt", "--output", "out"];
+    assert!(succeeds(&project.folder, &run)?.contains("finished"));
+    assert_eq!(rows::sorted_rows(&project.folder.join("out"))?, ["one,1", "two,2"]);
 
-        let application = std::fs::read_to_string(project.join(language.module))?;
-        let faulty = application.replace(language.right, language.wrong);
-        assert_ne!(application, faulty);
-        std::fs::write(project.join(language.module), faulty)?;
-        in_project(&["millrace", "build"])?;
-        let error = fails(&project, &run)?;
-        assert!(language.error.iter().all(|part| error.contains(part)), "{name}: {error}");
-    }
+    let module = project.folder.join(language.module);
+    let application = std::fs::read_to_string(&module)?;
+    let faulty = application.replace(language.right, language.wrong);
+    assert_ne!(application, faulty);
+    std::fs::write(module, faulty)?;
+    project.build()?;
+    let error = fails(&project.folder, &run)?;
+    assert!(language.error.iter().all(|part| error.contains(part)), "{error}");
     Ok(())
+}
+
+#[test]
+fn a_new_project_in_javascript_works_at_once() -> Result<()> {
+    works_at_once(&JAVASCRIPT)
+}
+
+#[test]
+fn a_new_project_in_typescript_works_at_once() -> Result<()> {
+    works_at_once(&TYPESCRIPT)
+}
+
+#[test]
+fn a_new_project_in_python_works_at_once() -> Result<()> {
+    works_at_once(&PYTHON)
+}
+
+#[test]
+fn a_new_project_in_go_works_at_once() -> Result<()> {
+    works_at_once(&GO)
+}
+
+#[test]
+fn a_new_project_in_c_works_at_once() -> Result<()> {
+    works_at_once(&C)
 }
 
 /// An endless application whose rows show which code produced them.
@@ -158,7 +150,7 @@ async fn a_saved_file_replaces_the_running_code() -> Result<()> {
     let interval = "execution.checkpointing.interval=100 ms";
     let project = project.to_string_lossy();
     let arguments = ["dev", &project, "-m", &address, "-D", interval, "--", "--output", &output.to_string_lossy()];
-    let environment = [("PYTHONPATH".to_owned(), python_packages()?.display().to_string())];
+    let environment = [("PYTHONPATH".to_owned(), python::packages()?.display().to_string())];
     let mut session = Process::start_in(folder.path(), "dev", &arguments.map(str::to_owned), &environment)?;
     let rows_of = async |code: &str| {
         let rows = if output.exists() { rows::sorted_rows(&output)? } else { Vec::new() };

@@ -7,11 +7,9 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use millrace_tests::checkpoints;
 use millrace_tests::cluster::{Cluster, Run};
-use millrace_tests::repository;
+use millrace_tests::{python, repository};
 use millrace_types::JobStatus;
 use serde_json::{Value, json};
-
-use crate::flink_clients::python_packages;
 
 /// A fixed seed, so that every run generates the same requests.
 const SEED: &str = "2026";
@@ -80,7 +78,7 @@ fn test(folder: &Path, address: &str, configuration: &Value) -> Result<String> {
         // The speed of generating requests only depends on this machine.
         .args(["--continue-on-failure", "--no-color", "--suppress-health-check=too_slow"])
         .current_dir(folder)
-        .env("PYTHONPATH", python_packages()?)
+        .env("PYTHONPATH", python::packages()?)
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .output()?;
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
