@@ -140,6 +140,7 @@ def answer(value: object) -> None:
     print(json.dumps(value))
 
 
-for line in sys.stdin:
-    exec(json.loads(line))  # noqa: S102 - running the code of a test is what this program is for
-    print(end="\0", flush=True)
+if __name__ == "__main__":
+    for line in sys.stdin:
+        exec(json.loads(line))  # noqa: S102 - running the code of a test is what this program is for
+        print(end="\0", flush=True)

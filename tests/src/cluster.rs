@@ -61,9 +61,22 @@ impl Cluster {
         self.process.kill()
     }
 
+    /// Suspends the process while a future runs.
+    pub async fn suspended<T>(&self, meanwhile: impl Future<Output = Result<T>>) -> Result<T> {
+        self.process.freeze()?;
+        let result = meanwhile.await;
+        self.process.thaw()?;
+        result
+    }
+
     /// Returns whether the process still runs.
     pub fn is_alive(&mut self) -> bool {
         self.process.is_alive()
+    }
+
+    /// Returns the log of the process and of its predecessors.
+    pub fn log(&self) -> Result<String> {
+        self.process.log()
     }
 
     pub fn process_id(&self) -> u32 {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, OnceLock, mpsc};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use millrace_kafka::{Client, Isolation, KafkaError, Place, Producer, ProducerSettings, Settings, TopicPartition};
@@ -41,7 +41,7 @@ pub const PASSWORD: &str = "wonderland-7";
 pub struct KafkaBroker {
     folder: PathBuf,
     /// `None` if somebody else runs the broker.
-    process: Option<Process>,
+    process: Option<Mutex<Process>>,
     port: u16,
     secured_port: u16,
 }
@@ -154,13 +154,15 @@ impl KafkaBroker {
         let format = ["format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", path, "--add-scram", &user];
         let output = Command::new("java").args(java("kafka.tools.StorageTool", &format)?).output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        Ok(Self { process: Some(run_broker(&folder)?), folder, port, secured_port })
+        Ok(Self { process: Some(Mutex::new(run_broker(&folder)?)), folder, port, secured_port })
     }
 
     /// Kills the broker, as a power cut would, and restarts it on the same data.
-    pub fn kill_and_restart(&mut self) -> Result<()> {
-        self.process.as_mut().context("the broker is not this test's own")?.kill()?;
-        self.process = Some(run_broker(&self.folder)?);
+    pub fn kill_and_restart(&self) -> Result<()> {
+        let process = self.process.as_ref().context("the broker is not this test's own")?;
+        let mut process = process.lock().unwrap_or_else(PoisonError::into_inner);
+        process.kill()?;
+        *process = run_broker(&self.folder)?;
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 mod count;
 mod parts;
+mod topics;
 
 use millrace::prelude::*;
 
@@ -37,18 +38,25 @@ pub fn build(env: &Environment, args: &Args) -> Result<()> {
         return Err(Error::msg("argument --parts is 0: give the number of parts"));
     }
     let classes = parts.unwrap_or(CLASSES);
-    let numbers = match parts {
-        None => sequence(env, args)?,
-        Some(parts) => {
+    let topic = topics::source(args)?;
+    let is_sequence = parts.is_none() && topic.is_none();
+    let numbers = match (topic, parts) {
+        (Some(topic), _) => env.from_source(topic, "topic").uid("topic"),
+        (None, None) => sequence(env, args)?,
+        (None, Some(parts)) => {
             let rows = args.get("rows")?;
             let end = args.get("end")?;
             let wait_ms = args.get_or("wait-ms", 0)?;
             env.from_source(Parts { parts, rows, end, wait_ms }, "parts").uid("parts")
         }
     };
-    let output = FileSink::lines(args.output()?);
+    let output = args.output()?;
+    let output = match KafkaTopic::parse(&output) {
+        Some(topic) => topics::sink(topic, args)?,
+        None => FileSink::lines(output),
+    };
     // A single reader keeps the sequence in order.
-    let read_by = |stream: Stream<Numbered>| if parts.is_some() { stream } else { stream.set_parallelism(1) };
+    let read_by = |stream: Stream<Numbered>| if is_sequence { stream.set_parallelism(1) } else { stream };
     let read = numbers.try_map(move |text: String| text.parse().map(|number| Numbered { number, release }));
     let read = read_by(read).uid("read");
     let read = if release == 3 { read_by(read.filter(|_| true)).uid("more") } else { read };

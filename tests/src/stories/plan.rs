@@ -8,6 +8,7 @@ use std::fmt;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
+use super::kafka::{KafkaPlan, OwnerStep};
 use super::options::Options;
 
 /// Slots of the cluster, and its maximum parallelism.
@@ -23,6 +24,8 @@ const RELEASES: std::ops::RangeInclusive<u32> = 1..=3;
 pub struct Story {
     pub seed: u64,
     pub input: Input,
+    /// `None`: the jobs generate their input and write files.
+    pub kafka: Option<KafkaPlan>,
     /// The steps, in order.
     pub steps: Vec<Step>,
 }
@@ -60,6 +63,8 @@ pub enum Step {
     Kill,
     /// Moves the machine's clock forward by this many seconds, or back.
     StepClock(i64),
+    /// Something happens to the topics or their broker.
+    Owner(OwnerStep),
 }
 
 /// How to run the application.
@@ -103,7 +108,7 @@ impl Sketch {
         if let Step::Run(run) = step {
             return self.run(run);
         }
-        if matches!(step, Step::Restart | Step::Kill | Step::StepClock(_)) {
+        if matches!(step, Step::Restart | Step::Kill | Step::StepClock(_) | Step::Owner(_)) {
             return true;
         }
         let Some(job) = &mut self.job else { return false };
@@ -133,7 +138,7 @@ impl Sketch {
                 // The upgrade may start a new job, which has no checkpoint.
                 self.checkpoint = None;
             }
-            Step::Run(_) | Step::Restart | Step::Kill | Step::StepClock(_) => {}
+            Step::Run(_) | Step::Restart | Step::Kill | Step::StepClock(_) | Step::Owner(_) => {}
         }
         true
     }
@@ -158,9 +163,27 @@ fn takes_over(before: u32, release: u32) -> bool {
 }
 
 impl Story {
-    /// Returns the story of a seed.
+    /// Returns the story of a seed, with files.
     pub fn new(seed: u64) -> Self {
+        Self::draw(seed, &mut StdRng::seed_from_u64(seed))
+    }
+
+    /// Returns the story of a seed, with Kafka: the owner of the topics acts between the users' steps.
+    pub fn with_kafka(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
+        let mut story = Self::draw(seed, &mut random);
+        let mut steps = Vec::new();
+        for step in story.steps {
+            let is_cancel = step == Step::Cancel;
+            steps.push(step);
+            steps.extend(OwnerStep::draw(&mut random, is_cancel).map(Step::Owner));
+        }
+        story.kafka = Some(KafkaPlan::draw(&mut random, steps.contains(&Step::Owner(OwnerStep::TimeOut))));
+        story.steps = steps;
+        story
+    }
+
+    fn draw(seed: u64, random: &mut StdRng) -> Self {
         let parts = [1, 2, 4, 8, 16][random.random_range(0..5)];
         let rows = random.random_ratio(1, 3).then(|| random.random_range(50..200));
         let mut sketch = Sketch::default();
@@ -169,15 +192,15 @@ impl Story {
         // A story ends with a running job.
         while steps.len() <= count || sketch.job.is_none() {
             let step = match sketch.job {
-                None if steps.is_empty() || random.random_ratio(3, 4) => Step::Run(run(&mut random, &sketch)),
-                _ => step(&mut random),
+                None if steps.is_empty() || random.random_ratio(3, 4) => Step::Run(run(random, &sketch)),
+                _ => step(random),
             };
             // Repeating a step tests nothing new.
             if steps.last() != Some(&step) && sketch.take(&step) {
                 steps.push(step);
             }
         }
-        Self { seed, input: Input { parts, rows }, steps }
+        Self { seed, input: Input { parts, rows }, kafka: None, steps }
     }
 }
 
@@ -211,10 +234,12 @@ fn step(random: &mut StdRng) -> Step {
 impl fmt::Display for Story {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Input { parts, rows } = self.input;
-        write!(f, "seed {}: {parts} split{}", self.seed, if parts == 1 { "" } else { "s" })?;
-        match rows {
-            None => write!(f, " without end")?,
-            Some(rows) => write!(f, " of {rows} rows, the last one without end")?,
+        let splits = format!("{parts} split{}", if parts == 1 { "" } else { "s" });
+        write!(f, "seed {}: ", self.seed)?;
+        match (self.kafka, rows) {
+            (Some(kafka), _) => write!(f, "{kafka}")?,
+            (None, None) => write!(f, "{splits} without end")?,
+            (None, Some(rows)) => write!(f, "{splits} of {rows} rows, the last one without end")?,
         }
         (1..).zip(&self.steps).try_for_each(|(number, step)| write!(f, "\n    {number}. {step}"))
     }
@@ -234,6 +259,7 @@ impl fmt::Display for Step {
             Self::Restart => write!(f, "restart the cluster"),
             Self::Kill => write!(f, "kill the cluster and start it again"),
             Self::StepClock(seconds) => write!(f, "set the clock by {seconds:+} s"),
+            Self::Owner(step) => write!(f, "{step}"),
         }
     }
 }
@@ -285,6 +311,14 @@ mod tests {
         ];
         for verb in verbs {
             assert!(stories.iter().any(|story| story.contains(verb)), "{verb}");
+        }
+    }
+
+    #[test]
+    fn a_hundred_stories_with_kafka_use_every_verb_of_the_owner() {
+        let steps: Vec<Step> = (0..100).flat_map(|seed| Story::with_kafka(seed).steps).collect();
+        for (step, _) in OwnerStep::WEIGHTS {
+            assert!(steps.iter().filter(|taken| **taken == Step::Owner(step)).count() >= 3, "{step}");
         }
     }
 }

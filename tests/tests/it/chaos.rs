@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use millrace_tests::chaos::{self, Fault, Harm, JobPlan, Moment, Plan, Size};
+use millrace_tests::kafka_broker::KafkaBroker;
 use millrace_tests::stories::{self, Story};
 use millrace_types::{CrashAt, CrashPoint};
 
@@ -89,14 +90,18 @@ async fn a_process_may_die_at_any_point_of_a_checkpoint() -> Result<()> {
     exact(&Plan { seed: 0, job, faults }).await
 }
 
+async fn tell(story: &Story, broker: Option<&KafkaBroker>) -> Result<()> {
+    println!("{story}");
+    let folder = tempfile::tempdir()?;
+    stories::run(story, folder.path(), broker).await.with_context(|| story.to_string())?;
+    Ok(())
+}
+
 /// Users' actions in random order: `just chaos --stories N` runs more.
 #[tokio::test]
 async fn what_people_do_in_any_order_leaves_every_record_once() -> Result<()> {
     for seed in 0..STORIES {
-        let story = Story::new(seed);
-        println!("{story}");
-        let folder = tempfile::tempdir()?;
-        stories::run(&story, folder.path()).await.with_context(|| story.to_string())?;
+        tell(&Story::new(seed), None).await?;
     }
     Ok(())
 }

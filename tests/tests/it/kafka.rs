@@ -118,7 +118,7 @@ async fn each_record_counts_once_whatever_dies() -> Result<()> {
     let records = (RATE * seconds).to_string();
     let expected = Expected::of("q5", RATE * seconds, 2_000)?;
     let folder = tempfile::tempdir()?;
-    let mut broker = KafkaBroker::start(folder.path()).await?;
+    let broker = KafkaBroker::start(folder.path()).await?;
     let address = broker.address();
     // The reader is refused until its topic exists.
     broker.write("bids", []).await?;
