@@ -37,6 +37,9 @@ pub use connector::{Arrived, Listing, OperatorConnector, SinkConnector, SourceCo
 pub use connectors::HttpOrigins;
 pub use describe::{ChoiceDescription, ConnectorDescription, OptionDescription, connectors};
 pub use error::ConnectorError;
+// For the fuzz targets.
+#[doc(hidden)]
+pub use formats::{Decoder, Form, Language, ReadOptions, Schema, ValueFormat, WriteOptions};
 pub use manual::manual;
 pub use operator::AsyncOperator;
 pub use reach::{KafkaBrokers, Reach};

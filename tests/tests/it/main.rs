@@ -24,6 +24,7 @@ mod fuzz_targets;
 mod group;
 mod growing_input;
 mod kafka;
+mod kafka_formats;
 mod kubernetes;
 mod languages;
 mod larger_than_memory;

@@ -1,11 +1,11 @@
-//! Encodes an application's JSON records as Avro or Protobuf, prefixed with the schema id.
+//! Encodes an application's JSON records by a schema, prefixed with the schema's id.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::PREFIX_BYTES;
+use super::input::PREFIX_BYTES;
 use super::registry::{Registry, RegistryOptions};
-use super::schema::{Language, Schema};
+use super::schema::{Language, Schema, WriteOptions};
 use crate::{ConnectorError, Reach};
 
 /// Format of the values.
@@ -17,8 +17,10 @@ pub enum WrittenFormat {
     Raw,
     /// the application's JSON as Avro, preceded by the id of its schema, as Confluent's deserializers read it
     AvroConfluent,
-    /// the application's JSON as Protobuf, preceded by the id of its schema; uses the schema's first message type
+    /// the application's JSON as Protobuf, preceded by the id of its schema
     ProtobufConfluent,
+    /// the application's JSON, preceded by the id of its JSON Schema
+    JsonConfluent,
 }
 
 impl WrittenFormat {
@@ -28,6 +30,7 @@ impl WrittenFormat {
             Self::Raw => None,
             Self::AvroConfluent => Some(Language::Avro),
             Self::ProtobufConfluent => Some(Language::Protobuf),
+            Self::JsonConfluent => Some(Language::Json),
         }
     }
 }
@@ -44,6 +47,7 @@ impl Encoder {
         language: Language,
         registry: &RegistryOptions,
         subject: &str,
+        options: WriteOptions<'_>,
         reach: &Reach,
     ) -> Result<Self, ConnectorError> {
         let registry = Registry::open(registry, language, reach).await?;
@@ -51,6 +55,13 @@ impl Encoder {
         let schema = schema.map_err(|reason| ConnectorError::Service {
             message: format!("values cannot be written with the schemas of \"{subject}\": {reason}"),
             remedy: "register a schema of this format for the subject, or name another \"subject\"",
+        })?;
+        let schema = schema.write_with(options).map_err(|reason| ConnectorError::Service {
+            message: format!("values cannot be written with schema {id} of \"{subject}\": {reason}"),
+            remedy: match options.message {
+                Some(_) => "set \"message\" to the full name of one of its messages",
+                None => "simplify the schema, or write values unchecked with \"validate\": false",
+            },
         })?;
         let [a, b, c, d] = id.to_be_bytes();
         Ok(Self { schema, prefix: [0, a, b, c, d] })

@@ -2,6 +2,16 @@
 
 use millrace_kafka::varint;
 
+/// Length of the prefix that identifies a value's schema, in bytes: a zero byte and the schema id.
+pub const PREFIX_BYTES: usize = 5;
+
+/// Splits a value into its schema id and the rest.
+pub fn split_schema_id(value: &[u8]) -> Option<(u32, &[u8])> {
+    let (prefix, value) = value.split_first_chunk::<PREFIX_BYTES>()?;
+    let [0, id @ ..] = prefix else { return None };
+    Some((u32::from_be_bytes(*id), value))
+}
+
 /// The unread rest of a value.
 pub struct Input<'a>(pub &'a [u8]);
 

@@ -1,127 +1,141 @@
 //! Converts between Protobuf and JSON by Protobuf's own mapping, but with the field names of the schema.
 //!
 //! 64-bit integers are JSON numbers, and fields without a value get their default, so that a program finds all fields
-//! that it declares.
+//! that it declares. `docs/kafka-formats.md` has the JSON form of each type.
 
-use std::borrow::Cow;
-use std::io::{self, Write};
+mod built_in;
+mod parse;
+mod read;
+mod scalar;
+mod special;
+mod write;
 
-use millrace_types::RECORD_BYTES_MAX;
-use prost_reflect::prost::Message;
-use prost_reflect::{DescriptorPool, DeserializeOptions, DynamicMessage, MessageDescriptor, SerializeOptions};
+use std::collections::HashMap;
 
+use bytes::Bytes;
+use millrace_kafka::varint;
+use prost_reflect::{DynamicMessage, FieldDescriptor};
+
+use super::form::{Form, TYPE_KEY, find_named, name_object};
 use super::input::Input;
-
-/// Maximum nesting depth of a message type's declaration in a `.proto` file.
-const DEPTH_MAX: i64 = 20;
-
-/// Files that schemas may import even if the registry lacks them, since Confluent's serializers include them.
-const BUILT_IN: [(&str, &str); 2] = [
-    (
-        "confluent/meta.proto",
-        r#"syntax = "proto3";
-        package confluent;
-        import "google/protobuf/descriptor.proto";
-        message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
-        extend google.protobuf.FileOptions { Meta file_meta = 1088; }
-        extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
-        extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
-        extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
-        extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }"#,
-    ),
-    (
-        "confluent/type/decimal.proto",
-        r#"syntax = "proto3";
-        package confluent.type;
-        message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"#,
-    ),
-];
+use super::json::{Json, shortened};
+use super::limits::{Steps, check_length};
+use parse::Declared;
+use read::{Added, Reader};
+use special::Special;
+use write::Writer;
 
 /// The messages of a file.
 #[derive(Debug, Clone)]
 pub struct Schema {
-    messages: Vec<MessageDescriptor>,
+    /// In the order of their indexes, so the file's first message comes first.
+    messages: Vec<Declared>,
+    /// For each message: whether another one has the same field names.
+    has_twin: Vec<bool>,
+    /// The message that values without a type name are written as.
+    written: usize,
+    added: Added,
 }
 
 impl Schema {
     /// Parses files, each under its import name. A file must come after its imports. The last file defines the values.
     pub fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, String> {
-        let mut pool = DescriptorPool::global();
-        let mut last = None;
-        let files: Vec<_> = files.into_iter().collect();
-        // The registry may have its own version of these files.
-        let built_in = BUILT_IN.into_iter().filter(|(name, _)| files.iter().all(|(file, _)| file != name));
-        for (name, text) in built_in.chain(files.iter().copied()) {
-            let parsed = protox_parse::parse(name, text);
-            let file = parsed.map_err(|error| format!("the file \"{name}\" cannot be read: {error}"))?;
-            pool.add_file_descriptor_proto(file).map_err(|error| format!("the file \"{name}\": {error}"))?;
-            last = Some(name);
+        let messages = parse::parse(files)?;
+        let shape = |declared: &Declared| {
+            let mut names: Vec<_> = declared.message.fields().map(|field| field.name().to_owned()).collect();
+            names.sort_unstable();
+            (!declared.message.is_map_entry()).then_some(names)
+        };
+        let shapes: Vec<_> = messages.iter().map(shape).collect();
+        let mut counts = HashMap::<_, usize>::new();
+        for shape in &shapes {
+            *counts.entry(shape).or_default() += 1;
         }
-        let file = last.and_then(|name| pool.get_file_by_name(name)).ok_or("it has no file")?;
-        Ok(Self { messages: file.messages().collect() })
+        let has_twin = shapes.iter().map(|shape| counts[&shape] > 1).collect();
+        Ok(Self { messages, has_twin, written: 0, added: Added::new() })
     }
 
-    /// Reads a value, which begins with the path of its message in the schema, and appends it as JSON.
-    pub fn read(&self, value: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        let mut input = Input(value);
-        let message = self.message(&mut input)?;
-        let message = DynamicMessage::decode(message, input.0).map_err(|error| error.to_string())?;
-        let options = SerializeOptions::new()
-            .use_proto_field_name(true)
-            .stringify_64_bit_integers(false)
-            .skip_default_fields(false);
-        let mut json = serde_json::Serializer::new(Limited(out));
-        message.serialize_with_options(&mut json, &options).map_err(|error| error.to_string())
-    }
-
-    /// Encodes a JSON value as the first message of the schema, and appends it.
-    pub fn write(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        let message = self.messages.first().cloned().ok_or("its schema has no message")?;
-        let mut json = serde_json::Deserializer::from_slice(json);
-        let options = DeserializeOptions::new().deny_unknown_fields(true);
-        let message = DynamicMessage::deserialize_with_options(message, &mut json, &options);
-        let message = message.and_then(|message| json.end().map(|()| message)).map_err(|error| error.to_string())?;
-        out.push(0);
-        message.encode(out).map_err(|error| error.to_string())
-    }
-
-    /// Reads the path of a message: its depth, then its index at each level. A single 0 means the first message of the
-    /// file.
-    fn message(&self, input: &mut Input<'_>) -> Result<MessageDescriptor, String> {
-        let depth = input.long()?;
-        let mut level = Cow::Borrowed(self.messages.as_slice());
-        let mut found = level.first().cloned();
-        for _ in 0..depth.min(DEPTH_MAX) {
-            let number = input.long()?;
-            found = usize::try_from(number).ok().and_then(|number| level.get(number).cloned());
-            // Map entries are generated messages, which do not count.
-            let children = found.iter().flat_map(MessageDescriptor::child_messages);
-            level = Cow::Owned(children.filter(|message| !message.is_map_entry()).collect());
-        }
-        found
-            .filter(|_| (0..=DEPTH_MAX).contains(&depth))
-            .ok_or_else(|| "its message type is not defined in its schema".to_owned())
-    }
-}
-
-/// Limits the output to the maximum length of a record. Even an empty two-byte message can be long in JSON, because the
-/// JSON lists every field.
-struct Limited<'a>(&'a mut Vec<u8>);
-
-impl Write for Limited<'_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.0.len() + bytes.len() > RECORD_BYTES_MAX as usize {
-            return Err(io::Error::other(format!("as JSON it has more than {RECORD_BYTES_MAX} bytes")));
-        }
-        self.0.extend_from_slice(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
+    /// Sets the message that values are written as.
+    pub fn write_as(&mut self, name: &str) -> Result<(), String> {
+        self.written = self.find(name)?;
         Ok(())
+    }
+
+    /// Gives the messages that are read the fields that a newer schema has added, as if they were read by it.
+    pub fn add_fields_of(&mut self, newer: &Self) {
+        let (Some(older), Some(newer)) = (self.messages.first(), newer.messages.first()) else { return };
+        for message in older.message.parent_pool().all_messages() {
+            let Some(successor) = newer.message.parent_pool().get_message_by_name(message.full_name()) else {
+                continue;
+            };
+            let is_added = |field: &FieldDescriptor| {
+                !field.supports_presence()
+                    && message.get_field(field.number()).is_none()
+                    && message.get_field_by_name(field.name()).is_none()
+            };
+            let added = read::defaults(successor.fields().filter(is_added));
+            if !added.is_empty() {
+                self.added.insert(message.full_name().to_owned(), added);
+            }
+        }
+    }
+
+    /// Reads a value, which begins with the indexes of its message in the schema, and appends it as JSON.
+    pub fn read(&self, value: &[u8], form: Form, out: &mut Vec<u8>) -> Result<(), String> {
+        check_length(value, "Protobuf")?;
+        let mut input = Input(value);
+        let at = self.indexed(&mut input)?;
+        let descriptor = &self.messages[at].message;
+        let message = read::decode(descriptor.clone(), Bytes::copy_from_slice(input.0))?;
+        let start = out.len();
+        Reader { added: &self.added, form, out, steps: Steps::for_bytes(value.len()) }.message(&message, 0)?;
+        let is_named = if form.type_names { self.messages.len() > 1 } else { self.is_ambiguous(at, &message) };
+        if is_named && Special::of(descriptor).is_none() {
+            name_object(out, start, descriptor.full_name());
+        }
+        check_length(out, "JSON")
+    }
+
+    /// Returns whether a message could be taken for another one. JSON without a type name stands for the first message.
+    fn is_ambiguous(&self, at: usize, message: &DynamicMessage) -> bool {
+        let is_in_first = |field: FieldDescriptor| self.messages[0].message.get_field_by_name(field.name()).is_some();
+        at > 0 && (self.has_twin[at] || read::shown_fields(&self.messages[at].message, message).all(is_in_first))
+    }
+
+    /// Encodes a JSON value, and appends it after the indexes of its message.
+    pub fn write(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+        let value = Json::parse(json)?;
+        let usual = self.messages.get(self.written).ok_or("its schema has no message")?;
+        let name = value.text_at(TYPE_KEY).filter(|_| Special::of(&usual.message).is_none());
+        let Declared { message, indexes } =
+            name.map_or(Ok(usual), |name| self.find(name).map(|at| &self.messages[at]))?;
+        if indexes[..] == [0] {
+            out.push(0);
+        } else {
+            std::iter::once(&indexes.len()).chain(indexes).for_each(|number| varint::put(out, *number as i64));
+        }
+        Writer { out, steps: Steps::for_bytes(json.len()) }.root(message, &value)?;
+        check_length(out, "Protobuf")
+    }
+
+    fn find(&self, name: &str) -> Result<usize, String> {
+        let found = find_named(&self.messages, name, |declared| declared.message.full_name());
+        found.ok_or_else(|| format!("its schema has no message \"{}\", or several", shortened(name)))
+    }
+
+    /// Reads the indexes of a message: their count, then one for each level. A single 0 means the first message.
+    fn indexed(&self, input: &mut Input<'_>) -> Result<usize, String> {
+        let undefined = || "its message type is not defined in its schema".to_owned();
+        let mut next = || usize::try_from(input.long()?).map_err(|_| undefined());
+        let mut indexes = [0; parse::NESTING_MAX];
+        let count = next()?;
+        for index in indexes.get_mut(..count).ok_or_else(undefined)? {
+            *index = next()?;
+        }
+        let indexes = &indexes[..count.max(1)];
+        self.messages.binary_search_by(|declared| declared.indexes[..].cmp(indexes)).map_err(|_| undefined())
     }
 }
 
 #[cfg(test)]
-#[path = "protobuf_tests.rs"]
 mod tests;

@@ -4,7 +4,9 @@ use std::fmt;
 
 use serde::Deserialize;
 
-use super::{avro, protobuf};
+use super::form::Form;
+use super::limits::SCHEMA_BYTES_MAX;
+use super::{avro, json_schema, protobuf};
 
 /// The language of a schema.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
@@ -13,6 +15,7 @@ pub enum Language {
     #[default]
     Avro,
     Protobuf,
+    Json,
     #[serde(untagged)]
     Other(String),
 }
@@ -22,15 +25,34 @@ impl fmt::Display for Language {
         f.write_str(match self {
             Self::Avro => "Avro",
             Self::Protobuf => "Protobuf",
+            Self::Json => "JSON Schema",
             Self::Other(other) => other,
         })
     }
 }
 
+/// How JSON becomes values.
+#[derive(Debug, Clone, Copy)]
+pub struct WriteOptions<'a> {
+    /// Protobuf: the message of values that name none, instead of the first.
+    pub message: Option<&'a str>,
+    /// JSON Schema: whether values are checked.
+    pub validate: bool,
+}
+
+/// Converts between the values of a schema and JSON.
 #[derive(Debug, Clone)]
-pub enum Schema {
+pub struct Schema {
+    codec: Codec,
+    form: Form,
+    text_bytes: usize,
+}
+
+#[derive(Debug, Clone)]
+enum Codec {
     Avro(avro::Schema),
     Protobuf(protobuf::Schema),
+    Json(json_schema::Schema),
 }
 
 impl Schema {
@@ -39,26 +61,67 @@ impl Schema {
         language: &Language,
         schemas: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, String> {
-        match language {
-            Language::Avro => avro::Schema::parse(schemas.into_iter().map(|(_, text)| text)).map(Self::Avro),
-            Language::Protobuf => protobuf::Schema::parse(schemas).map(Self::Protobuf),
-            Language::Other(other) => Err(format!("the schema type {other} is not supported")),
+        let schemas: Vec<_> = schemas.into_iter().collect();
+        let text_bytes = schemas.iter().map(|(_, text)| text.len()).sum();
+        if text_bytes > SCHEMA_BYTES_MAX {
+            return Err(format!("with its references it has {text_bytes} bytes, but the limit is {SCHEMA_BYTES_MAX}"));
         }
+        let codec = match language {
+            Language::Avro => Codec::Avro(avro::Schema::parse(schemas.into_iter().map(|(_, text)| text))?),
+            Language::Protobuf => Codec::Protobuf(protobuf::Schema::parse(schemas)?),
+            Language::Json => Codec::Json(json_schema::Schema::parse(schemas)?),
+            Language::Other(other) => return Err(format!("the schema type {other} is not supported")),
+        };
+        Ok(Self { codec, form: Form::default(), text_bytes })
+    }
+
+    /// Returns the length of the texts that it was parsed from.
+    pub fn text_bytes(&self) -> usize {
+        self.text_bytes
+    }
+
+    /// Sets the form of the JSON that values are read as.
+    #[must_use]
+    pub fn read_in(self, form: Form) -> Self {
+        Self { form, ..self }
+    }
+
+    /// Gives the values that are read the fields that a newer schema has added, with their defaults.
+    pub fn add_fields_of(&mut self, newer: &Self) -> Result<(), String> {
+        self.text_bytes += newer.text_bytes;
+        match (&mut self.codec, &newer.codec) {
+            (Codec::Avro(older), Codec::Avro(newer)) => older.add_fields_of(newer, self.form)?,
+            (Codec::Protobuf(older), Codec::Protobuf(newer)) => older.add_fields_of(newer),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Sets how values are written.
+    pub fn write_with(mut self, options: WriteOptions<'_>) -> Result<Self, String> {
+        match (&mut self.codec, options.message) {
+            (Codec::Protobuf(schema), Some(message)) => schema.write_as(message)?,
+            (Codec::Json(schema), _) if options.validate => schema.validate_values()?,
+            _ => {}
+        }
+        Ok(self)
     }
 
     /// Reads a value, and appends it as JSON.
     pub fn read(&self, value: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        match self {
-            Self::Avro(schema) => schema.read(value, out),
-            Self::Protobuf(schema) => schema.read(value, out),
+        match &self.codec {
+            Codec::Avro(schema) => schema.read(value, self.form, out),
+            Codec::Protobuf(schema) => schema.read(value, self.form, out),
+            Codec::Json(_) => json_schema::Schema::read(value, out),
         }
     }
 
     /// Encodes a JSON value by the schema, and appends it.
     pub fn write(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        match self {
-            Self::Avro(schema) => schema.write(json, out),
-            Self::Protobuf(schema) => schema.write(json, out),
+        match &self.codec {
+            Codec::Avro(schema) => schema.write(json, out),
+            Codec::Protobuf(schema) => schema.write(json, out),
+            Codec::Json(schema) => schema.write(json, out),
         }
     }
 }

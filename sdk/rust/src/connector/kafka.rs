@@ -81,6 +81,15 @@ impl KafkaSource {
         Self::avro(brokers, topics, registry).option("format", "protobuf-confluent")
     }
 
+    /// Like [`avro`](Self::avro), for JSON that is preceded by the id of its JSON Schema.
+    pub fn json_schema<T: Data + DeserializeOwned>(
+        brokers: impl Into<String>,
+        topics: impl IntoIterator<Item: Into<String>>,
+        registry: impl Into<String>,
+    ) -> NativeSource<T, Json<T>> {
+        Self::avro(brokers, topics, registry).option("format", "json-confluent")
+    }
+
     /// Reads each value as a CSV record.
     pub fn csv(
         brokers: impl Into<String>,
@@ -137,13 +146,23 @@ impl KafkaSink {
         Self::json(brokers, topic).option("format", "avro-confluent").option("schema-registry", registry)
     }
 
-    /// Like [`avro`](Self::avro), for Protobuf. Uses the schema's first message.
+    /// Like [`avro`](Self::avro), for Protobuf. Uses the schema's first message, or the one that the option `message`
+    /// names.
     pub fn protobuf(
         brokers: impl Into<String>,
         topic: impl Into<String>,
         registry: impl Into<String>,
     ) -> NativeSink<Json> {
         Self::avro(brokers, topic, registry).option("format", "protobuf-confluent")
+    }
+
+    /// Like [`avro`](Self::avro), for JSON that has to fit a JSON Schema.
+    pub fn json_schema(
+        brokers: impl Into<String>,
+        topic: impl Into<String>,
+        registry: impl Into<String>,
+    ) -> NativeSink<Json> {
+        Self::avro(brokers, topic, registry).option("format", "json-confluent")
     }
 
     /// Writes each record as a CSV row, quoted where needed.

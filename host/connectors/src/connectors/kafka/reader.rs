@@ -62,7 +62,9 @@ impl KafkaReader {
             let fetcher = Fetcher::new(client.clone(), self.options.isolation.into(), Arrived::clone(&self.arrived));
             let registry = self.options.schema_registry.as_ref();
             let delimiter = delimiter(self.options.delimiter.as_deref()).unwrap_or(DELIMITER);
-            let decoder = Decoder::open(self.options.format, delimiter, registry, &self.context.reach).await?;
+            let decoder =
+                Decoder::open(self.options.format, self.options.reading(), delimiter, registry, &self.context.reach)
+                    .await?;
             self.connected = Some(Connected { client, fetcher, decoder, dead_letters: None });
         }
         Ok(())
@@ -171,8 +173,7 @@ impl KafkaReader {
                     return failed.is_none();
                 }
                 let Some(value) = record.value else { return true };
-                let decoded = if decoder.missing_schema(value).is_none() { decoder.decode(value).ok() } else { None };
-                if let Some(decoded) = decoded {
+                if let Ok(decoded) = decoder.decode(&split.of.topic, value) {
                     out.push(Some(record.timestamp), None, decoded);
                 } else {
                     is_special = true;
@@ -201,10 +202,10 @@ impl KafkaReader {
         let Some(record) = records.next_record()? else { return Ok(()) };
         let Some(value) = record.value else { return Ok(()) };
         let Some(Connected { decoder, .. }) = &mut self.connected else { return Ok(()) };
-        if let Some(id) = decoder.missing_schema(value) {
-            decoder.fetch(id).await?;
+        if let Some(id) = decoder.missing_schema(&split.of.topic, value) {
+            decoder.fetch(&split.of.topic, id).await?;
         }
-        match decoder.decode(value) {
+        match decoder.decode(&split.of.topic, value) {
             Ok(value) => {
                 out.push(Some(record.timestamp), None, value);
                 Ok(())

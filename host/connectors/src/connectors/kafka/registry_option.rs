@@ -6,6 +6,5 @@ pub fn check_registry(is_needed: bool, stated: Option<&RegistryOptions>) -> Resu
     if is_needed == stated.is_some() {
         return Ok(());
     }
-    Err("option \"schema-registry\": it is required for Avro and Protobuf formats, and not allowed for others"
-        .to_owned())
+    Err("option \"schema-registry\": it is required for the formats *-confluent, and not allowed for others".to_owned())
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::columns::Column;
 use super::properties::Properties;
 use super::registry_option::check_registry;
-use crate::formats::{Encoder, RegistryOptions, WrittenFormat};
+use crate::formats::{Encoder, RegistryOptions, WriteOptions, WrittenFormat};
 use crate::options::parse_options;
 use crate::{ConnectorError, Reach};
 
@@ -81,10 +81,15 @@ pub struct SinkOptions {
     /// Format of the values.
     #[serde(default)]
     pub format: WrittenFormat,
-    /// Registry with the schemas of Avro and Protobuf. When the job starts, it fetches the subject's newest schema.
+    /// Registry with the schemas of the formats other than `raw`. When the job starts, it fetches the subject's newest schema.
     pub schema_registry: Option<RegistryOptions>,
     /// Subject of the schema in the registry; `TOPIC-value` unless set.
     pub subject: Option<String>,
+    /// Protobuf: the message type of records that do not name one by `"@type"`; the schema's first unless set.
+    pub message: Option<String>,
+    /// `json-confluent`: whether records are checked against the schema.
+    #[schemars(extend("default" = true))]
+    pub validate: Option<bool>,
     /// Parts of a Kafka record to write; by default only the value. If set, the stream's format is `fields`.
     #[serde(default)]
     pub fields: Vec<Column>,
@@ -134,7 +139,13 @@ impl SinkOptions {
         }
         check_registry(self.format != WrittenFormat::Raw, self.schema_registry.as_ref())?;
         if self.format == WrittenFormat::Raw && self.subject.is_some() {
-            return Err("option \"subject\": it applies only to Avro and Protobuf formats".to_owned());
+            return Err("option \"subject\": it applies only to formats with a schema".to_owned());
+        }
+        if self.format != WrittenFormat::ProtobufConfluent && self.message.is_some() {
+            return Err("option \"message\": it needs \"format\": \"protobuf-confluent\"".to_owned());
+        }
+        if self.format != WrittenFormat::JsonConfluent && self.validate.is_some() {
+            return Err("option \"validate\": it needs \"format\": \"json-confluent\"".to_owned());
         }
         if self.fields.contains(&Column::Offset) {
             return Err("option \"fields\": a sink cannot set offsets, because Kafka assigns them".to_owned());
@@ -150,7 +161,8 @@ impl SinkOptions {
         let (Some(language), Some(registry)) = (self.format.language(), &self.schema_registry) else { return Ok(None) };
         let of_topic = || format!("{}-value", self.topic.as_deref().unwrap_or_default());
         let subject = self.subject.clone().unwrap_or_else(of_topic);
-        Encoder::open(language, registry, &subject, reach).await.map(Some)
+        let options = WriteOptions { message: self.message.as_deref(), validate: self.validate.unwrap_or(true) };
+        Encoder::open(language, registry, &subject, options, reach).await.map(Some)
     }
 
     pub fn transaction_timeout(&self) -> std::time::Duration {

@@ -10,7 +10,7 @@ use super::columns::Column;
 use super::properties::Properties;
 use super::registry_option::check_registry;
 use crate::ConnectorError;
-use crate::formats::{RegistryOptions, ValueFormat, delimiter};
+use crate::formats::{Form, ReadOptions, RegistryOptions, ValueFormat, delimiter};
 use crate::options::{Span, parse_options};
 
 /// Maximum number of topics that a source may name.
@@ -117,8 +117,20 @@ pub struct SourceOptions {
     pub format: ValueFormat,
     /// CSV: the field delimiter, one ASCII character; `,` unless set.
     pub delimiter: Option<String>,
-    /// Registry with the schemas of Avro and Protobuf.
+    /// Registry with the schemas of the formats whose names end with `-confluent`.
     pub schema_registry: Option<RegistryOptions>,
+    /// Avro and Protobuf: whether older records get the fields that the subject's newest schema has added, with their
+    /// defaults.
+    #[schemars(extend("default" = true))]
+    pub defaults: Option<bool>,
+    /// Avro and Protobuf: the subject for `defaults`; `TOPIC-value` unless set.
+    pub subject: Option<String>,
+    /// Avro and Protobuf: whether all values that could have another type get `"@type"`, and not only ambiguous ones.
+    #[serde(default)]
+    pub type_names: bool,
+    /// Whether Debezium's `VariableScaleDecimal` and Protobuf's `confluent.type.Decimal` become strings such as `12.30`.
+    #[serde(default)]
+    pub decimal_strings: bool,
     /// Handling of records that cannot be decoded.
     #[serde(default)]
     pub undecodable: Undecodable,
@@ -192,7 +204,12 @@ impl SourceOptions {
         }
         delimiter(self.delimiter.as_deref())?;
         check_registry(self.format.has_schemas(), self.schema_registry.as_ref())?;
-        Ok(())
+        self.reading().check(self.format)
+    }
+
+    pub fn reading(&self) -> ReadOptions {
+        let form = Form { type_names: self.type_names, decimal_strings: self.decimal_strings };
+        ReadOptions { form, defaults: self.defaults, subject: self.subject.clone() }
     }
 }
 
@@ -214,6 +231,7 @@ mod tests {
             (r#""topics": ["a"], "stop": "earliest""#, "unknown variant"),
             (r#""topics": ["a"], "format": "json", "fields": ["key"]"#, "\"format\""),
             (r#""topics": ["a"], "format": "avro-confluent""#, "\"schema-registry\""),
+            (r#""topics": ["a"], "format": "json", "type-names": true"#, "\"type-names\""),
             (r#""topics": ["a"], "delimiter": ";""#, "\"csv\""),
             (r#""topics": ["a"], "format": "csv", "delimiter": "::""#, "one ASCII character"),
             (r#""topic": "a""#, "did you mean \"topics\"?"),

@@ -1,170 +1,236 @@
-//! Encodes JSON as Avro: the reverse of [`Schema::read`].
+//! Encodes JSON as Avro. A value that its type cannot hold is refused, with the path to it.
+
+use std::collections::HashMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use millrace_kafka::varint;
-use serde_json::{Map, Value};
 
-use super::{DEPTH_MAX, Field, Place, Schema, Type};
+use super::types::{DecimalType, Field, Place, Record, Type, Types};
+use crate::formats::decimal::Decimal;
+use crate::formats::form::{NOT_FINITE, TYPE_KEY, VALUE_KEY, parse_float, unqualified};
+use crate::formats::json::{Entry, Json, shortened, within};
+use crate::formats::limits::{DEPTH_MAX, Steps, check_depth, check_length};
 
-/// Maximum number of characters of a value in an error.
-const SHOWN_MAX: usize = 50;
+/// Maximum number of alternatives that an error lists.
+pub const LISTED_MAX: usize = 10;
 
-impl Schema {
-    /// Encodes a JSON value as Avro, and appends it.
-    pub fn write(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        let value: Value = serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
-        self.write_type(self.root, &value, out, 0)
-    }
+/// Where a value comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// From the application.
+    Record,
+    /// From a default in the schema. Avro defines their form: each character is a byte, also in decimals.
+    Default,
+}
 
-    fn write_type(&self, place: Place, value: &Value, out: &mut Vec<u8>, depth: usize) -> Result<(), String> {
-        // The JSON input cannot nest this deeply, but default values can expand recursively.
-        if depth > DEPTH_MAX {
-            return Err(format!("its schema is nested more than {DEPTH_MAX} deep"));
-        }
-        match (&self.types[place], value) {
-            (Type::Null, Value::Null) => {}
-            (Type::Boolean, Value::Bool(value)) => out.push(u8::from(*value)),
-            (Type::Int | Type::Long | Type::Float | Type::Double, Value::Number(_)) if self.fits(place, value) => {
-                match self.types[place] {
-                    Type::Float => out.extend((value.as_f64().unwrap_or(f64::NAN) as f32).to_le_bytes()),
-                    Type::Double => out.extend(value.as_f64().unwrap_or(f64::NAN).to_le_bytes()),
-                    _ => varint::put(out, value.as_i64().unwrap_or_default()),
-                }
-            }
-            (Type::String, Value::String(text)) => put_sized(out, text.as_bytes()),
-            (Type::Bytes, Value::String(text)) => put_sized(out, &bytes(text)?),
-            (Type::Fixed(length), Value::String(text)) => {
-                let bytes = bytes(text)?;
-                if bytes.len() != *length {
-                    return Err(format!("it has {} bytes instead of {length}", bytes.len()));
-                }
-                out.extend(bytes);
-            }
-            (Type::Decimal { length, scale }, Value::String(_) | Value::Number(_)) => {
-                let text = value.as_str().map_or_else(|| value.to_string(), ToOwned::to_owned);
-                let number = unscaled(&text, *scale)?.to_be_bytes();
-                match length {
-                    None => put_sized(out, shortest(&number)),
-                    Some(length) => {
-                        let short = shortest(&number);
-                        let sign = if number[0] & 0x80 == 0 { 0 } else { 0xff };
-                        let missing =
-                            length.checked_sub(short.len()).ok_or("it has more digits than its type allows")?;
-                        out.extend(std::iter::repeat_n(sign, missing));
-                        out.extend(short);
-                    }
-                }
-            }
-            (Type::Enum(symbols), Value::String(_)) => {
-                let text = value.to_string();
-                let symbol = symbols.iter().position(|symbol| *symbol == text);
-                varint::put(out, symbol.ok_or_else(|| format!("{text} is not one of {}", symbols.join(", ")))? as i64);
-            }
-            (Type::Array(items), Value::Array(values)) => {
-                if !values.is_empty() {
-                    varint::put(out, values.len() as i64);
-                }
-                for (at, value) in values.iter().enumerate() {
-                    self.write_type(*items, value, out, depth + 1).map_err(|error| format!("item {at}: {error}"))?;
-                }
-                out.push(0);
-            }
-            (Type::Map(values), Value::Object(entries)) => {
-                if !entries.is_empty() {
-                    varint::put(out, entries.len() as i64);
-                }
-                for (key, value) in entries {
-                    put_sized(out, key.as_bytes());
-                    self.write_type(*values, value, out, depth + 1).map_err(|error| format!("\"{key}\": {error}"))?;
-                }
-                out.push(0);
-            }
-            (Type::Union(branches), value) => {
-                let branch =
-                    self.branch(branches, value).ok_or_else(|| wrong(value, "none of the types of its union"))?;
-                varint::put(out, branch as i64);
-                self.write_type(branches[branch], value, out, depth + 1)?;
-            }
-            (Type::Record(fields), Value::Object(entries)) => self.write_record(fields, entries, out, depth)?,
-            (expected, value) => return Err(wrong(value, &format!("not {}", name(expected)))),
-        }
-        Ok(())
-    }
-
-    fn write_record(
-        &self,
-        fields: &[Field],
-        entries: &Map<String, Value>,
-        out: &mut Vec<u8>,
-        depth: usize,
-    ) -> Result<(), String> {
-        let mut found = 0;
-        for Field { name, of, default, .. } in fields {
-            let value = entries.get(name);
-            found += usize::from(value.is_some());
-            let or_null = matches!(self.types[*of], Type::Null | Type::Union(_)).then_some(&Value::Null);
-            let value = value.or(default.as_ref()).or(or_null).ok_or_else(|| format!("it lacks \"{name}\""))?;
-            self.write_type(*of, value, out, depth + 1).map_err(|error| format!("\"{name}\": {error}"))?;
-        }
-        if found < entries.len() {
-            let unknown = entries.keys().find(|key| fields.iter().all(|field| field.name != **key));
-            return Err(format!("its schema has no field \"{}\"", unknown.map_or("", String::as_str)));
-        }
-        Ok(())
-    }
-
-    /// Returns the first union branch that a value fits. Prefers `string` to `bytes`, since both are strings in JSON.
-    fn branch(&self, branches: &[Place], value: &Value) -> Option<usize> {
-        let is_binary = |place: Place| matches!(self.types[place], Type::Bytes | Type::Fixed(_) | Type::Decimal { .. });
-        let first =
-            |binary: bool| branches.iter().position(|place| is_binary(*place) == binary && self.fits(*place, value));
-        first(false).or_else(|| first(true))
-    }
-
-    /// Returns whether `value` matches the type at `place`. Nested values are not checked.
-    fn fits(&self, place: Place, value: &Value) -> bool {
-        match (&self.types[place], value) {
-            (Type::Null, Value::Null)
-            | (Type::Boolean, Value::Bool(_))
-            | (Type::Float | Type::Double, Value::Number(_))
-            | (Type::Decimal { .. }, Value::Number(_) | Value::String(_))
-            | (Type::String | Type::Bytes | Type::Fixed(_), Value::String(_))
-            | (Type::Array(_), Value::Array(_))
-            | (Type::Map(_), Value::Object(_)) => true,
-            (Type::Int, Value::Number(number)) => number.as_i64().is_some_and(|number| i32::try_from(number).is_ok()),
-            (Type::Long, Value::Number(number)) => number.is_i64(),
-            (Type::Enum(symbols), Value::String(_)) => symbols.contains(&value.to_string()),
-            (Type::Record(fields), Value::Object(entries)) => {
-                entries.keys().all(|key| fields.iter().any(|field| field.name == *key))
-            }
-            _ => false,
-        }
+impl Origin {
+    pub fn bytes(self, text: &str) -> Result<Vec<u8>, String> {
+        let bytes = match self {
+            Self::Record => STANDARD.decode(text).map_err(|_| "bytes in base64"),
+            Self::Default => text.chars().map(u8::try_from).collect::<Result<_, _>>().map_err(|_| "a default of bytes"),
+        };
+        bytes.map_err(|expected| format!("{:?} is not {expected}", shortened(text)))
     }
 }
 
-fn name(expected: &Type) -> &'static str {
+pub struct Writer<'a> {
+    pub types: &'a Types,
+    pub out: &'a mut Vec<u8>,
+    pub steps: &'a mut Steps,
+    /// The outcome of trying the branches of a union with a list or an object, by the addresses of both. Without it,
+    /// each level of nested unions would multiply the tries.
+    pub tried: HashMap<(usize, usize), Result<usize, String>>,
+    /// Whether the output will be discarded, because a branch is being tried.
+    pub is_trying: bool,
+}
+
+impl<'a> Writer<'a> {
+    pub fn new(types: &'a Types, out: &'a mut Vec<u8>, steps: &'a mut Steps) -> Self {
+        Self { types, out, steps, tried: HashMap::new(), is_trying: false }
+    }
+
+    pub fn value(&mut self, place: Place, value: &Json<'_>, origin: Origin, depth: usize) -> Result<(), String> {
+        check_depth(depth, DEPTH_MAX)?;
+        check_length(self.out, "Avro")?;
+        self.steps.take(1)?;
+        let value = self.without_type_name(place, value)?;
+        match (self.types.get(place), value) {
+            (Type::Union(union), _) => self.union(union, value, origin, depth),
+            (Type::Record(record), Json::Object(entries)) => self.record(record, entries, origin, depth),
+            (Type::Array(items), Json::List(values)) => self.array(*items, values, origin, depth),
+            (Type::Map(values), Json::Object(entries)) => self.map(*values, entries, origin, depth),
+            (scalar, _) => self.scalar(scalar, value, origin),
+        }
+    }
+
+    /// Checks the name that a value gives its type, if any. Returns the value itself.
+    fn without_type_name<'v, 'j>(&self, place: Place, value: &'v Json<'j>) -> Result<&'v Json<'j>, String> {
+        let Json::Object(_) = value else { return Ok(value) };
+        match (self.types.get(place), value.text_at(TYPE_KEY)) {
+            (_, None) | (Type::Union(_) | Type::Map(_) | Type::Constant(_), _) => Ok(value),
+            (Type::Record(record), _) if record.by_name.contains_key(TYPE_KEY) => Ok(value),
+            (_, Some(name)) if unqualified(name) != unqualified(self.types.name(place)) => {
+                Err(format!("it has the type \"{}\" instead of \"{}\"", shortened(name), self.types.name(place)))
+            }
+            (Type::Record(record), _) => Ok(unwrapped(value).ok().filter(|_| record.is_decimal).unwrap_or(value)),
+            _ => unwrapped(value),
+        }
+    }
+
+    fn array(&mut self, items: Place, values: &[Json<'_>], origin: Origin, depth: usize) -> Result<(), String> {
+        if !values.is_empty() {
+            varint::put(self.out, values.len() as i64);
+        }
+        for (at, value) in values.iter().enumerate() {
+            self.value(items, value, origin, depth + 1).map_err(|error| format!("item {at}: {error}"))?;
+        }
+        self.out.push(0);
+        Ok(())
+    }
+
+    fn map(&mut self, values: Place, entries: &[Entry<'_>], origin: Origin, depth: usize) -> Result<(), String> {
+        if !entries.is_empty() {
+            varint::put(self.out, entries.len() as i64);
+        }
+        for (key, value) in entries {
+            put_sized(self.out, key.as_bytes());
+            self.value(values, value, origin, depth + 1).map_err(|error| within(key, &error))?;
+        }
+        self.out.push(0);
+        Ok(())
+    }
+
+    fn record(&mut self, record: &Record, entries: &[Entry<'_>], origin: Origin, depth: usize) -> Result<(), String> {
+        self.steps.take(record.fields.len() + entries.len())?;
+        for (field, entry) in record.fields.iter().zip(by_field(record, entries)?) {
+            let (value, origin) = match (entry, &field.default) {
+                (Some((_, value)), _) => (value, origin),
+                (None, Some(default)) => (default, Origin::Default),
+                (None, None) => (self.null_for(field)?, origin),
+            };
+            self.value(field.of, value, origin, depth + 1).map_err(|error| within(&field.name, &error))?;
+        }
+        Ok(())
+    }
+
+    /// A field that may be null may be left out, even if it has no default.
+    fn null_for(&self, field: &Field) -> Result<&'static Json<'static>, String> {
+        let is_null = |place: &Place| matches!(self.types.get(*place), Type::Null | Type::Constant(_));
+        match self.types.get(field.of) {
+            Type::Union(union) if union.branches.iter().any(is_null) => Ok(&Json::Null),
+            _ if is_null(&field.of) => Ok(&Json::Null),
+            _ => Err(format!("it lacks \"{}\"", shortened(&field.name))),
+        }
+    }
+
+    fn scalar(&mut self, scalar: &Type, value: &Json<'_>, origin: Origin) -> Result<(), String> {
+        let wrong = || format!("{value} is not {}", described(scalar));
+        if let Json::String(text) | Json::Number(text) = value {
+            self.steps.take(text.len() / 16)?;
+        }
+        let out = &mut *self.out;
+        match (scalar, value) {
+            (Type::Null, Json::Null) | (Type::Constant(_), _) => {}
+            (Type::Boolean, Json::Bool(value)) => out.push(u8::from(*value)),
+            (Type::Int, Json::Number(text)) => varint::put(out, text.parse::<i32>().map_err(|_| wrong())?.into()),
+            (Type::Long, Json::Number(text)) => varint::put(out, text.parse().map_err(|_| wrong())?),
+            (Type::Float | Type::Double, Json::String(text)) if !NOT_FINITE.contains(&&**text) => {
+                return Err(wrong());
+            }
+            (Type::Float, Json::Number(text) | Json::String(text)) => {
+                out.extend(parse_float::<f32>(text)?.to_le_bytes())
+            }
+            (Type::Double, Json::Number(text) | Json::String(text)) => {
+                out.extend(parse_float::<f64>(text)?.to_le_bytes())
+            }
+            (Type::String, Json::String(text)) => put_sized(out, text.as_bytes()),
+            (Type::Bytes, Json::String(text)) => put_sized(out, &origin.bytes(text)?),
+            (Type::Fixed(length), Json::String(text)) => match origin.bytes(text)? {
+                bytes if bytes.len() == *length => out.extend(bytes),
+                bytes => return Err(format!("it has {} bytes instead of {length}", bytes.len())),
+            },
+            (Type::Decimal(of), Json::String(text)) if origin == Origin::Default => {
+                put_integer(out, &origin.bytes(text)?, of.length)?;
+            }
+            (Type::Decimal(of), Json::String(text) | Json::Number(text)) => self.decimal(of, text)?,
+            (Type::Record(record), Json::String(text) | Json::Number(text)) if record.is_decimal => {
+                let number = Decimal::parse(text)?;
+                varint::put(out, number.scale());
+                put_sized(out, &number.to_bytes()?);
+            }
+            (Type::Enum(symbols), Json::String(text)) => {
+                self.steps.take(symbols.len() / 16)?;
+                let listed = || symbols.iter().take(LISTED_MAX).map(|symbol| format!("{:?}", shortened(symbol)));
+                let at = symbols.iter().position(|symbol| symbol == text);
+                let at = at.ok_or_else(|| format!("{value} is not one of {}", list(listed(), symbols.len())))?;
+                varint::put(out, at as i64);
+            }
+            _ => return Err(wrong()),
+        }
+        Ok(())
+    }
+
+    fn decimal(&mut self, of: &DecimalType, text: &str) -> Result<(), String> {
+        let (scale, shown) = (of.scale, shortened(text));
+        let number = Decimal::parse(text)?.with_scale(scale).ok_or_else(|| match scale {
+            0.. => format!("{shown} is not a decimal with at most {scale} digits after the point"),
+            _ => format!("{shown} is not a multiple of 1e{}", -scale),
+        })?;
+        self.steps.take(number.precision() + of.length.unwrap_or_default() / 16)?;
+        if let Some(precision) = of.precision.filter(|precision| number.precision() > *precision) {
+            return Err(format!("{shown} has more digits than its type's precision of {precision}"));
+        }
+        put_integer(self.out, &number.to_bytes()?, of.length)
+    }
+}
+
+/// Returns the value inside `{"@type": …, "value": …}`.
+pub fn unwrapped<'v, 'j>(value: &'v Json<'j>) -> Result<&'v Json<'j>, String> {
+    let inner = value.get(VALUE_KEY).filter(|_| value.entries().is_some_and(|entries| entries.len() == 2));
+    inner.ok_or_else(|| format!("beside \"{TYPE_KEY}\" it needs \"{VALUE_KEY}\", and nothing else"))
+}
+
+/// Joins the first of `count` alternatives.
+pub fn list(first: impl Iterator<Item = String>, count: usize) -> String {
+    first.chain((count > LISTED_MAX).then(|| "…".to_owned())).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the entry for each field of a record.
+fn by_field<'v, 'j>(record: &Record, entries: &'v [Entry<'j>]) -> Result<Vec<Option<&'v Entry<'j>>>, String> {
+    let mut found = vec![None; record.fields.len()];
+    for (position, entry @ (key, value)) in entries.iter().enumerate() {
+        // Most applications keep the order of the fields.
+        let in_order = record.fields.get(position).filter(|field| field.name == *key).map(|_| position);
+        let at = match in_order.or_else(|| record.by_name.get(&**key).copied()) {
+            Some(at) => at,
+            None if key == TYPE_KEY && value.text().is_some() => continue,
+            None => return Err(format!("its schema has no field \"{}\"", shortened(key))),
+        };
+        if let Some((other_key, other)) = found[at].replace(entry)
+            && other_key != key
+            && other != value
+        {
+            return Err(format!("\"{other_key}\" and \"{key}\" name the same field, but their values differ"));
+        }
+    }
+    Ok(found)
+}
+
+fn described(expected: &Type) -> &'static str {
     match expected {
-        Type::Null | Type::Open => "null",
+        Type::Null | Type::Constant(_) => "null",
         Type::Boolean => "a boolean",
         Type::Int => "a 32-bit integer",
         Type::Long => "a 64-bit integer",
         Type::Float | Type::Double => "a number",
         Type::Bytes | Type::Fixed(_) => "bytes in base64",
         Type::String => "text",
-        Type::Decimal { .. } => "a decimal",
+        Type::Decimal(_) => "a decimal",
         Type::Enum(_) => "a symbol",
         Type::Array(_) => "a list",
         Type::Map(_) | Type::Record(_) => "an object",
         Type::Union(_) => "of its union",
-    }
-}
-
-fn wrong(value: &Value, what: &str) -> String {
-    let text = value.to_string();
-    match text.char_indices().nth(SHOWN_MAX) {
-        Some((end, _)) => format!("{}… is {what}", &text[..end]),
-        None => format!("{text} is {what}"),
     }
 }
 
@@ -173,24 +239,16 @@ fn put_sized(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-fn bytes(text: &str) -> Result<Vec<u8>, String> {
-    STANDARD.decode(text).map_err(|_| "it is not bytes in base64".to_owned())
-}
-
-/// Parses a decimal into its unscaled integer: `12.3` with scale 2 gives 1230.
-fn unscaled(text: &str, scale: usize) -> Result<i128, String> {
-    let (whole, part) = text.split_once('.').unwrap_or((text, ""));
-    let digits = part.trim_end_matches('0');
-    let is_plain = !whole.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
-    if !is_plain || digits.len() > scale {
-        return Err(format!("{text} is not a decimal with at most {scale} digits after the point"));
+/// Appends a two's complement integer with its length, or extends it to a fixed length.
+fn put_integer(out: &mut Vec<u8>, bytes: &[u8], length: Option<usize>) -> Result<(), String> {
+    match length {
+        None => put_sized(out, bytes),
+        Some(length) => {
+            let missing = length.checked_sub(bytes.len()).ok_or("it has more digits than its type allows")?;
+            let is_negative = bytes.first().is_some_and(|first| first & 0x80 != 0);
+            out.extend(std::iter::repeat_n(if is_negative { 0xff } else { 0 }, missing));
+            out.extend_from_slice(bytes);
+        }
     }
-    format!("{whole}{digits:0<scale$}").parse().map_err(|_| format!("{text} is not a decimal, or has too many digits"))
-}
-
-/// Strips redundant sign-extension bytes from a two's complement integer.
-fn shortest(number: &[u8; 16]) -> &[u8] {
-    let repeats = |pair: &[u8]| matches!((pair[0], pair[1] & 0x80), (0, 0) | (0xff, 0x80));
-    let begin = number.windows(2).take_while(|pair| repeats(pair)).count();
-    &number[begin..]
+    Ok(())
 }

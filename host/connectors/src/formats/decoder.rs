@@ -1,0 +1,247 @@
+//! Decodes the values of records into what the application gets, and caches the schemas that they name.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use schemars::JsonSchema;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+
+use super::connect::{change, check_change};
+use super::csv::CsvTexts;
+use super::form::Form;
+use super::input::split_schema_id;
+use super::registry::{Registry, RegistryOptions};
+use super::schema::{Language, Schema};
+use crate::{ConnectorError, Reach};
+
+/// Maximum number of schemas that a reader caches, and the maximum length of their texts, in bytes.
+const SCHEMAS_MAX: usize = 10_000;
+const SCHEMAS_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// Format of the values.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ValueFormat {
+    /// text or bytes
+    #[default]
+    Raw,
+    /// a JSON value
+    Json,
+    /// a CSV record; the stream's format is `fields`
+    Csv,
+    /// a change of a database row, as Debezium writes it in JSON
+    DebeziumJson,
+    /// Avro, preceded by the id of its schema, as Confluent's serializers write it
+    AvroConfluent,
+    /// Protobuf, preceded by the id of its schema
+    ProtobufConfluent,
+    /// a change of a database row, as Debezium writes it in Avro
+    DebeziumAvroConfluent,
+    /// JSON, preceded by the id of its JSON Schema
+    JsonConfluent,
+}
+
+impl ValueFormat {
+    /// Returns the language of the schemas that values refer to, if any.
+    fn language(self) -> Option<Language> {
+        match self {
+            Self::Raw | Self::Json | Self::Csv | Self::DebeziumJson => None,
+            Self::AvroConfluent | Self::DebeziumAvroConfluent => Some(Language::Avro),
+            Self::ProtobufConfluent => Some(Language::Protobuf),
+            Self::JsonConfluent => Some(Language::Json),
+        }
+    }
+
+    /// Returns whether values refer to schemas.
+    pub fn has_schemas(self) -> bool {
+        self.language().is_some()
+    }
+
+    /// Returns whether values are Avro or Protobuf, which need their schemas to become JSON.
+    fn is_binary(self) -> bool {
+        matches!(self.language(), Some(Language::Avro | Language::Protobuf))
+    }
+}
+
+/// How values become JSON.
+#[derive(Debug, Clone, Default)]
+pub struct ReadOptions {
+    pub form: Form,
+    /// Whether older values get the fields that the subject's newest schema has added; they do unless set.
+    pub defaults: Option<bool>,
+    /// `TOPIC-value` unless set.
+    pub subject: Option<String>,
+}
+
+impl ReadOptions {
+    /// Refuses options that would have no effect.
+    pub fn check(&self, format: ValueFormat) -> Result<(), String> {
+        let set = [
+            ("defaults", self.defaults.is_some()),
+            ("subject", self.subject.is_some()),
+            ("type-names", self.form.type_names),
+            ("decimal-strings", self.form.decimal_strings && format != ValueFormat::DebeziumJson),
+        ];
+        match set.into_iter().find(|(_, is_set)| *is_set && !format.is_binary()) {
+            Some((option, _)) => Err(format!("option \"{option}\": it does not apply to this \"format\"")),
+            None if self.subject.is_some() && self.defaults == Some(false) => {
+                Err("option \"subject\": it has no effect without \"defaults\"".to_owned())
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// Reads values.
+pub struct Decoder {
+    format: ValueFormat,
+    options: ReadOptions,
+    registry: Option<Registry>,
+    /// For each schema id and topic: the schema, or the reason why it is unusable. Each topic has its own newest schema.
+    schemas: BTreeMap<(u32, Arc<str>), Result<Schema, String>>,
+    schemas_bytes: usize,
+    csv: CsvTexts,
+    text: Vec<u8>,
+}
+
+impl Decoder {
+    pub async fn open(
+        format: ValueFormat,
+        options: ReadOptions,
+        delimiter: u8,
+        registry: Option<&RegistryOptions>,
+        reach: &Reach,
+    ) -> Result<Self, ConnectorError> {
+        let registry = match (registry, format.language()) {
+            (Some(options), Some(language)) => Some(Registry::open(options, language, reach).await?),
+            _ => None,
+        };
+        let (schemas, csv) = (BTreeMap::new(), CsvTexts::new(delimiter));
+        Ok(Self { format, options, registry, schemas, schemas_bytes: 0, csv, text: Vec::new() })
+    }
+
+    /// Returns the id of the value's schema if it is not cached. The caller must then [`fetch`](Self::fetch) it.
+    #[inline]
+    pub fn missing_schema(&self, topic: &Arc<str>, value: &[u8]) -> Option<u32> {
+        if !self.format.has_schemas() {
+            return None;
+        }
+        split_schema_id(value).map(|(id, _)| id).filter(|id| !self.schemas.contains_key(&(*id, Arc::clone(topic))))
+    }
+
+    /// Fetches a schema.
+    pub async fn fetch(&mut self, topic: &Arc<str>, id: u32) -> Result<(), ConnectorError> {
+        let Some(registry) = &self.registry else { return Ok(()) };
+        let mut schema = registry.schema(id).await?.map(|schema| schema.read_in(self.options.form));
+        if let Ok(older) = &mut schema
+            && let Some(newest) = self.newest(registry, topic, id).await?
+            && let Err(reason) = older.add_fields_of(&newest)
+        {
+            schema = Err(format!("the defaults of the newest schema cannot be added to schema {id}: {reason}"));
+        }
+        let bytes = schema.as_ref().map_or(0, Schema::text_bytes);
+        if self.schemas.len() >= SCHEMAS_MAX || self.schemas_bytes + bytes > SCHEMAS_BYTES_MAX {
+            self.schemas.clear();
+            self.schemas_bytes = 0;
+        }
+        self.schemas_bytes += bytes;
+        self.schemas.insert((id, Arc::clone(topic)), schema);
+        Ok(())
+    }
+
+    /// Returns the schema whose added fields the values of schema `id` get, if any.
+    async fn newest(&self, registry: &Registry, topic: &str, id: u32) -> Result<Option<Schema>, ConnectorError> {
+        if self.options.defaults == Some(false) || !self.format.is_binary() {
+            return Ok(None);
+        }
+        let Some(subject) = &self.options.subject else {
+            // Producers may name their subjects otherwise, so it is no error if this one is not there.
+            let (newest, schema) = registry.newest(&format!("{topic}-value")).await?;
+            return Ok(schema.ok().filter(|_| newest != id));
+        };
+        registry.newest(subject).await?.1.map(Some).map_err(|reason| ConnectorError::Service {
+            message: format!("values cannot be read with the defaults of \"{subject}\": {reason}"),
+            remedy: "register a schema of this format for the subject, or name another \"subject\"",
+        })
+    }
+
+    /// Returns whether the application gets values unchanged.
+    pub fn is_raw(&self) -> bool {
+        matches!(self.format, ValueFormat::Raw)
+    }
+
+    /// Decodes a value into the application's payload, or returns why the value cannot be read. That includes a missing
+    /// schema.
+    #[inline]
+    pub fn decode<'a>(&'a mut self, topic: &Arc<str>, value: &'a [u8]) -> Result<&'a [u8], String> {
+        self.text.clear();
+        match self.format {
+            ValueFormat::Raw => Ok(value),
+            ValueFormat::Json => match serde_json::from_slice::<IgnoredAny>(value) {
+                Ok(_) => Ok(value),
+                Err(error) => Err(not_json(value, error.to_string())),
+            },
+            ValueFormat::Csv => {
+                self.csv.read(value, &mut self.text)?;
+                Ok(&self.text)
+            }
+            ValueFormat::DebeziumJson => {
+                change(value, self.options.form, &mut self.text).map_err(|reason| not_json(value, reason))
+            }
+            ValueFormat::AvroConfluent
+            | ValueFormat::ProtobufConfluent
+            | ValueFormat::DebeziumAvroConfluent
+            | ValueFormat::JsonConfluent => {
+                let (id, value) = split_schema_id(value).ok_or("it does not begin with a schema id")?;
+                let schema = self.schemas.get(&(id, Arc::clone(topic))).ok_or("its schema is not known")?.as_ref()?;
+                schema.read(value, &mut self.text)?;
+                if self.format == ValueFormat::DebeziumAvroConfluent {
+                    check_change(&self.text)?;
+                }
+                Ok(&self.text)
+            }
+        }
+    }
+}
+
+/// Gives a better reason than the parser's for a value that needs a registry.
+fn not_json(value: &[u8], reason: String) -> String {
+    split_schema_id(value).map_or(reason, |(id, _)| {
+        format!("it begins with the schema id {id}, so it needs a format such as \"json-confluent\"")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+    use crate::formats::csv::DELIMITER;
+
+    async fn decoder(format: ValueFormat) -> Decoder {
+        Decoder::open(format, ReadOptions::default(), DELIMITER, None, &Reach::none()).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn json_is_checked_and_stays_as_it_is() {
+        let (mut json, topic) = (decoder(ValueFormat::Json).await, Arc::from("t"));
+        assert_eq!(json.decode(&topic, b" {\"a\": 1}").unwrap(), b" {\"a\": 1}");
+        assert!(json.decode(&topic, b"{\"a\"").unwrap_err().contains("EOF"));
+        assert!(json.decode(&topic, b"\0\0\0\0\x07{}").unwrap_err().contains("\"json-confluent\""));
+        assert_eq!(decoder(ValueFormat::Raw).await.decode(&topic, b"{\"a\"").unwrap(), b"{\"a\"");
+    }
+
+    #[tokio::test]
+    async fn values_name_their_schemas() {
+        let (mut avro, topic) = (decoder(ValueFormat::AvroConfluent).await, Arc::from("t"));
+        let value = [0, 0, 0, 1, 2, 6];
+        let missing = [&value[..], b"{}", b"{\"a\":1}"].map(|value| avro.missing_schema(&topic, value));
+        assert_eq!(missing, [Some(258), None, None]);
+        assert!(avro.decode(&topic, b"{}").unwrap_err().contains("a schema id"));
+        avro.schemas.insert((258, Arc::clone(&topic)), Schema::parse(&Language::Avro, [("", "int")]));
+        assert_eq!((avro.missing_schema(&topic, &value), avro.decode(&topic, &value).unwrap()), (None, &b"3"[..]));
+        assert_eq!(avro.missing_schema(&Arc::from("other"), &value), Some(258));
+        avro.schemas.insert((258, Arc::clone(&topic)), Err("it is gone".to_owned()));
+        assert_eq!(avro.decode(&topic, &value).unwrap_err(), "it is gone");
+    }
+}
