@@ -102,6 +102,11 @@ pub trait SinkConnector: Send + Sync {
         false
     }
 
+    /// Returns what no other running job may use as well, in words that follow "uses" in an error.
+    fn claims(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// As [`SourceConnector::check`].
     ///
     /// # Errors

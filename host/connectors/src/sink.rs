@@ -6,13 +6,14 @@
 //! before its commit. A restore redistributes the committables, so a subtask may get those of any other subtask.
 //!
 //! A savepoint may be restored at any time, more than once, and by other jobs. Output prepared for a savepoint can be
-//! committed as long as it exists, even after the job has rolled back to an earlier checkpoint.
+//! committed as long as it exists, even after the job has rolled back to an earlier checkpoint. A sink that cannot keep
+//! such output reports it as lost when the savepoint is restored.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_types::{CheckpointId, CrashPoints, JobId, NodeId, SnapshotKind};
+use millrace_types::{CheckpointId, CrashPoints, JobId, NodeId, SnapshotKind, Timestamp};
 use millrace_wire::BatchView;
 
 use crate::{ConnectorError, Reach};
@@ -37,6 +38,10 @@ pub trait CollectSender: Send + Sync {
 #[derive(Clone)]
 pub struct SinkContext {
     pub job: JobId,
+    /// When the job was submitted. Users may choose the same id for jobs on different clusters.
+    pub submitted_at: Timestamp,
+    /// The other jobs that ran on the cluster when the task was deployed, of all tenants. Not to be shown to users.
+    pub other_jobs: Vec<JobId>,
     /// The sink's node in the graph.
     pub node: NodeId,
     /// The subtask, from 0.
@@ -49,6 +54,8 @@ pub struct SinkContext {
     pub checkpointed: bool,
     /// The state to resume from; `None` to write from the beginning.
     pub restored: Option<RestoredSink>,
+    /// What [`Sink::lineage`] returned for the restored checkpoint. Every subtask gets it, also after a rescale.
+    pub lineage: Option<String>,
     /// The sink's access rules.
     pub reach: Reach,
     /// Points in a commit at which the process crashes on purpose.
@@ -80,6 +87,12 @@ pub trait Sink: Send {
     /// committed that checkpoint.
     fn transactional(&self) -> bool {
         false
+    }
+
+    /// Returns a short text by which the sinks that are restored from a snapshot recognize the output of this one. It
+    /// is the same in all subtasks. It does not count as state, so a graph without the sink can still be restored.
+    fn lineage(&self) -> Option<String> {
+        None
     }
 
     /// Makes all written rows durable, and returns committables for all uncommitted rows. This includes rows prepared

@@ -59,6 +59,8 @@ impl Placement<'_> {
             allocation: self.slot(vertex, subtask).1,
             tenant: spec.tenant.clone(),
             job_name: spec.name.clone(),
+            submitted_at: Timestamp::default(),
+            other_jobs: Vec::new(),
             components: components.map(|(name, component)| (name.clone(), component.clone())).collect(),
             graph_digest: spec.graph_digest,
             args: spec.args.clone(),

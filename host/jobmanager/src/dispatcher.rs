@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod bundles;
+pub(crate) mod claims;
 pub(crate) mod flame_requests;
 pub(crate) mod flows;
 pub(crate) mod jobs;

@@ -181,7 +181,7 @@ impl JobMaster {
                 Some(deployer.send_to_resources(ResourceInput::SlotsReleased { slots: vec![(slot, allocation)] }))
             }
             Command::ReleaseSlots { slots } => Some(deployer.send_to_resources(ResourceInput::SlotsReleased { slots })),
-            Command::Deploy { task_manager, task } => Some(deployer.deploy(task_manager, task)),
+            Command::Deploy { task_manager, task } => Some(deployer.deploy(task_manager, task, &self.records.state())),
             Command::CancelTask { task_manager, attempt } => Some(deployer.cancel(task_manager, attempt)),
             Command::AssignSplits { task_manager, assignment } => {
                 let epoch = self.records.epoch;

@@ -25,7 +25,7 @@ mod writer;
 pub use compression::Compression;
 pub(crate) use reader::Aborted;
 pub use reader::{Fetched, Headers, Record};
-pub(crate) use writer::{BatchWriter, Stamp};
+pub(crate) use writer::{BatchWriter, Stamp, record_bytes_max};
 
 pub(crate) const LENGTH_AT: usize = 8;
 pub(crate) const VERSION_AT: usize = 16;

@@ -79,7 +79,7 @@ pub struct ReaderSnapshot {
 pub struct OperatorSnapshot {
     /// Keyed state and timers, in order.
     pub keyed: Vec<StateSegment>,
-    /// Fingerprints of states of all kinds, by state name.
+    /// Fingerprints of states of all kinds, by state name. A sink keeps its lineage here.
     pub fingerprints: BTreeMap<String, String>,
     /// Complete list, union and broadcast state, in the format of `millrace-state`.
     pub operator_state: Option<StateBlob>,

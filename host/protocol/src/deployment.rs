@@ -158,6 +158,10 @@ pub struct TaskDeployment {
     pub tenant: TenantId,
     /// The job's name, for logs.
     pub job_name: String,
+    /// When the job was submitted. The JobMaster's shell sets this and `other_jobs` for tasks with native sinks.
+    pub submitted_at: Timestamp,
+    /// The other jobs that run on the cluster, whose uncommitted output a sink must leave alone.
+    pub other_jobs: Vec<JobId>,
     /// The job's components, by their names in the manifest.
     pub components: BTreeMap<String, ComponentRef>,
     /// Digest that the builder's graph must have.

@@ -7,15 +7,20 @@
 //!   (`docs/decisions/051-kafka-transactions.md`).
 
 mod columns;
+mod committable;
 mod dead_letters;
+mod losses;
 mod properties;
 mod reader;
 mod registry_option;
+mod rewriting;
 mod sink;
 mod sink_options;
+mod sink_remedies;
 mod source;
 mod source_options;
 mod split;
+mod transactional_ids;
 mod transactions;
 mod writer;
 
@@ -31,11 +36,10 @@ use crate::ConnectorError;
 impl From<KafkaError> for ConnectorError {
     /// Converts the error and adds a remedy.
     fn from(error: KafkaError) -> Self {
+        if let Some(remedy) = sink_remedies::remedy(root(&error)) {
+            return Self::Service { message: error.to_string(), remedy };
+        }
         let remedy = match root(&error) {
-            fenced if fenced.is_fenced() => {
-                "the transaction was open for longer than \"transaction-timeout-ms\", or another job has the same \
-             \"transactional-id-prefix\""
-            }
             KafkaError::Unreachable { .. } => {
                 "check that the brokers are running and that their advertised.listeners are reachable from this \
                  machine"

@@ -75,6 +75,7 @@ impl TenantDispatcher {
             fit_graph(&plan.job_graph, &start.from.checkpoint, start.allow_non_restored_state)?;
         }
         let job = request.job.unwrap_or_else(|| JobId::from_bytes(rand::random()));
+        self.check_claims(job, &plan.stream_graph).await?;
         let folder = start::checkpoint_folder(&services.options, &settings, (&self.tenant, job)).await?;
         if checkpoints.interval_ms.is_some() {
             shared_folder::check(&services.options.storage, &services.gateways, &folder.parent()).await?;

@@ -1,10 +1,12 @@
 //! Sends a JobMaster's messages to TaskManagers and to the ResourceManager.
 
 use futures::future::BoxFuture;
+use millrace_graph::NodeKind;
 use millrace_job_core::Input;
+use millrace_metadata_core::MetadataState;
 use millrace_protocol::{TaskDeployment, TaskOrder, ToTaskManager};
 use millrace_resource_core::Input as ResourceInput;
-use millrace_types::{AttemptId, CrashPoint, CrashPoints, Failure, FailureKind, LeaderEpoch, TaskManagerId};
+use millrace_types::{AttemptId, CrashPoint, CrashPoints, Failure, FailureKind, JobStatus, LeaderEpoch, TaskManagerId};
 
 use super::inbox::MasterInput;
 use crate::resources::gateway::Gateways;
@@ -39,9 +41,15 @@ impl Deployer {
         })
     }
 
-    pub(super) fn deploy(&self, task_manager: TaskManagerId, mut task: Box<TaskDeployment>) -> Sending {
+    pub(super) fn deploy(
+        &self,
+        task_manager: TaskManagerId,
+        mut task: Box<TaskDeployment>,
+        state: &MetadataState,
+    ) -> Sending {
         let attempt = task.attempt;
         self.resources.fill_addresses(&mut task);
+        fill_jobs(&mut task, state);
         let message = ToTaskManager::Deploy { epoch: self.epoch, task };
         let gateways = self.gateways.clone();
         Box::pin(async move {
@@ -67,5 +75,19 @@ impl Deployer {
             }
             None
         })
+    }
+}
+
+/// Tells the sinks of a task which jobs run, so that they can tell abandoned output from that of a living job.
+fn fill_jobs(task: &mut TaskDeployment, state: &MetadataState) {
+    if !task.vertex.nodes.iter().any(|(_, node)| matches!(node.kind, NodeKind::NativeSink(_))) {
+        return;
+    }
+    for (_, record) in state.unfinished_jobs() {
+        if record.submission.id == task.attempt.job {
+            task.submitted_at = record.submission.submitted_at;
+        } else if record.status != JobStatus::Cancelling {
+            task.other_jobs.push(record.submission.id);
+        }
     }
 }

@@ -29,17 +29,28 @@ pub(crate) struct BatchWriter {
     count: i32,
     first_timestamp: i64,
     max_timestamp: i64,
+    /// Positions of the records whose timestamps must not be replaced.
+    pinned: Vec<i32>,
 }
 
 impl BatchWriter {
     /// Creates an empty batch that reuses the memory of `spare`.
     pub(crate) fn new(compression: Compression, mut spare: Vec<u8>) -> Self {
         spare.clear();
-        Self { compression, bytes: spare, count: 0, first_timestamp: 0, max_timestamp: 0 }
+        Self { compression, bytes: spare, count: 0, first_timestamp: 0, max_timestamp: 0, pinned: Vec::new() }
     }
 
     pub(crate) fn count(&self) -> i32 {
         self.count
+    }
+
+    /// Notes that the timestamp of the last record must not be replaced.
+    pub(crate) fn pin_timestamp(&mut self) {
+        self.pinned.push(self.count - 1);
+    }
+
+    pub(crate) fn pinned(&self) -> &[i32] {
+        &self.pinned
     }
 
     /// Returns the uncompressed length, in bytes.
@@ -149,6 +160,19 @@ impl BatchWriter {
         self.bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
         Ok(Bytes::from(self.bytes))
     }
+}
+
+/// Returns an upper limit of what a record adds to a batch, in bytes.
+#[inline(always)]
+pub(crate) fn record_bytes_max<'a>(
+    key: Option<&[u8]>,
+    value: Option<&[u8]>,
+    headers: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+) -> usize {
+    /// The attributes, a timestamp and five lengths or counts.
+    const RECORD_OVERHEAD_BYTES: usize = 1 + 10 + 5 * 5;
+    let header_bytes: usize = headers.map(|(name, value)| field_len(Some(name)) + field_len(value)).sum();
+    RECORD_OVERHEAD_BYTES + key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len) + header_bytes
 }
 
 /// Returns the bytes before the value of a record without key and headers, as two words and the number of bytes used in

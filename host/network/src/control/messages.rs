@@ -6,7 +6,7 @@ use millrace_types::{Digest, LeaderEpoch, TaskManagerId, TenantId};
 use serde::{Deserialize, Serialize};
 
 /// Version of the messages. Both sides must have the same one: a cluster runs one version of Millrace.
-pub const CONTROL_VERSION: u32 = 11;
+pub const CONTROL_VERSION: u32 = 12;
 
 /// Path of the message stream.
 pub(crate) const CONNECT_PATH: &str = "/millrace.Control/Connect";

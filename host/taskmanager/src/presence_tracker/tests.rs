@@ -40,6 +40,8 @@ fn deployment(attempt: AttemptId, granted: AllocationId, sink: &str) -> TaskDepl
         allocation: granted,
         tenant: TenantId::default_tenant(),
         job_name: "job".to_owned(),
+        submitted_at: millrace_types::Timestamp(0),
+        other_jobs: Vec::new(),
         components: BTreeMap::new(),
         graph_digest: Digest::from_bytes([0; 32]),
         args: vec![],

@@ -263,7 +263,7 @@ impl Chain {
                 }
                 Segment::Sink(sink) => {
                     let committables = sink.prepare(barrier).await?;
-                    parts.insert(sink.uid.clone(), OperatorParts { committables, ..OperatorParts::default() });
+                    parts.insert(sink.uid.clone(), OperatorParts::of_sink(committables, sink.sink.lineage()));
                 }
             }
         }

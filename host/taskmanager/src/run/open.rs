@@ -328,6 +328,8 @@ impl Opener<'_> {
         let outbound = self.environment.outbound.clone();
         let context = SinkContext {
             job: self.task.attempt.job,
+            submitted_at: self.task.submitted_at,
+            other_jobs: self.task.other_jobs.clone(),
             node: id,
             subtask: self.task.attempt.subtask,
             parallelism: self.task.vertex.parallelism,
@@ -337,6 +339,7 @@ impl Opener<'_> {
                 checkpoint: restore.checkpoint,
                 committables: restore::committables(restore, &node.uid),
             }),
+            lineage: self.task.restore.as_ref().and_then(|restore| restore::lineage(restore, &node.uid)),
             reach: self.environment.reach.of_tenant(&self.task.tenant, &self.task.settings.granted)?,
             crash_points: self.environment.crash_points.clone(),
             log: Arc::new(ConnectorLog { shared: Arc::clone(&shared), name: node.name.clone() }),

@@ -12,6 +12,7 @@ use millrace_types::{Failure, FailureKind, KeyGroupRange, NodeId};
 use tokio::runtime::Handle;
 
 use crate::run::shared::wall_clock_ms;
+use crate::run::snapshot::LINEAGE;
 use crate::run::uploads::{Chains, SegmentHandle, TaskCopies};
 
 /// The state of one guest segment.
@@ -180,4 +181,9 @@ impl Restorer {
 /// Returns the transactions that a sink has to commit before anything else.
 pub(crate) fn committables(restore: &TaskRestore, uid: &str) -> Vec<Bytes> {
     restore.operators.get(uid).map(|operator| operator.committables.clone()).unwrap_or_default()
+}
+
+/// Returns the lineage of a sink.
+pub(crate) fn lineage(restore: &TaskRestore, uid: &str) -> Option<String> {
+    restore.operators.get(uid)?.fingerprints.get(LINEAGE).cloned()
 }

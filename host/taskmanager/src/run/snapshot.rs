@@ -22,6 +22,16 @@ pub(crate) struct OperatorParts {
     pub committables: Vec<Bytes>,
 }
 
+/// The name of a sink's lineage among the fingerprints, which a restore gives to every subtask.
+pub(crate) const LINEAGE: &str = "lineage";
+
+impl OperatorParts {
+    pub(crate) fn of_sink(committables: Vec<Bytes>, lineage: Option<String>) -> Self {
+        let fingerprints = lineage.map(|lineage| (LINEAGE.to_owned(), lineage)).into_iter().collect();
+        Self { committables, fingerprints, ..Self::default() }
+    }
+}
+
 /// Records that the barrier overtook.
 #[derive(Debug, Clone)]
 pub(crate) struct OvertakenRecords {

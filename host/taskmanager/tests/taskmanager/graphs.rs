@@ -99,6 +99,8 @@ impl Pipeline {
                     allocation,
                     tenant: TenantId::default_tenant(),
                     job_name: graph.name.clone(),
+                    submitted_at: millrace_types::Timestamp(0),
+                    other_jobs: Vec::new(),
                     components: self.components(),
                     graph_digest: Digest::from_bytes([0; 32]),
                     args: Vec::new(),

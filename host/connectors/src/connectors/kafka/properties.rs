@@ -116,7 +116,7 @@ impl Properties {
         has(self.keystore_chain.is_some() == self.keystore_key.is_some(), "ssl.keystore.key")
     }
 
-    fn servers(&self) -> impl Iterator<Item = String> {
+    pub fn servers(&self) -> impl Iterator<Item = String> {
         let servers = self.bootstrap_servers.split(',').map(str::trim).filter(|server| !server.is_empty());
         servers.map(str::to_owned)
     }

@@ -36,6 +36,13 @@ impl SinkConnector for KafkaSink {
         self.options.guarantee == Guarantee::ExactlyOnce
     }
 
+    fn claims(&self) -> Vec<String> {
+        let prefix = self.options.transactional_id_prefix.as_ref().filter(|_| self.publishes_with_checkpoints());
+        let Some(prefix) = prefix else { return Vec::new() };
+        let brokers = self.options.properties.servers().map(|broker| broker.to_ascii_lowercase());
+        brokers.map(|broker| format!("the transactional-id-prefix \"{prefix}\" on the Kafka broker {broker}")).collect()
+    }
+
     async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
         if let Some(registry) = &self.options.schema_registry {
             reach.http.check_url(&registry.url)?;

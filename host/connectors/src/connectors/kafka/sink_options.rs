@@ -1,6 +1,6 @@
 //! The options of the `kafka` sink.
 
-use millrace_kafka::Compression;
+use millrace_kafka::{Compression, ProducerSettings};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -53,15 +53,19 @@ pub enum Partitioner {
     Fixed,
 }
 
-/// Handling of a transaction that Kafka aborted because it was open for too long.
+/// Handling of a transaction that a checkpoint covers, and that Kafka has aborted or whose outcome is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Lost {
-    /// the job fails and says how much was lost
+    /// the job fails and names the records
     #[default]
     Fail,
     /// the job continues and logs the loss
     Log,
+    /// the job continues and logs it if the outcome is unknown, and fails if the transaction was aborted
+    LogUnknown,
+    /// the job copies the aborted records from Kafka's log into its next transaction, and fails if it cannot
+    Rewrite,
 }
 
 /// Writes records to topics of Apache Kafka.
@@ -100,12 +104,13 @@ pub struct SinkOptions {
     #[serde(default)]
     pub compression: CompressionType,
     /// Prefix of the transactional ids; `millrace-` and the job's id unless set. Kafka's access rules may refer to it.
+    /// A job is refused while another job of its tenant runs with the same prefix.
     pub transactional_id_prefix: Option<String>,
     /// Maximum duration of a transaction, in milliseconds. It has to exceed the time for a checkpoint plus any downtime
     /// of the job. Brokers limit it by `transaction.max.timeout.ms`.
     #[schemars(extend("default" = TRANSACTION_TIMEOUT_MS))]
     pub transaction_timeout_ms: Option<u64>,
-    /// Handling of a transaction that exceeded this duration, so that Kafka aborted it and dropped its records.
+    /// Handling of a transaction that a checkpoint covers, and that Kafka has aborted or whose outcome is unknown.
     #[serde(default)]
     pub lost: Lost,
 }
@@ -163,6 +168,10 @@ impl SinkOptions {
         let subject = self.subject.clone().unwrap_or_else(of_topic);
         let options = WriteOptions { message: self.message.as_deref(), validate: self.validate.unwrap_or(true) };
         Encoder::open(language, registry, &subject, options, reach).await.map(Some)
+    }
+
+    pub fn producer_settings(&self) -> ProducerSettings {
+        ProducerSettings { compression: self.compression.into(), ..ProducerSettings::default() }
     }
 
     pub fn transaction_timeout(&self) -> std::time::Duration {

@@ -6,17 +6,19 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_kafka::{Client, Producer, ProducerSettings, TopicPartition, Writer, partition_of_key};
+use millrace_kafka::{Client, Producer, TopicPartition, Writer, partition_of_key};
 use millrace_types::{CheckpointId, EventTime, SnapshotKind};
 use millrace_wire::{BatchView, Row};
 use tokio::time::Instant;
 
 use super::columns::{self, Parts};
+use super::losses::Loss;
+use super::rewriting::rewrite;
 use super::sink_options::{Guarantee, Partitioner, SinkOptions};
 use super::transactions::Transactions;
 use crate::clock::now_ms;
 use crate::formats::Encoder;
-use crate::{ConnectorError, Sink, SinkContext};
+use crate::{ConnectorError, Sink, SinkContext, TaskLog};
 
 /// How long the partitions of a topic are cached; Kafka's `metadata.max.age.ms`.
 const PARTITIONS_KNOWN_FOR: Duration = Duration::from_secs(300);
@@ -40,6 +42,7 @@ pub struct KafkaWriter {
     encoder: Option<Encoder>,
     /// Buffer for the encoded value.
     value: Vec<u8>,
+    log: Arc<dyn TaskLog>,
 }
 
 /// The partitions of a topic, by their numbers in the producer.
@@ -52,16 +55,25 @@ impl KafkaWriter {
     pub async fn open(options: SinkOptions, context: &SinkContext) -> Result<Self, ConnectorError> {
         let encoder = options.encoder(&context.reach).await?;
         let client = options.properties.connect(&context.reach).await?;
-        let settings = ProducerSettings { compression: options.compression.into(), ..ProducerSettings::default() };
-        let producer = Producer::new(client.clone(), settings);
-        let transactions = match options.guarantee {
-            Guarantee::ExactlyOnce => Some(Transactions::open(client.clone(), options.clone(), context).await?),
+        let producer = Producer::new(client.clone(), options.producer_settings());
+        let (transactions, aborted) = match options.guarantee {
+            Guarantee::ExactlyOnce => {
+                let (transactions, aborted) = Transactions::open(client.clone(), options.clone(), context).await?;
+                (Some(transactions), aborted)
+            }
             Guarantee::AtLeastOnce => {
                 producer.without_transactions().await?;
-                None
+                // The snapshot may be from before the guarantee was changed.
+                let had_transactions = context.lineage.is_some()
+                    || context.restored.as_ref().is_some_and(|restored| !restored.committables.is_empty());
+                if had_transactions {
+                    (None, Transactions::open(client.clone(), options.clone(), context).await?.1)
+                } else {
+                    (None, Vec::new())
+                }
             }
         };
-        Ok(Self {
+        let mut writer = Self {
             options,
             client,
             producer,
@@ -73,7 +85,47 @@ impl KafkaWriter {
             turn: context.subtask as usize,
             encoder,
             value: Vec::new(),
-        })
+            log: Arc::clone(&context.log),
+        };
+        if let Err(error) = writer.write_again(&aborted).await {
+            writer.abort().await;
+            return Err(error);
+        }
+        Ok(writer)
+    }
+
+    /// Writes the records of aborted transactions again, before all others.
+    async fn write_again(&mut self, aborted: &[Loss]) -> Result<(), ConnectorError> {
+        for loss in aborted {
+            loss.log(None, &*self.log);
+            self.begin().await?;
+            rewrite(&self.client, &self.producer, loss).await?;
+            self.log.line(&format!("wrote these {} records again", loss.written.records));
+        }
+        Ok(())
+    }
+
+    /// Begins a transaction, if the next record needs one.
+    async fn begin(&mut self) -> Result<(), ConnectorError> {
+        if let Some(transactions) = &mut self.transactions
+            && let Some(transaction) = transactions.begin().await?
+        {
+            self.producer.write_in(transaction);
+        }
+        Ok(())
+    }
+
+    /// Waits until all records are stored.
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        self.producer.flush().await?;
+        let replaced = self.producer.take_replaced_timestamps();
+        if replaced > 0 {
+            self.log.line(&format!(
+                "{replaced} records were written with the current time, because their timestamps lie further in the \
+                 future than the topic's message.timestamp.after.max.ms allows"
+            ));
+        }
+        Ok(())
     }
 
     /// Fetches the partitions of a topic, unless they are cached.
@@ -150,14 +202,17 @@ impl KafkaWriter {
             })?;
             let timestamp = parts.timestamp.or_else(|| time_of(&row)).unwrap_or(now);
             writer.append(*number, timestamp, parts.key, parts.value, parts.headers.iter().copied());
+            // A timestamp that the record itself states is data: it is stored or refused, never replaced.
+            if parts.timestamp.is_some_and(|stated| stated > now) {
+                writer.pin_timestamp(*number);
+            }
             written += 1;
         }
         Ok((written, None))
     }
 }
 
-/// Returns the timestamp of a row. Rows emitted at the end of input have no real timestamp, and brokers reject
-/// timestamps in the future.
+/// Returns the timestamp of a row. Rows emitted at the end of input have no real timestamp.
 fn time_of(row: &Row<'_>) -> Option<i64> {
     row.timestamp.filter(|at| (0..EventTime::MAX).contains(at))
 }
@@ -175,11 +230,7 @@ impl Sink for KafkaWriter {
         if batch.is_empty() {
             return Ok(());
         }
-        if let Some(transactions) = &mut self.transactions
-            && let Some(transaction) = transactions.write(batch.len() as u64).await?
-        {
-            self.producer.write_in(&transaction);
-        }
+        self.begin().await?;
         if let Some(topic) = self.options.topic.clone() {
             self.learn(&topic).await?;
         }
@@ -207,9 +258,16 @@ impl Sink for KafkaWriter {
         self.checkpointed && self.transactions.is_some()
     }
 
-    async fn prepare(&mut self, _checkpoint: CheckpointId, kind: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
-        self.producer.flush().await?;
-        self.transactions.as_mut().map_or_else(|| Ok(Vec::new()), |transactions| transactions.prepare(kind))
+    fn lineage(&self) -> Option<String> {
+        self.transactions.as_ref().map(Transactions::lineage)
+    }
+
+    async fn prepare(&mut self, _checkpoint: CheckpointId, _kind: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
+        self.flush().await?;
+        match &mut self.transactions {
+            Some(transactions) => transactions.prepare(self.producer.spans()).await,
+            None => Ok(Vec::new()),
+        }
     }
 
     async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
@@ -220,9 +278,12 @@ impl Sink for KafkaWriter {
     }
 
     async fn finish(&mut self) -> Result<(), ConnectorError> {
-        self.producer.flush().await?;
+        self.flush().await?;
         match &mut self.transactions {
-            Some(transactions) if !self.checkpointed => transactions.commit_all().await,
+            Some(transactions) if !self.checkpointed => {
+                let committables = transactions.prepare(self.producer.spans()).await?;
+                transactions.commit(&committables).await
+            }
             Some(transactions) if transactions.is_writing() => {
                 Err(ConnectorError::Uncommitted { path: self.options.topic.clone().unwrap_or_default() })
             }
