@@ -27,7 +27,8 @@ pub enum SplitOrder {
 pub struct Listing {
     /// Splits that were not listed before, always in the same order. May be empty.
     pub splits: Vec<Vec<u8>>,
-    /// Opaque state to pass to the next call of [`SourceConnector::splits`]; `None` if there is no next call.
+    /// Opaque state for the next call of [`SourceConnector::splits`] or [`SourceConnector::revise`]. Required if the
+    /// source has a discovery interval.
     pub seen: Option<Vec<u8>>,
 }
 
@@ -35,6 +36,24 @@ impl From<Vec<Vec<u8>>> for Listing {
     fn from(splits: Vec<Vec<u8>>) -> Self {
         Self { splits, seen: None }
     }
+}
+
+/// What a savepoint or checkpoint has of a source.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Saved {
+    /// The splits that were not read to the end, each with its offset. The offset is empty if reading has not begun.
+    pub splits: Vec<(Vec<u8>, Vec<u8>)>,
+    /// The last [`Listing::seen`].
+    pub seen: Option<Vec<u8>>,
+}
+
+/// The result of [`SourceConnector::revise`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Revision {
+    /// What the source starts with instead.
+    pub saved: Saved,
+    /// Lines for the log, which name the input that was dropped or skipped.
+    pub notes: Vec<String>,
 }
 
 /// A source with parsed options.
@@ -70,6 +89,21 @@ pub trait SourceConnector: Send + Sync {
     /// Returns how often to look for new splits while the job runs, or `None` if splits are listed only once.
     fn discovery_interval(&self) -> Option<Duration> {
         None
+    }
+
+    /// Returns whether the first listing fixes where the job begins or ends, such as "from now on". The source is then
+    /// listed when the job is submitted, and every restart before the first checkpoint uses that listing.
+    fn lists_once(&self) -> bool {
+        false
+    }
+
+    /// Fits the state that another job has saved to these options and to the input as it is now. Runs once, when a job
+    /// is submitted with a savepoint or checkpoint. Returns `None` to start from that state unchanged.
+    ///
+    /// # Errors
+    /// If the source cannot continue from that state. The job is then refused.
+    async fn revise(&self, _saved: &Saved, _reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+        Ok(None)
     }
 
     /// Cuts the input into splits for `readers` readers. Pass an earlier [`Listing::seen`] as `seen` to get only the

@@ -33,7 +33,7 @@ mod sink;
 mod source;
 
 pub use async_io::{AsyncEvent, AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ResultOrder};
-pub use connector::{Arrived, Listing, OperatorConnector, SinkConnector, SourceConnector, SplitOrder};
+pub use connector::{Arrived, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector, SplitOrder};
 pub use connectors::HttpOrigins;
 pub use describe::{ChoiceDescription, ConnectorDescription, OptionDescription, connectors};
 pub use error::ConnectorError;

@@ -6,8 +6,8 @@ use kafka_protocol::messages::{
     FetchResponse, FindCoordinatorRequest, FindCoordinatorResponse, InitProducerIdRequest, InitProducerIdResponse,
     ListOffsetsRequest, ListOffsetsResponse, ListTransactionsRequest, ListTransactionsResponse, MetadataRequest,
     MetadataResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse,
-    ProduceRequest, ProduceResponse, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
-    SaslHandshakeResponse,
+    OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, ProduceRequest, ProduceResponse,
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
 
@@ -20,6 +20,11 @@ pub(crate) trait Call: Encodable + HeaderVersion {
     /// The oldest and the newest version that this client uses.
     const VERSIONS: (i16, i16);
     type Response: Decodable + HeaderVersion;
+
+    /// Returns the newest version in which this very request can be sent.
+    fn newest_version(&self) -> i16 {
+        Self::VERSIONS.1
+    }
 
     /// Appends the request to a frame.
     fn put(&self, frame: &mut Frame, version: i16) -> Result<(), KafkaError> {
@@ -37,7 +42,7 @@ macro_rules! calls {
     };
 }
 
-// Later versions of Fetch, Produce and OffsetCommit identify topics by id. Later versions of Produce,
+// Later versions of Produce and OffsetCommit identify topics by id. Later versions of Produce,
 // AddPartitionsToTxn and EndTxn use the second transaction protocol, which bumps the producer's epoch after each
 // transaction. With that protocol, a commit repeated after a crash would look like a commit that came too late.
 calls! {
@@ -47,7 +52,7 @@ calls! {
     Metadata(MetadataRequest) -> MetadataResponse, 4 to 12;
     FindCoordinator(FindCoordinatorRequest) -> FindCoordinatorResponse, 1 to 3;
     ListOffsets(ListOffsetsRequest) -> ListOffsetsResponse, 2 to 7;
-    Fetch(FetchRequest) -> FetchResponse, 4 to 12;
+    OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) -> OffsetForLeaderEpochResponse, 3 to 4;
     OffsetCommit(OffsetCommitRequest) -> OffsetCommitResponse, 2 to 8;
     OffsetFetch(OffsetFetchRequest) -> OffsetFetchResponse, 2 to 7;
     InitProducerId(InitProducerIdRequest) -> InitProducerIdResponse, 0 to 4;
@@ -55,6 +60,17 @@ calls! {
     EndTxn(EndTxnRequest) -> EndTxnResponse, 0 to 4;
     ListTransactions(ListTransactionsRequest) -> ListTransactionsResponse, 0 to 1;
     DescribeTransactions(DescribeTransactionsRequest) -> DescribeTransactionsResponse, 0 to 0;
+}
+
+impl Call for FetchRequest {
+    const KEY: ApiKey = ApiKey::Fetch;
+    const VERSIONS: (i16, i16) = (4, 13);
+    type Response = FetchResponse;
+
+    /// Version 13 names topics by id, and some clusters have none.
+    fn newest_version(&self) -> i16 {
+        if self.topics.iter().any(|topic| topic.topic_id.is_nil()) { 12 } else { 13 }
+    }
 }
 
 impl Call for ProduceRequest {

@@ -14,6 +14,8 @@ use tokio::time::Instant;
 use crate::calls::Call;
 use crate::connection::Connection;
 use crate::error::{KafkaError, check};
+use crate::position::LogId;
+use crate::route::{address, log_id};
 use crate::settings::Settings;
 use crate::tls;
 
@@ -39,6 +41,7 @@ pub struct Topic {
     pub is_internal: bool,
     /// The partitions, in order.
     pub partitions: Vec<i32>,
+    pub log: LogId,
 }
 
 /// The group or transaction that a coordinator manages.
@@ -151,14 +154,18 @@ impl Client {
         }
     }
 
-    /// Returns all topics that this client may see.
+    /// Returns those of these topics that exist. Without names, returns all topics that this client may see.
     ///
     /// # Errors
     /// If no broker answers.
-    pub async fn all_topics(&self) -> Result<Vec<Topic>, KafkaError> {
+    pub async fn existing_topics(&self, names: Option<&[String]>) -> Result<Vec<Topic>, KafkaError> {
         let mut patience = self.patience("list its topics");
         loop {
-            match self.ask_metadata(None, false).await.and_then(|answer| topics_of(&answer)) {
+            let found = self.ask_metadata(names.map(<[String]>::to_vec), false).await.and_then(|mut answer| {
+                answer.topics.retain(|topic| topic.error_code != ResponseError::UnknownTopicOrPartition.code());
+                topics_of(&answer)
+            });
+            match found {
                 Ok(topics) => return Ok(topics),
                 Err(error) => patience.after(error).await?,
             }
@@ -171,7 +178,11 @@ impl Client {
     }
 
     /// Requests metadata from any broker and caches it.
-    async fn ask_metadata(&self, topics: Option<Vec<String>>, create: bool) -> Result<MetadataResponse, KafkaError> {
+    pub(crate) async fn ask_metadata(
+        &self,
+        topics: Option<Vec<String>>,
+        create: bool,
+    ) -> Result<MetadataResponse, KafkaError> {
         let topics = topics.map(|names| {
             let topic = |name| MetadataRequestTopic::default().with_name(Some(TopicName(StrBytes::from_string(name))));
             names.into_iter().map(topic).collect()
@@ -339,10 +350,6 @@ impl Client {
     }
 }
 
-fn address(host: &str, port: i32) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-}
-
 fn topics_of(answer: &MetadataResponse) -> Result<Vec<Topic>, KafkaError> {
     let mut topics = Vec::new();
     for topic in &answer.topics {
@@ -354,7 +361,7 @@ fn topics_of(answer: &MetadataResponse) -> Result<Vec<Topic>, KafkaError> {
         }
         let mut partitions: Vec<i32> = topic.partitions.iter().map(|partition| partition.partition_index).collect();
         partitions.sort_unstable();
-        topics.push(Topic { name, is_internal: topic.is_internal, partitions });
+        topics.push(Topic { name, is_internal: topic.is_internal, partitions, log: log_id(answer, topic) });
     }
     Ok(topics)
 }

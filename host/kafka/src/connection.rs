@@ -121,7 +121,7 @@ impl Connection {
 
     /// Sends a request and waits for the response. `patience` is how long the broker may hold the request.
     pub(crate) async fn call<C: Call>(&mut self, request: &C, patience: Duration) -> Result<C::Response, KafkaError> {
-        let version = self.version_of::<C>()?;
+        let version = self.version_of::<C>()?.min(request.newest_version());
         self.exchange(request, version, patience).await
     }
 

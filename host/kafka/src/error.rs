@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use kafka_protocol::ResponseError;
 
+use crate::position::Lost;
+
 /// Why a request to Kafka failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum KafkaError {
@@ -66,21 +68,9 @@ pub enum KafkaError {
         /// The missing feature.
         what: String,
     },
-    /// The next records to read no longer exist.
-    #[error(
-        "the records of partition {partition} of topic \"{topic}\" starting at offset {offset} are gone: the \
-         partition now has offsets {first} to {end}"
-    )]
-    Gone {
-        topic: String,
-        partition: i32,
-        /// The requested offset.
-        offset: i64,
-        /// The first offset that still exists.
-        first: i64,
-        /// The offset after the partition's last record.
-        end: i64,
-    },
+    /// A partition cannot be read from a reader's position.
+    #[error("{0}")]
+    Lost(Box<Lost>),
 }
 
 fn because(last: &Option<Box<KafkaError>>) -> String {

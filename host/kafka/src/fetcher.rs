@@ -1,37 +1,41 @@
 //! Prefetches records for a reader of several partitions.
 //!
 //! One task fetches from all leaders in parallel. Invariants:
-//! - Buffered records exceed [`BUFFER_BYTES_MAX`] by at most one fetch.
-//! - The reader gets a partition's records in order, from the offset that it asked for.
+//! - The reader gets a partition's records in order, from the position that it asked for, or learns why that position
+//!   is lost.
+//! - A partition that has records buffered is not fetched while all together have [`BUFFER_BYTES_MAX`]. Other
+//!   partitions always are, since the reader may need them first. They share [`FETCH_BYTES`], but get at least a batch.
+//! - No partition starves: the one that has waited longest comes first in a fetch.
 
-use std::collections::{BTreeMap, VecDeque};
+mod reading;
+mod requests;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use kafka_protocol::ResponseError;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::fetch_response::PartitionData;
-use kafka_protocol::messages::{BrokerId, FetchRequest};
 use tokio::sync::Notify;
 use tokio::task::{self, JoinHandle, JoinSet};
 use tokio::time::Instant;
 
 use crate::client::{Client, TopicPartition};
-use crate::error::{KafkaError, check};
-use crate::offsets::{Isolation, Place, by_topic, topic_name};
-use crate::records::{Aborted, Fetched};
+use crate::error::KafkaError;
+use crate::offsets::{Isolation, Place};
+use crate::position::{Cause, LogId, Lost, Position};
+use crate::records::Fetched;
+use crate::route::{Located, locate};
+use reading::Reading;
+use requests::{Answer, Ask, FETCH_BYTES};
 
 /// Maximum size of the records buffered for the reader, over all partitions, in bytes.
-pub const BUFFER_BYTES_MAX: usize = 32 * 1024 * 1024;
+const BUFFER_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// Maximum bytes per partition in one fetch; Kafka's `max.partition.fetch.bytes`.
-const PARTITION_BYTES: i32 = 1024 * 1024;
+/// Bounds of a partition's share of a fetch, in bytes. The upper one is Kafka's `max.partition.fetch.bytes`.
+const SHARE_BYTES_MIN: usize = 32 * 1024;
+const SHARE_BYTES_MAX: usize = 1024 * 1024;
 
 /// Fetching pauses for a partition that has this many bytes buffered.
-const PARTITION_BYTES_MAX: usize = 2 * PARTITION_BYTES as usize;
-
-/// Maximum bytes of one fetch.
-const FETCH_BYTES: i32 = 16 * 1024 * 1024;
+const PARTITION_BYTES_MAX: usize = 2 * SHARE_BYTES_MAX;
 
 /// How long a broker waits for records before it returns an empty response.
 const WAIT: Duration = Duration::from_millis(500);
@@ -39,8 +43,11 @@ const WAIT: Duration = Duration::from_millis(500);
 /// Replaces [`WAIT`] when a fetch leaves out some partitions, since the reader may soon need more of their records.
 const SHORT_WAIT: Duration = Duration::from_millis(10);
 
-/// Pause after a failed fetch.
-const PAUSE: Duration = Duration::from_millis(200);
+/// Pause between two lookups of leaders while requests fail.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Replaces [`PAUSE`] while the only partitions without a leader are deleted ones.
+const DELETED_PAUSE: Duration = Duration::from_secs(2);
 
 /// Prefetches partitions. Stops when dropped.
 pub struct Fetcher {
@@ -54,25 +61,17 @@ struct Shared {
     partitions: Mutex<BTreeMap<TopicPartition, Reading>>,
     /// Signals that the reader has something new to take.
     arrived: Arc<Notify>,
-    /// Signals that the reader wants more.
+    /// Signals that there may be more to fetch.
     wanted: Notify,
 }
 
-/// The fetch progress of a partition.
-struct Reading {
-    /// The offset to fetch from.
-    next_offset: i64,
-    waiting: VecDeque<Fetched>,
-    waiting_bytes: usize,
-    failed: Option<KafkaError>,
-    /// When fetches from this partition began to fail.
-    failing_since: Option<Instant>,
-}
-
-impl Reading {
-    fn new(next_offset: i64) -> Self {
-        Self { next_offset, waiting: VecDeque::new(), waiting_bytes: 0, failed: None, failing_since: None }
-    }
+/// A position that is lost.
+struct Loss {
+    of: TopicPartition,
+    position: Position,
+    cause: Cause,
+    /// The log that the partition has now, if it exists.
+    log: Option<LogId>,
 }
 
 impl Fetcher {
@@ -85,33 +84,26 @@ impl Fetcher {
         Self { shared, task }
     }
 
-    /// Returns the records of a partition from this offset on, or `None` if they have not arrived yet. Starts to
-    /// prefetch the partition.
+    /// Returns the records of a partition from this position on, or `None` if they have not arrived yet. Starts to
+    /// prefetch the partition. Adds the ids that the position lacks, once they are known.
     ///
     /// # Errors
-    /// [`KafkaError::Gone`] if the offset no longer exists, and any error that outlasts the client's retry time limit.
-    pub fn take(&self, partition: &TopicPartition, offset: i64) -> Result<Option<Fetched>, KafkaError> {
+    /// [`KafkaError::Lost`] if the position is not valid, and any error that outlasts the client's retry time limit.
+    pub fn take(&self, partition: &TopicPartition, position: &mut Position) -> Result<Option<Fetched>, KafkaError> {
         let mut partitions = self.shared.partitions();
-        let reading = partitions.entry(partition.clone()).or_insert_with(|| {
-            self.shared.wanted.notify_one();
-            Reading::new(offset)
-        });
-        if let Some(error) = reading.failed.take() {
-            partitions.remove(partition);
-            return Err(error);
-        }
-        let found = reading.waiting.pop_front();
-        if found.as_ref().map_or(reading.next_offset, Fetched::next_offset) != offset {
-            // The reader has moved to another offset.
-            *reading = Reading::new(offset);
-            self.shared.wanted.notify_one();
-            return Ok(None);
-        }
-        if let Some(found) = &found {
-            reading.waiting_bytes = reading.waiting_bytes.saturating_sub(found.unread_bytes());
-            self.shared.wanted.notify_one();
-        }
-        Ok(found)
+        let taken = match partitions.get_mut(partition).filter(|reading| reading.continues(position)) {
+            Some(reading) => {
+                position.log.complete(&reading.position.log);
+                let Some(taken) = reading.take().transpose() else { return Ok(None) };
+                taken.map(Some)
+            }
+            None => {
+                partitions.insert(partition.clone(), Reading::new(position.clone()));
+                Ok(None)
+            }
+        };
+        self.shared.wanted.notify_one();
+        taken
     }
 
     /// Stops fetching a partition.
@@ -126,8 +118,17 @@ impl Drop for Fetcher {
     }
 }
 
-/// The partitions to fetch, with their offsets.
-type Wanted = BTreeMap<TopicPartition, i64>;
+/// The requests that can be sent now.
+#[derive(Default)]
+struct Plan {
+    /// Topics that have partitions without a known leader.
+    lookups: BTreeSet<Arc<str>>,
+    /// Partitions by leader.
+    confirmations: BTreeMap<Arc<str>, Vec<Ask>>,
+    fetches: BTreeMap<Arc<str>, Vec<(Option<Instant>, Ask)>>,
+    /// Whether a partition is left out because it has enough records buffered.
+    leaves_out: bool,
+}
 
 impl Shared {
     fn partitions(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Reading>> {
@@ -135,169 +136,171 @@ impl Shared {
         self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Fetches from all leaders, with one fetch at a time for each.
+    /// Sends requests, one at a time to each leader, and one lookup at a time.
     async fn run(self: Arc<Self>) {
-        let mut fetches = JoinSet::new();
-        let mut asked: BTreeMap<String, task::Id> = BTreeMap::new();
+        let mut requests = JoinSet::new();
+        let mut asked: BTreeMap<Arc<str>, task::Id> = BTreeMap::new();
+        let mut lookup = None;
         loop {
-            let (wanted, all) = self.wanted();
-            let count = wanted.len();
-            let leaders = self.leaders(wanted).await;
-            let has_leaders = leaders.values().map(Wanted::len).sum::<usize>() == count;
-            for (leader, wanted) in leaders {
-                if asked.contains_key(&leader) {
-                    continue;
-                }
-                let shared = Arc::clone(&self);
-                let wait = if all { WAIT } else { SHORT_WAIT };
-                let address = leader.clone();
-                let fetch = fetches.spawn(async move { shared.fetch(&address, &wanted, wait).await });
-                asked.insert(leader, fetch.id());
+            let Plan { lookups, confirmations, mut fetches, leaves_out } = self.plan(&asked);
+            if lookup.is_none() && !lookups.is_empty() {
+                lookup = Some(requests.spawn(Arc::clone(&self).look_up(lookups)).id());
+            }
+            for (leader, asks) in confirmations {
+                fetches.remove(&leader);
+                asked.insert(Arc::clone(&leader), requests.spawn(Arc::clone(&self).confirm(leader, asks)).id());
+            }
+            for (leader, mut asks) in fetches {
+                asks.sort_by_key(|(served_at, _)| *served_at);
+                let asks = asks.into_iter().map(|(_, ask)| ask).collect();
+                let wait = if leaves_out { SHORT_WAIT } else { WAIT };
+                asked.insert(Arc::clone(&leader), requests.spawn(Arc::clone(&self).fetch(leader, asks, wait)).id());
             }
             tokio::select! {
-                Some(done) = fetches.join_next_with_id() => {
+                Some(done) = requests.join_next_with_id() => {
                     let ended = done.map_or_else(|panicked| panicked.id(), |(id, ())| id);
-                    asked.retain(|_, fetch| *fetch != ended);
+                    asked.retain(|_, request| *request != ended);
+                    lookup = lookup.filter(|request| *request != ended);
                 }
                 () = self.wanted.notified() => {}
-                () = tokio::time::sleep(PAUSE), if !has_leaders => {}
             }
         }
     }
 
-    /// Groups the partitions to fetch by leader. Leaves out partitions without a leader, so that others do not wait for
-    /// them.
-    async fn leaders(&self, wanted: Wanted) -> BTreeMap<String, Wanted> {
-        let mut leaders: BTreeMap<String, Wanted> = BTreeMap::new();
-        for (partition, offset) in wanted {
-            match self.client.leader(&partition).await {
-                Ok(leader) => {
-                    leaders.entry(leader).or_default().insert(partition, offset);
-                }
-                Err(error) => self.fail([&partition], &error),
-            }
-        }
-        leaders
-    }
-
-    /// Returns the partitions to fetch, and true if no partition is left out.
-    fn wanted(&self) -> (Wanted, bool) {
+    fn plan(&self, asked: &BTreeMap<Arc<str>, task::Id>) -> Plan {
         let partitions = self.partitions();
-        let waiting: usize = partitions.values().map(|reading| reading.waiting_bytes).sum();
-        let is_wanted = |reading: &Reading| {
-            reading.failed.is_none()
-                && (reading.waiting.is_empty()
-                    || (reading.waiting_bytes < PARTITION_BYTES_MAX && waiting < BUFFER_BYTES_MAX))
-        };
-        let wanted = partitions.iter().filter(|(_, reading)| is_wanted(reading));
-        let wanted: Wanted = wanted.map(|(partition, reading)| (partition.clone(), reading.next_offset)).collect();
-        let all = wanted.len() == partitions.len();
-        (wanted, all)
+        let is_full = partitions.values().map(|reading| reading.waiting_bytes).sum::<usize>() >= BUFFER_BYTES_MAX;
+        let share = (FETCH_BYTES / partitions.len().max(1)).clamp(SHARE_BYTES_MIN, SHARE_BYTES_MAX);
+        let mut plan = Plan::default();
+        for (of, reading) in partitions.iter().filter(|(_, reading)| reading.failed.is_none()) {
+            let Some(route) = &reading.route else {
+                plan.lookups.insert(Arc::clone(&of.topic));
+                continue;
+            };
+            if reading.waiting_bytes >= PARTITION_BYTES_MAX || (is_full && reading.waiting_bytes > 0) {
+                plan.leaves_out = true;
+            } else if !asked.contains_key(&route.address) {
+                let leader = Arc::clone(&route.address);
+                let bytes = share.max(reading.needed_bytes);
+                let ask = Ask { of: of.clone(), position: reading.position.clone(), route: route.clone(), bytes };
+                if reading.needs_confirmation() {
+                    plan.confirmations.entry(leader).or_default().push(ask);
+                } else {
+                    plan.fetches.entry(leader).or_default().push((reading.served_at, ask));
+                }
+            }
+        }
+        plan
     }
 
-    async fn fetch(&self, leader: &str, wanted: &Wanted, wait: Duration) {
-        let topics = by_topic(wanted.iter().map(|(partition, offset)| (partition.clone(), *offset))).into_iter();
-        let topics = topics.map(|(topic, partitions)| {
-            let partition = |(partition, offset)| {
-                FetchPartition::default()
-                    .with_partition(partition)
-                    .with_fetch_offset(offset)
-                    .with_partition_max_bytes(PARTITION_BYTES)
-            };
-            let partitions = partitions.into_iter().map(partition).collect();
-            FetchTopic::default().with_topic(topic_name(&topic)).with_partitions(partitions)
-        });
-        let request = FetchRequest::default()
-            .with_replica_id(BrokerId(-1))
-            .with_max_wait_ms(wait.as_millis() as i32)
-            .with_min_bytes(1)
-            .with_max_bytes(FETCH_BYTES)
-            .with_isolation_level(self.isolation.level())
-            .with_session_epoch(-1)
-            .with_topics(topics.collect());
-        let answer = self.client.call(leader, &request, wait).await;
-        let answer = answer.and_then(|answer| check(|| "fetch records".to_owned(), answer.error_code).map(|()| answer));
-        let answer = match answer {
-            Ok(answer) => answer,
-            Err(error) => {
-                self.fail(wanted.keys(), &error);
-                tokio::time::sleep(PAUSE).await;
-                return;
+    /// Finds the leaders of these topics' partitions. Pauses after a failure, which limits the rate of all retries.
+    async fn look_up(self: Arc<Self>, topics: BTreeSet<Arc<str>>) {
+        let answer = self.client.ask_metadata(Some(topics.iter().map(ToString::to_string).collect()), false).await;
+        let now = Instant::now();
+        let mut losses = Vec::new();
+        let mut pause = None;
+        for (of, reading) in self.partitions().iter_mut().filter(|(of, _)| topics.contains(&of.topic)) {
+            if reading.route.is_some() || reading.failed.is_some() {
+                continue;
             }
-        };
-        for topic in answer.responses {
-            let name: Arc<str> = Arc::from(&**topic.topic);
-            for data in topic.partitions {
-                let partition = TopicPartition { topic: Arc::clone(&name), partition: data.partition_index };
-                let Some(offset) = wanted.get(&partition) else { continue };
-                match ResponseError::try_from_code(data.error_code) {
-                    None => self.arrive(&partition, *offset, data),
-                    Some(ResponseError::OffsetOutOfRange) => self.lost(&partition, *offset).await,
-                    Some(code) => {
-                        let action = format!("fetch partition {} of \"{name}\"", partition.partition);
-                        self.fail([&partition], &KafkaError::refused(action, code));
-                        tokio::time::sleep(PAUSE).await;
+            let answer = answer.as_ref().map_err(KafkaError::clone);
+            let mut is_deleted = false;
+            match answer.and_then(|answer| locate(answer, &of.topic, of.partition, &reading.position.log)) {
+                Ok(located) => {
+                    let log = if let Located::Led(route) = &located { Some(route.log.clone()) } else { None };
+                    if let Some(cause) = reading.locate(located, now) {
+                        is_deleted = log.is_none();
+                        losses.push(Loss { of: of.clone(), position: reading.position.clone(), cause, log });
                     }
                 }
+                Err(error) => self.fail(reading, error),
             }
+            if reading.is_troubled() {
+                pause = Some(if is_deleted { pause.unwrap_or(DELETED_PAUSE) } else { PAUSE });
+            }
+        }
+        self.wanted.notify_one();
+        self.report(losses).await;
+        if let Some(pause) = pause {
+            tokio::time::sleep(pause).await;
         }
     }
 
-    fn arrive(&self, partition: &TopicPartition, offset: i64, data: PartitionData) {
-        let aborted = data.aborted_transactions.unwrap_or_default().into_iter();
-        let aborted =
-            aborted.map(|one| Aborted { first_offset: one.first_offset, producer: *one.producer_id }).collect();
-        let fetched = Fetched::new(data.records.unwrap_or_default(), offset, aborted);
+    async fn confirm(self: Arc<Self>, leader: Arc<str>, asks: Vec<Ask>) {
+        let answers = requests::confirm(&self.client, &leader, &asks).await;
+        self.report(self.apply(asks, answers)).await;
+    }
+
+    async fn fetch(self: Arc<Self>, leader: Arc<str>, asks: Vec<Ask>, wait: Duration) {
+        let answers = requests::fetch(&self.client, &leader, &asks, self.isolation, wait).await;
+        self.report(self.apply(asks, answers)).await;
+    }
+
+    /// Applies a leader's answers. Returns the positions that are lost.
+    fn apply(&self, asks: Vec<Ask>, answers: Result<Vec<Answer>, KafkaError>) -> Vec<Loss> {
+        let answers = answers.unwrap_or_else(|error| vec![Answer::Failed(error); asks.len()]);
+        let now = Instant::now();
+        let mut losses = Vec::new();
         let mut partitions = self.partitions();
-        // The reader may have moved to another offset meanwhile.
-        let Some(reading) = partitions.get_mut(partition).filter(|reading| reading.next_offset == offset) else {
-            return;
-        };
-        reading.failing_since = None;
-        if let Some(end) = fetched.end() {
-            reading.next_offset = end;
-            reading.waiting_bytes += fetched.unread_bytes();
-            reading.waiting.push_back(fetched);
-            drop(partitions);
+        for (Ask { of, position, route, bytes }, answer) in asks.into_iter().zip(answers) {
+            // The reader may have moved to another position meanwhile.
+            let Some(reading) = partitions.get_mut(&of).filter(|reading| reading.position == position) else {
+                continue;
+            };
+            match answer {
+                Answer::Confirmed => reading.confirm(route.epoch),
+                Answer::TooLarge => {
+                    reading.confirm(route.epoch);
+                    reading.needed_bytes = (2 * bytes).min(FETCH_BYTES);
+                }
+                Answer::Records(fetched) => {
+                    reading.confirm(route.epoch);
+                    reading.arrive(fetched, now);
+                    self.arrived.notify_one();
+                }
+                Answer::Lost(cause) => losses.push(Loss { of, position, cause, log: Some(route.log) }),
+                Answer::Failed(error) => self.fail(reading, error),
+            }
+        }
+        losses
+    }
+
+    fn fail(&self, reading: &mut Reading, error: KafkaError) {
+        tracing::debug!(%error, "records could not be fetched");
+        reading.fail(error, self.client.settings().patience, Instant::now());
+        if reading.failed.is_some() {
             self.arrived.notify_one();
         }
     }
 
-    /// Reports an offset that does not exist: the log was truncated, or the topic was recreated.
-    async fn lost(&self, partition: &TopicPartition, offset: i64) {
-        let one = std::slice::from_ref(partition);
-        let first = self.client.offsets(one, Place::Earliest, self.isolation).await;
-        let end = self.client.offsets(one, Place::Latest, Isolation::ReadUncommitted).await;
-        let error = match (first, end) {
-            (Ok(first), Ok(end)) => KafkaError::Gone {
-                topic: partition.topic.to_string(),
-                partition: partition.partition,
-                offset,
-                first: first.get(partition).copied().unwrap_or_default(),
-                end: end.get(partition).copied().unwrap_or_default(),
-            },
-            (Err(error), _) | (_, Err(error)) => error,
+    /// Tells the reader of lost positions, and where it could continue.
+    async fn report(&self, losses: Vec<Loss>) {
+        if losses.is_empty() {
+            return;
+        }
+        let existing: Vec<_> = losses.iter().filter(|loss| loss.log.is_some()).map(|loss| loss.of.clone()).collect();
+        let bounds = async {
+            let firsts = self.client.positions(&existing, Place::Earliest, self.isolation).await?;
+            Ok::<_, KafkaError>((firsts, self.client.positions(&existing, Place::Latest, self.isolation).await?))
         };
-        if let Some(reading) = self.partitions().get_mut(partition) {
-            reading.failed = Some(error);
+        let bounds = bounds.await;
+        let mut partitions = self.partitions();
+        for Loss { of, position, cause, log } in losses {
+            let Some(reading) = partitions.get_mut(&of).filter(|reading| reading.position == position) else {
+                continue;
+            };
+            reading.failed = Some(bounds.as_ref().map_or_else(KafkaError::clone, |(firsts, ends)| {
+                let remains = log.and_then(|log| {
+                    let first = match (&cause, firsts.get(&of)?) {
+                        (Cause::Truncated(Some(at)), first) if *at > first.offset => Position::at(*at),
+                        (_, first) => first.clone(),
+                    };
+                    Some((Position { log: log.clone(), ..first }, Position { log, ..ends.get(&of)?.clone() }))
+                });
+                let (topic, partition) = (Arc::clone(&of.topic), of.partition);
+                KafkaError::Lost(Box::new(Lost { topic, partition, offset: position.offset, cause, remains }))
+            }));
         }
         self.arrived.notify_one();
-    }
-
-    /// Records a failed fetch of partitions. The reader gets the error if it is permanent or outlasts the client's
-    /// retry time limit.
-    fn fail<'a>(&self, partitions: impl IntoIterator<Item = &'a TopicPartition>, error: &KafkaError) {
-        let patience = self.client.settings().patience;
-        for partition in partitions {
-            self.client.forget_leader(partition);
-            let mut all = self.partitions();
-            let Some(reading) = all.get_mut(partition) else { continue };
-            let since = *reading.failing_since.get_or_insert_with(Instant::now);
-            if !error.is_transient() || since.elapsed() > patience {
-                reading.failed = Some(error.clone());
-                self.arrived.notify_one();
-            }
-        }
-        tracing::debug!(%error, "records could not be fetched");
     }
 }

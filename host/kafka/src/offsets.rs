@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
@@ -14,6 +15,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use crate::client::{Client, Coordinated, TopicPartition};
 use crate::error::{KafkaError, check};
+use crate::position::{Position, known_epoch};
 
 /// Which records a reader sees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -71,30 +73,61 @@ impl Client {
         place: Place,
         isolation: Isolation,
     ) -> Result<BTreeMap<TopicPartition, i64>, KafkaError> {
+        let positions = self.positions(partitions, place, isolation).await?;
+        Ok(positions.into_iter().map(|(partition, position)| (partition, position.offset)).collect())
+    }
+
+    /// Like [`Self::offsets`], with leader epochs. The positions have no ids: take these from metadata that is older
+    /// than this call, so that a topic that is created again in between is noticed.
+    ///
+    /// # Errors
+    /// If a partition's leader does not answer.
+    pub async fn positions(
+        &self,
+        partitions: &[TopicPartition],
+        place: Place,
+        isolation: Isolation,
+    ) -> Result<BTreeMap<TopicPartition, Position>, KafkaError> {
         let mut patience = self.patience("list the offsets of partitions");
-        let mut found = loop {
-            match self.offsets_once(partitions, place, isolation).await {
-                Ok(found) => break found,
+        loop {
+            match self.all_positions(partitions, place, isolation).await {
+                Ok(found) => return Ok(found),
                 Err(error) => {
                     partitions.iter().for_each(|partition| self.forget_leader(partition));
                     patience.after(error).await?;
                 }
             }
-        };
-        let unknown: Vec<_> = partitions.iter().filter(|partition| !found.contains_key(partition)).cloned().collect();
-        if !unknown.is_empty() && place != Place::Latest {
-            // These partitions have no record at or after the timestamp.
-            found.extend(Box::pin(self.offsets(&unknown, Place::Latest, isolation)).await?);
         }
-        Ok(found)
     }
 
-    async fn offsets_once(
+    async fn all_positions(
         &self,
         partitions: &[TopicPartition],
         place: Place,
         isolation: Isolation,
-    ) -> Result<BTreeMap<TopicPartition, i64>, KafkaError> {
+    ) -> Result<BTreeMap<TopicPartition, Position>, KafkaError> {
+        // The ends come first. Otherwise a reader would skip a record that arrives between the two requests.
+        let mut found = match place {
+            Place::Timestamp(_) => self.list_offsets(partitions, Place::Latest, isolation).await?,
+            Place::Earliest | Place::Latest => BTreeMap::new(),
+        };
+        found.extend(self.list_offsets(partitions, place, isolation).await?);
+        match partitions.iter().find(|partition| !found.contains_key(partition)) {
+            Some(TopicPartition { topic, partition }) => {
+                let action = format!("return an offset of partition {partition} of \"{topic}\"");
+                Err(KafkaError::refused(action, ResponseError::OffsetNotAvailable))
+            }
+            None => Ok(found),
+        }
+    }
+
+    /// Leaves out the partitions that have no record at or after a timestamp.
+    async fn list_offsets(
+        &self,
+        partitions: &[TopicPartition],
+        place: Place,
+        isolation: Isolation,
+    ) -> Result<BTreeMap<TopicPartition, Position>, KafkaError> {
         let timestamp = match place {
             Place::Latest => -1,
             Place::Earliest => -2,
@@ -122,7 +155,8 @@ impl Client {
                     check(action, partition.error_code)?;
                     let key = TopicPartition { topic: Arc::clone(&name), partition: partition.partition_index };
                     if partition.offset >= 0 {
-                        found.insert(key, partition.offset);
+                        let epoch = known_epoch(partition.leader_epoch);
+                        found.insert(key, Position { epoch, ..Position::at(partition.offset) });
                     }
                 }
             }

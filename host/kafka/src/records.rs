@@ -20,6 +20,8 @@
 
 mod compression;
 mod reader;
+#[cfg(test)]
+mod reader_tests;
 mod writer;
 
 pub use compression::Compression;
@@ -28,6 +30,7 @@ pub use reader::{Fetched, Headers, Record};
 pub(crate) use writer::{BatchWriter, Stamp, record_bytes_max};
 
 pub(crate) const LENGTH_AT: usize = 8;
+pub(crate) const LEADER_EPOCH_AT: usize = 12;
 pub(crate) const VERSION_AT: usize = 16;
 pub(crate) const CRC_AT: usize = 17;
 pub(crate) const ATTRIBUTES_AT: usize = 21;

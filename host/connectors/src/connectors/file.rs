@@ -14,6 +14,7 @@ mod part_writer;
 mod reader;
 #[cfg(test)]
 mod reader_tests;
+mod revision;
 mod sink;
 #[cfg(test)]
 mod sink_tests;

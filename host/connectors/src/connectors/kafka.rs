@@ -9,7 +9,12 @@
 mod columns;
 mod committable;
 mod dead_letters;
+mod group_offsets;
 mod losses;
+mod plan;
+#[cfg(test)]
+mod plan_tests;
+mod progress;
 mod properties;
 mod reader;
 mod registry_option;
@@ -29,7 +34,7 @@ pub use sink_options::SinkOptions;
 pub use source::KafkaSource;
 pub use source_options::SourceOptions;
 
-use millrace_kafka::KafkaError;
+use millrace_kafka::{Cause, KafkaError};
 
 use crate::ConnectorError;
 
@@ -52,10 +57,11 @@ impl From<KafkaError> for ConnectorError {
                  properties.security.protocol"
             }
             KafkaError::NoTopic { .. } => "create the topic, or correct its name",
-            KafkaError::Gone { .. } => {
-                "the records expired while the job was down, or the topic was recreated: set \"missing\" to \
-                 \"earliest\" or \"latest\" to continue without them"
+            KafkaError::Lost(lost) if matches!(lost.cause, Cause::OtherCluster { .. }) => {
+                "correct properties.bootstrap.servers; or start from a savepoint or checkpoint, with \"mirrored\" if \
+                 the topics are copies with the same offsets, or else with \"missing\" set to \"earliest\" or \"latest\""
             }
+            KafkaError::Lost(_) => "set \"missing\" to \"earliest\" or \"latest\" to continue without the lost records",
             KafkaError::Refused { .. } => {
                 "look up the error name in Kafka's documentation; the user may lack a permission"
             }

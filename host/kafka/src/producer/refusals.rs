@@ -71,7 +71,7 @@ fn rebuild(
     batch_bytes: usize,
     mut timestamp_of: impl FnMut(i32, i64) -> i64,
 ) -> Result<Vec<BatchWriter>, KafkaError> {
-    let mut records = Fetched::new(batch.bytes.clone(), 0, Vec::new());
+    let mut records = Fetched::of_batch(batch.bytes.clone())?;
     let mut batches = Vec::new();
     let mut open = BatchWriter::new(compression, Vec::new());
     while let Some(record) = records.next_record()? {

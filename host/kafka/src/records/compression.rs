@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 
-use flate2::read::GzDecoder;
+use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
 use lz4_flex::frame::{FrameDecoder, FrameEncoder};
 use ruzstd::decoding::StreamingDecoder;
@@ -71,18 +71,26 @@ impl Compression {
     pub(super) fn decompress(self, bytes: &[u8]) -> io::Result<Vec<u8>> {
         match self {
             Self::None => Ok(bytes.to_vec()),
-            Self::Gzip => read(GzDecoder::new(bytes)),
+            Self::Gzip => frames(bytes, |rest, out| read(GzDecoder::new(rest), out)),
             Self::Snappy => snappy(bytes),
-            Self::Lz4 => read(FrameDecoder::new(bytes)),
-            Self::Zstd => read(StreamingDecoder::new(bytes).map_err(io::Error::other)?),
+            Self::Lz4 => frames(bytes, |rest, out| read(FrameDecoder::new(rest), out)),
+            Self::Zstd => frames(bytes, |rest, out| read(StreamingDecoder::new(rest).map_err(io::Error::other)?, out)),
         }
     }
 }
 
-fn read(decoder: impl Read) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let length = decoder.take(DECOMPRESSED_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64;
-    if length > DECOMPRESSED_BYTES_MAX { Err(too_long()) } else { Ok(bytes) }
+/// Decompresses one frame after the other. The usual producers write a single frame, but brokers accept several.
+fn frames(mut rest: &[u8], frame: impl Fn(&mut &[u8], &mut Vec<u8>) -> io::Result<()>) -> io::Result<Vec<u8>> {
+    let mut all = Vec::new();
+    while !rest.is_empty() {
+        frame(&mut rest, &mut all)?;
+    }
+    Ok(all)
+}
+
+fn read(decoder: impl Read, out: &mut Vec<u8>) -> io::Result<()> {
+    decoder.take(DECOMPRESSED_BYTES_MAX + 1 - out.len() as u64).read_to_end(out)?;
+    if out.len() as u64 > DECOMPRESSED_BYTES_MAX { Err(too_long()) } else { Ok(()) }
 }
 
 fn too_long() -> io::Error {
@@ -127,6 +135,14 @@ mod tests {
             assert!(compression == Compression::None || compressed.len() < text.len() / 4, "{compression:?}");
             assert_eq!(compression.decompress(&compressed).unwrap(), text, "{compression:?}");
             assert_eq!(Compression::from_attributes(compression.attributes()), Some(compression));
+        }
+    }
+
+    #[test]
+    fn all_frames_of_a_batch_are_read() {
+        for compression in [Compression::Gzip, Compression::Lz4, Compression::Zstd] {
+            let frames = [&b"one "[..], b"", b"two"].map(|part| compression.compress(part).unwrap());
+            assert_eq!(compression.decompress(&frames.concat()).unwrap(), b"one two", "{compression:?}");
         }
     }
 

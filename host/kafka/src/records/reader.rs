@@ -6,9 +6,11 @@ use bytes::Bytes;
 
 use super::{
     ATTRIBUTES_AT, COMPRESSION_MASK, CONTROL, COUNT_AT, CRC_AT, Compression, FIRST_TIMESTAMP_AT, HEADER_BYTES,
-    LAST_OFFSET_AT, LENGTH_AT, LOG_APPEND_TIME, MAX_TIMESTAMP_AT, PRODUCER_ID_AT, TRANSACTIONAL, VERSION, VERSION_AT,
+    LAST_OFFSET_AT, LEADER_EPOCH_AT, LENGTH_AT, LOG_APPEND_TIME, MAX_TIMESTAMP_AT, PRODUCER_ID_AT, TRANSACTIONAL,
+    VERSION, VERSION_AT,
 };
 use crate::error::KafkaError;
+use crate::position::known_epoch;
 use crate::varint;
 
 /// The type of a control record that ends an aborted transaction.
@@ -53,7 +55,16 @@ pub(crate) struct Aborted {
 /// Fetched records of a partition, read one by one.
 #[derive(Debug, Clone)]
 pub struct Fetched {
+    /// The partition, for errors.
+    name: String,
+    /// The batches that are not opened yet. All are complete.
     batches: Bytes,
+    /// The offset after the last batch.
+    end: i64,
+    /// The leader epochs of the batch that was opened last, and of the last batch.
+    epoch: Option<i32>,
+    last_epoch: Option<i32>,
+    largest_batch_bytes: usize,
     /// The next offset to read; earlier records are skipped.
     next_offset: i64,
     /// Aborted transactions that begin at later offsets, in descending order.
@@ -88,6 +99,25 @@ fn be<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     bytes.get(at..).and_then(<[u8]>::first_chunk).copied().unwrap_or([0; N])
 }
 
+/// Returns the length of the batch that begins with these bytes.
+fn batch_bytes(header: &[u8]) -> usize {
+    u32::from_be_bytes(be(header, LENGTH_AT)) as usize + LENGTH_AT + 4
+}
+
+/// Returns the offset after a batch's last record, even if compaction has removed that record.
+fn batch_end(batch: &[u8]) -> i64 {
+    let last = i64::from(i32::from_be_bytes(be(batch, LAST_OFFSET_AT)));
+    i64::from_be_bytes(be(batch, 0)).saturating_add(last + 1)
+}
+
+fn batch_epoch(batch: &[u8]) -> Option<i32> {
+    known_epoch(i32::from_be_bytes(be(batch, LEADER_EPOCH_AT)))
+}
+
+fn unreadable(partition: &str, offset: i64, what: &str) -> KafkaError {
+    KafkaError::Malformed(format!("the batch at offset {offset} of {partition} {what}"))
+}
+
 /// Takes a length-prefixed byte string off the front. The inner `None` is Kafka's null.
 #[inline(always)]
 fn field<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
@@ -99,9 +129,63 @@ fn field<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
 }
 
 impl Fetched {
-    pub(crate) fn new(batches: Bytes, next_offset: i64, mut aborted: Vec<Aborted>) -> Self {
+    /// Takes the complete batches at the front of these bytes. The next fetch returns the rest again. Returns `None` if
+    /// no batch has offsets from `next_offset` on.
+    ///
+    /// # Errors
+    /// If the first batch is damaged, or in a format older than Kafka 0.11.
+    pub(crate) fn new(
+        name: String,
+        mut batches: Bytes,
+        next_offset: i64,
+        mut aborted: Vec<Aborted>,
+    ) -> Result<Option<Self>, KafkaError> {
+        let mut rest = batches.as_ref();
+        let (mut end, mut last_epoch, mut largest_batch_bytes) = (next_offset, None, 0);
+        while let Some(&version) = rest.get(VERSION_AT) {
+            let length = batch_bytes(rest);
+            if version != VERSION || length < HEADER_BYTES {
+                if end > next_offset {
+                    break;
+                }
+                let what = match version {
+                    VERSION => "is damaged: it is shorter than its header".to_owned(),
+                    _ => format!("has format {version}, but only format {VERSION} (Kafka 0.11 and later) is supported"),
+                };
+                return Err(unreadable(&name, i64::from_be_bytes(be(rest, 0)), &what));
+            }
+            let Some((batch, after)) = rest.split_at_checked(length) else { break };
+            end = end.max(batch_end(batch));
+            last_epoch = batch_epoch(batch);
+            largest_batch_bytes = largest_batch_bytes.max(length);
+            rest = after;
+        }
+        let complete = batches.len() - rest.len();
+        batches.truncate(complete);
         aborted.sort_unstable_by(|a, b| b.cmp(a));
-        Self { batches, next_offset, aborted, skipped: BTreeSet::new(), current: None }
+        Ok((end > next_offset).then(|| Self {
+            name,
+            batches,
+            end,
+            epoch: None,
+            last_epoch,
+            largest_batch_bytes,
+            next_offset,
+            aborted,
+            skipped: BTreeSet::new(),
+            current: None,
+        }))
+    }
+
+    /// Takes one whole batch, whatever has become of its transaction.
+    ///
+    /// # Errors
+    /// If the bytes are no such batch.
+    pub(crate) fn of_batch(batch: Bytes) -> Result<Self, KafkaError> {
+        let name = "a partition that the sink writes";
+        let first_offset = i64::from_be_bytes(be(&batch, 0));
+        let fetched = Self::new(name.to_owned(), batch, first_offset, Vec::new())?;
+        fetched.ok_or_else(|| unreadable(name, first_offset, "is incomplete"))
     }
 
     /// Returns the offset of the next record to read.
@@ -114,24 +198,29 @@ impl Fetched {
         self.batches.len()
     }
 
-    /// Returns the offset after the last complete batch, or `None` if there is none.
-    pub(crate) fn end(&self) -> Option<i64> {
-        let mut rest = self.batches.as_ref();
-        let mut end = None;
-        while rest.len() >= HEADER_BYTES {
-            let length = u32::from_be_bytes(be(rest, LENGTH_AT)) as usize + LENGTH_AT + 4;
-            let Some((batch, after)) = rest.split_at_checked(length) else { break };
-            let last = i64::from(i32::from_be_bytes(be(batch, LAST_OFFSET_AT)));
-            end = Some(i64::from_be_bytes(be(batch, 0)) + last + 1);
-            rest = after;
-        }
-        end
+    /// Returns the leader epoch that belongs to [`Self::next_offset`], or `None` if nothing was read yet.
+    pub fn epoch(&self) -> Option<i32> {
+        self.epoch
+    }
+
+    /// Returns the leader epoch that [`Self::epoch`] will return when all records are read.
+    pub fn last_epoch(&self) -> Option<i32> {
+        self.last_epoch
+    }
+
+    /// Returns the offset after the last batch.
+    pub(crate) fn end(&self) -> i64 {
+        self.end
+    }
+
+    pub(crate) fn largest_batch_bytes(&self) -> usize {
+        self.largest_batch_bytes
     }
 
     /// Returns the next record, or `None` at the end.
     ///
     /// # Errors
-    /// If the bytes are damaged, or in a format older than Kafka 0.11.
+    /// If the bytes are damaged.
     #[inline]
     pub fn next_record(&mut self) -> Result<Option<Record<'_>>, KafkaError> {
         let Some((batch, next_offset)) = self.open_batch()? else { return Ok(None) };
@@ -193,41 +282,42 @@ impl Fetched {
         Ok(true)
     }
 
-    /// Opens the next batch that has records to read. Ignores a truncated last batch, which the next fetch returns
-    /// again.
+    /// Opens the next batch that has records to read.
     fn next_batch(&mut self) -> Result<Option<Batch>, KafkaError> {
-        while let Some(header) = self.batches.get(..HEADER_BYTES) {
-            let length = u32::from_be_bytes(be(header, LENGTH_AT)) as usize + LENGTH_AT + 4;
-            if header[VERSION_AT] != VERSION {
-                let version = header[VERSION_AT];
-                return Err(KafkaError::Malformed(format!("records of format {version}, older than Kafka 0.11")));
+        while !self.batches.is_empty() {
+            let batch = self.batches.split_to(batch_bytes(&self.batches));
+            let opened = self.open(&batch)?;
+            self.epoch = batch_epoch(&batch);
+            if opened.is_some() {
+                return Ok(opened);
             }
-            if length < HEADER_BYTES || length > self.batches.len() {
-                break;
-            }
-            let batch = self.batches.split_to(length);
-            if let Some(batch) = self.open(&batch)? {
-                return Ok(Some(batch));
-            }
+            self.next_offset = self.next_offset.max(batch_end(&batch));
         }
         Ok(None)
     }
 
-    /// Opens a batch. Returns `None` if it has no records to read, or they were read before.
+    /// Opens a batch. Returns `None` if it has no records to read.
     fn open(&mut self, batch: &Bytes) -> Result<Option<Batch>, KafkaError> {
         let first_offset = i64::from_be_bytes(be(batch, 0));
-        let damaged = |what: &str| KafkaError::Malformed(format!("the batch at offset {first_offset} {what}"));
+        let damaged = |what: &str| unreadable(&self.name, first_offset, what);
         if crc32c::crc32c(&batch[ATTRIBUTES_AT..]) != u32::from_be_bytes(be(batch, CRC_AT)) {
             return Err(damaged("is damaged: its checksum is wrong"));
         }
         let attributes = i16::from_be_bytes(be(batch, ATTRIBUTES_AT));
-        let end = first_offset + i64::from(i32::from_be_bytes(be(batch, LAST_OFFSET_AT))) + 1;
-        if end <= self.next_offset {
-            return Ok(None);
-        }
+        let end = batch_end(batch);
         let producer = i64::from_be_bytes(be(batch, PRODUCER_ID_AT));
         while let Some(aborted) = self.aborted.pop_if(|aborted| aborted.first_offset < end) {
             self.skipped.insert(aborted.producer);
+        }
+        let is_control = attributes & CONTROL != 0;
+        let count = u32::from_be_bytes(be(batch, COUNT_AT));
+        // Compaction keeps the last batch of a producer even if it removes all records. That may be a marker, which
+        // still ends the producer's transaction.
+        if count == 0 && is_control {
+            self.skipped.remove(&producer);
+        }
+        if count == 0 || (!is_control && attributes & TRANSACTIONAL != 0 && self.skipped.contains(&producer)) {
+            return Ok(None);
         }
         let compression = Compression::from_attributes(attributes)
             .ok_or_else(|| damaged(&format!("uses the unknown compression codec {}", attributes & COMPRESSION_MASK)))?;
@@ -242,17 +332,11 @@ impl Fetched {
             timestamp: i64::from_be_bytes(be(batch, FIRST_TIMESTAMP_AT)),
             stored_at: (attributes & LOG_APPEND_TIME != 0).then_some(max_timestamp),
         };
-        let mut opened = Batch { origin, end, left: u32::from_be_bytes(be(batch, COUNT_AT)), records, at: 0 };
-        let is_control = attributes & CONTROL != 0;
+        let mut opened = Batch { origin, end, left: count, records, at: 0 };
         if is_control {
             if opened.is_abort()? {
                 self.skipped.remove(&producer);
             }
-            self.next_offset = end;
-            return Ok(None);
-        }
-        if attributes & TRANSACTIONAL != 0 && self.skipped.contains(&producer) {
-            self.next_offset = end;
             return Ok(None);
         }
         opened.skip_to(self.next_offset)?;
@@ -315,104 +399,5 @@ impl Origin {
         let count = usize::try_from(varint::take(&mut rest)?).ok()?;
         let timestamp = self.stored_at.unwrap_or(timestamp);
         Some((Record { offset, timestamp, key, value, headers: Headers { count, bytes: rest } }, end))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::records::{BatchWriter, Stamp};
-
-    fn batch(first_offset: i64, producer: i64, values: &[&str], compression: Compression) -> Vec<u8> {
-        let mut writer = BatchWriter::new(compression, Vec::new());
-        for (at, value) in values.iter().enumerate() {
-            let headers = [(&b"h"[..], Some(&b"1"[..])), (b"none", None)];
-            writer.append(1_000 + at as i64, Some(b"key"), Some(value.as_bytes()), headers.into_iter());
-        }
-        let stamp = Stamp { producer, epoch: 0, sequence: 0, is_transactional: producer >= 0 };
-        let mut bytes = writer.finish(&stamp).unwrap().to_vec();
-        bytes[..8].copy_from_slice(&first_offset.to_be_bytes());
-        bytes
-    }
-
-    /// Returns the control batch that a broker writes at the end of a transaction.
-    fn marker(offset: i64, producer: i64, kind: i16) -> Vec<u8> {
-        let mut writer = BatchWriter::new(Compression::None, Vec::new());
-        let key = [&[0, 0][..], &kind.to_be_bytes()].concat();
-        writer.append(0, Some(&key), Some(b"\0\0\0\0\0\0"), std::iter::empty());
-        let mut bytes =
-            writer.finish(&Stamp { producer, epoch: 0, sequence: 0, is_transactional: true }).unwrap().to_vec();
-        bytes[..8].copy_from_slice(&offset.to_be_bytes());
-        bytes[ATTRIBUTES_AT + 1] |= CONTROL as u8;
-        let crc = crc32c::crc32c(&bytes[ATTRIBUTES_AT..]);
-        bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
-        bytes
-    }
-
-    /// Reads all records, alternating between single reads and several at once.
-    fn read(fetched: &mut Fetched) -> Vec<(i64, String)> {
-        let mut found = Vec::new();
-        let mut add = |record: &Record<'_>| {
-            found.push((record.offset, String::from_utf8(record.value.unwrap().to_vec()).unwrap()));
-        };
-        while let Some(record) = fetched.next_record().unwrap() {
-            add(&record);
-            let mut room = 2;
-            let take = |record: Record<'_>| {
-                room -= 1;
-                if room >= 0 {
-                    add(&record);
-                }
-                room >= 0
-            };
-            if fetched.read_while(take).unwrap() {
-                break;
-            }
-        }
-        found
-    }
-
-    #[test]
-    fn records_come_back_with_all_that_they_have() {
-        for compression in [Compression::None, Compression::Lz4] {
-            let bytes = batch(100, -1, &["a", "", "c"], compression);
-            let mut fetched = Fetched::new(Bytes::from(bytes), 101, Vec::new());
-            assert!(!fetched.read_while(|_| false).unwrap(), "one that is refused comes again");
-            let record = fetched.next_record().unwrap().unwrap();
-            assert_eq!((record.offset, record.timestamp), (101, 1_001), "the first one was read before");
-            assert_eq!((record.key, record.value), (Some(&b"key"[..]), Some(&b""[..])));
-            let headers: Vec<_> = record.headers.collect();
-            assert_eq!(headers, [(&b"h"[..], Some(&b"1"[..])), (b"none", None)]);
-            assert_eq!(read(&mut fetched), [(102, "c".to_owned())]);
-            assert_eq!(fetched.next_offset(), 103);
-        }
-    }
-
-    #[test]
-    fn records_of_aborted_transactions_are_skipped_until_their_end() {
-        let none = Compression::None;
-        let log = [
-            batch(0, 7, &["gone"], none),
-            batch(1, 8, &["kept"], none),
-            marker(2, 7, ABORT),
-            batch(3, 7, &["kept, too"], none),
-            marker(4, 8, 1),
-            marker(5, 7, 1),
-        ];
-        let aborted = vec![Aborted { first_offset: 0, producer: 7 }];
-        let mut fetched = Fetched::new(Bytes::from(log.concat()), 0, aborted);
-        assert_eq!(read(&mut fetched), [(1, "kept".to_owned()), (3, "kept, too".to_owned())]);
-        assert_eq!(fetched.next_offset(), 6, "after the last marker");
-    }
-
-    #[test]
-    fn damage_is_an_error_and_a_part_of_a_batch_is_none() {
-        let bytes = batch(0, -1, &["a", "b"], Compression::None);
-        let mut cut = Fetched::new(Bytes::from(bytes[..bytes.len() - 1].to_vec()), 0, Vec::new());
-        assert_eq!(read(&mut cut), []);
-        let mut damaged = bytes;
-        *damaged.last_mut().unwrap() ^= 1;
-        let error = Fetched::new(Bytes::from(damaged), 0, Vec::new()).next_record().unwrap_err();
-        assert!(error.to_string().contains("checksum"), "{error}");
     }
 }

@@ -176,7 +176,7 @@ impl<'a> SpanReader<'a> {
         let Some(last) = batches.last() else { return Ok(None) };
         self.offset = last.end;
         let own = batches.into_iter().filter(|batch| batch.is_of(self.transaction));
-        Ok(Some(own.map(|batch| Fetched::new(batch.bytes, batch.first, Vec::new())).collect()))
+        own.map(|batch| Fetched::of_batch(batch.bytes)).collect::<Result<_, _>>().map(Some)
     }
 }
 

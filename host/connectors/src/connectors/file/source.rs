@@ -11,9 +11,10 @@ use super::listing::{Need, check_paths, list_files};
 use super::monitor::look;
 use super::options::{FileFormat, FileSourceOptions};
 use super::reader::{FileReader, Reading};
+use super::revision::revise;
 use super::split::{FileSplit, plan_splits};
 use crate::blocking::blocking;
-use crate::connector::{Listing, SourceConnector, SplitOrder};
+use crate::connector::{Listing, Revision, Saved, SourceConnector, SplitOrder};
 use crate::{ConnectorError, FileRoots, Reach, SourceContext, SourceReader};
 
 /// A `file` source with parsed options.
@@ -83,6 +84,11 @@ impl SourceConnector for FileSourcePlan {
 
     fn discovery_interval(&self) -> Option<Duration> {
         self.options.monitor_interval.map(|interval| interval.0)
+    }
+
+    async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+        let (saved, options, roots) = (saved.clone(), Arc::clone(&self.options), reach.files.clone());
+        blocking(move || revise(&saved, &options, &roots)).await
     }
 
     async fn splits(&self, seen: Option<&[u8]>, readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_kafka::{Client, Fetched, Fetcher, KafkaError, Record, TopicPartition};
+use millrace_kafka::{Client, Fetched, Fetcher, Record, TopicPartition};
 use millrace_wire::{BatchBuilder, BatchFlags};
 
 use super::columns::{self, Parts};
 use super::dead_letters::DeadLetters;
-use super::source_options::{Missing, SourceOptions, Undecodable};
-use super::split::{Split, decode_offset, encode_offset};
+use super::group_offsets::GroupOffsets;
+use super::progress::Progress;
+use super::source_options::{SourceOptions, Undecodable};
+use super::split::Split;
 use crate::connector::Arrived;
 use crate::formats::{DELIMITER, Decoder, delimiter};
 use crate::{ConnectorError, PollStatus, Polled, SourceContext, SourceReader};
@@ -24,8 +26,10 @@ pub struct KafkaReader {
     context: SourceContext,
     /// Created by the first poll.
     connected: Option<Connected>,
-    /// Splits that are being read, with their fetched but unread records.
-    begun: BTreeMap<Vec<u8>, (Split, Option<Fetched>)>,
+    /// Splits that are being read.
+    begun: BTreeMap<Vec<u8>, Progress>,
+    /// Created by the first checkpoint.
+    group_offsets: Option<GroupOffsets>,
     arrived: Arrived,
     /// Buffer for the payload of a row with several fields.
     payload: Vec<u8>,
@@ -49,6 +53,7 @@ impl KafkaReader {
             context,
             connected: None,
             begun: BTreeMap::new(),
+            group_offsets: None,
             arrived: Arrived::default(),
             payload: Vec::new(),
             undecodable: 0,
@@ -70,29 +75,13 @@ impl KafkaReader {
         Ok(())
     }
 
-    /// Returns the next records of a split from this offset on, or `None` if none have arrived yet.
-    fn take(&mut self, split: &[u8], offset: Option<i64>) -> Result<(Split, i64, Option<Fetched>), ConnectorError> {
-        let (known, fetched) = match self.begun.remove(split) {
-            Some(begun) => begun,
-            None => (Split::decode(split)?, None),
-        };
-        let offset = offset.unwrap_or(known.start);
-        if let Some(fetched) = fetched.filter(|fetched| fetched.next_offset() == offset) {
-            return Ok((known, offset, Some(fetched)));
+    /// Returns the progress of a split at this offset, with the next records if any have arrived.
+    fn take(&mut self, split: &[u8], offset: &[u8]) -> Result<Progress, ConnectorError> {
+        let mut progress = Progress::at(self.begun.remove(split), split, offset)?;
+        if let Some(Connected { fetcher, .. }) = &self.connected {
+            progress.refill(fetcher, self.options.missing, &*self.context.log)?;
         }
-        let Some(Connected { fetcher, .. }) = &self.connected else { return Ok((known, offset, None)) };
-        match fetcher.take(&known.of, offset) {
-            Ok(fetched) => Ok((known, offset, fetched)),
-            Err(KafkaError::Gone { topic, partition, first, end, .. }) if self.options.missing != Missing::Fail => {
-                let next = if self.options.missing == Missing::Earliest { first } else { end };
-                self.context.log.line(&format!(
-                    "the records of partition {partition} of \"{topic}\" starting at offset {offset} are gone: the \
-                     job continues at offset {next}"
-                ));
-                Ok((known, next, None))
-            }
-            Err(error) => Err(ConnectorError::from(error)),
-        }
+        Ok(progress)
     }
 
     /// Handles an unreadable record as the user has chosen.
@@ -266,23 +255,8 @@ impl SourceReader for KafkaReader {
         let (Some(group), Some(Connected { client, .. })) = (&self.options.properties.group_id, &self.connected) else {
             return;
         };
-        let offset = |(split, offset): &(Bytes, Bytes)| {
-            Some((Split::decode(split).ok()?.of, decode_offset(offset).ok().flatten()?))
-        };
-        let offsets: BTreeMap<_, _> = offsets.iter().filter_map(offset).collect();
-        if offsets.is_empty() {
-            return;
-        }
-        let client = client.clone();
-        let group = group.clone();
-        let log = self.context.log.clone();
-        tokio::spawn(async move {
-            if let Err(error) = client.commit_offsets(&group, &offsets).await {
-                log.line(&format!(
-                    "cannot commit offsets for group \"{group}\", so its reported lag is stale: {error}"
-                ));
-            }
-        });
+        let open = || GroupOffsets::new(client.clone(), group.clone(), self.context.log.clone());
+        self.group_offsets.get_or_insert_with(open).commit(offsets);
     }
 
     async fn poll(
@@ -293,14 +267,16 @@ impl SourceReader for KafkaReader {
         max_bytes: usize,
     ) -> Result<Polled, ConnectorError> {
         self.connect().await?;
-        let (known, mut offset, mut fetched) = self.take(split, decode_offset(offset)?)?;
+        let mut progress = self.take(split, offset)?;
+        let Progress { split: known, position, fetched, .. } = &mut progress;
+        let mut offset = position.offset;
+        let had_records = fetched.is_some();
         let undecodable = self.undecodable;
-        let is_over = |offset: i64| known.end.is_some_and(|end| offset >= end);
         loop {
-            let (next, is_special) = self.read_plain(&known, &mut fetched, offset, out, max_bytes)?;
+            let (next, is_special) = self.read_plain(known, fetched, offset, out, max_bytes)?;
             offset = next;
             let Some(records) = fetched.as_mut().filter(|_| is_special) else { break };
-            self.read_special(&known, records, out).await?;
+            self.read_special(known, records, out).await?;
             offset = records.next_offset();
         }
         if self.undecodable > undecodable
@@ -308,21 +284,16 @@ impl SourceReader for KafkaReader {
         {
             letters.flush().await?;
         }
-        let status = if is_over(offset) {
+        let offset = progress.advance(offset)?;
+        if progress.is_over() {
             if let Some(Connected { fetcher, .. }) = &self.connected {
-                fetcher.forget(&known.of);
+                fetcher.forget(&progress.split.of);
             }
-            PollStatus::Finished
-        } else {
-            // More records may have arrived already; the next poll finds them.
-            let status = if fetched.is_some() || !out.is_empty() {
-                PollStatus::More
-            } else {
-                PollStatus::Idle { wait_ms: IDLE_MS }
-            };
-            self.begun.insert(split.to_vec(), (known, fetched));
-            status
-        };
-        Ok(Polled { offset: encode_offset(offset), status })
+            return Ok(Polled { offset, status: PollStatus::Finished });
+        }
+        self.begun.insert(split.to_vec(), progress);
+        // More records may have arrived already, even if these were only markers. The next poll finds them.
+        let status = if had_records { PollStatus::More } else { PollStatus::Idle { wait_ms: IDLE_MS } };
+        Ok(Polled { offset, status })
     }
 }

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use globset::Glob;
 use millrace_graph::Format;
-use millrace_kafka::{Client, Isolation, KafkaError, Place, TopicPartition};
+use millrace_kafka::{Client, KafkaError, Place, Position, Topic, TopicPartition};
 
+use super::plan::{Begin, Existing, Plan};
 use super::reader::KafkaReader;
 use super::source_options::{Offsets, SourceOptions, Start, Stop, partition_of};
-use super::split::{Seen, Split};
-use crate::connector::{Listing, SourceConnector, SplitOrder};
+use super::split::{Seen, Split, encode_position};
+use crate::connector::{Listing, Revision, Saved, SourceConnector, SplitOrder};
 use crate::formats::ValueFormat;
 use crate::{ConnectorError, Reach, SourceContext, SourceReader};
 
@@ -26,47 +26,62 @@ impl KafkaSource {
         Ok(Self { options: SourceOptions::parse(options)? })
     }
 
-    async fn partitions(&self, client: &Client) -> Result<Vec<TopicPartition>, ConnectorError> {
-        let topics = match &self.options.topic_pattern {
-            None => client.topics(&self.options.topics, false).await?,
-            Some(pattern) => {
-                let matcher = Glob::new(pattern).map_err(|error| ConnectorError::Options {
-                    kind: "source",
-                    connector: "kafka",
-                    reason: format!("option \"topic-pattern\": {error}"),
-                })?;
-                let matcher = matcher.compile_matcher();
-                let all = client.all_topics().await?.into_iter();
-                let found: Vec<_> = all.filter(|topic| !topic.is_internal && matcher.is_match(&topic.name)).collect();
-                if found.is_empty() {
-                    return Err(ConnectorError::from(KafkaError::NoTopic { topic: pattern.clone() }));
-                }
-                found
-            }
+    /// Returns the topics that exist and that the options name.
+    async fn topics(&self, client: &Client) -> Result<Vec<Topic>, ConnectorError> {
+        let Some(matcher) = self.options.matcher()? else {
+            return Ok(client.existing_topics(Some(&self.options.topics)).await?);
         };
-        let partitions = topics.into_iter().flat_map(|topic| {
-            let name: Arc<str> = Arc::from(topic.name);
-            topic.partitions.into_iter().map(move |partition| TopicPartition { topic: Arc::clone(&name), partition })
-        });
-        Ok(partitions.collect())
+        let mut topics = client.existing_topics(None).await?;
+        topics.retain(|topic| !topic.is_internal && matcher.is_match(&topic.name));
+        Ok(topics)
     }
 
+    /// Like [`Self::topics`], but fails if a named topic does not exist, or none matches the pattern.
+    async fn required_topics(&self, client: &Client) -> Result<Vec<Topic>, ConnectorError> {
+        let Some(pattern) = &self.options.topic_pattern else {
+            return Ok(client.topics(&self.options.topics, false).await?);
+        };
+        let topics = self.topics(client).await?;
+        if topics.is_empty() { Err(KafkaError::NoTopic { topic: pattern.clone() }.into()) } else { Ok(topics) }
+    }
+
+    /// Returns where the new splits of a plan begin, and whether that is the first available record.
     async fn starts(
         &self,
         client: &Client,
-        partitions: &[TopicPartition],
-    ) -> Result<BTreeMap<TopicPartition, i64>, KafkaError> {
-        let isolation = Isolation::from(self.options.isolation);
-        let place = match &self.options.start {
+        new: &BTreeMap<TopicPartition, Begin>,
+    ) -> Result<BTreeMap<TopicPartition, (Position, bool)>, KafkaError> {
+        let with = |wanted: Begin| -> Vec<_> {
+            new.iter().filter(|(_, begin)| **begin == wanted).map(|(of, _)| of.clone()).collect()
+        };
+        let initial = with(Begin::Start);
+        let initial_place = match &self.options.start {
             Start::Latest => Place::Latest,
             Start::Timestamp(timestamp) => Place::Timestamp(*timestamp),
             Start::Earliest | Start::Committed | Start::Offsets(_) => Place::Earliest,
         };
-        let mut starts = client.offsets(partitions, place, isolation).await?;
-        match (&self.options.start, &self.options.properties.group_id) {
-            (Start::Committed, Some(group)) => starts.extend(client.committed_offsets(group, partitions).await?),
-            (Start::Offsets(offsets), _) => starts.extend(stated(offsets)),
-            _ => {}
+        let places = [
+            (initial.clone(), initial_place),
+            (with(Begin::First), Place::Earliest),
+            (with(Begin::Next), Place::Latest),
+        ];
+        let mut starts = BTreeMap::new();
+        for (partitions, place) in places {
+            let found = client.positions(&partitions, place, self.options.isolation.into()).await?;
+            starts.extend(found.into_iter().map(|(of, position)| (of, (position, place == Place::Earliest))));
+        }
+        let offsets = match (&self.options.start, &self.options.properties.group_id) {
+            (Start::Committed, Some(group)) if !initial.is_empty() => client.committed_offsets(group, &initial).await?,
+            (Start::Offsets(offsets), _) => stated(offsets).collect(),
+            _ => BTreeMap::new(),
+        };
+        for (of, begin) in new {
+            let position = match (begin, offsets.get(of)) {
+                (Begin::At(position), _) => position.clone(),
+                (Begin::Start, Some(offset)) => Position::at(*offset),
+                _ => continue,
+            };
+            starts.insert(of.clone(), (position, false));
         }
         Ok(starts)
     }
@@ -85,6 +100,37 @@ impl KafkaSource {
         };
         client.offsets(partitions, place, self.options.isolation.into()).await.map(Some)
     }
+
+    /// Looks up the offsets that a plan needs, and returns its splits.
+    async fn carry_out(&self, client: &Client, existing: &Existing, plan: Plan) -> Result<Revision, ConnectorError> {
+        let Plan { new, kept, seen: mut partitions, notes } = plan;
+        let mut starts = self.starts(client, &new).await?;
+        let new: Vec<_> = new.into_keys().collect();
+        let ends = self.ends(client, &new).await?;
+        let mut splits = Vec::new();
+        for (split, position) in kept {
+            splits.push((split.encode()?, position.as_ref().map(encode_position).transpose()?.unwrap_or_default()));
+        }
+        for of in new {
+            let (Some((start, is_from_first)), Some(log)) = (starts.remove(&of), existing.get(&of)) else { continue };
+            let start = Position { log: log.clone(), ..start };
+            let end = ends.as_ref().map(|ends| ends.get(&of).copied().unwrap_or_default().max(start.offset));
+            partitions.insert(of.clone(), end.map(|offset| Position { offset, epoch: None, log: log.clone() }));
+            if end != Some(start.offset) {
+                splits.push((Split { of, start, is_from_first, end }.encode()?, Vec::new()));
+            }
+        }
+        let seen = Seen { subscription: self.options.subscription(), stop: self.options.stop_text(), partitions };
+        Ok(Revision { saved: Saved { splits, seen: Some(seen.encode()?) }, notes: notes.into_iter().collect() })
+    }
+}
+
+fn partitions_of(topics: Vec<Topic>) -> Existing {
+    let partitions = topics.into_iter().flat_map(|Topic { name, partitions, log, .. }| {
+        let topic: Arc<str> = Arc::from(name);
+        partitions.into_iter().map(move |partition| (TopicPartition { topic: topic.clone(), partition }, log.clone()))
+    });
+    partitions.collect()
 }
 
 fn stated(offsets: &Offsets) -> impl Iterator<Item = (TopicPartition, i64)> {
@@ -122,35 +168,39 @@ impl SourceConnector for KafkaSource {
 
     async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
         let client = self.options.properties.probe(reach).await?;
-        self.partitions(&client).await.map(drop)
+        self.required_topics(&client).await.map(drop)
     }
 
     fn discovery_interval(&self) -> Option<Duration> {
         Some(self.options.discovery_interval.0).filter(|interval| !interval.is_zero() && self.options.stop.is_none())
     }
 
+    fn lists_once(&self) -> bool {
+        self.options.start != Start::Earliest || self.options.stop.is_some()
+    }
+
     async fn splits(&self, seen: Option<&[u8]>, _readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {
         let client = self.options.properties.connect(reach).await?;
-        let mut partitions = self.partitions(&client).await?;
-        let is_first = seen.is_none();
-        let mut seen = seen.map_or_else(|| Ok(Seen::default()), Seen::decode)?;
-        partitions.retain(|of| seen.add(of));
-        // Partitions that are found later did not exist when the job began: none of their records may be missed.
-        let starts = match is_first {
-            true => self.starts(&client, &partitions).await?,
-            false => client.offsets(&partitions, Place::Earliest, self.options.isolation.into()).await?,
+        // A reader reports a topic that was deleted since. The search for other partitions goes on.
+        let topics = if seen.is_some() { self.topics(&client).await } else { self.required_topics(&client).await };
+        let existing = partitions_of(topics?);
+        let plan = match seen {
+            Some(seen) => Plan::discovery(&existing, Seen::decode(seen)?),
+            None => Plan::first(&existing),
         };
-        let ends = self.ends(&client, &partitions).await?;
-        let mut splits = Vec::new();
-        for of in partitions {
-            let start = starts.get(&of).copied().unwrap_or_default();
-            let end = ends.as_ref().map(|ends| ends.get(&of).copied().unwrap_or_default());
-            if end.is_none_or(|end| start < end) {
-                splits.push(Split { of, start, end }.encode()?);
-            }
+        let Saved { splits, seen } = self.carry_out(&client, &existing, plan).await?.saved;
+        Ok(Listing { splits: splits.into_iter().map(|(split, _)| split).collect(), seen })
+    }
+
+    async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+        // Version 1 stores nothing of a source without discovery that has ended.
+        if *saved == Saved::default() {
+            return Ok(None);
         }
-        let seen = self.discovery_interval().map(|_| seen.encode()).transpose()?;
-        Ok(Listing { splits, seen })
+        let client = self.options.properties.connect(reach).await?;
+        let existing = partitions_of(self.topics(&client).await?);
+        let plan = Plan::revision(&existing, saved, &self.options)?;
+        self.carry_out(&client, &existing, plan).await.map(Some)
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {

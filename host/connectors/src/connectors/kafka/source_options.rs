@@ -1,7 +1,8 @@
 //! The options of the `kafka` source.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use globset::{Glob, GlobMatcher};
 use millrace_kafka::Isolation;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -26,7 +27,7 @@ pub enum Start {
     /// at the first available record
     #[default]
     Earliest,
-    /// at the first record written after the job has started
+    /// at the first record written after the job was submitted
     Latest,
     /// at the offsets committed by the group `properties.group.id`; partitions without one use `earliest`
     Committed,
@@ -40,7 +41,7 @@ pub enum Start {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Stop {
-    /// after the last record that exists when the job starts
+    /// after the last record that exists when the job is submitted
     Latest,
     /// before the first record of this time or later
     Timestamp(i64),
@@ -72,7 +73,7 @@ pub enum IsolationLevel {
     ReadUncommitted,
 }
 
-/// Handling of records that Kafka deleted before the job has read them.
+/// Handling of a position that is no longer valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Missing {
@@ -140,9 +141,14 @@ pub struct SourceOptions {
     /// Visibility of records in transactions.
     #[serde(default)]
     pub isolation: IsolationLevel,
-    /// Handling of records that Kafka deleted before the job has read them.
+    /// Handling of a position that is no longer valid: its records have expired or were truncated, its topic was
+    /// deleted or created again, or it belongs to another cluster.
     #[serde(default)]
     pub missing: Missing,
+    /// Whether a job that starts from a savepoint of another Kafka cluster keeps the offsets. Set it only if the topics
+    /// are copies with the same offsets.
+    #[serde(default)]
+    pub mirrored: bool,
 }
 
 fn default_discovery_interval() -> Span {
@@ -169,6 +175,28 @@ impl SourceOptions {
         let options: Self = parse_options("source", "kafka", text)?;
         options.check().map_err(|reason| ConnectorError::Options { kind: "source", connector: "kafka", reason })?;
         Ok(options)
+    }
+
+    /// Returns the matcher of `topic-pattern`, if that is set.
+    pub fn matcher(&self) -> Result<Option<GlobMatcher>, ConnectorError> {
+        let Some(pattern) = &self.topic_pattern else { return Ok(None) };
+        let glob = Glob::new(pattern).map_err(|error| ConnectorError::Options {
+            kind: "source",
+            connector: "kafka",
+            reason: format!("option \"topic-pattern\": {error}"),
+        })?;
+        Ok(Some(glob.compile_matcher()))
+    }
+
+    /// Returns a text that changes if `topics` or `topic-pattern` does. Checkpoints store it.
+    pub fn subscription(&self) -> String {
+        let topics: BTreeSet<_> = self.topics.iter().collect();
+        serde_json::json!([topics, self.topic_pattern]).to_string()
+    }
+
+    /// Returns a text that changes if `stop` does. Checkpoints store it.
+    pub fn stop_text(&self) -> Option<String> {
+        self.stop.as_ref().map(|stop| serde_json::json!(stop).to_string())
     }
 
     fn check(&self) -> Result<(), String> {
