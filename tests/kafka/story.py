@@ -70,9 +70,7 @@ class Input:
         """Returns when the cleaner has removed all fillers that exist now."""
         self.feed(0, 0)
         before = self.fillers()
-        entries = [
-            ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET) for name, value in COMPACTED.items()
-        ]
+        entries = [ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET) for name, value in COMPACTED.items()]
         topic = ConfigResource(ResourceType.TOPIC, self.topic, incremental_configs=entries)
         done(admin.incremental_alter_configs([topic]))
 

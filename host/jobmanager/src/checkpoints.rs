@@ -3,5 +3,6 @@
 pub(crate) mod checkpoint_files;
 pub(crate) mod checkpoint_folders;
 pub(crate) mod shared_folder;
+pub(crate) mod source_starts;
 pub(crate) mod start;
 pub(crate) mod users;

@@ -19,6 +19,8 @@ use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{CheckpointId, JobStatus, Timestamp};
 use tokio::sync::watch;
 
+use crate::checkpoints::checkpoint_files;
+use crate::checkpoints::source_starts::SourceStarts;
 use crate::clock;
 use crate::job::archive;
 use crate::job::operations::Operations;
@@ -43,6 +45,7 @@ struct JobMaster {
     deployer: Deployer,
     checkpoints: CheckpointStore,
     splits: Arc<SplitLister>,
+    starts: Arc<SourceStarts>,
     records: Records,
     operations: Operations,
     warming: Warming,
@@ -138,8 +141,9 @@ impl JobMaster {
             Command::EnumerateSplits { node, parallelism, enumeration, seen } => {
                 let spec = self.spec.clone();
                 let splits = self.splits.clone();
+                let starts = self.starts.clone();
                 self.beside(async move {
-                    let result = splits.list(&spec, node, parallelism, seen).await;
+                    let result = splits.list(&spec, &starts, node, parallelism, seen).await;
                     Input::SplitsEnumerated { node, enumeration, result }
                 });
                 None
@@ -189,6 +193,7 @@ impl JobMaster {
             }
             Command::JobEnded { status } => {
                 tracing::info!(%job, %status, "the job has ended");
+                self.delete_starts();
                 self.results.end();
                 self.done = true;
                 None
@@ -198,6 +203,14 @@ impl JobMaster {
                 None
             }
         }
+    }
+
+    /// Deletes the starts of the sources in the background, since the job has ended.
+    fn delete_starts(&self) {
+        let folder = checkpoint_files::parse(&self.spec.settings.checkpoints.folder);
+        let (false, Ok(folder)) = (self.starts.is_empty(), folder) else { return };
+        let options = self.checkpoints.options.clone();
+        tokio::spawn(async move { SourceStarts::delete(&options.storage, &folder).await });
     }
 
     /// Tells the result buffer the current attempts, so that it drops rows of earlier attempts.

@@ -28,6 +28,8 @@ mod kafka_formats;
 mod kafka_sink;
 mod kafka_sink_sizes;
 mod kafka_sink_states;
+mod kafka_source;
+mod kafka_source_logs;
 mod kubernetes;
 mod languages;
 mod larger_than_memory;

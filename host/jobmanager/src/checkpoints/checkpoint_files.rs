@@ -252,12 +252,16 @@ fn decode(location: &StorageLocation, payload: &[u8]) -> Result<Description, Fai
     })
 }
 
-async fn open(storage: &StorageAccess, folder: &StorageLocation, create: bool) -> Result<CheckpointStore, Failure> {
+pub(super) async fn open(
+    storage: &StorageAccess,
+    folder: &StorageLocation,
+    create: bool,
+) -> Result<CheckpointStore, Failure> {
     opened(storage, folder, create).await?.map_err(of_store)
 }
 
 /// Opens a store on a blocking thread.
-async fn opened(
+pub(super) async fn opened(
     storage: &StorageAccess,
     folder: &StorageLocation,
     create: bool,
@@ -275,7 +279,7 @@ pub(crate) fn parse(folder: &str) -> Result<StorageLocation, Failure> {
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "the shape of map_err")]
-fn of_store(error: CheckpointStoreError) -> Failure {
+pub(super) fn of_store(error: CheckpointStoreError) -> Failure {
     let kind = if error.is_state_lost() { FailureKind::StateUnreadable } else { FailureKind::Checkpoint };
     let failure = Failure::new(kind, error.to_string());
     match error.remedy() {

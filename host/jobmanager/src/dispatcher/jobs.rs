@@ -5,14 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_job_core::{Input, JobView, fit_graph};
+use millrace_graph::JobGraph;
+use millrace_job_core::{CompletedCheckpoint, Input, JobView, fit_graph};
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
 use millrace_protocol::LogRequest;
-use millrace_types::{BundleId, JobId, JobStatus, StateBackendKind, VertexId};
+use millrace_storage::StorageLocation;
+use millrace_types::{BundleId, Failure, JobId, JobStatus, StateBackendKind, VertexId};
 use tokio::time::Instant;
 
 use crate::checkpoints::shared_folder;
+use crate::checkpoints::source_starts::SourceStarts;
 use crate::checkpoints::start;
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
@@ -80,6 +83,12 @@ impl TenantDispatcher {
         if checkpoints.interval_ms.is_some() {
             shared_folder::check(&services.options.storage, &services.gateways, &folder.parent()).await?;
         }
+        let from = start_from.as_ref().map(|start| &*start.from.checkpoint);
+        let is_new = services.records.state().job(&self.tenant, job).is_none();
+        let starts = match is_new {
+            true => self.decide_starts(job, &plan.job_graph, from, &folder, checkpoints.interval_ms.is_some()).await?,
+            false => SourceStarts::read(&services.options.storage, &folder).await?.unwrap_or_default(),
+        };
         let name = settings.name().unwrap_or(&plan.stream_graph.name).to_owned();
         let encode = |error: postcard::Error| DispatcherError::Internal(format!("a graph cannot be encoded: {error}"));
         let submitted_at = clock::now();
@@ -115,7 +124,12 @@ impl TenantDispatcher {
                     return Err(DispatcherError::Unavailable(text));
                 }
             }
-            Err(error) => return Err(error.into()),
+            Err(error) => {
+                if !starts.is_empty() && matches!(error, MetadataError::Rejected(Rejection::OverQuota { .. })) {
+                    SourceStarts::delete(&services.options.storage, &folder).await;
+                }
+                return Err(error.into());
+            }
         }
         for warning in warnings::of(&plan.stream_graph, checkpoints.interval_ms.is_some()) {
             tracing::warn!(tenant = %self.tenant, %job, "{warning}");
@@ -126,9 +140,25 @@ impl TenantDispatcher {
         let components = plan.components;
         let inputs = JobInputs { graph, components, folder, start_from, restored: Vec::new(), lost: None };
         let spec = job_spec(&services.options, &services.records, (&self.tenant, record), inputs)?;
-        services.launcher.launch(spec);
+        services.launcher.launch(spec, starts);
         tracing::info!(tenant = %self.tenant, %job, "a job was submitted");
         Ok(job)
+    }
+
+    /// Decides where the sources of a new job begin, and stores that in the job's folder.
+    async fn decide_starts(
+        &self,
+        job: JobId,
+        graph: &JobGraph,
+        from: Option<&CompletedCheckpoint>,
+        folder: &StorageLocation,
+        is_checkpointed: bool,
+    ) -> Result<SourceStarts, Failure> {
+        let services = &self.services;
+        let reach = services.launcher.splits.reach_of(&services.records, &self.tenant)?;
+        let starts = SourceStarts::decide(job, graph, from, &reach).await?;
+        starts.write(&services.options.storage, folder, is_checkpointed).await?;
+        Ok(starts)
     }
 
     /// Returns whether a job of this id was submitted with the same request.

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - The job is stopped only after three checks. The new bundle was planned and opened on trial. All tasks have
-//!   confirmed that their state fits the new code. The new graph can take all state of a fresh checkpoint.
+//!   confirmed that their state fits the new code. The new graph can take all state of a fresh checkpoint, and its
+//!   sources can continue from there.
 //! - Once the job is stopped, every outcome names the savepoint.
 //!
 //! A new leader does not resume a replacement. If the leader dies after the stop but before it records the new job, the
@@ -10,9 +11,12 @@
 
 use std::time::Duration;
 
+use millrace_graph::JobGraph;
 use millrace_job_core::StopMode;
 use millrace_types::{BundleId, Failure, FailureKind, JobId, JobStatus, TriggerId};
 
+use crate::checkpoints::checkpoint_files;
+use crate::checkpoints::source_starts::SourceStarts;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::jobs::RunRequest;
 use crate::dispatcher::savepoints::SavepointRequest;
@@ -65,6 +69,7 @@ impl TenantDispatcher {
         if let Outcome::Failed(failure) = self.ended(job, taken, Kind::Checkpoint).await? {
             return Err(*failure);
         }
+        self.check_sources(job, &order.code.graph).await?;
         let input = order.asked(allow_non_restored_state);
         let asked = self.ask(job, Kind::Upgrade, None, input).await.map_err(failure_of)?;
         let reason = match self.ended(job, asked, Kind::Upgrade).await? {
@@ -86,6 +91,19 @@ impl TenantDispatcher {
             Failure::new(kind, message).with_remedy(remedy)
         })?;
         Ok(Outcome::Replaced { reason, location, job: successor })
+    }
+
+    /// Checks that the sources of a graph can continue from the job's newest checkpoint.
+    async fn check_sources(&self, job: JobId, graph: &JobGraph) -> Result<(), Failure> {
+        let services = &self.services;
+        let record = self.job(job).map_err(failure_of)?.record;
+        let Some(pointer) = record.checkpoints.iter().max_by_key(|pointer| pointer.id) else { return Ok(()) };
+        // A newer checkpoint may have replaced this one already. The submission of the new job checks again.
+        let Ok(newest) = checkpoint_files::read_pointer(&services.options.storage, job, pointer).await else {
+            return Ok(());
+        };
+        let reach = services.launcher.splits.reach_of(&services.records, &self.tenant)?;
+        SourceStarts::decide(job, graph, Some(&newest.checkpoint), &reach).await.map(drop)
     }
 
     /// Waits for an operation's outcome.

@@ -16,6 +16,7 @@ use super::deletions::Deletions;
 use super::deployer::Deployer;
 use super::inbox::MasterInbox;
 use super::splits::{self, SplitLister};
+use crate::checkpoints::source_starts::SourceStarts;
 use crate::job::operations::Operations;
 use crate::job::registry::{JobEntry, JobRegistry};
 use crate::job::results::Results;
@@ -40,7 +41,8 @@ pub(crate) struct Launcher {
 
 impl Launcher {
     /// Registers a job and starts its JobMaster.
-    pub(crate) fn launch(self: &Arc<Self>, spec: JobSpec) {
+    pub(crate) fn launch(self: &Arc<Self>, mut spec: JobSpec, starts: SourceStarts) {
+        spec.start_from.iter_mut().for_each(|start_from| starts.apply(start_from));
         let (inbox, mut inputs) = MasterInbox::new(spec.job);
         let core = JobCore::new(spec.clone(), clock::now());
         let (view_sender, view) = watch::channel(core.view().clone());
@@ -58,6 +60,7 @@ impl Launcher {
             deployer: self.deployer.clone(),
             checkpoints: self.checkpoints.clone(),
             splits: self.splits.clone(),
+            starts: Arc::new(starts),
             records: self.records.clone(),
             operations: self.operations.clone(),
             warming: self.warming.clone(),

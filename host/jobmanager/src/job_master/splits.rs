@@ -6,10 +6,13 @@ use bytes::Bytes;
 use millrace_connectors::{Listing, Reach};
 use millrace_graph::NodeKind;
 use millrace_job_core::{Input, JobSpec, SplitListing};
-use millrace_types::{Failure, FailureKind, NodeId};
+use millrace_types::{Failure, FailureKind, NodeId, TenantId};
 
 use super::inbox::MasterInbox;
+use crate::checkpoints::source_starts::SourceStarts;
 use crate::planning::bundle_store::BundleStore;
+use crate::planning::instance_quotas::connector_grants;
+use crate::records::Records;
 
 /// Minimum time between two requests to a source for new splits.
 const DISCOVERY_INTERVAL_MIN: Duration = Duration::from_millis(100);
@@ -41,16 +44,25 @@ pub(crate) struct SplitLister {
 }
 
 impl SplitLister {
+    /// Returns what a tenant's connectors may reach now.
+    pub(crate) fn reach_of(&self, records: &Records, tenant: &TenantId) -> Result<Reach, Failure> {
+        Ok(self.reach.of_tenant(tenant, &connector_grants(&records.state(), tenant))?)
+    }
+
     /// Returns the splits of a source, or those that are new since the listing that returned `seen`.
     pub(super) async fn list(
         &self,
         spec: &JobSpec,
+        starts: &SourceStarts,
         node: NodeId,
         parallelism: u32,
         seen: Option<Bytes>,
     ) -> Result<SplitListing, Failure> {
-        let found = spec.graph.sources().find(|(_, id, _)| *id == node).map(|(_, _, node)| (&node.name, &node.kind));
-        match found {
+        let found = spec.graph.sources().find(|(_, id, _)| *id == node).map(|(_, _, node)| node);
+        if let Some(decided) = found.filter(|_| seen.is_none()).and_then(|source| starts.listing(&source.uid)) {
+            return Ok(decided);
+        }
+        match found.map(|source| (&source.name, &source.kind)) {
             Some((name, NodeKind::NativeSource(connector))) => {
                 let reach = self.reach.of_tenant(&spec.tenant, &spec.settings.granted);
                 let reach = reach.map_err(|error| Failure::from(error).in_operator(name))?;

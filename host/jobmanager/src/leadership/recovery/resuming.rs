@@ -9,9 +9,11 @@ use millrace_job_core::JobSpec;
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord};
 use millrace_protocol::ComponentRef;
+use millrace_storage::StorageLocation;
 use millrace_types::{Digest, Failure, FailureKind, JobStatus, TenantId};
 use tokio::sync::OnceCell;
 
+use crate::checkpoints::source_starts::SourceStarts;
 use crate::checkpoints::start;
 use crate::clock;
 use crate::error::DispatcherError;
@@ -81,9 +83,9 @@ pub(super) async fn resume(
         return Ok(());
     }
     match spec_of(resumer, known, tenant, record).await {
-        Ok(spec) => {
+        Ok((spec, starts)) => {
             tracing::info!(%job, name = %spec.name, "recovered an unfinished job");
-            resumer.launcher.launch(spec);
+            resumer.launcher.launch(spec, starts);
         }
         Err(failure) if is_temporary(&failure) => return Err(failure),
         Err(failure) => {
@@ -119,13 +121,13 @@ pub(super) async fn end(
     }
 }
 
-/// Builds the specification for a JobMaster from the job's record.
+/// Builds the specification for a JobMaster from the job's record, and finds where its sources begin.
 async fn spec_of(
     resumer: &Resumer,
     known: &KnownComponents,
     tenant: &TenantId,
     record: &JobRecord,
-) -> Result<JobSpec, Failure> {
+) -> Result<(JobSpec, SourceStarts), Failure> {
     let options = &resumer.options;
     let submission = &record.submission;
     let graph: JobGraph = postcard::from_bytes(&submission.job_graph).map_err(|error| {
@@ -154,6 +156,40 @@ async fn spec_of(
         Ok(start_from) => start_from,
     };
     let components = known.of(resumer, tenant, record).await?;
-    let inputs = JobInputs { graph, components, folder, start_from, restored, lost };
-    job_spec(options, &resumer.records, (tenant, record), inputs).map_err(unusable)
+    let inputs = JobInputs { graph, components, folder: folder.clone(), start_from, restored, lost };
+    let mut spec = job_spec(options, &resumer.records, (tenant, record), inputs).map_err(unusable)?;
+    let starts = match starts_of(resumer, &spec, &folder).await {
+        // As with the savepoint, the job needs these only if none of its own checkpoints can be restored.
+        Err(failure) if !spec.restored.is_empty() => {
+            tracing::info!(job = %spec.job, %failure, "the starts of the job's sources cannot be read");
+            spec.start_from = None;
+            SourceStarts::default()
+        }
+        starts => starts?,
+    };
+    Ok((spec, starts))
+}
+
+/// Reads where a job's sources begin. Decides it if the file is missing: an earlier release has accepted the job, or
+/// the job takes no checkpoints and its leaders do not share a folder.
+async fn starts_of(resumer: &Resumer, spec: &JobSpec, folder: &StorageLocation) -> Result<SourceStarts, Failure> {
+    let storage = &resumer.options.storage;
+    if !SourceStarts::may_exist(&spec.graph, spec.start_from.is_some()) {
+        return Ok(SourceStarts::default());
+    }
+    let stored = SourceStarts::read(storage, folder).await?;
+    if stored.is_some() || !spec.restored.is_empty() {
+        return Ok(stored.unwrap_or_default());
+    }
+    let from = spec.start_from.as_ref().map(|start| &*start.from.checkpoint);
+    let reach = resumer.launcher.splits.reach_of(&resumer.records, &spec.tenant)?;
+    let starts = SourceStarts::decide(spec.job, &spec.graph, from, &reach).await.map_err(|mut failure| {
+        // The job waits for a service that is away.
+        if failure.kind == FailureKind::Connector {
+            failure.kind = FailureKind::Storage;
+        }
+        failure
+    })?;
+    starts.write(storage, folder, spec.checkpoints.interval_ms.is_some()).await?;
+    Ok(starts)
 }

@@ -1,0 +1,198 @@
+//! Where a job's native sources begin, decided once when the job is submitted
+//! (`docs/decisions/053-where-sources-begin.md`).
+//!
+//! A source revises the splits of the savepoint that the job starts from, or lists splits that fix a moment such as
+//! "now". The result lies in the job's checkpoint folder until the job ends.
+//!
+//! Invariant: the result is durable before the job is recorded, so every attempt under every leader begins there.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use millrace_connectors::{ConnectorError, Reach, Revision, Saved, SourceConnector};
+use millrace_graph::{JobGraph, NodeKind, StreamNode};
+use millrace_job_core::{CompletedCheckpoint, SourceState, SplitListing, SplitState, StartFrom, counted};
+use millrace_protocol::SplitId;
+use millrace_storage::{CheckpointStoreError, StorageAccess, StorageLocation};
+use millrace_types::{Failure, FailureKind, JobId};
+use serde::{Deserialize, Serialize};
+
+use crate::checkpoints::checkpoint_files::{delete_folder, of_store, open, opened};
+
+/// The subfolder of a job's folder that has the file.
+const FOLDER: &str = "sources";
+
+/// How to start a source without its saved state.
+const START_ANEW: &str = "give the source a new uid, and run the job with --allow-non-restored-state";
+
+/// The state that one source begins with.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+enum Start {
+    V1 {
+        /// Splits with their offsets.
+        splits: Vec<(Vec<u8>, Vec<u8>)>,
+        seen: Option<Vec<u8>>,
+    },
+}
+
+/// The sources whose start was decided, by uid.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(crate) struct SourceStarts(BTreeMap<String, Start>);
+
+impl SourceStarts {
+    /// Asks the sources of a graph where they begin. `from` is the checkpoint that the job starts from.
+    ///
+    /// # Errors
+    /// If a source cannot be listed, or cannot continue from that checkpoint.
+    pub(crate) async fn decide(
+        job: JobId,
+        graph: &JobGraph,
+        from: Option<&CompletedCheckpoint>,
+        reach: &Reach,
+    ) -> Result<Self, Failure> {
+        let mut starts = BTreeMap::new();
+        for (vertex, node, source) in native_sources(graph) {
+            let operator = from.and_then(|checkpoint| checkpoint.operators.get(&node.uid));
+            let saved = match operator.and_then(|operator| Some((operator.source.as_ref()?, operator.is_finished()))) {
+                Some((state, is_finished)) => revise(job, node, &*source, state, is_finished, reach).await,
+                None => list(&*source, graph.vertices[vertex].parallelism, reach).await,
+            };
+            if let Some(Saved { splits, seen }) = saved.map_err(|failure| failure.in_operator(&node.name))? {
+                starts.insert(node.uid.clone(), Start::V1 { splits, seen });
+            }
+        }
+        Ok(Self(starts))
+    }
+
+    /// Returns false if [`Self::decide`] has nothing to decide for such a job.
+    pub(crate) fn may_exist(graph: &JobGraph, is_restored: bool) -> bool {
+        native_sources(graph).iter().any(|(_, _, source)| is_restored || source.lists_once())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Replaces the splits that were revised in the checkpoint that the job starts from.
+    pub(crate) fn apply(&self, start_from: &mut StartFrom) {
+        for (uid, Start::V1 { splits, seen }) in &self.0 {
+            let operator = Arc::make_mut(&mut start_from.from.checkpoint).operators.get_mut(uid);
+            let Some(state) = operator.and_then(|operator| operator.source.as_mut()) else { continue };
+            let split = |(id, (split, offset)): (u32, &(Vec<u8>, Vec<u8>))| SplitState {
+                id: SplitId(id),
+                split: split.clone().into(),
+                offset: offset.clone().into(),
+                held: !offset.is_empty(),
+            };
+            state.splits = (state.finished..).zip(splits).map(split).collect();
+            state.seen = seen.clone().map(Bytes::from);
+        }
+    }
+
+    /// Returns the first listing of a source, if it was decided.
+    pub(crate) fn listing(&self, uid: &str) -> Option<SplitListing> {
+        let Start::V1 { splits, seen } = self.0.get(uid)?;
+        let splits = splits.iter().map(|(split, _)| split.clone()).collect();
+        Some(SplitListing { splits, seen: seen.clone().map(Bytes::from) })
+    }
+
+    /// Stores the starts. A job that takes no checkpoints does not depend on their folder, and runs even if this fails.
+    pub(crate) async fn write(
+        &self,
+        storage: &StorageAccess,
+        job_folder: &StorageLocation,
+        is_checkpointed: bool,
+    ) -> Result<(), Failure> {
+        if self.is_empty() {
+            return Ok(());
+        }
+        let payload = postcard::to_stdvec(self).map_err(|error| {
+            Failure::new(FailureKind::Internal, format!("the starts of the sources cannot be encoded: {error}"))
+        })?;
+        let writing = async {
+            open(storage, job_folder, true).await?.write_metadata(Some(FOLDER), payload.into()).await.map_err(of_store)
+        };
+        match writing.await {
+            Err(failure) if !is_checkpointed => {
+                tracing::warn!(%failure, "the starts of a job's sources are not stored: a new leader decides anew");
+                Ok(())
+            }
+            written => written,
+        }
+    }
+
+    /// Returns `None` if the job's folder has no such file.
+    pub(crate) async fn read(storage: &StorageAccess, job_folder: &StorageLocation) -> Result<Option<Self>, Failure> {
+        let read = match opened(storage, job_folder, false).await? {
+            Ok(store) => store.read_metadata(Some(FOLDER)).await,
+            Err(error) => Err(error),
+        };
+        let payload = match read {
+            Err(CheckpointStoreError::Missing { .. }) => return Ok(None),
+            read => read.map_err(of_store)?,
+        };
+        postcard::from_bytes(&payload).map(Some).map_err(|error| {
+            Failure::new(FailureKind::StateUnreadable, format!("{job_folder}/{FOLDER} cannot be read: {error}"))
+                .with_remedy("it was written by another version of Millrace: submit the job again")
+        })
+    }
+
+    /// Deletes the file of a job that has ended or was refused, and the job's folder if nothing else is in it.
+    pub(crate) async fn delete(storage: &StorageAccess, job_folder: &StorageLocation) {
+        if let Err(failure) = delete_folder(storage, &job_folder.join(FOLDER)).await {
+            tracing::warn!(%job_folder, %failure, "the starts of a job's sources could not be deleted");
+        }
+        if let StorageLocation::Local(path) = job_folder {
+            // This fails if the folder has checkpoints.
+            let _ = tokio::fs::remove_dir(path).await;
+        }
+    }
+}
+
+/// Returns each native source with the position of its vertex. Planning has refused those with wrong options.
+fn native_sources(graph: &JobGraph) -> Vec<(usize, &StreamNode, Box<dyn SourceConnector>)> {
+    let sources = graph.sources().filter_map(|(vertex, _, node)| {
+        let NodeKind::NativeSource(connector) = &node.kind else { return None };
+        Some((vertex, node, millrace_connectors::source(connector).ok()?))
+    });
+    sources.collect()
+}
+
+async fn list(source: &dyn SourceConnector, readers: u32, reach: &Reach) -> Result<Option<Saved>, Failure> {
+    if !source.lists_once() {
+        return Ok(None);
+    }
+    let listing = source.splits(None, readers, reach).await?;
+    let splits = listing.splits.into_iter().map(|split| (split, Vec::new())).collect();
+    Ok(Some(Saved { splits, seen: listing.seen }))
+}
+
+async fn revise(
+    job: JobId,
+    node: &StreamNode,
+    source: &dyn SourceConnector,
+    state: &SourceState,
+    is_finished: bool,
+    reach: &Reach,
+) -> Result<Option<Saved>, Failure> {
+    let refused = |message: String| Failure::new(FailureKind::InvalidApplication, message).with_remedy(START_ANEW);
+    let splits = state.splits.iter().map(|split| (split.split.to_vec(), split.offset.to_vec())).collect();
+    let saved = Saved { splits, seen: state.seen.as_ref().map(|seen| seen.to_vec()) };
+    let Revision { saved, notes } = match source.revise(&saved, reach).await {
+        Ok(Some(revision)) => revision,
+        Ok(None) => return Ok(None),
+        Err(ConnectorError::BadSplit { connector }) => {
+            return Err(refused(format!("the saved state of \"{}\" is not that of a {connector} source", node.uid)));
+        }
+        Err(error) => return Err(error.into()),
+    };
+    if is_finished && !saved.splits.is_empty() {
+        let splits = counted(saved.splits.len(), "new split");
+        return Err(refused(format!("the source had ended or was drained, so it cannot read {splits} of its input")));
+    }
+    for note in notes {
+        tracing::warn!(%job, source = %node.name, "{note}");
+    }
+    Ok(Some(saved))
+}
