@@ -1,8 +1,9 @@
 //! Inspects a component's bytes: validation, imports and exports. Compiles and runs nothing.
 
-use wasmparser::{BinaryReaderError, ComponentExternalKind, Encoding, Parser, Payload, Validator, WasmFeatures};
+use wasmparser::{BinaryReaderError, ComponentExternalKind, Encoding, Parser, Payload};
 
 use crate::error::ComponentError;
+use crate::validate::{invalid, validate};
 
 /// Names of the contract's interfaces, up to the version.
 const PROGRAM: &str = "millrace:app/program@";
@@ -44,7 +45,7 @@ pub fn inspect_component(bytes: &[u8], limits: &InspectLimits) -> Result<Compone
         return Err(ComponentError::TooLarge { bytes: length, limit: limits.component_bytes_max });
     }
     check_header(bytes)?;
-    Validator::new_with_features(features()).validate_all(bytes).map_err(|error| invalid(bytes, &error))?;
+    validate(bytes)?;
     let names = top_level_names(bytes).map_err(|error| invalid(bytes, &error))?;
     names.imports.iter().try_for_each(|name| check_import(name))?;
     names.exports.iter().try_for_each(|name| check_version(name))?;
@@ -60,16 +61,6 @@ pub fn inspect_component(bytes: &[u8], limits: &InspectLimits) -> Result<Compone
     })
 }
 
-/// Returns the features that the engine compiles. Experimental extensions of core WebAssembly are left out.
-fn features() -> WasmFeatures {
-    WasmFeatures::WASM2
-        | WasmFeatures::COMPONENT_MODEL
-        | WasmFeatures::TAIL_CALL
-        | WasmFeatures::EXTENDED_CONST
-        | WasmFeatures::MULTI_MEMORY
-        | WasmFeatures::RELAXED_SIMD
-}
-
 fn check_header(bytes: &[u8]) -> Result<(), ComponentError> {
     const MAGIC: &[u8] = b"\0asm";
     let magic = &bytes[..bytes.len().min(MAGIC.len())];
@@ -83,16 +74,6 @@ fn check_header(bytes: &[u8]) -> Result<(), ComponentError> {
         return Err(ComponentError::CoreModule);
     }
     Ok(())
-}
-
-fn invalid(bytes: &[u8], error: &BinaryReaderError) -> ComponentError {
-    let message = error.message();
-    let offset = error.offset();
-    // A section extends beyond the end, or a number is cut off there.
-    if message.contains("unexpected end") {
-        return ComponentError::Truncated { length: bytes.len(), offset };
-    }
-    ComponentError::Invalid { offset, message: message.to_owned() }
 }
 
 struct Names {

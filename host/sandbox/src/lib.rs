@@ -33,7 +33,7 @@
 //!
 //! # Where to look
 //!
-//! `engine` (the configuration), `compile` (child, private directory, cache), `capability` (what a guest may use, one
+//! `engine` (the configuration), `compile` (child, rewriter, directory, cache), `capability` (what a guest may use, one
 //! file each), `store`, `guest` (the steps of every call), `meter`, `limiter` and `log_gate` (usage and limits), `trap`
 //! (converts wasmtime's errors to ours).
 //!
@@ -65,6 +65,7 @@ mod store;
 mod ticker;
 mod trap;
 mod turns;
+mod validate;
 
 pub use compile::compile_child_main;
 pub use component::CompiledComponent;

@@ -1,4 +1,4 @@
-//! The compile child: limits itself, reads a component, compiles it, writes the code and exits.
+//! The compile child: limits itself, reads a component, rewrites and compiles it, writes the code and exits.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -69,7 +69,8 @@ fn compile(request: &Request) -> Result<(), String> {
         return Err(format!("the component has more than {} bytes", request.component_bytes_max));
     }
     let engine = compile_engine().map_err(|error| format!("cannot create the Wasm engine: {error:#}"))?;
-    let artifact = engine.precompile_component(&rewrite(component)).map_err(|error| format!("{error:#}"))?;
+    let component = rewrite(&component).map_err(|error| format!("it cannot be made interruptible: {error}"))?;
+    let artifact = engine.precompile_component(&component).map_err(|error| format!("{error:#}"))?;
     write(request, &artifact).map_err(|error| format!("{}: {error}", request.output.display()))
 }
 

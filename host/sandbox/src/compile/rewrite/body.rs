@@ -3,8 +3,9 @@
 use wasm_encoder::{Encode, ValType};
 use wasmparser::FunctionBody;
 
-use super::copies::Added;
-use super::{Parsed, control, copies};
+use super::functions::Added;
+use super::sections::Parsed;
+use super::{control, copies};
 
 /// Only functions within these limits may grow, so that they stay within the validator's limits.
 const BODY_BYTES_MAX: usize = 128 * 1024;
@@ -21,7 +22,7 @@ pub(super) fn is_empty(body: &FunctionBody<'_>) -> bool {
 pub(super) fn rewrite(
     body: &FunctionBody<'_>,
     parameters: usize,
-    added: Added,
+    added: &mut Added,
     options: &control::Options,
 ) -> Parsed<Vec<u8>> {
     let mut locals = parameters as u64;

@@ -13,8 +13,8 @@ use std::collections::BTreeSet;
 use wasm_encoder::{BlockType as NewBlockType, InstructionSink};
 use wasmparser::{BlockType, BrTable, Operator};
 
-use super::Parsed;
 use super::instructions::{Instruction, instructions};
+use super::sections::Parsed;
 
 /// A branch table becomes comparisons if at most this many of its cases differ from its default.
 const COMPARISONS_MAX: usize = 4;

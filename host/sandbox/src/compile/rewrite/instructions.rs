@@ -2,7 +2,7 @@
 
 use wasmparser::{BinaryReader, Operator, OperatorsReader};
 
-use super::Parsed;
+use super::sections::Parsed;
 
 pub(super) type Instruction<'a> = (Operator<'a>, &'a [u8]);
 

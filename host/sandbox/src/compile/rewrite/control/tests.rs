@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 use wasmtime::{Config, Engine, Instance, Module, Store, UpdateDeadline};
 
-use crate::compile::rewrite::in_module;
+use crate::compile::rewrite::module;
 
 /// Runs a function for each argument, first unchanged and then rewritten. Returns the results and the number of epoch
 /// checks of each run.
@@ -11,7 +11,7 @@ fn run_both(body: &str, arguments: &[i32]) -> [(Vec<i32>, u32); 2] {
     let function = format!(r#"(func (export "run") (param $x i32) (result i32) (local $steps i32) {body})"#);
     let original = wat::parse_str(format!("(module (memory 0) {function})")).unwrap();
     let engine = Engine::new(Config::new().epoch_interruption(true)).unwrap();
-    [&original, &in_module(&original).unwrap()].map(|binary| {
+    [&original, &module::rewrite(&original).unwrap()].map(|binary| {
         let mut store = Store::new(&engine, 0);
         store.set_epoch_deadline(0);
         store.epoch_deadline_callback(|mut store| {
