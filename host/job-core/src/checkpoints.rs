@@ -47,6 +47,7 @@ mod completed;
 mod completing;
 mod coordinator;
 mod garbage;
+mod id_block;
 mod ids;
 mod invariants;
 mod options;
@@ -55,6 +56,7 @@ mod requests;
 mod restoring;
 mod summary;
 mod triggering;
+mod upgrade;
 mod upgrading;
 mod view;
 

@@ -9,8 +9,8 @@ use millrace_types::{AttemptId, Barrier, CheckpointId, Failure, SnapshotKind, Ti
 
 use super::completed::{CompletedCheckpoint, StoredCheckpoint};
 use super::garbage::Garbage;
-use super::ids::IdBlock;
-use super::upgrading::Upgrade;
+use super::id_block::IdBlock;
+use super::upgrade::Upgrade;
 use crate::event::{RequestId, SnapshotLocation, StopMode, WriteId};
 use crate::spec::JobSpec;
 use crate::task::Task;

@@ -20,34 +20,12 @@ use millrace_types::{CheckpointId, ExecutionState, Failure, FailureKind, Snapsho
 
 use super::coordinator::Coordinator;
 use super::restoring::fit_graph;
+use super::upgrade::{Upgrade, UpgradeStage};
 use crate::dropped::DropReason;
 use crate::event::{Command, JobCode, RequestId, UpgradeEnd};
 use crate::job::Job;
 use crate::sources::Sources;
 use crate::task::Task;
-
-/// Progress of an upgrade.
-#[derive(Debug)]
-pub(crate) enum UpgradeStage {
-    /// Some tasks have not reported yet that they are ready.
-    Asking { awaited: BTreeSet<Task>, deadline: Timestamp },
-    /// All tasks are ready. If the job had no checkpoint for a rollback, it takes checkpoint `first`.
-    Ready { first: Option<CheckpointId> },
-    /// The upgrade's checkpoint is in progress.
-    Taking,
-}
-
-/// An upgrade in progress.
-#[derive(Debug)]
-pub(crate) struct Upgrade {
-    pub request: RequestId,
-    id: UpgradeId,
-    /// New code, with the graph as the job runs it; `None`: only compatibility is checked.
-    code: Option<Arc<JobCode>>,
-    /// Graph at the requested parallelism, if the adaptive scheduler may have changed the parallelism.
-    desired: Option<Arc<JobGraph>>,
-    pub stage: UpgradeStage,
-}
 
 /// Graphs that result from an upgrade.
 pub(crate) struct Graphs {

@@ -10,6 +10,7 @@
 
 mod blob;
 mod copies;
+mod reading;
 mod writing;
 
 use std::collections::BTreeMap;

@@ -1,13 +1,10 @@
-//! Writes state segments to checkpoint files and reads them back. All functions here block, so they run on blocking
-//! threads.
+//! Writes state segments to checkpoint files. All functions here block, so they run on blocking threads.
 
 use std::io;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use millrace_protocol::StateBlob;
-use millrace_state::SegmentSource;
-use millrace_storage::{CheckpointFileWriter, CheckpointStore, CheckpointStoreError, CopyWriter, RangedFile};
+use millrace_storage::{CheckpointFileWriter, CheckpointStore, CheckpointStoreError, CopyWriter};
 use tokio::runtime::Handle;
 
 use super::copies::TaskCopies;
@@ -96,52 +93,6 @@ impl<'a> BlobWriter<'a> {
                 Ok(blob)
             }
             None => Ok(StateBlob::Inline(self.chunks.concat().into())),
-        }
-    }
-}
-
-/// A blob that can be read in parts.
-pub(crate) enum BlobReader {
-    Inline(Bytes),
-    File { file: Arc<RangedFile>, name: String },
-}
-
-impl BlobReader {
-    /// Opens a blob of a folder. Blocks.
-    pub(crate) fn open(store: &CheckpointStore, blob: &StateBlob) -> Result<Self, CheckpointStoreError> {
-        Ok(match blob {
-            StateBlob::Inline(bytes) => Self::Inline(bytes.clone()),
-            StateBlob::File { path, bytes, checksum } => {
-                let file = Arc::new(store.open_ranged(path, *bytes, *checksum)?);
-                Self::File { file, name: store.full_name(path) }
-            }
-        })
-    }
-}
-
-impl SegmentSource for BlobReader {
-    fn len(&self) -> u64 {
-        match self {
-            Self::Inline(bytes) => bytes.len() as u64,
-            Self::File { file, .. } => file.byte_len(),
-        }
-    }
-
-    fn read_at(&self, offset: u64, len: usize) -> io::Result<Bytes> {
-        match self {
-            Self::Inline(bytes) => bytes.read_at(offset, len),
-            Self::File { file, .. } => {
-                let mut part = vec![0; len];
-                file.read_at(offset, &mut part).map_err(|error| io::Error::other(error.to_string()))?;
-                Ok(part.into())
-            }
-        }
-    }
-
-    fn name(&self) -> &str {
-        match self {
-            Self::Inline(_) => "the checkpoint's metadata",
-            Self::File { name, .. } => name,
         }
     }
 }

@@ -12,8 +12,7 @@ use millrace_storage::{CheckpointStoreError, CopyKey, CopyOwner, CopyWriter, Loc
 use millrace_types::{AttemptId, CheckpointId, JobId, VertexId};
 use tokio::runtime::Handle;
 
-use super::blob::BlobReader;
-use super::writing::open_segment;
+use super::reading::{BlobReader, open_segment};
 use super::{Chains, SegmentHandle};
 use crate::log::Level;
 use crate::run::shared::TaskShared;

@@ -14,8 +14,9 @@ use millrace_types::{AttemptId, Failure, FailureKind, KeyGroupRange};
 use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 
-use super::blob::{BlobReader, BlobWriter};
+use super::blob::BlobWriter;
 use super::copies::TaskCopies;
+use super::reading::open_segment;
 use super::{SegmentHandle, UploadPlan};
 use crate::run::shared::wall_clock_ms;
 
@@ -241,17 +242,4 @@ impl Writer {
         };
         self.blob(folder, runtime, |sink| merge(inputs, &options, sink))
     }
-}
-
-/// Opens a segment in its original folder. Blocks.
-pub(crate) fn open_segment(
-    storage: &StorageAccess,
-    handle: &SegmentHandle,
-    job_folder: &str,
-) -> Result<BlobReader, CheckpointStoreError> {
-    if let StateBlob::Inline(bytes) = &handle.blob {
-        return Ok(BlobReader::Inline(bytes.clone()));
-    }
-    let folder = handle.folder.as_deref().unwrap_or(job_folder);
-    BlobReader::open(&storage.open_at(folder)?, &handle.blob)
 }
