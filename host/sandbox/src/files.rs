@@ -1,7 +1,7 @@
 //! Files attached to a component, in a custom section at its end that is not compiled.
 //!
-//! Many applications use the same interpreter component and differ only in their files. The interpreter takes most of a
-//! minute to compile, so it is compiled only once.
+//! Many applications use the same interpreter component and differ only in their files. The interpreter takes long to
+//! compile, so it is compiled only once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
