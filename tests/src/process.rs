@@ -16,6 +16,9 @@ pub const PATIENCE: Duration = Duration::from_secs(120);
 /// Polling interval for conditions.
 pub const POLL: Duration = Duration::from_millis(20);
 
+/// The variable by which the processes of all tests share compiled code. A test of compiling sets it to nothing.
+pub const COMPILE_WRAPPER: &str = "MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER";
+
 /// Runs `millrace` with these arguments to its end. Returns whether it succeeded, and its output.
 pub fn run_to_end(arguments: &[&str]) -> Result<(bool, String)> {
     let output = Command::new(repository::millrace()?).args(arguments).stdin(Stdio::null()).output()?;
@@ -74,6 +77,7 @@ impl Process {
         let mut command = bound_to_this_thread(program);
         command
             .args(arguments)
+            .env(COMPILE_WRAPPER, repository::root().join("tests/compile-once"))
             .envs(environment.iter().cloned())
             .stdin(Stdio::null())
             .stdout(File::create(&output)?)

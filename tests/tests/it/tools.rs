@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 use anyhow::{Result, ensure};
 use millrace_client::{Client, ClientOptions};
 use millrace_tests::cluster::{Cluster, Run};
+use millrace_tests::process::COMPILE_WRAPPER;
 use millrace_tests::{repository, rows};
 use serde_json::Value;
 
@@ -35,9 +36,10 @@ async fn a_new_project_tests_builds_and_runs_at_once() -> Result<()> {
     let project = folder.path().join("word-lengths");
     // The examples' dependencies are already on this machine; a user's own project fetches the newest versions.
     std::fs::copy(repository::root().join("guest-examples/Cargo.lock"), project.join("Cargo.lock"))?;
-    let tested = Command::new("cargo").current_dir(&project).arg("test").output()?;
+    // A folder that outlives the test, so that the dependencies are compiled once.
+    let compiled = repository::root().join("target/new-project");
+    let tested = Command::new("cargo").current_dir(&project).arg("test").env("CARGO_TARGET_DIR", &compiled).output()?;
     ensure!(tested.status.success(), "{}", String::from_utf8_lossy(&tested.stderr));
-    let compiled = folder.path().join("compiled");
     let build = || -> Result<Vec<u8>> {
         let mut command = Command::new(repository::millrace()?);
         let output = command.current_dir(&project).arg("build").env("CARGO_TARGET_DIR", &compiled).output()?;
@@ -45,7 +47,7 @@ async fn a_new_project_tests_builds_and_runs_at_once() -> Result<()> {
         Ok(std::fs::read(project.join("target/bundles/word-lengths.mrb"))?)
     };
     let first = build()?;
-    assert!(compiled.join("wasm32-unknown-unknown").is_dir(), "cargo compiled elsewhere");
+    assert!(!project.join("target/wasm32-unknown-unknown").exists(), "cargo compiled elsewhere");
     assert!(build()? == first, "the same input gave other bytes");
     std::fs::write(project.join("in.txt"), "one two two\n")?;
     let cluster = Cluster::start(folder.path(), &[])?;
@@ -70,7 +72,7 @@ async fn a_new_project_tests_builds_and_runs_at_once() -> Result<()> {
 #[tokio::test]
 async fn an_upload_may_take_as_long_as_compiling_does() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let cluster = Cluster::start(folder.path(), &[])?;
+    let cluster = Cluster::start_in(folder.path(), &[], vec![(COMPILE_WRAPPER.to_owned(), String::new())])?;
     let hurried = ClientOptions { request_timeout_ms: 20, ..ClientOptions::default() };
     let uploaded = Client::new(&cluster.address(), &hurried)?.upload(&repository::bundle("nexmark")?).await?;
     assert!(uploaded.ends_with("nexmark.mrb"), "{uploaded}");

@@ -43,7 +43,8 @@ async function start(folder, name, args) {
   const [out, log] = [join(folder, `${name}.out`), join(folder, `${name}.log`)];
   const setpriv = existsSync("/usr/bin/setpriv") ? ["/usr/bin/setpriv", "--pdeathsig", "KILL", "--"] : [];
   const [command, ...rest] = [...setpriv, program, ...args];
-  const child = spawn(command, rest, { stdio: ["ignore", openSync(out, "w"), openSync(log, "a")] });
+  const env = { ...process.env, MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER: join(repository, "tests/compile-once") };
+  const child = spawn(command, rest, { env, stdio: ["ignore", openSync(out, "w"), openSync(log, "a")] });
   const exited = new Promise((done) => child.once("exit", done));
   const announcement = await until(`${name} says that it is up`, () => {
     if (child.exitCode !== null) throw new Error(`${name} did not start: ${readFileSync(log, "utf8")}`);

@@ -13,20 +13,32 @@ const COMPILE_CPU: &str = "taskmanager.sandbox.compile.cpu";
 const COMPILE_TIMEOUT: &str = "taskmanager.sandbox.compile.timeout";
 const COMPILE_MEMORY: &str = "taskmanager.sandbox.compile.memory";
 const COMPILE_OUTPUT: &str = "taskmanager.sandbox.compile.output";
+const COMPILE_WRAPPER: &str = "taskmanager.sandbox.compile.wrapper";
 
-pub(super) const OPTIONS: [OptionSpec; 5] = [
+pub(super) const OPTIONS: [OptionSpec; 6] = [
     option(INSTANCES, Kind::Count, "1000", "how many instances may exist at once; each reserves address space"),
     option(COMPILE_CPU, Kind::Duration, "5 min", "CPU time limit for compiling one component"),
     option(COMPILE_TIMEOUT, Kind::Duration, "10 min", "wall-clock time limit for compiling one component"),
     option(COMPILE_MEMORY, Kind::Memory, "4 gb", "address space limit for compiling one component"),
     option(COMPILE_OUTPUT, Kind::Memory, "512 mb", "maximum size of one component's compiled code"),
+    option(
+        COMPILE_WRAPPER,
+        Kind::Text,
+        "",
+        "path of a trusted program that gets the compiler's command line and runs it",
+    ),
 ];
 
 impl Configuration {
     /// Returns the options of a sandbox that uses this program as its compiler, with compiled code below `data_dir`.
     pub(crate) fn sandbox(&self, data_dir: &Path) -> Result<SandboxOptions> {
         let program = std::env::current_exe().context("cannot determine the path of this program")?;
-        let compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
+        let mut compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
+        let wrapper = self.text(COMPILE_WRAPPER);
+        if !wrapper.is_empty() {
+            let wrapped = std::mem::replace(&mut compiler.program, wrapper.into());
+            compiler.args.insert(0, wrapped.to_str().context("the path of this program is not UTF-8")?.to_owned());
+        }
         let mut options = SandboxOptions::new(data_dir.join("compiled"), compiler);
         options.instances_max = self.count(INSTANCES)?.max(1);
         options.compile = CompileLimits {
