@@ -13,13 +13,13 @@ fn clone_in(folder: &Path, name: &str, lock_file: &str) -> PathBuf {
     let clone = folder.join(name);
     fs::create_dir_all(clone.join("scripts")).unwrap();
     std::os::unix::fs::symlink(repository::root().join(SCRIPT), clone.join(SCRIPT)).unwrap();
-    fs::write(clone.join("Cargo.lock"), lock_file).unwrap();
+    let crates = "name = \"millrace-wire\"\n\nname = \"serde\"\nsource = \"registry\"\n";
+    fs::write(clone.join("Cargo.lock"), format!("# {lock_file}\n{crates}")).unwrap();
     clone
 }
 
 /// Writes the files that cargo leaves for a compiled crate.
-fn compile(clone: &Path, unit: &str) {
-    let profile = clone.join("target/debug");
+fn compile(profile: &Path, unit: &str) {
     let fingerprint = profile.join(".fingerprint").join(unit);
     fs::create_dir_all(&fingerprint).unwrap();
     fs::write(fingerprint.join("lib.json"), "{}").unwrap();
@@ -47,16 +47,21 @@ fn another_clone_gets_the_dependencies_but_not_our_crates() {
     let folder = tempfile::tempdir().unwrap();
     let cache = folder.path().join("cache");
     let first = clone_in(folder.path(), "first", "one");
-    compile(&first, "serde-0123456789abcdef");
-    compile(&first, "millrace-wire-fedcba9876543210");
+    let profiles = ["target/debug", "target/core/wasm32-unknown-unknown/release", "guest-examples/target/debug"];
+    for profile in profiles {
+        compile(&first.join(profile), "serde-0123456789abcdef");
+        compile(&first.join(profile), "millrace-wire-fedcba9876543210");
+    }
     run(&first, "save", &cache);
 
     for (name, lock_file) in [("same-lock-file", "one"), ("other-lock-file", "two")] {
         let clone = clone_in(folder.path(), name, lock_file);
         run(&clone, "load", &cache);
-        let loaded = fs::read_dir(clone.join("target/debug/deps")).unwrap();
-        let loaded: Vec<_> = loaded.map(|file| file.unwrap().file_name()).collect();
-        assert_eq!(loaded, ["libserde-0123456789abcdef.rlib"], "{name}");
-        assert!(clone.join("target/debug/.fingerprint/serde-0123456789abcdef/lib.json").exists(), "{name}");
+        for profile in profiles.map(|profile| clone.join(profile)) {
+            let loaded = fs::read_dir(profile.join("deps")).unwrap();
+            let loaded: Vec<_> = loaded.map(|file| file.unwrap().file_name()).collect();
+            assert_eq!(loaded, ["libserde-0123456789abcdef.rlib"], "{name}");
+            assert!(profile.join(".fingerprint/serde-0123456789abcdef/lib.json").exists(), "{name}");
+        }
     }
 }
