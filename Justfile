@@ -4,7 +4,10 @@
 set shell := ["bash", "-euo", "pipefail", "-c"]
 
 millrace := "target/release/millrace"
-examples := "wordcount flights flights-c flights-go flights-py flights-ts wordcount-js polyglot faulty nexmark tally"
+rust_examples := "wordcount flights faulty nexmark tally wordcount-js"
+other_examples := "flights-c flights-go flights-py flights-ts polyglot"
+
+test_threads := shell("echo $(($1 * 3 / 2))", num_cpus())
 
 # Clippy lints our crates while it compiles them, so that lints and tests share one build.
 linted := "RUSTC_WORKSPACE_WRAPPER=clippy-driver"
@@ -47,48 +50,100 @@ up *ARGS: build
     {{millrace}} standalone --data-dir target/standalone {{ARGS}}
 
 # Build the example applications into target/bundles.
-guests: build
-    for example in {{examples}}; do {{packages}} {{millrace}} build "guest-examples/$example" --output target/bundles; done
+guests: build (_bundles millrace rust_examples + " " + other_examples)
 
 # Compile and lint everything that the tests need.
 compile:
-    {{linted}} cargo build --locked --workspace --all-targets
+    @scripts/steps _compile
 
-# Run all tests.
+# Run all tests, with real servers. Most of them wait for processes much of the time, so two lanes run side by side.
 test: compile
-    for example in {{examples}}; do {{packages}} target/debug/millrace build "guest-examples/$example" --output target/bundles; done
-    {{linted}} cargo test --locked --workspace
-    cd guest-examples && cargo test --locked --workspace
+    @scripts/steps _bundles-of-rust _bundles-of-others
+    @scripts/steps test-rust test-examples,test-sdks,test-dashboard
+
+# Check formatting, lints, types, dependencies and the API's documentation.
+verify: compile
+    @scripts/steps _lint-rust,_lint-wasm,_rustdoc _lint-others,_lint-peers,_dependencies
+
+# Run the long suites, or the named ones. `just acceptance --help` lists them.
+acceptance *SUITES:
+    @scripts/acceptance {{SUITES}}
+
+# Run the tests of the Rust workspace, or those whose names contain FILTER. `just test` builds the bundles that they need.
+test-rust *FILTER:
+    {{linted}} cargo test --locked --workspace --no-fail-fast -- --test-threads={{test_threads}} {{FILTER}}
+
+# Run the examples' own tests.
+test-examples:
+    cd guest-examples && {{linted}} cargo test --locked --workspace
     node --test guest-examples/wordcount-js/test/*.test.js
-    {{harness}} node --test sdk/javascript/test/*.test.js
     {{harness}} npm --prefix guest-examples/flights-ts test --silent
-    {{harness}} make --silent --directory sdk/c/test
     {{harness}} make --silent --directory guest-examples/flights-c test
-    cd sdk/go && {{harness}} go test ./...
     cd guest-examples/flights-go && {{harness}} go test
     cd guest-examples/flights-py && {{harness}} PYTHONPATH=../../sdk/python python3 -m unittest --quiet
+
+# Run the tests of the SDKs for JavaScript, C, Go and Python.
+test-sdks:
+    {{harness}} node --test sdk/javascript/test/*.test.js
+    {{harness}} make --silent --directory sdk/c/test
+    cd sdk/go && {{harness}} go test ./...
     cd sdk/python && {{harness}} ../../scripts/python -m pytest -q
+
+# Run the dashboard's tests, also those in a browser.
+test-dashboard:
     npm --prefix web-ui test --silent
     node --test --test-concurrency=1 web-ui/e2e/*.test.js
 
-# Check formatting, lints, dependencies and the style rules.
-verify: compile
-    # Cargo replays the warnings of crates that are already compiled.
+_compile:
+    {{linted}} cargo build --locked --workspace --all-targets
+
+_bundles-of-rust: (_bundles "target/debug/millrace" rust_examples)
+
+_bundles-of-others: (_bundles "target/debug/millrace" other_examples)
+
+_bundles BINARY EXAMPLES:
+    for example in {{EXAMPLES}}; do {{packages}} {{BINARY}} build "guest-examples/$example" --output target/bundles; done
+
+# Cargo replays the warnings of crates that are already compiled.
+_lint-rust:
     ! {{linted}} cargo build --locked --workspace --all-targets 2>&1 | grep --after-context=8 '^warning'
     cargo fmt --check
     cd guest-examples && cargo fmt --check
-    cargo deny --log-level error --all-features check bans licenses sources
-    scripts/advisories
+    cd guest-examples && {{linted}} cargo test --quiet --locked --workspace --no-run
+    cd guest-examples && ! {{linted}} cargo test --locked --workspace --no-run 2>&1 | grep --after-context=8 '^warning'
+
+# The code that only Wasm compiles.
+_lint-wasm:
+    #!/usr/bin/env bash
+    set -euo pipefail
+    if [[ ! -d $(rustc --print target-libdir --target wasm32-unknown-unknown) ]]; then
+        echo "not checked: the lints of Wasm code, since rustup has no target wasm32-unknown-unknown here"
+        exit
+    fi
+    lint() { cargo clippy --quiet --locked --target wasm32-unknown-unknown "$@" -- --deny warnings; }
+    lint --target-dir target/core --package millrace --package millrace-core
+    cd guest-examples && lint --workspace
+
+_rustdoc:
+    RUSTDOCFLAGS='--deny warnings' cargo doc --quiet --locked --workspace --lib --no-deps
+
+_lint-others:
     npm --prefix web-ui run check --silent
     web-ui/node_modules/.bin/oxlint --deny-warnings --ignore-pattern "**/assemblyscript" web-ui sdk/javascript guest-examples tests
     web-ui/node_modules/.bin/tsc --project sdk/javascript
-    scripts/python -m ruff check -q && scripts/python -m ruff format -q --check
-    cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py
+    scripts/python -m ruff check -q . scripts/steps && scripts/python -m ruff format -q --check . scripts/steps
+    cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py ../../scripts/steps
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false .
     cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
+
+_lint-peers:
     cd tests/bench/peers/rust && cargo fmt --check
     cargo clippy --quiet --locked --manifest-path tests/bench/peers/rust/Cargo.toml --target-dir target/peers -- --deny warnings
+
+_dependencies:
+    cargo deny --log-level error --all-features check bans licenses sources
     cd guest-examples && cargo deny --log-level error --all-features --config ../deny.toml check bans licenses sources
+    scripts/advisories
 
 # Measure the dashboard in Chromium, with a large job and many jobs.
 ui-bench: guests

@@ -1,6 +1,7 @@
 //! The units in `deploy/systemd`: systemd accepts them, and the binary accepts their command lines.
 
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -158,7 +159,8 @@ fn services_are_kept_to_themselves_and_come_back() -> Result<()> {
 fn systemd_finds_nothing_wrong() -> Result<()> {
     let program = "/usr/bin/systemd-analyze";
     if !std::path::Path::new(program).exists() {
-        println!("there is no {program} on this machine");
+        // The test harness would hide the output of `eprintln!`.
+        writeln!(std::io::stderr(), "not checked: systemd's units, since this machine has no {program}")?;
         return Ok(());
     }
     let folder = tempfile::tempdir()?;
