@@ -13,6 +13,7 @@ pub mod events;
 pub mod expected;
 pub mod exposition;
 pub mod flink;
+pub mod fuzz_files;
 pub mod fuzz_formats;
 pub mod fuzz_targets;
 pub mod jobs;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use millrace_graph::Format;
 
 use crate::{AsyncOperator, ConnectorError, Reach, Sink, SinkContext, SourceContext, SourceReader};
@@ -112,6 +113,21 @@ pub trait SourceConnector: Send + Sync {
     /// # Errors
     /// If the input cannot be listed. A running job continues, and retries after the interval.
     async fn splits(&self, seen: Option<&[u8]>, readers: u32, reach: &Reach) -> Result<Listing, ConnectorError>;
+
+    /// As [`splits`](Self::splits). In the first call after a restore, `unfinished` has the restored splits with their
+    /// offsets. A source can use them to list anew what readers cannot find any more.
+    ///
+    /// # Errors
+    /// As [`splits`](Self::splits).
+    async fn splits_after_restore(
+        &self,
+        seen: Option<&[u8]>,
+        _unfinished: Vec<(Bytes, Bytes)>,
+        readers: u32,
+        reach: &Reach,
+    ) -> Result<Listing, ConnectorError> {
+        self.splits(seen, readers, reach).await
+    }
 
     /// Creates a reader of splits. Does no IO before the first poll.
     ///

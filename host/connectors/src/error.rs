@@ -68,6 +68,13 @@ pub enum ConnectorError {
         /// What differs.
         detail: String,
     },
+    /// No file has the bytes of a split any more.
+    #[error("the file \"{path}\" was removed or changed before the job had read it: {detail}")]
+    FileLost {
+        path: String,
+        /// What differs.
+        detail: String,
+    },
     /// The input violates its format.
     #[error("bad record in \"{path}\"{} at byte {offset}: {reason}", line.map_or_else(String::new, |line| format!(", line {line},")))]
     BadRecord {
@@ -185,9 +192,9 @@ impl ConnectorError {
                 io::ErrorKind::InvalidData => "correct the file, or convert it to UTF-8",
                 _ => "check the file system",
             },
-            Self::Changed { .. } => {
-                "run the job again; while it reads a file, others may append to it, but must not replace or truncate \
-                 it"
+            Self::Changed { .. } | Self::FileLost { .. } => {
+                "bring the file back, on every machine of the job; or set \"lost-files\" to \"skip\" to go on without \
+                 the rest of it; or run the job again from the beginning"
             }
             Self::Header { .. } => "correct \"columns\", \"header\" or \"delimiter\", or the file",
             Self::Compression { .. } => {

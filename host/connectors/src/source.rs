@@ -67,6 +67,9 @@ pub trait SourceReader: Send {
         0
     }
 
+    /// Tells the reader that the job is drained. Its next polls must not wait for the rest of a record.
+    fn drain(&mut self) {}
+
     /// Appends about `max_bytes` of rows from a split to `out`, a builder of batches with [`flags`](Self::flags).
     ///
     /// `offset` is empty in the first call. Later it may be any offset that any reader has returned for the split. A

@@ -210,6 +210,8 @@ pub enum Command {
         enumeration: EnumerationId,
         /// [`SplitListing::seen`] of the last answer, to request only new splits; `None`: all splits are requested.
         seen: Option<Bytes>,
+        /// In the first request for new splits after a restore: the restored splits, each with its offset.
+        unfinished: Vec<(Bytes, Bytes)>,
     },
     /// Tell the ResourceManager the total number of slots that the job needs from now on, including those that it
     /// holds. Repeated when slots were lost. 0: the job needs no slots any more.

@@ -113,7 +113,13 @@ impl Sources {
         let enumeration = EnumerationId(self.enumerations);
         self.splits.insert(node, Splits::Listing(Some(enumeration)));
         job.view.splits.remove(&node);
-        out.push(Command::EnumerateSplits { node, parallelism: parallelism_of(job, node), enumeration, seen: None });
+        out.push(Command::EnumerateSplits {
+            node,
+            parallelism: parallelism_of(job, node),
+            enumeration,
+            seen: None,
+            unfinished: Vec::new(),
+        });
     }
 
     /// Returns whether this is the id of the last request for all splits of a source.
@@ -174,7 +180,8 @@ impl Sources {
         if let Some(seen) = assigner.discover(enumeration)? {
             self.enumerations = enumeration.0;
             let parallelism = parallelism_of(job, node);
-            out.push(Command::EnumerateSplits { node, parallelism, enumeration, seen: Some(seen) });
+            let unfinished = assigner.restored().to_vec();
+            out.push(Command::EnumerateSplits { node, parallelism, enumeration, seen: Some(seen), unfinished });
         }
         Ok(())
     }

@@ -130,6 +130,8 @@ pub struct SplitAssigner {
     seen: Option<Bytes>,
     /// Request for new splits that is in progress.
     discovery: Option<EnumerationId>,
+    /// See [`SplitAssigner::restored`].
+    restored: Vec<(Bytes, Bytes)>,
 }
 
 impl SplitAssigner {
@@ -201,6 +203,11 @@ impl SplitAssigner {
         Ok(Some(seen.clone()))
     }
 
+    /// Returns the restored splits of a growing source with their offsets, until it has first listed new ones.
+    pub fn restored(&self) -> &[(Bytes, Bytes)] {
+        &self.restored
+    }
+
     /// Returns whether this request for new splits is the one in progress.
     pub fn discovers(&self, question: EnumerationId) -> bool {
         self.discovery == Some(question)
@@ -214,6 +221,7 @@ impl SplitAssigner {
     pub fn extend(&mut self, found: Option<SplitListing>) -> Result<Vec<AttemptId>, Failure> {
         self.discovery = None;
         if let Some(found) = found {
+            self.restored = Vec::new();
             self.add(found)?;
         }
         if self.waiting.is_empty() {
@@ -235,8 +243,10 @@ impl SplitAssigner {
         self.finished -= forgotten;
         self.assigned -= forgotten;
         for reader in self.readers.values_mut() {
-            let over = reader.given.iter().take_while(|id| !self.splits.contains_key(*id)).count();
-            reader.given.drain(..over);
+            // Later snapshots count all of these as received, even those behind a split that is still held.
+            let given = reader.given.len();
+            reader.given.retain(|id| self.splits.contains_key(id));
+            let over = given - reader.given.len();
             reader.forgotten += over;
             reader.finished -= over;
         }
@@ -250,6 +260,7 @@ impl SplitAssigner {
         for SplitState { id, split, offset, held } in &state.splits {
             let restored = Split { split: split.clone(), offset: offset.clone(), to: None, finished: false };
             assigner.splits.insert(*id, restored);
+            assigner.restored.extend(state.seen.is_some().then(|| (split.clone(), offset.clone())));
             match held.then(|| turn.next()).flatten() {
                 Some(reader) => assigner.dealt.entry(*reader).or_default().push(*id),
                 None => assigner.waiting.push_back(*id),
@@ -293,6 +304,8 @@ impl SplitAssigner {
             self.readers.insert(*attempt, Reader { given, finished, no_more: reader.no_more, ..Reader::default() });
         }
         self.reserves = false;
+        // The readers have moved on from the restored offsets.
+        self.restored = Vec::new();
         let waits = |(id, split): (&SplitId, &Split)| split.to.is_none().then_some(*id);
         self.waiting = self.splits.iter().filter_map(waits).collect();
         self.dealt.clear();

@@ -138,12 +138,12 @@ impl JobMaster {
         let tenant = self.spec.tenant.clone();
         match command {
             // These commands are slow, and no later command depends on them, so they run in the background.
-            Command::EnumerateSplits { node, parallelism, enumeration, seen } => {
+            Command::EnumerateSplits { node, parallelism, enumeration, seen, unfinished } => {
                 let spec = self.spec.clone();
                 let splits = self.splits.clone();
                 let starts = self.starts.clone();
                 self.beside(async move {
-                    let result = splits.list(&spec, &starts, node, parallelism, seen).await;
+                    let result = splits.list(&spec, &starts, node, parallelism, seen, unfinished).await;
                     Input::SplitsEnumerated { node, enumeration, result }
                 });
                 None

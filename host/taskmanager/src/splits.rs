@@ -5,6 +5,8 @@
 //!   splits seem endless. This leaves the remaining splits to other subtasks.
 //! - A split is read by one reader at a time, from the last returned offset on, until it is finished. An idle split, or
 //!   one whose turn is over, gives way to the others.
+//! - A file's split is idle only while it waits for the rest of its last record, which may never come. It is then
+//!   *parked*: it holds back neither the watermark nor other splits.
 //! - The reader of a growing source does not end. It keeps requesting, and gets an answer when there are new splits.
 
 use std::collections::VecDeque;
@@ -30,12 +32,16 @@ const SPLIT_WAIT_MS: u64 = 1_000;
 /// Maximum time that an idle split waits for its next read, in milliseconds.
 const IDLE_MS_MAX: u64 = 60_000;
 
+/// Maximum number of parked splits that are polled because new splits were found.
+const WOKEN_MAX: usize = 256;
+
 /// A split and its current offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Split {
     pub id: SplitId,
     pub bytes: Bytes,
     pub offset: Bytes,
+    pub is_parked: bool,
     ready_at_ms: u64,
 }
 
@@ -84,6 +90,8 @@ pub(crate) struct SplitQueue {
     received: u64,
     requested: bool,
     no_more: bool,
+    /// Whether the last answer left no splits waiting.
+    has_caught_up: bool,
     request_not_before_ms: u64,
     polls_in_turn: u32,
     reading: Reading,
@@ -104,6 +112,7 @@ impl SplitQueue {
             received: 0,
             requested: false,
             no_more: false,
+            has_caught_up: false,
             request_not_before_ms: 0,
             polls_in_turn: 0,
             reading,
@@ -120,7 +129,17 @@ impl SplitQueue {
 
     /// Returns whether there is nothing to read until new splits are found.
     pub(crate) fn awaits_discovery(&self) -> bool {
-        self.grows && self.no_more && self.active.is_empty()
+        self.grows && self.no_more && self.active.iter().all(|split| split.is_parked)
+    }
+
+    /// Returns whether a split is parked after a read with this result.
+    pub(crate) fn parks(&self, status: ReadStatus) -> bool {
+        self.reading == Reading::Whole && matches!(status, ReadStatus::IdleMs(_))
+    }
+
+    /// Returns the splits that a drain has to poll, since they may be parked.
+    pub(crate) fn may_be_parked(&self) -> Vec<Split> {
+        self.active.iter().filter(|_| self.grows && self.reading == Reading::Whole).cloned().collect()
     }
 
     /// Returns what to do now. Splits for which `is_ahead` holds are not read.
@@ -180,10 +199,12 @@ impl SplitQueue {
         self.polls_in_turn += 1;
         let polls_per_turn = if self.reading == Reading::Whole { POLLS_PER_TURN_FILE } else { POLLS_PER_TURN };
         let turn_is_over = self.polls_in_turn >= polls_per_turn;
+        let parks = self.parks(status);
         let Some(split) = self.active.front_mut() else {
             return;
         };
         split.offset = offset;
+        split.is_parked = parks;
         match status {
             ReadStatus::More if !turn_is_over => return,
             ReadStatus::More => self.active.rotate_left(1),
@@ -209,10 +230,22 @@ impl SplitQueue {
         } else {
             self.began_at_ms.get_or_insert(now_ms);
         }
+        if std::mem::replace(&mut self.has_caught_up, no_more) {
+            self.wake_parked(now_ms);
+        }
         for (id, bytes, offset) in splits {
-            let split = Split { id, bytes: Bytes::from(bytes), offset, ready_at_ms: now_ms };
+            let split = Split { id, bytes: Bytes::from(bytes), offset, is_parked: false, ready_at_ms: now_ms };
             self.active.push_back(split);
             self.received += 1;
+        }
+    }
+
+    /// Makes the newest parked splits ready. If a log has grown, its unfinished line then comes before the new lines.
+    fn wake_parked(&mut self, now_ms: u64) {
+        let mut parked: Vec<_> = self.active.iter_mut().filter(|split| split.is_parked).collect();
+        parked.sort_unstable_by_key(|split| split.id);
+        for split in parked.into_iter().rev().take(WOKEN_MAX) {
+            split.ready_at_ms = split.ready_at_ms.min(now_ms);
         }
     }
 
@@ -250,6 +283,21 @@ mod tests {
 
     fn front(queue: &SplitQueue) -> u32 {
         queue.front().unwrap().id.0
+    }
+
+    #[test]
+    fn a_parked_split_lets_the_reader_rest_and_is_polled_before_new_splits() {
+        let mut queue = SplitQueue::new(Reading::Whole).growing(true);
+        queue.assign(vec![split(1)], true, 0);
+        queue.read(Bytes::from_static(b"7"), ReadStatus::IdleMs(9_000), 0);
+        assert!(queue.awaits_discovery());
+        assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
+        assert_eq!((queue.snapshot().held.len(), queue.may_be_parked().len()), (1, 1));
+        queue.assign(vec![split(2)], true, 5);
+        assert!(!queue.awaits_discovery());
+        assert_eq!((queue.next_step(5, NEVER), front(&queue)), (Step::Read, 1));
+        queue.read(Bytes::from_static(b"7"), ReadStatus::More, 5);
+        assert!(!queue.front().unwrap().is_parked);
     }
 
     #[test]

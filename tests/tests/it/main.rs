@@ -19,6 +19,7 @@ mod events;
 mod exactly_once;
 mod examples;
 mod figures;
+mod files;
 mod flink_clients;
 mod fuzz_targets;
 mod group;

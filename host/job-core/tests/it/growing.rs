@@ -81,6 +81,16 @@ fn a_checkpoint_that_does_not_say_what_was_found_fails_a_job_that_looks_for_more
     assert_eq!((failure.kind, failure.operator.as_deref()), (FailureKind::InvalidApplication, Some("lines")));
 }
 
+#[test]
+fn the_first_question_after_a_restore_has_the_restored_splits() {
+    let saved = SplitAssigner::new(listing(&[7], "one")).unwrap().state(&BTreeMap::new(), &BTreeSet::new());
+    let mut assigner = SplitAssigner::restore(&saved, &READERS);
+    assigner.extend(None).unwrap();
+    assert_eq!(assigner.restored(), [(vec![7].into(), Bytes::new())], "the source has not answered");
+    assigner.extend(Some(listing(&[], "two"))).unwrap();
+    assert_eq!(assigner.restored(), []);
+}
+
 /// An event of a growing source with three readers.
 #[derive(Debug, Clone)]
 enum Event {

@@ -43,7 +43,8 @@ fn a_failed_job_stops_and_runs_again_under_the_next_attempt() {
     // The first restart after a quiet time is immediate.
     let commands = harness.report(attempts[3], ExecutionState::Canceled);
     let enumeration = EnumerationId(2);
-    let listing = Command::EnumerateSplits { node: NodeId(0), parallelism: 2, enumeration, seen: None };
+    let listing =
+        Command::EnumerateSplits { node: NodeId(0), parallelism: 2, enumeration, seen: None, unfinished: vec![] };
     assert_eq!(commands, [listing]);
     assert_eq!(harness.state(0, 0), ExecutionState::Scheduled);
     assert_eq!(waiting(&harness), "lists the splits of 1 source");

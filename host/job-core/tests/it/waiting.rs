@@ -16,7 +16,13 @@ fn a_job_asks_for_its_slots_and_its_splits() {
         commands,
         [
             Command::RequestSlots { count: 2 },
-            Command::EnumerateSplits { node: NodeId(0), parallelism: 2, enumeration: EnumerationId(1), seen: None }
+            Command::EnumerateSplits {
+                node: NodeId(0),
+                parallelism: 2,
+                enumeration: EnumerationId(1),
+                seen: None,
+                unfinished: vec![]
+            }
         ]
     );
     assert_eq!(harness.status(), JobStatus::Created);
@@ -39,6 +45,7 @@ fn every_source_of_the_graph_is_enumerated() {
         parallelism,
         enumeration: EnumerationId(id),
         seen: None,
+        unfinished: vec![],
     };
     assert_eq!(commands, [Command::RequestSlots { count: 3 }, enumerated(0, 1, 1), enumerated(1, 3, 2)]);
 }

@@ -57,6 +57,7 @@ impl SplitLister {
         node: NodeId,
         parallelism: u32,
         seen: Option<Bytes>,
+        unfinished: Vec<(Bytes, Bytes)>,
     ) -> Result<SplitListing, Failure> {
         let found = spec.graph.sources().find(|(_, id, _)| *id == node).map(|(_, _, node)| node);
         if let Some(decided) = found.filter(|_| seen.is_none()).and_then(|source| starts.listing(&source.uid)) {
@@ -67,7 +68,7 @@ impl SplitLister {
                 let reach = self.reach.of_tenant(&spec.tenant, &spec.settings.granted);
                 let reach = reach.map_err(|error| Failure::from(error).in_operator(name))?;
                 let listed = match millrace_connectors::source(connector) {
-                    Ok(source) => source.splits(seen.as_deref(), parallelism, &reach).await,
+                    Ok(source) => source.splits_after_restore(seen.as_deref(), unfinished, parallelism, &reach).await,
                     Err(error) => Err(error),
                 };
                 if let (Err(error), Some(_)) = (&listed, &seen) {

@@ -249,8 +249,33 @@ impl Reader {
             if status == ReadStatus::More && !chain.awaits_answers() {
                 self.poll_size.adjust(began.elapsed());
             }
+            if self.queue.parks(status) {
+                chain.drop_splits([split.id]).await?;
+            } else if split.is_parked && status == ReadStatus::More {
+                chain.add_splits([split.id]).await?;
+            }
             let now_ms = self.now_ms();
             self.queue.read(offset, status, now_ms);
+        }
+        Ok(())
+    }
+
+    /// Reads the last records that parked splits wait for.
+    async fn read_parked(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
+        let splits = self.queue.may_be_parked();
+        chain.drain_reader(self.node);
+        // All at once, so that the record of one split does not make that of the next one late.
+        let ids: Vec<_> = splits.iter().map(|split| split.id).collect();
+        chain.add_splits(ids).await?;
+        for mut split in splits {
+            // A split that was just assigned or restored gets one poll: it may have nothing but such a record.
+            loop {
+                let (offset, status) = chain.read(self.node, &split, self.poll_size.bytes()).await?;
+                split.offset = offset;
+                if status != ReadStatus::More || !split.is_parked {
+                    break;
+                }
+            }
         }
         Ok(())
     }
@@ -299,6 +324,7 @@ impl SourceBody for SourceTask<'_> {
         if chain.has_ended() {
             return Ok(());
         }
+        self.reader.read_parked(chain).await?;
         let splits = self.reader.queue.drain();
         chain.drop_splits(splits.into_iter().chain([EXPECTED_SPLITS])).await?;
         self.reader.finish(chain).await?;

@@ -34,20 +34,42 @@ impl Codec {
         }
     }
 
-    /// Returns the decompressed bytes of a file.
+    /// Returns the decompressed bytes of a file. A truncated file gives [`io::ErrorKind::UnexpectedEof`], after the
+    /// same bytes each time.
     pub fn decompress(self, file: impl Read + Send + Sync + 'static) -> Bytes {
-        let buffered = |file| BufReader::with_capacity(COMPRESSED_CHUNK_BYTES, file);
         match self {
             Self::None => Box::new(file),
             Self::Gzip => Box::new(MultiGzDecoder::new(buffered(file))),
-            Self::Zstd => Box::new(ZstdReader { source: buffered(file), decoder: FrameDecoder::new(), open: false }),
+            Self::Zstd => Box::new(ZstdReader {
+                source: buffered(Watched { file, has_ended: false }),
+                decoder: FrameDecoder::new(),
+                open: false,
+            }),
         }
+    }
+}
+
+fn buffered<R: Read>(file: R) -> BufReader<R> {
+    BufReader::with_capacity(COMPRESSED_CHUNK_BYTES, file)
+}
+
+/// Notes that a decoder has asked for more than a file has.
+struct Watched<R> {
+    file: R,
+    has_ended: bool,
+}
+
+impl<R: Read> Read for Watched<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read(buffer)?;
+        self.has_ended |= count == 0 && !buffer.is_empty();
+        Ok(count)
     }
 }
 
 /// Reads all frames of a zstd file in sequence. A frame's window, and so the memory, is limited to 128 MiB.
 struct ZstdReader<R> {
-    source: BufReader<R>,
+    source: BufReader<Watched<R>>,
     decoder: FrameDecoder,
     /// Whether a frame has begun but not ended.
     open: bool,
@@ -65,10 +87,14 @@ impl<R: Read> ZstdReader<R> {
                         return Err(io::ErrorKind::UnexpectedEof.into());
                     }
                 }
-                Err(error) => return Err(io::Error::other(error)),
+                Err(error) => return Err(self.failed(error)),
             }
         }
         Ok(false)
+    }
+
+    fn failed(&self, error: FrameDecoderError) -> io::Error {
+        if self.source.get_ref().has_ended { io::ErrorKind::UnexpectedEof.into() } else { io::Error::other(error) }
     }
 }
 
@@ -81,7 +107,7 @@ impl<R: Read> Read for ZstdReader<R> {
             self.open = true;
             while self.decoder.can_collect() == 0 && !self.decoder.is_finished() {
                 let blocks = self.decoder.decode_blocks(&mut self.source, BlockDecodingStrategy::UptoBlocks(1));
-                blocks.map_err(io::Error::other)?;
+                blocks.map_err(|error| self.failed(error))?;
             }
             let count = self.decoder.read(buffer)?;
             if count > 0 || buffer.is_empty() {

@@ -25,7 +25,7 @@ impl CsvLayout {
             None => (0..fields).collect(),
             Some(columns) if options.header() => {
                 let names: Vec<&[u8]> = (0..fields).map(|at| first.field(at)).collect();
-                columns.iter().map(|column| find(&names, column)).collect::<Result<_, _>>().map_err(refuse)?
+                find_all(&names, columns).map_err(refuse)?
             }
             Some(columns) if columns.len() == fields => (0..fields).collect(),
             Some(columns) => {
@@ -43,7 +43,19 @@ impl CsvLayout {
     }
 }
 
-/// Returns the index of a column. Blanks around names in the file are ignored unless a name matches exactly.
+/// Returns the indices of columns. Two columns that differ in letter case must not both mean the same field.
+fn find_all(names: &[&[u8]], columns: &[String]) -> Result<Vec<usize>, String> {
+    let wanted: Vec<usize> = columns.iter().map(|column| find(names, column)).collect::<Result<_, _>>()?;
+    let mut meant: Vec<Option<&str>> = vec![None; names.len()];
+    for (&at, column) in wanted.iter().zip(columns) {
+        if let Some(other) = meant[at].replace(column).filter(|other| other.trim_ascii() != column.trim_ascii()) {
+            return Err(format!("it has only one of the columns \"{other}\" and \"{column}\"; {}", shown(names)));
+        }
+    }
+    Ok(wanted)
+}
+
+/// Returns the index of a column. Unless a name matches exactly, blanks around it are ignored, and then letter case.
 fn find(names: &[&[u8]], column: &str) -> Result<usize, String> {
     let places = |is_it: &dyn Fn(&[u8]) -> bool| -> Vec<usize> {
         names.iter().enumerate().filter(|(_, name)| is_it(name)).map(|(at, _)| at).collect()
@@ -52,10 +64,14 @@ fn find(names: &[&[u8]], column: &str) -> Result<usize, String> {
     if found.is_empty() {
         found = places(&|name| name.trim_ascii() == column.as_bytes());
     }
+    if found.is_empty() {
+        let lower = column.to_lowercase();
+        found = places(&|name| String::from_utf8_lossy(name.trim_ascii()).to_lowercase() == lower);
+    }
     match found[..] {
         [at] => Ok(at),
         [] => Err(format!("it has no column \"{column}\"; {}", shown(names))),
-        _ => Err(format!("it has several columns \"{column}\"")),
+        _ => Err(format!("it has several columns \"{column}\"; {}", shown(names))),
     }
 }
 

@@ -1,156 +1,206 @@
 //! Reads the text of one file, decompressed and in UTF-8, with blocking IO.
+//!
+//! Invariant: a read returns bytes only if the file was not rewritten before the read ended.
 
-use std::fs::File;
-use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
-use std::os::unix::fs::{DirEntryExt, FileExt};
+use std::io::{self, ErrorKind, Read};
+use std::ops::Range;
 
-use memchr::memchr_iter;
+use memchr::{memchr_iter, memrchr};
+use millrace_types::RECORD_BYTES_MAX;
+use rustix::fs::SeekFrom;
 
 use super::CHUNK_BYTES;
 use super::compression::{Bytes, Codec};
+use super::content::{Content, Measured, is_truncated};
 use super::foreign::check_is_text;
-use super::split::{FileSplit, FileStamp};
+use super::locate::Located;
+use super::mark::{Fingerprint, Mark};
+use super::options::{FileFormat, FileSourceOptions};
+use super::split::FileSplit;
+use super::stamp::{FileStamp, FoundFile};
 use super::text_form::{HEAD_BYTES, TextForm, Transcoder};
-use crate::{ConnectorError, FileRoots};
+use crate::ConnectorError;
 
-/// Maximum number of files to check when searching for a renamed file.
-const RENAMED_SEARCHED_MAX: usize = 100_000;
+/// A monitored file that begins like this was emptied while its writer kept its position.
+const HOLE: [u8; 4] = [0; 4];
+
+/// What a reader knows about a file once it is open.
+#[derive(Debug, Clone)]
+pub struct Opened {
+    /// The file's present name and metadata.
+    pub found: FoundFile,
+    pub form: TextForm,
+    /// Whether the file is uncompressed UTF-8. If not, it can only be read from the beginning.
+    pub is_plain: bool,
+    /// Whether the file may be incomplete, and a monitor plans what is appended to it.
+    pub is_monitored: bool,
+    /// The positions in the text at which the split's records begin.
+    pub range: Range<u64>,
+    /// Whether compressed data or a character was incomplete at the start of the range.
+    pub begins_truncated: bool,
+}
 
 /// An open file. All its functions block.
 pub struct Input {
-    path: String,
-    stamp: FileStamp,
-    codec: Codec,
-    form: TextForm,
-    file: File,
-    /// The decoder, if the file is compressed or not in UTF-8.
-    decoder: Option<Bytes>,
-    /// Number of bytes of text read so far.
-    position: u64,
-}
-
-/// Opens the file of a split, even if it was renamed, for example by log rotation.
-fn open_file(split: &FileSplit, roots: &FileRoots) -> Result<File, ConnectorError> {
-    let is_it = |file: &File| file.metadata().is_ok_and(|now| split.stamp.difference(&FileStamp::of(&now)).is_none());
-    let named = roots.open_file(split.path());
-    if named.as_ref().is_ok_and(is_it) {
-        return named;
-    }
-    let renamed = || {
-        let mut beside = split.path().parent()?.read_dir().ok()?.take(RENAMED_SEARCHED_MAX).flatten();
-        let found = beside.find(|entry| Some(entry.ino()) == split.stamp.inode)?;
-        roots.open_file(&found.path()).ok().filter(is_it)
-    };
-    renamed().map_or(named, Ok)
+    pub opened: Opened,
+    /// Whether the text has ended within compressed data or within a character. Only a monitored file may.
+    pub is_truncated: bool,
+    planned: FileStamp,
+    content: Content,
+    guard: Fingerprint,
+    text: Bytes,
 }
 
 impl Input {
-    /// Opens the file of a split. Fails if it was changed. With `quotes`, line ends between quotes are data.
-    pub fn open(split: &FileSplit, roots: &FileRoots, quotes: bool) -> Result<Self, ConnectorError> {
-        let file = open_file(split, roots)?;
-        let path = split.path().display().to_string();
-        let form = TextForm::of_mark(&[]);
-        let mut input = Self { path, stamp: split.stamp, codec: split.codec, form, file, decoder: None, position: 0 };
-        input.check_unchanged()?;
-        let mut head = Vec::new();
-        let begin = input.decompressed().and_then(|file| file.take(HEAD_BYTES as u64).read_to_end(&mut head));
-        begin.map_err(|error| input.failed(error))?;
-        check_is_text(split.path(), &head)?;
-        input.form = TextForm::of_mark(&head);
-        let searched = input.text().and_then(|text| input.form.find_line_end(text, quotes));
-        searched.map_err(|error| input.failed(error))?;
-        if !input.is_plain() {
-            input.decoder = Some(input.text().map_err(|error| input.failed(error))?);
-        }
-        input.file.rewind().map_err(|error| input.failed(error))?;
+    /// Prepares to read a split from the beginning of its file.
+    pub fn open(split: &FileSplit, located: Located, options: &FileSourceOptions) -> Result<Self, ConnectorError> {
+        let Located { found, content, guard, is_compressed_copy } = located;
+        let is_monitored = split.origin.is_monitored || options.monitor_interval.is_some();
+        let head = content.bytes_at(0, HEAD_BYTES).map_err(ConnectorError::io("read", &found.path))?;
+        check_is_text(&found.path, &head)?;
+        let form = TextForm::of_mark(&head);
+        let is_plain = content.codec == Codec::None && form.encoding.is_none();
+        // Without a monitor, appended bytes are not the job's input, except for the rest of an unfinished line.
+        let content = match (is_monitored, is_plain) {
+            (true, _) => content,
+            (false, true) => content.with_length(u64::MAX),
+            (false, false) => content.with_length(split.stamp.length),
+        };
+        let opened = Opened { found, form, is_plain, is_monitored, range: 0..0, begins_truncated: false };
+        let text = Box::new(io::empty());
+        let mut input = Self { opened, is_truncated: false, planned: split.stamp, content, guard, text };
+        let found = input.find_form(&head, options.format == FileFormat::Csv);
+        let found = found.and_then(|()| input.find_range(split, is_compressed_copy));
+        input.checked(found)?;
+        input.text = input.decoded(input.content.stream());
         Ok(input)
     }
 
-    /// Returns the encoding and line ends of the text.
-    pub fn form(&self) -> TextForm {
-        self.form
+    /// Finds where the text begins, and how its lines end. With `quotes`, line ends between quotes are data.
+    fn find_form(&mut self, head: &[u8], quotes: bool) -> io::Result<()> {
+        let mut hole = 0;
+        if self.opened.is_monitored && head.starts_with(&HOLE) {
+            hole = self.hole_bytes()?;
+            self.opened.form.begin = hole;
+        }
+        let text = self.content.stream_from(hole).map(|bytes| self.decoded(bytes));
+        // Reading reports a truncated file when it gets there.
+        is_truncated(text.and_then(|text| self.opened.form.find_line_end(text, quotes))).map(drop)
     }
 
-    /// Returns whether the file is uncompressed UTF-8. If not, one reader has to read it from the beginning.
-    pub fn is_plain(&self) -> bool {
-        self.codec == Codec::None && self.form.encoding.is_none()
+    /// Returns the number of zeros at the beginning of the file.
+    fn hole_bytes(&self) -> io::Result<u64> {
+        let data = || rustix::fs::seek(&*self.content.file, SeekFrom::Data(0)).unwrap_or_default();
+        let mut position = if self.opened.is_plain { data().min(self.content.length) } else { 0 };
+        let mut stream = self.content.stream_from(position)?;
+        let mut chunk = Vec::new();
+        loop {
+            chunk.clear();
+            is_truncated(stream.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut chunk))?;
+            let zeros = chunk.iter().take_while(|byte| **byte == 0).count();
+            position += zeros as u64;
+            if zeros < HEAD_BYTES {
+                return Ok(position);
+            }
+        }
     }
 
-    /// Returns the decompressed bytes from the beginning of the file.
-    fn decompressed(&self) -> io::Result<Bytes> {
-        let mut file = self.file.try_clone()?;
-        file.rewind()?;
-        // Ignores bytes appended while the job runs. They are not this job's input, and may be incomplete.
-        Ok(self.codec.decompress(file.take(self.stamp.length)))
+    /// Translates the split's bounds to positions in the text.
+    fn find_range(&mut self, split: &FileSplit, is_compressed_copy: bool) -> io::Result<()> {
+        if !self.opened.is_monitored && !self.opened.is_plain {
+            // The planner did not know the encoding. If the encoding prevents splitting, the first split reads all.
+            self.opened.range = if split.start == 0 { split.origin.copied_bytes..u64::MAX } else { 0..0 };
+            return Ok(());
+        }
+        let of_content = |bytes: u64| match self.opened.form.encoding {
+            Some(_) if bytes > 0 => Measured::of(self.decoded(Box::new(self.content.stream().take(bytes)))),
+            _ => Ok(Measured { bytes, is_truncated: false }),
+        };
+        let of_file = |bytes: u64| Measured::of(self.decoded(self.content.with_length(bytes).stream()));
+        let counts_content = self.content.codec == Codec::None || is_compressed_copy;
+        let start = match split.start {
+            0 => of_content(split.origin.copied_bytes)?,
+            start if counts_content => of_content(start)?,
+            start => of_file(start)?,
+        };
+        let end = match split.end {
+            // Saves a pass over the file in the usual case.
+            end if !self.opened.is_plain && !is_compressed_copy && end == self.content.length => u64::MAX,
+            end if counts_content => of_content(end)?.bytes,
+            end => of_file(end)?.bytes,
+        };
+        self.opened.range = start.bytes..end;
+        self.opened.begins_truncated = start.is_truncated;
+        Ok(())
     }
 
-    /// Returns the text from the beginning of the file.
-    fn text(&self) -> io::Result<Bytes> {
-        let bytes = self.decompressed()?;
-        Ok(match self.form.encoding {
+    /// Converts the file's decompressed bytes to UTF-8.
+    fn decoded(&self, bytes: Bytes) -> Bytes {
+        match self.opened.form.encoding {
             Some(encoding) => Box::new(Transcoder::new(bytes, encoding)),
             None => bytes,
-        })
+        }
     }
 
     /// Fails if the file was changed since its splits were planned. Appending does not count as a change.
     pub fn check_unchanged(&self) -> Result<(), ConnectorError> {
-        let metadata = self.file.metadata().map_err(|error| self.failed(error))?;
-        match self.stamp.difference(&FileStamp::of(&metadata)) {
-            Some(detail) => Err(ConnectorError::Changed { path: self.path.clone(), detail }),
+        let metadata = self.content.file.metadata().map_err(|error| self.failed(error))?;
+        match self.planned.difference(&FileStamp::of(&metadata)) {
+            Some(detail) => Err(ConnectorError::Changed { path: self.path(), detail }),
             None => Ok(()),
         }
     }
 
-    /// Fails unless a line begins at the resume position. This detects a log that was truncated and has grown again.
-    pub fn check_line_begins(&self, position: u64) -> Result<(), ConnectorError> {
-        if self.decoder.is_some() || position <= self.form.begin {
+    /// Fails unless a reader can resume at a position. This detects a log that was truncated and has grown again.
+    pub fn check_resumes(&self, at: &Mark) -> Result<(), ConnectorError> {
+        let Opened { form, is_plain, is_monitored, range, .. } = &self.opened;
+        if !is_plain || at.position <= form.begin || at.position >= range.end {
             return Ok(());
         }
-        let mut before = [0];
-        self.file.read_exact_at(&mut before, position - 1).map_err(|error| self.failed(error))?;
-        if before[0] == self.form.line_end {
+        let begins_line = self.checked(self.content.bytes_at(at.position - 1, 1))? == [form.line_end];
+        // A monitor does not plan a file again for a change between its marks, so its readers go on as well.
+        if begins_line && (*is_monitored || self.checked(self.content.has_mark(at))?) {
             return Ok(());
         }
-        let detail = format!("no line begins at byte {position}, where the job should resume");
-        Err(ConnectorError::Changed { path: self.path.clone(), detail })
+        let detail = format!("it has other content before byte {}, where the job should resume", at.position);
+        Err(ConnectorError::FileLost { path: self.path(), detail })
     }
 
-    /// Seeks to `position`. Returns false if the file needs a decoder; the caller must then read up to `position`.
-    pub fn seek(&mut self, position: u64) -> Result<bool, ConnectorError> {
-        if self.decoder.is_some() {
-            return Ok(false);
+    /// Returns where the line at a position of a plain file begins, or `position` if the line is too long for a record.
+    pub fn line_start(&self, position: u64) -> Result<u64, ConnectorError> {
+        let TextForm { begin, line_end, .. } = self.opened.form;
+        let mut searched = position;
+        while searched > begin && position - searched <= u64::from(RECORD_BYTES_MAX) {
+            let count = (searched - begin).min(HEAD_BYTES as u64);
+            searched -= count;
+            if let Some(at) = memrchr(line_end, &self.checked(self.content.bytes_at(searched, count as usize))?) {
+                return Ok(searched + at as u64 + 1);
+            }
         }
-        match self.file.seek(SeekFrom::Start(position)) {
-            Ok(_) => self.position = position,
-            Err(error) => return Err(self.failed(error)),
-        }
-        Ok(true)
+        Ok(if searched > begin { position } else { searched })
     }
 
-    /// Fills the buffer. Reads fewer bytes only at the end of the file.
+    /// Continues at a position of a plain file.
+    pub fn seek(&mut self, position: u64) -> Result<(), ConnectorError> {
+        self.text = self.content.stream_from(position).map_err(|error| self.failed(error))?;
+        Ok(())
+    }
+
+    /// Fills the buffer. Reads fewer bytes only at the end of the text.
     pub fn read(&mut self, buffer: &mut [u8]) -> Result<usize, ConnectorError> {
         let mut filled = 0;
-        while filled < buffer.len() {
-            let rest = &mut buffer[filled..];
-            let read = match &mut self.decoder {
-                None => self.file.read(rest),
-                Some(decoder) => decoder.read(rest),
-            };
-            match read {
+        while filled < buffer.len() && !self.is_truncated {
+            match self.text.read(&mut buffer[filled..]) {
                 Ok(0) => break,
                 Ok(count) => filled += count,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) => return Err(self.failed(error)),
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof && self.opened.is_monitored => {
+                    self.is_truncated = true;
+                }
+                Err(error) => return self.checked(Err(error)),
             }
         }
-        self.position += filled as u64;
-        // A plain file that ends early was truncated while it was read.
-        if filled < buffer.len() && self.decoder.is_none() && self.position < self.stamp.length {
-            let detail = format!("it ends at byte {} of {}", self.position, self.stamp.length);
-            return Err(ConnectorError::Changed { path: self.path.clone(), detail });
-        }
-        Ok(filled)
+        self.checked(Ok(filled))
     }
 
     /// Returns the 1-based number of the line that begins at `position`. Reads the file up to that position.
@@ -161,23 +211,37 @@ impl Input {
         while rest > 0 {
             let wanted = usize::try_from(rest).map_or(CHUNK_BYTES, |rest| rest.min(CHUNK_BYTES));
             let count = self.read(&mut chunk[..wanted])?;
-            line += memchr_iter(self.form.line_end, &chunk[..count]).count() as u64;
+            line += memchr_iter(self.opened.form.line_end, &chunk[..count]).count() as u64;
             rest = if count < wanted { 0 } else { rest - count as u64 };
         }
         Ok(line)
     }
 
+    /// Returns the result of a read, unless the file was rewritten meanwhile.
+    fn checked<T>(&self, read: io::Result<T>) -> Result<T, ConnectorError> {
+        let own = self.content.with_codec(Codec::None).with_length(u64::MAX);
+        if own.has(&self.guard).map_err(|error| self.failed(error))? {
+            return read.map_err(|error| self.failed(error));
+        }
+        Err(ConnectorError::Changed { path: self.path(), detail: "it was truncated or rewritten".to_owned() })
+    }
+
+    fn path(&self) -> String {
+        self.opened.found.path.display().to_string()
+    }
+
     fn failed(&self, error: io::Error) -> ConnectorError {
-        let path = self.path.clone();
+        let path = self.path();
         // Decoder errors carry no OS error code.
-        match (self.codec, error.kind()) {
-            (Codec::None, _) => ConnectorError::Io { action: "read", path, source: error },
-            (_, ErrorKind::UnexpectedEof) => {
-                let reason = "the compressed data is truncated".to_owned();
-                ConnectorError::Compression { path, reason }
+        match (self.content.codec, error.kind()) {
+            _ if error.raw_os_error().is_some() => ConnectorError::Io { action: "read", path, source: error },
+            (Codec::None, _) | (_, ErrorKind::InvalidData) => {
+                ConnectorError::Io { action: "read", path, source: io::Error::new(ErrorKind::InvalidData, error) }
             }
-            _ if error.raw_os_error().is_none() => ConnectorError::Compression { path, reason: error.to_string() },
-            _ => ConnectorError::Io { action: "read", path, source: error },
+            (_, ErrorKind::UnexpectedEof) => {
+                ConnectorError::Compression { path, reason: "the compressed data is truncated".to_owned() }
+            }
+            _ => ConnectorError::Compression { path, reason: error.to_string() },
         }
     }
 }

@@ -3,16 +3,17 @@
 //! Invariants:
 //! - Each byte is scanned for line ends and validated as UTF-8 only once, even if the caller reads in small pieces.
 //! - Memory is limited to the longest allowed record and one chunk.
+//! - The buffer keeps the bytes that a [`Mark`] of the next line covers.
 
 use std::sync::Arc;
 
 use memchr::{memchr, memrchr};
 use millrace_types::RECORD_BYTES_MAX;
 
-use super::input::Input;
-use super::reader::Reading;
+use super::input::{Input, Opened};
+use super::mark::{MARK_BYTES, Mark};
+use super::reading::Reading;
 use super::split::FileSplit;
-use super::text_form::TextForm;
 use crate::ConnectorError;
 use crate::blocking::blocking;
 use crate::formats::{Line, LineEnd, too_long};
@@ -25,16 +26,24 @@ pub enum Next<'a> {
     Line(Line<'a>),
     /// No complete line is buffered: call [`LineReader::refill`] first.
     NeedMore,
+    /// The file ends before its writer has finished the next line.
+    Unfinished,
     /// The end of the file.
     End,
 }
 
 /// Reads lines of one file.
 pub struct LineReader {
+    pub opened: Opened,
+    /// Whether a last line without a line end is unfinished.
+    pub waits: bool,
+    /// See [`Input::is_truncated`].
+    pub is_truncated: bool,
     path: Arc<str>,
     /// `None` while a blocking thread uses the input. Stays `None` if that call is cancelled.
     input: Option<Input>,
-    form: TextForm,
+    /// The byte that ends a line.
+    line_end: u8,
     /// The line end if no carriage return precedes it.
     short_end: LineEnd,
     /// `bytes[begin..filled]` is read from the file but not yet taken.
@@ -59,14 +68,17 @@ pub struct LineReader {
 impl LineReader {
     /// Opens the file of a split at the beginning of its text.
     pub async fn open(split: &FileSplit, reading: &Reading) -> Result<Self, ConnectorError> {
-        let path = split.path().display().to_string().into();
         let input = reading.open(split).await?;
-        let form = input.form();
-        let stop = if input.is_plain() { split.end } else { u64::MAX };
+        let opened = input.opened.clone();
+        let form = opened.form;
         let mut lines = Self {
-            path,
+            path: opened.found.path.display().to_string().into(),
+            stop: opened.range.end,
+            opened,
+            waits: false,
+            is_truncated: false,
             input: Some(input),
-            form,
+            line_end: form.line_end,
             short_end: if form.line_end == b'\r' { LineEnd::CarriageReturn } else { LineEnd::Newline },
             bytes: Vec::new(),
             begin: 0,
@@ -75,17 +87,11 @@ impl LineReader {
             checked: 0,
             valid: 0,
             base: 0,
-            stop,
             chunk_bytes: reading.chunk_bytes,
             ended: false,
         };
         lines.advance_to(form.begin).await?;
         Ok(lines)
-    }
-
-    /// Returns whether one reader has to read the file from beginning to end.
-    pub fn is_whole(&self) -> bool {
-        self.stop == u64::MAX
     }
 
     /// Returns the file's name, for errors.
@@ -98,14 +104,34 @@ impl LineReader {
         self.base + self.begin as u64
     }
 
+    /// Returns the mark of a position up to the next line. It is bare if the bytes before it have left the buffer.
+    pub fn mark(&self, position: u64) -> Mark {
+        let before = position.checked_sub(self.base).and_then(|end| self.bytes.get(..end as usize));
+        Mark::after(before.unwrap_or_default(), position)
+    }
+
+    /// Returns whether more than a line end lies between a position and the next line.
+    pub fn has_text_after(&self, position: u64) -> bool {
+        let skipped = self.position().saturating_sub(position).min(self.begin as u64) as usize;
+        self.bytes[self.begin - skipped..self.begin].iter().any(|byte| !matches!(byte, b'\r' | b'\n'))
+    }
+
+    /// Returns the unfinished last line.
+    pub fn rest(&self) -> &[u8] {
+        &self.bytes[self.begin..self.filled]
+    }
+
     /// Takes the next line, which must be UTF-8.
     pub fn next(&mut self) -> Result<Next<'_>, ConnectorError> {
-        let Some(found) = memchr(self.form.line_end, &self.bytes[self.scanned..self.filled]) else {
+        let Some(found) = memchr(self.line_end, &self.bytes[self.scanned..self.filled]) else {
             self.scanned = self.filled;
             // Allows one byte more, since a carriage return may turn out to be part of the line end.
             self.check_length(self.filled - self.begin, RECORD_BYTES_MAX as usize + 1)?;
             if !self.ended {
                 return Ok(Next::NeedMore);
+            }
+            if self.is_truncated || (self.waits && self.begin < self.filled) {
+                return Ok(Next::Unfinished);
             }
             if self.begin == self.filled {
                 return Ok(Next::End);
@@ -147,7 +173,7 @@ impl LineReader {
     fn check_utf8(&mut self) {
         let unchecked = &self.bytes[self.begin..self.filled];
         let complete =
-            if self.ended { unchecked.len() } else { memrchr(self.form.line_end, unchecked).map_or(0, |at| at + 1) };
+            if self.ended { unchecked.len() } else { memrchr(self.line_end, unchecked).map_or(0, |at| at + 1) };
         let valid = match std::str::from_utf8(&unchecked[..complete]) {
             Ok(_) => complete,
             Err(error) => error.valid_up_to(),
@@ -168,7 +194,7 @@ impl LineReader {
         self.compact();
         let rest = self.stop.saturating_sub(self.base + self.filled as u64).saturating_add(OVERHANG_BYTES);
         // The longer the last record of the split is, the more is read at once.
-        let rest = rest.max(self.filled as u64);
+        let rest = rest.max((self.filled - self.begin) as u64);
         let want = usize::try_from(rest).map_or(self.chunk_bytes, |rest| rest.min(self.chunk_bytes));
         if self.bytes.len() < self.filled + want {
             // Doubles the buffer for a long record, so that it is copied only a few times.
@@ -178,11 +204,13 @@ impl LineReader {
         let mut bytes = std::mem::take(&mut self.bytes);
         let filled = self.filled;
         let read = self.with_input(move |input| {
-            let count = input.read(&mut bytes[filled..filled + want])?;
-            Ok((bytes, count))
+            let count = input.read(&mut bytes[filled..filled + want]);
+            Ok((bytes, count, input.is_truncated))
         });
-        let (bytes, count) = read.await?;
+        let (bytes, count, is_truncated) = read.await?;
         self.bytes = bytes;
+        let count = count?;
+        self.is_truncated = is_truncated;
         self.filled += count;
         self.ended = count < want;
         Ok(())
@@ -190,26 +218,36 @@ impl LineReader {
 
     /// Moves the bytes that are not taken yet to the front.
     fn compact(&mut self) {
-        let taken = self.begin;
+        let taken = self.begin.saturating_sub(MARK_BYTES);
         if taken == 0 {
             return;
         }
         self.bytes.copy_within(taken..self.filled, 0);
         self.base += taken as u64;
-        self.begin = 0;
+        self.begin -= taken;
         self.filled -= taken;
         self.scanned -= taken;
         self.checked = self.checked.saturating_sub(taken);
         self.valid = self.valid.saturating_sub(taken);
     }
 
-    /// Fails if no line begins at a position.
-    pub async fn check_line_begins(&mut self, position: u64) -> Result<(), ConnectorError> {
-        self.with_input(move |input| input.check_line_begins(position)).await
+    /// See [`Input::check_resumes`].
+    pub async fn check_resumes(&mut self, at: Mark) -> Result<(), ConnectorError> {
+        self.with_input(move |input| input.check_resumes(&at)).await
+    }
+
+    /// See [`Input::line_start`].
+    pub async fn line_start(&mut self, position: u64) -> Result<u64, ConnectorError> {
+        self.with_input(move |input| input.line_start(position)).await
     }
 
     /// Continues at a later position.
     pub async fn advance_to(&mut self, position: u64) -> Result<(), ConnectorError> {
+        let marked_from = position.saturating_sub(MARK_BYTES as u64);
+        if self.opened.is_plain && marked_from > self.base + self.filled as u64 {
+            self.with_input(move |input| input.seek(marked_from)).await?;
+            (self.base, self.begin, self.filled, self.ended) = (marked_from, 0, 0, false);
+        }
         loop {
             let ahead = position.saturating_sub(self.position());
             let buffered = self.filled - self.begin;
@@ -218,14 +256,9 @@ impl LineReader {
                 return Ok(());
             }
             self.drop_front(buffered);
-            if self.with_input(move |input| input.seek(position)).await? {
-                // With an empty buffer, `base` can be moved.
-                self.base = position - self.begin as u64;
-                self.ended = false;
-                return Ok(());
-            }
             if self.ended {
-                return Err(ConnectorError::BadSplit { connector: "file" });
+                let detail = format!("its text ends before byte {position}, where the job should resume");
+                return Err(ConnectorError::FileLost { path: self.path.to_string(), detail });
             }
             self.refill().await?;
         }
@@ -234,7 +267,7 @@ impl LineReader {
     /// Skips past the next line end, without validating the skipped bytes.
     pub async fn skip_line(&mut self) -> Result<(), ConnectorError> {
         loop {
-            if let Some(found) = memchr(self.form.line_end, &self.bytes[self.begin..self.filled]) {
+            if let Some(found) = memchr(self.line_end, &self.bytes[self.begin..self.filled]) {
                 self.drop_front(found + 1);
                 return Ok(());
             }
@@ -254,9 +287,9 @@ impl LineReader {
         self.valid = self.begin;
     }
 
-    /// Fails if the file was changed since its splits were planned.
+    /// Fails if the file was changed since its splits were planned. A monitored file is known by its content alone.
     pub async fn check_unchanged(&mut self) -> Result<(), ConnectorError> {
-        self.with_input(|input| input.check_unchanged()).await
+        if self.opened.is_monitored { Ok(()) } else { self.with_input(|input| input.check_unchanged()).await }
     }
 
     async fn with_input<T, F>(&mut self, work: F) -> Result<T, ConnectorError>

@@ -7,12 +7,12 @@
 //! - A symbolic link that leaves the roots is an error, since skipping it would lose data silently.
 
 use std::ffi::OsStr;
+use std::io::ErrorKind;
 use std::path::{Component, Path, PathBuf};
 
 use globset::{GlobBuilder, GlobMatcher};
 
-use super::compression::Codec;
-use super::split::FileStamp;
+use super::stamp::FoundFile;
 use crate::roots::without_scheme;
 use crate::{ConnectorError, FileRoots};
 
@@ -21,16 +21,6 @@ const ENTRIES_MAX: u64 = 1_000_000;
 
 /// Maximum nesting depth of folders.
 const DEPTH_MAX: usize = 64;
-
-/// A file to read.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FoundFile {
-    /// The canonical path.
-    pub path: PathBuf,
-    /// The compression implied by the name under which the file was found.
-    pub named_codec: Codec,
-    pub stamp: FileStamp,
-}
 
 /// What has to exist for a listing to succeed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,6 +96,14 @@ impl Listing<'_> {
         if is_enough { Ok(()) } else { Err(ConnectorError::NotFound { what: what() }) }
     }
 
+    /// Ignores a monitored entry that was removed during the listing, or that is a link to nothing.
+    fn unless_gone(&self, added: Result<(), ConnectorError>) -> Result<(), ConnectorError> {
+        match added {
+            Err(error) if self.need < Need::Files && is_missing(&error) => Ok(()),
+            added => added,
+        }
+    }
+
     /// Adds a file, or all files below a folder. `named` is the name under which `path` was found.
     fn add(&mut self, path: PathBuf, named: &Path, depth: usize) -> Result<(), ConnectorError> {
         let metadata = path.metadata().map_err(ConnectorError::io("look at", &path))?;
@@ -113,11 +111,12 @@ impl Listing<'_> {
             for name in self.names(&path, depth)? {
                 if !is_hidden(&name) {
                     let named = path.join(&name);
-                    self.add(self.roots.resolve_path(&named)?, &named, depth + 1)?;
+                    let added = self.roots.resolve_path(&named).and_then(|entry| self.add(entry, &named, depth + 1));
+                    self.unless_gone(added)?;
                 }
             }
         } else if metadata.is_file() {
-            self.files.push(FoundFile { path, named_codec: Codec::of_name(named), stamp: FileStamp::of(&metadata) });
+            self.files.push(FoundFile::new(path, named, &metadata));
         } else if depth == 0 {
             let reason = "it is neither a file nor a folder".to_owned();
             return Err(ConnectorError::Path { path: path.display().to_string(), reason });
@@ -163,19 +162,25 @@ impl Listing<'_> {
                 continue;
             }
             let named = folder.join(&name);
-            let entry = self.roots.resolve_path(&named)?;
-            match part {
+            let added = self.roots.resolve_path(&named).and_then(|entry| match part {
                 // At the end of a pattern, `**` matches everything below.
-                Part::AnyFolders if rest.is_empty() => self.add(entry, &named, depth + 1)?,
-                Part::AnyFolders => self.expand(entry, &named, parts, depth + 1)?,
-                Part::Name { .. } => self.expand(entry, &named, rest, depth + 1)?,
-            }
+                Part::AnyFolders if rest.is_empty() => self.add(entry, &named, depth + 1),
+                Part::AnyFolders => self.expand(entry, &named, parts, depth + 1),
+                Part::Name { .. } => self.expand(entry, &named, rest, depth + 1),
+            });
+            self.unless_gone(added)?;
         }
         Ok(())
     }
 }
 
-fn is_hidden(name: &OsStr) -> bool {
+/// Returns whether an error says that a file does not exist.
+pub fn is_missing(error: &ConnectorError) -> bool {
+    matches!(error, ConnectorError::Io { source, .. } if source.kind() == ErrorKind::NotFound)
+}
+
+/// Returns whether folders and wildcards skip a name.
+pub fn is_hidden(name: &OsStr) -> bool {
     matches!(name.as_encoded_bytes().first(), Some(b'.' | b'_'))
 }
 
@@ -316,6 +321,11 @@ mod tests {
         let (_temp, base) = tree(&["real/a.txt", "loop/x.txt"]);
         symlink(base.join("real"), base.join("alias")).unwrap();
         assert_eq!(list(&base, &["alias"]).unwrap(), ["real/a.txt"]);
+        symlink("none", base.join("real/dangling")).unwrap();
+        assert!(list(&base, &["real"]).is_err());
+        let monitored = list_files(&[base.join("real").display().to_string()], &FileRoots::unrestricted(), Need::Paths);
+        assert_eq!(monitored.unwrap().len(), 1);
+        fs::remove_file(base.join("real/dangling")).unwrap();
         symlink("..", base.join("loop/up")).unwrap();
         assert!(matches!(list(&base, &["loop"]), Err(ConnectorError::Limit { .. })));
         fs::create_dir(base.join("bad")).unwrap();

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::compression::Codec;
 use crate::ConnectorError;
 use crate::formats::{COLUMNS_MAX, DELIMITER, delimiter};
 use crate::options::{ByteSize, Span, parse_options};
@@ -38,6 +39,16 @@ pub enum Compression {
     Zstd,
 }
 
+/// What to do about a lost file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum LostFiles {
+    /// the job fails
+    Fail,
+    /// the job names the file in its log, and goes on
+    Skip,
+}
+
 /// Reads text files. By default it reads the files that exist when the job starts, up to their length at that time.
 ///
 /// Text is UTF-8, or UTF-16 with a byte order mark. Lines end with a line feed, optionally after a carriage return; in
@@ -47,10 +58,9 @@ pub enum Compression {
 /// Other programs may append to a file while the job reads it. The job does not read what they append, except for the
 /// rest of an unfinished last line. If a file is replaced, shortened or changed in another way, the job fails.
 ///
-/// With `monitor-interval` the job does not end: it also reads new files, and lines that are appended to known ones. A
-/// line is read once its line feed is written. Logs may be rotated by renaming, if the paths match the new name.
-/// Compressed files, UTF-16 and CSV with `multiline` are read once, when they are found, so move them into the folder
-/// when they are complete. Delete files only after they were read.
+/// With `monitor-interval` the job does not end: it also reads new files, and what is appended to known ones. Logs may
+/// be rotated by renaming or by copying, and be compressed. [files.md](files.md) says what the job does for each thing
+/// that can happen to a file.
 ///
 /// A quote inside a quoted CSV field has to be doubled. An undoubled quote is kept as text if it clearly does not end
 /// the field, like the middle quote in `"5" pipe"`. If that is ambiguous, the record is refused.
@@ -62,8 +72,8 @@ pub struct FileSourceOptions {
     /// Format of the files.
     #[serde(default)]
     pub format: FileFormat,
-    /// CSV: the columns to read, in this order; all of them unless set. In files without a header: the names of all
-    /// columns.
+    /// CSV: the columns to read, in this order; all of them unless set. The header may have them in another letter
+    /// case. In files without a header: the names of all columns.
     pub columns: Option<Vec<String>>,
     /// CSV: the field delimiter, one ASCII character.
     #[schemars(extend("default" = char::from(DELIMITER)))]
@@ -79,6 +89,12 @@ pub struct FileSourceOptions {
     pub compression: Compression,
     /// Interval between searches for new files and lines; no searches unless set.
     pub monitor_interval: Option<Span>,
+    /// With `monitor-interval`: time without writes after which a last line without a line end is read. Unless set,
+    /// a drain reads it; in compressed files, UTF-16 and CSV with `multiline`, the time is 5 s.
+    pub last_line_timeout: Option<Span>,
+    /// What to do if a file is removed or rewritten before the job has read it. Unless set: `skip` with
+    /// `monitor-interval`, otherwise `fail`.
+    pub lost_files: Option<LostFiles>,
     /// Maximum size of the part of a file that one subtask reads at a time. Parts may be smaller to keep all subtasks
     /// busy.
     #[serde(default = "default_split_size")]
@@ -109,6 +125,9 @@ impl FileSourceOptions {
         if self.monitor_interval.is_some_and(|interval| interval.0.is_zero()) {
             return Err("option \"monitor-interval\": it must not be 0".to_owned());
         }
+        if self.last_line_timeout.is_some() && self.monitor_interval.is_none() {
+            return Err("option \"last-line-timeout\": it needs \"monitor-interval\"".to_owned());
+        }
         if self.format != FileFormat::Csv {
             let csv_only = [
                 ("columns", self.columns.is_some()),
@@ -125,6 +144,16 @@ impl FileSourceOptions {
         }
         delimiter(self.delimiter.as_deref())?;
         Ok(())
+    }
+
+    /// Returns the compression of a file whose name implies `named`.
+    pub fn codec(&self, named: Codec) -> Codec {
+        match self.compression {
+            Compression::Auto => named,
+            Compression::None => Codec::None,
+            Compression::Gzip => Codec::Gzip,
+            Compression::Zstd => Codec::Zstd,
+        }
     }
 
     pub fn delimiter(&self) -> u8 {
@@ -234,6 +263,7 @@ mod tests {
             (r#"{"paths": ["/a"], "format": "csv", "delimiter": "\""}"#, "\"delimiter\""),
             (r#"{"paths": ["/a"], "format": "csv", "delimiter": "::"}"#, "\"delimiter\""),
             (r#"{"paths": ["/a"], "format": "csv", "columns": []}"#, "\"columns\""),
+            (r#"{"paths": ["/a"], "last-line-timeout": "1 s"}"#, "it needs \"monitor-interval\""),
             (r#"{"paths": ["/a"]} x"#, "trailing"),
             ("[[\"/a\"]]", "not a JSON object"),
         ] {

@@ -3,22 +3,40 @@
 
 mod broken_input;
 mod compressed;
+mod corrected;
 mod growing;
+mod limits;
 mod monitored;
+mod revised;
+mod rotated;
 mod saved;
+mod tools;
+mod unfinished;
 
 use std::fs;
+use std::io::Write;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use millrace_wire::{BatchBuilder, BatchFlags, Fields};
 use proptest::prelude::*;
 use tokio::runtime::Runtime;
 
 use super::options::FileSourceOptions;
-use super::reader::{FileReader, Reading};
+use super::reader::FileReader;
+use super::reading::Reading;
 use super::source::FileSourcePlan;
-use crate::{ConnectorError, FileRoots, PollStatus, SourceReader};
+use crate::{ConnectorError, FileRoots, PollStatus, SourceReader, TaskLog};
+
+/// Stores what a reader logs.
+#[derive(Default)]
+struct Log(Mutex<Vec<String>>);
+
+impl TaskLog for Log {
+    fn line(&self, text: &str) {
+        self.0.lock().unwrap().push(text.to_owned());
+    }
+}
 
 /// A file, and the options for reading it.
 struct Case {
@@ -28,6 +46,7 @@ struct Case {
     chunk_bytes: usize,
     max_bytes: usize,
     runtime: Runtime,
+    log: Arc<Log>,
 }
 
 type Rows = Vec<Vec<u8>>;
@@ -42,7 +61,15 @@ impl Case {
         fs::write(&file, content).unwrap();
         let options = format!(r#"{{"paths": ["{}"] {options}}}"#, file.display());
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        Self { _temp: temp, file, options, chunk_bytes: super::CHUNK_BYTES, max_bytes: 1 << 16, runtime }
+        Self {
+            _temp: temp,
+            file,
+            options,
+            chunk_bytes: super::CHUNK_BYTES,
+            max_bytes: 1 << 16,
+            runtime,
+            log: Arc::default(),
+        }
     }
 
     fn sized(mut self, chunk_bytes: usize, max_bytes: usize) -> Self {
@@ -52,15 +79,21 @@ impl Case {
 
     fn splits(&self) -> Result<Vec<Vec<u8>>, ConnectorError> {
         let plan = FileSourcePlan::parse(&self.options)?;
-        Ok(plan.enumerate(None, 1, &FileRoots::unrestricted())?.splits)
+        Ok(plan.enumerate(None, &[], 1, &FileRoots::unrestricted(), 0)?.splits)
     }
 
     fn reader(&self) -> FileReader {
-        FileReader::new(Reading {
+        let reading = Reading {
             options: Arc::new(FileSourceOptions::parse(&self.options).unwrap()),
             roots: FileRoots::unrestricted(),
             chunk_bytes: self.chunk_bytes,
-        })
+        };
+        FileReader::new(reading, Arc::clone(&self.log) as Arc<dyn TaskLog>)
+    }
+
+    /// Returns the lines that readers have logged since the last call.
+    fn logged(&self) -> Vec<String> {
+        std::mem::take(&mut self.log.0.lock().unwrap())
     }
 
     /// Returns the rows of one poll, the offset after it, and whether it was the last.
@@ -115,6 +148,26 @@ impl Case {
         prop_assert_eq!(all, expected);
         Ok(())
     }
+}
+
+fn gzip(content: &[u8]) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(content).unwrap();
+    encoder.finish().unwrap()
+}
+
+fn zstd(content: &[u8]) -> Vec<u8> {
+    ruzstd::encoding::compress_to_vec(content, ruzstd::encoding::CompressionLevel::Fastest)
+}
+
+/// Returns the lines `line N` for these numbers.
+fn numbered(numbers: std::ops::Range<usize>) -> Vec<String> {
+    numbers.map(|number| format!("line {number}")).collect()
+}
+
+/// Returns the text that has these lines.
+fn joined(lines: &[String]) -> String {
+    lines.iter().flat_map(|line| [line, "\n"]).collect()
 }
 
 fn texts(rows: &[Vec<u8>]) -> Vec<String> {
@@ -239,7 +292,7 @@ fn a_reader_looks_at_its_own_roots() {
     let options = Arc::new(FileSourceOptions::parse(&case.options).unwrap());
     let other = tempfile::tempdir().unwrap();
     let roots = FileRoots::only([other.path()]).unwrap();
-    let mut reader = FileReader::new(Reading { options, roots, chunk_bytes: 10 });
+    let mut reader = FileReader::new(Reading { options, roots, chunk_bytes: 10 }, Arc::new(Log::default()));
     assert!(matches!(case.poll(&mut reader, split, &[]), Err(ConnectorError::OutsideRoots { .. })));
 }
 

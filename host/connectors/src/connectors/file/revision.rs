@@ -1,80 +1,106 @@
-//! Fits the splits of a savepoint to the paths of the job that starts from it.
+//! Fits the state that another job has saved to this job's `paths`, and to the files as they are. All functions block.
 
-use std::collections::BTreeSet;
+use std::collections::{HashMap, HashSet};
+use std::path::Path;
 
+use super::corrected::{Correction, Unfinished, by_file, open};
+use super::known::Seen;
 use super::listing::{Need, list_files};
+use super::locate::locate;
 use super::options::FileSourceOptions;
+use super::planning::{Piece, cut};
 use super::split::FileSplit;
+use super::stamp::FoundFile;
 use crate::connector::{Revision, Saved};
 use crate::{ConnectorError, FileRoots};
 
-/// Drops the splits of files that the options no longer name. Keeps those of files that are gone, since a reader may
-/// find them under another name, and reports them otherwise.
-///
-/// # Errors
-/// If there are such splits and the source is not monitored. Such a source does not record which files it has finished,
-/// so it could not tell which of the named files are new.
+/// Maximum number of files that a note names.
+const NAMED_MAX: usize = 10;
+
+/// Drops the splits of files that `paths` no longer name. Without a monitor, which does so by itself, also plans the
+/// files of new paths, and the unread parts of corrected files. Returns `None` if nothing changes.
 pub fn revise(
     saved: &Saved,
     options: &FileSourceOptions,
     roots: &FileRoots,
 ) -> Result<Option<Revision>, ConnectorError> {
-    if saved.splits.is_empty() {
+    let seen = saved.seen.as_deref().map(Seen::decode).transpose()?;
+    let is_monitored = options.monitor_interval.is_some();
+    if is_monitored && !matches!(seen, Some(Seen::Files(_))) {
+        return Err(ConnectorError::Service {
+            message: "the state was saved without \"monitor-interval\", and does not say which files were read".into(),
+            remedy: "run the job without \"monitor-interval\", or start it without the saved state",
+        });
+    }
+    let listed = list_files(&options.paths, roots, Need::Nothing)?;
+    let by_path: HashMap<&Path, &FoundFile> = listed.iter().map(|file| (file.path.as_path(), file)).collect();
+    let files = by_file(&saved.splits)?;
+    let mut dropped = Vec::new();
+    let mut replaced = HashSet::new();
+    let mut pieces = Vec::new();
+    for splits in &files {
+        let Some(path) = splits.first().map(|first| first.split.path()) else { continue };
+        match by_path.get(path) {
+            // A reader searches for a file that is not there.
+            None if roots.resolve_path(path).map_or(true, |path| path.exists()) => dropped.push(path),
+            Some(now) if !is_monitored => {
+                let Some(unread) = unread_if_corrected(splits, now, options, roots) else { continue };
+                pieces.extend(unread);
+            }
+            _ => continue,
+        }
+        replaced.insert(path);
+    }
+    // Such a state is from an earlier release, and does not say which of the named files are new.
+    if let (None, Some(first)) = (&seen, dropped.first()) {
+        return Err(ConnectorError::Service {
+            message: format!("the savepoint has unread rows of \"{}\", outside of \"paths\"", first.display()),
+            remedy: "keep \"paths\" as it was, or give the source a new uid and run the job with \
+                     --allow-non-restored-state",
+        });
+    }
+    let mut revised = Saved { splits: Vec::new(), seen: saved.seen.clone() };
+    if let Some(Seen::Paths(before)) = seen
+        && before != options.paths
+    {
+        let named = |path: &String| list_files(std::slice::from_ref(path), roots, Need::Nothing).unwrap_or_default();
+        let old: HashSet<_> = before.iter().flat_map(named).map(|file| file.path).collect();
+        pieces.extend(listed.iter().filter(|file| !old.contains(&file.path)).map(|file| Piece::of_file(file, options)));
+        revised.seen = Some(Seen::Paths(options.paths.clone()).encode()?);
+    }
+    if replaced.is_empty() && revised.seen == saved.seen {
         return Ok(None);
     }
-    let named: BTreeSet<_> =
-        list_files(&options.paths, roots, Need::Nothing)?.into_iter().map(|file| file.path).collect();
-    let mut splits = Vec::new();
-    let mut dropped = BTreeSet::new();
-    for (bytes, offset) in &saved.splits {
-        let split = FileSplit::decode(bytes)?;
-        if named.contains(split.path()) || !split.path().exists() {
-            splits.push((bytes.clone(), offset.clone()));
-        } else {
-            dropped.insert(split.path().to_owned());
+    for (split, offset) in &saved.splits {
+        if !replaced.contains(FileSplit::decode(split)?.path()) {
+            revised.splits.push((split.clone(), offset.clone()));
         }
     }
-    let Some(first) = dropped.first() else { return Ok(None) };
-    let others = if dropped.len() > 1 { format!(" and {} more", dropped.len() - 1) } else { String::new() };
-    let message = format!("the savepoint has unread rows of \"{}\"{others}, outside of \"paths\"", first.display());
-    if options.monitor_interval.is_none() {
-        let remedy = "keep \"paths\" as it was, or give the source a new uid and run the job with \
-                      --allow-non-restored-state";
-        return Err(ConnectorError::Service { message, remedy });
+    for split in cut(pieces, options, 1, roots)? {
+        revised.splits.push((split.encode()?, Vec::new()));
     }
-    let notes = vec![format!("{message}: they are not read")];
-    Ok(Some(Revision { saved: Saved { splits, seen: saved.seen.clone() }, notes }))
+    Ok(Some(Revision { saved: revised, notes: note(&dropped).into_iter().collect() }))
 }
 
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-    use millrace_graph::NativeConnector;
-
-    use crate::connector::Saved;
-    use crate::{FileRoots, Reach};
-
-    #[tokio::test]
-    async fn splits_of_files_that_the_paths_no_longer_name_are_dropped_or_refused() {
-        let temp = tempfile::tempdir().unwrap();
-        let [a, b] = ["a", "b"].map(|name| temp.path().join(name));
-        for file in [&a, &b] {
-            std::fs::write(file, "row\n").unwrap();
-        }
-        let reach = Reach { files: FileRoots::only([temp.path()]).unwrap(), ..Reach::none() };
-        for more in ["", r#", "monitor-interval": "1 s""#] {
-            let source = |paths: &[_]| {
-                let options = format!(r#"{{"paths": {paths:?}{more}}}"#);
-                crate::source(&NativeConnector { connector: "file".to_owned(), options }).unwrap()
-            };
-            let listing = source(&[&a, &b]).splits(None, 1, &reach).await.unwrap();
-            let splits = listing.splits.into_iter().map(|split| (split, Vec::new())).collect();
-            let saved = Saved { splits, seen: listing.seen };
-            assert_eq!(source(&[&b, &a]).revise(&saved, &reach).await.unwrap(), None);
-            match source(&[&b]).revise(&saved, &reach).await {
-                Ok(revision) => assert!(!more.is_empty() && revision.unwrap().saved.splits == saved.splits[1..]),
-                Err(error) => assert!(more.is_empty() && error.to_string().contains("/a\""), "{error}"),
-            }
-        }
+/// Returns the unread parts of a file that readers would not recognise, if the places of these parts are found.
+fn unread_if_corrected(
+    splits: &[Unfinished],
+    now: &FoundFile,
+    options: &FileSourceOptions,
+    roots: &FileRoots,
+) -> Option<Vec<Piece>> {
+    let first = &splits.first()?.split;
+    first.stamp.difference(&now.stamp)?;
+    if first.origin.is_monitored || locate(first, options, roots).is_ok() {
+        return None;
     }
+    let correction = Correction { file: &open(first, options, roots)?, planned_to: first.stamp.length };
+    correction.unread(&splits.iter().collect::<Vec<_>>(), options)
+}
+
+fn note(dropped: &[&Path]) -> Option<String> {
+    let named: Vec<_> = dropped.iter().take(NAMED_MAX).map(|path| format!("\"{}\"", path.display())).collect();
+    let more =
+        if dropped.len() > NAMED_MAX { format!(" and {} more", dropped.len() - NAMED_MAX) } else { String::new() };
+    (!dropped.is_empty()).then(|| format!("\"paths\" no longer name {}{more}: the rest is not read", named.join(", ")))
 }

@@ -4,16 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use millrace_graph::Format;
 
 use super::CHUNK_BYTES;
+use super::corrected::{by_file, plan_corrected};
+use super::known::Seen;
 use super::listing::{Need, check_paths, list_files};
-use super::monitor::look;
+use super::monitor::scan;
 use super::options::{FileFormat, FileSourceOptions};
-use super::reader::{FileReader, Reading};
+use super::planning::{Piece, cut};
+use super::reader::FileReader;
+use super::reading::Reading;
 use super::revision::revise;
-use super::split::{FileSplit, plan_splits};
+use super::split::{FileSplit, unreadable};
 use crate::blocking::blocking;
+use crate::clock::now_ms;
 use crate::connector::{Listing, Revision, Saved, SourceConnector, SplitOrder};
 use crate::{ConnectorError, FileRoots, Reach, SourceContext, SourceReader};
 
@@ -29,30 +35,40 @@ impl FileSourcePlan {
     }
 
     /// Returns the splits. A monitoring source returns only the splits added since the scan that produced `seen`.
+    /// `unfinished` has the splits and offsets of a checkpoint that was just restored.
     pub fn enumerate(
         &self,
         seen: Option<&[u8]>,
+        unfinished: &[(Bytes, Bytes)],
         parallelism: u32,
         roots: &FileRoots,
+        now_ms: i64,
     ) -> Result<Listing, ConnectorError> {
         let options = &self.options;
-        let (splits, seen) = match (options.monitor_interval, seen) {
+        let (pieces, seen) = match (options.monitor_interval, seen) {
             (None, _) => {
                 let files = list_files(&options.paths, roots, Need::Files)?;
-                (plan_splits(files, options, parallelism)?, None)
+                (files.iter().map(|file| Piece::of_file(file, options)).collect(), Seen::Paths(options.paths.clone()))
             }
             (Some(_), seen) => {
                 let need = if seen.is_some() { Need::Nothing } else { Need::Paths };
                 let files = list_files(&options.paths, roots, need)?;
-                let (splits, seen) = look(files, seen, options, parallelism, roots)?;
-                (splits, Some(seen))
+                let mut before = match seen.map(Seen::decode).transpose()? {
+                    None => Vec::new(),
+                    Some(Seen::Files(known)) => known,
+                    Some(other) => return Err(unreadable(other)),
+                };
+                let mut pieces = plan_corrected(&by_file(unfinished)?, &mut before, options, roots, now_ms);
+                let (new, after) = scan(files, before, options, roots, now_ms)?;
+                pieces.extend(new);
+                (pieces, Seen::Files(after))
             }
         };
-        Ok(Listing { splits: splits.iter().map(FileSplit::encode).collect::<Result<_, _>>()?, seen })
-    }
-
-    pub fn files(self, roots: FileRoots) -> FileReader {
-        FileReader::new(Reading { options: self.options, roots, chunk_bytes: CHUNK_BYTES })
+        let splits = cut(pieces, options, parallelism, roots)?;
+        Ok(Listing {
+            splits: splits.iter().map(FileSplit::encode).collect::<Result<_, _>>()?,
+            seen: Some(seen.encode()?),
+        })
     }
 }
 
@@ -92,13 +108,24 @@ impl SourceConnector for FileSourcePlan {
     }
 
     async fn splits(&self, seen: Option<&[u8]>, readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {
+        self.splits_after_restore(seen, Vec::new(), readers, reach).await
+    }
+
+    async fn splits_after_restore(
+        &self,
+        seen: Option<&[u8]>,
+        unfinished: Vec<(Bytes, Bytes)>,
+        readers: u32,
+        reach: &Reach,
+    ) -> Result<Listing, ConnectorError> {
         let plan = self.clone();
         let roots = reach.files.clone();
         let seen = seen.map(<[u8]>::to_vec);
-        blocking(move || plan.enumerate(seen.as_deref(), readers, &roots)).await
+        blocking(move || plan.enumerate(seen.as_deref(), &unfinished, readers, &roots, now_ms())).await
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        Ok(Box::new((*self).files(context.reach.files)))
+        let reading = Reading { options: self.options, roots: context.reach.files, chunk_bytes: CHUNK_BYTES };
+        Ok(Box::new(FileReader::new(reading, context.log)))
     }
 }

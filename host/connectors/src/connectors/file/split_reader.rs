@@ -1,190 +1,183 @@
 //! Reads the records of one split into batches.
 
-use millrace_types::RECORD_BYTES_MAX;
-use millrace_wire::{BatchBuilder, encode_fields};
-use serde::de::IgnoredAny;
+use std::time::Duration;
 
+use millrace_wire::{BatchBuilder, BatchFlags};
+
+use super::CHUNK_BYTES;
 use super::csv_layout::CsvLayout;
+use super::input::Opened;
 use super::lines::{LineReader, Next};
+use super::mark::Mark;
 use super::options::{FileFormat, FileSourceOptions};
-use super::reader::Reading;
+use super::reading::Reading;
+use super::records::Records;
 use super::split::FileSplit;
+use super::waiting::{Patience, Wait, last_line_timeout};
 use crate::ConnectorError;
-use crate::formats::{COLUMNS_MAX, CsvParser, Fed, Line, LineEnd, too_long};
+use crate::formats::{COLUMNS_MAX, CsvParser, Fed};
 
 /// An open split.
 pub struct SplitReader {
     lines: LineReader,
-    records: Records,
+    /// `None` if not even the form of the file is known yet, because its first record is unfinished.
+    records: Option<Records>,
     /// Records that begin here or later belong to other splits.
     end: u64,
     /// Where the next record begins.
     position: u64,
-}
-
-/// The kind of the records.
-enum Records {
-    Lines,
-    Json,
-    Csv(Box<CsvRecords>),
-}
-
-struct CsvRecords {
-    parser: CsvParser,
-    layout: CsvLayout,
-    /// Buffer for a row.
-    row: Vec<u8>,
+    /// The time after which an unfinished last line counts as complete.
+    timeout: Option<Duration>,
+    /// Whether the split begins with the rest of a line that may have counted as complete before.
+    pub begins_late: bool,
 }
 
 /// Why reading stopped.
-enum Stopped {
+pub enum Stopped {
     /// The batch is full.
     Full,
-    /// No complete record is buffered.
-    NeedMore,
     /// The split has been read to its end.
     End,
+    /// The split's last record is not written completely.
+    Waits(Wait),
 }
 
 impl SplitReader {
-    /// Opens a split at a position from [`SplitReader::position`], or at its first record if that is `None`.
-    pub async fn open(split: &FileSplit, position: Option<u64>, reading: &Reading) -> Result<Self, ConnectorError> {
-        let options = &reading.options;
+    /// Opens a split at a position from [`SplitReader::mark`], or at its first record if that is `None`.
+    pub async fn open(
+        split: &FileSplit,
+        resumed: Option<Mark>,
+        reading: &Reading,
+        patience: Patience,
+    ) -> Result<Self, ConnectorError> {
+        let options = &*reading.options;
         let mut lines = LineReader::open(split, reading).await?;
-        // The planner did not know the encoding. If the encoding prevents splitting, the first split reads everything.
-        let (start, end) = match lines.is_whole() {
-            false => (split.start, split.end),
-            true if split.start == 0 => (0, u64::MAX),
-            true => (0, 0),
-        };
+        let timeout = last_line_timeout(options, &lines.opened);
+        let waits = patience.waits_for(&lines.opened, timeout);
+        lines.waits = waits;
         let records = match options.format {
-            FileFormat::Lines => Records::Lines,
-            FileFormat::JsonLines => Records::Json,
+            // Carriage returns end lines only if no line feed follows, as one does after a progress bar.
+            _ if waits && lines.opened.form.line_end == b'\r' => None,
+            FileFormat::Lines => Some(Records::Lines),
+            FileFormat::JsonLines => Some(Records::Json),
             FileFormat::Csv => {
                 let layout = read_layout(&mut lines, options).await?;
                 if !options.header() {
                     // The first record is data too.
                     lines = LineReader::open(split, reading).await?;
+                    lines.waits = waits;
                 }
-                let parser = CsvParser::new(options.delimiter(), options.multiline(), layout.fields);
-                Records::Csv(Box::new(CsvRecords { parser, layout, row: Vec::new() }))
+                layout.map(|layout| Records::csv(layout, options))
             }
         };
-        match position {
-            Some(position) => {
-                if position < end {
-                    lines.check_line_begins(position).await?;
-                }
-                lines.advance_to(position).await?;
+        let Opened { range, begins_truncated, .. } = lines.opened.clone();
+        let mut reader = Self { position: 0, lines, records, end: range.end, timeout, begins_late: false };
+        match resumed {
+            _ if reader.records.is_none() => {}
+            Some(mark) => {
+                reader.lines.check_resumes(mark).await?;
+                reader.lines.advance_to(mark.position).await?;
             }
-            None if start > lines.position() => {
-                // Starts one byte early, so that skipping a line does not skip a record that begins exactly at `start`.
-                lines.advance_to(start - 1).await?;
-                lines.skip_line().await?;
+            None if range.start > reader.lines.position() => {
+                reader.skip_to(range.start, options).await?;
+                let has_paused = split
+                    .origin
+                    .pause_ms
+                    .zip(timeout)
+                    .is_some_and(|(ms, timeout)| Duration::from_millis(ms) >= timeout);
+                reader.begins_late = has_paused && !begins_truncated && reader.lines.has_text_after(range.start);
             }
             None => {}
         }
-        Ok(Self { position: lines.position(), lines, records, end })
+        reader.position = reader.lines.position();
+        Ok(reader)
     }
 
-    /// Returns where the next record begins.
-    pub fn position(&self) -> u64 {
-        self.position
+    /// Skips the records that begin before a position.
+    async fn skip_to(&mut self, start: u64, options: &FileSourceOptions) -> Result<(), ConnectorError> {
+        let Opened { is_plain, is_monitored, .. } = self.lines.opened;
+        if is_plain && is_monitored && options.format == FileFormat::JsonLines {
+            // An earlier split may have read a closed value without its line end. Nothing else must follow the value.
+            let line_start = self.lines.line_start(start).await?;
+            self.lines.advance_to(line_start).await?;
+        } else if !options.multiline() {
+            // Starts one byte early, so that skipping a line does not skip a record that begins exactly at `start`.
+            self.lines.advance_to(start - 1).await?;
+            return self.lines.skip_line().await;
+        }
+        let end = std::mem::replace(&mut self.end, start);
+        self.end = loop {
+            match self.read(&mut BatchBuilder::new(BatchFlags::default()), CHUNK_BYTES).await? {
+                Stopped::Full => {}
+                Stopped::End => break end,
+                // The unfinished record belongs to an earlier split, and no other begins in this one.
+                Stopped::Waits(_) => {
+                    self.records = Some(Records::Lines);
+                    break 0;
+                }
+            }
+        };
+        Ok(())
     }
 
-    /// Appends about `max_bytes` of rows. Returns whether the split has been read to its end.
-    pub async fn read(&mut self, out: &mut BatchBuilder, max_bytes: usize) -> Result<bool, ConnectorError> {
+    /// Returns where the next record begins, or `None` if that is not known yet.
+    pub fn mark(&self) -> Option<Mark> {
+        self.records.as_ref().map(|_| self.lines.mark(self.position))
+    }
+
+    /// Appends about `max_bytes` of rows. After an error, the rows up to [`SplitReader::mark`] are in `out`.
+    pub async fn read(&mut self, out: &mut BatchBuilder, max_bytes: usize) -> Result<Stopped, ConnectorError> {
         let target = out.byte_len().saturating_add(max_bytes.max(1));
         loop {
             match self.fill(out, target)? {
-                Stopped::Full => return Ok(false),
-                Stopped::NeedMore => self.lines.refill().await?,
-                Stopped::End => {
+                None => self.lines.refill().await?,
+                Some(Stopped::End) => {
                     self.lines.check_unchanged().await?;
-                    return Ok(true);
+                    return Ok(Stopped::End);
                 }
+                Some(stopped) => return Ok(stopped),
             }
         }
     }
 
-    /// Appends rows from the buffered text.
-    fn fill(&mut self, out: &mut BatchBuilder, target: usize) -> Result<Stopped, ConnectorError> {
+    /// Appends rows from the buffered text. Returns `None` if it needs more text.
+    fn fill(&mut self, out: &mut BatchBuilder, target: usize) -> Result<Option<Stopped>, ConnectorError> {
         let path = self.lines.shared_path();
-        loop {
-            let between = !matches!(&self.records, Records::Csv(csv) if csv.parser.is_open());
-            if between {
+        while let Some(records) = &mut self.records {
+            if !records.is_open() {
                 self.position = self.lines.position();
                 if self.position >= self.end {
-                    return Ok(Stopped::End);
+                    return Ok(Some(Stopped::End));
                 }
                 if out.byte_len() >= target {
-                    return Ok(Stopped::Full);
+                    return Ok(Some(Stopped::Full));
                 }
             }
             match self.lines.next()? {
-                Next::Line(line) => self.records.take(&path, line, out)?,
-                Next::NeedMore => return Ok(Stopped::NeedMore),
-                Next::End => {
-                    if let Records::Csv(csv) = &self.records {
-                        csv.parser.finish(&path)?;
+                Next::Line(line) => records.take(&path, line, out)?,
+                Next::NeedMore => return Ok(None),
+                Next::Unfinished => {
+                    if !self.lines.opened.is_plain || !records.is_decided(self.lines.rest()) {
+                        break;
                     }
-                    return Ok(Stopped::End);
+                    self.lines.waits = false;
+                }
+                Next::End => {
+                    if records.is_open() && self.lines.waits {
+                        break;
+                    }
+                    records.finish(&path)?;
+                    return Ok(Some(Stopped::End));
                 }
             }
         }
+        Ok(Some(Stopped::Waits(Wait::new(&self.lines.opened.found, self.lines.is_truncated, self.timeout))))
     }
 }
 
-impl Records {
-    #[inline]
-    fn take(&mut self, path: &str, line: Line<'_>, out: &mut BatchBuilder) -> Result<(), ConnectorError> {
-        match self {
-            Self::Lines => out.push(None, None, line.content),
-            Self::Json => {
-                if !line.content.trim_ascii().is_empty() {
-                    check_json(path, line)?;
-                    out.push(None, None, line.content);
-                }
-            }
-            Self::Csv(csv) => csv.take(path, line, out)?,
-        }
-        Ok(())
-    }
-}
-
-impl CsvRecords {
-    fn take(&mut self, path: &str, line: Line<'_>, out: &mut BatchBuilder) -> Result<(), ConnectorError> {
-        if let Fed::Record(record) = self.parser.feed(path, line)? {
-            if record.len() != self.layout.fields {
-                return if record.is_blank() { Ok(()) } else { Err(self.layout.mismatch(path, &record)) };
-            }
-            self.row.clear();
-            let fields = self.layout.wanted.iter().map(|&at| record.field(at));
-            let encoded = encode_fields(fields, &mut self.row);
-            // A column may be selected several times, and each selection has an entry in the row's table.
-            if encoded.is_err() || self.row.len() > RECORD_BYTES_MAX as usize {
-                return Err(too_long(path, record.position));
-            }
-            out.push(None, None, &self.row);
-        }
-        Ok(())
-    }
-}
-
-fn check_json(path: &str, line: Line<'_>) -> Result<(), ConnectorError> {
-    let checked: Result<IgnoredAny, _> = serde_json::from_slice(line.content);
-    checked.map(|_| ()).map_err(|error| {
-        let remedy = if line.end == LineEnd::None {
-            "the last line may be incomplete: if a program is still writing the file, run the job again later"
-        } else {
-            "each line must be exactly one JSON value; correct the line"
-        };
-        ConnectorError::bad_record(path, line.position, format!("it is not one JSON value ({error})"), remedy)
-    })
-}
-
-/// Reads the columns from the first record of the file. A file without records has no columns.
-async fn read_layout(lines: &mut LineReader, options: &FileSourceOptions) -> Result<CsvLayout, ConnectorError> {
+/// Reads the columns from the first record of the file. A file without records has no columns. Returns `None` if the
+/// first record is unfinished.
+async fn read_layout(lines: &mut LineReader, options: &FileSourceOptions) -> Result<Option<CsvLayout>, ConnectorError> {
     let path = lines.shared_path();
     let mut parser = CsvParser::new(options.delimiter(), options.multiline(), COLUMNS_MAX);
     loop {
@@ -193,13 +186,17 @@ async fn read_layout(lines: &mut LineReader, options: &FileSourceOptions) -> Res
                 if let Fed::Record(first) = parser.feed(&path, line)?
                     && !first.is_blank()
                 {
-                    return CsvLayout::of(&path, &first, options);
+                    return CsvLayout::of(&path, &first, options).map(Some);
                 }
             }
             Next::NeedMore => lines.refill().await?,
+            Next::Unfinished => return Ok(None),
             Next::End => {
+                if parser.is_open() && lines.waits {
+                    return Ok(None);
+                }
                 parser.finish(&path)?;
-                return Ok(CsvLayout { fields: 0, wanted: Vec::new() });
+                return Ok(Some(CsvLayout { fields: 0, wanted: Vec::new() }));
             }
         }
     }

@@ -40,12 +40,16 @@ impl TextForm {
         let mut chunk = vec![0; HEAD_BYTES];
         let mut quoted = false;
         let mut searched = 0;
-        while searched < SEARCHED_BYTES_MAX {
-            let count = text.read(&mut chunk)?;
+        let mut last = 0;
+        // The limit must not fall between the two bytes of a line end.
+        while searched < SEARCHED_BYTES_MAX + usize::from(last == b'\r') {
+            let wanted = (SEARCHED_BYTES_MAX - searched).clamp(1, HEAD_BYTES);
+            let count = text.read(&mut chunk[..wanted])?;
             if count == 0 {
                 break;
             }
             searched += count;
+            last = chunk[count - 1];
             for at in memchr3_iter(b'\n', b'\r', b'"', &chunk[..count]) {
                 match chunk[at] {
                     b'"' => quoted ^= quotes,
@@ -91,7 +95,9 @@ impl<R: Read> Transcoder<R> {
             self.decoder.decode_to_utf8_without_replacement(&self.bytes[..count], &mut self.text, self.ended);
         if matches!(result, DecoderResult::Malformed(..)) {
             let what = format!("it has a {} byte order mark, but is not valid in that encoding", self.encoding.name());
-            return Err(io::Error::new(io::ErrorKind::InvalidData, what));
+            // At the end only the beginning of a character is left, which a writer may still complete.
+            let kind = if self.ended { io::ErrorKind::UnexpectedEof } else { io::ErrorKind::InvalidData };
+            return Err(io::Error::new(kind, what));
         }
         self.text.truncate(written);
         self.taken = 0;

@@ -51,6 +51,13 @@ impl Chain {
         }
     }
 
+    /// Tells a native source's reader that the job is drained.
+    pub(crate) fn drain_reader(&mut self, node: NodeId) {
+        if let Some(Segment::Source(source)) = self.places.get(&node).and_then(|place| self.segments.get_mut(*place)) {
+            source.reader.drain();
+        }
+    }
+
     /// Switches the source's operators to another split.
     pub(super) async fn turn(&mut self, split: SplitId) -> Result<(), TaskError> {
         // Earlier output belongs to the previous split.

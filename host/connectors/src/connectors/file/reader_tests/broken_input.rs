@@ -103,6 +103,8 @@ fn columns_that_are_not_there_are_named_with_those_that_are() {
         ("a;b\n1;2\n", r#", "columns": ["a"]"#, "its columns are \"a;b\" (should \"delimiter\" be \";\"?)"),
         ("a\u{feff} ,b\n1,2\n", r#", "columns": ["a"]"#, "its columns are \"a\\u{feff} \", \"b\""),
         ("a,a\n1,2\n", r#", "columns": ["a"]"#, "several columns \"a\""),
+        ("Id,ID\n1,2\n", r#", "columns": ["id"]"#, "several columns \"id\"; its columns are \"Id\", \"ID\""),
+        ("t,b\n1,2\n", r#", "columns": ["t", "T"]"#, "only one of the columns \"t\" and \"T\""),
         ("1,2\n", r#", "columns": ["a"], "header": false"#, "its first record has 2 fields, but \"columns\" names 1"),
     ] {
         let case = case(text, options);
@@ -112,6 +114,8 @@ fn columns_that_are_not_there_are_named_with_those_that_are() {
     }
     let rows = case("a,b\n1,2\n", r#", "columns": ["b", "a", "b"]"#).read().unwrap();
     assert_eq!(fields(&rows), [["2", "1", "2"]]);
+    let rows = case("ID, GRÖSSE ,t,T\n1,2,3,4\n", r#", "columns": ["grösse", "Id", "T", "t"]"#).read().unwrap();
+    assert_eq!(fields(&rows), [["2", "1", "4", "3"]], "letter case counts only where it has to");
     assert_eq!(case("a,b\n", "").read().unwrap(), Vec::<Vec<u8>>::new());
     assert_eq!(case("\n\n", "").read().unwrap(), Vec::<Vec<u8>>::new());
 }
@@ -145,7 +149,10 @@ fn a_changed_file_is_refused() {
                     Err(error) => break error,
                 }
             };
-            assert!(matches!(error, ConnectorError::Changed { .. }), "{number} {polls}: {error}");
+            assert!(
+                matches!(error, ConnectorError::Changed { .. } | ConnectorError::FileLost { .. }),
+                "{number} {polls}: {error}"
+            );
         }
     }
 }
@@ -157,7 +164,11 @@ fn a_file_that_is_gone_is_named_in_the_failure() {
     fs::remove_file(&case.file).unwrap();
     let failure = Failure::from(case.poll(&mut case.reader(), split, &[]).unwrap_err());
     assert_eq!(failure.kind, FailureKind::Connector);
-    assert!(failure.message.contains(&case.file.display().to_string()) && failure.remedy.is_some(), "{failure}");
+    assert!(failure.message.contains(&case.file.display().to_string()), "{failure}");
+    assert!(failure.remedy.unwrap().contains("\"lost-files\" to \"skip\""));
+    let case = Case { options: case.options.replace("] ", r#"], "lost-files": "skip""#), ..case };
+    assert!(case.poll(&mut case.reader(), split, &[]).unwrap().2, "the option goes on");
+    assert!(case.logged()[0].contains(&case.file.display().to_string()));
 }
 
 #[test]

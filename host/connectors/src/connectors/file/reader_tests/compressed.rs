@@ -1,23 +1,7 @@
 //! Compressed input.
 
-use std::io::Write;
-
-use flate2::Compression;
-use flate2::write::GzEncoder;
-use ruzstd::encoding::{CompressionLevel, compress_to_vec};
-
-use super::{Case, fields, texts};
+use super::{Case, fields, gzip, texts, zstd};
 use crate::ConnectorError;
-
-fn gzip(content: &[u8]) -> Vec<u8> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    encoder.write_all(content).unwrap();
-    encoder.finish().unwrap()
-}
-
-fn zstd(content: &[u8]) -> Vec<u8> {
-    compress_to_vec(content, CompressionLevel::Fastest)
-}
 
 /// `id,name\n1,ann\n` as compressed by the program `zstd`.
 const PEOPLE_ZSTD: &[u8] = b"\x28\xb5\x2f\xfd\x24\x0e\x71\x00\x00id,name\n1,ann\n\x53\x15\x84\xd9";

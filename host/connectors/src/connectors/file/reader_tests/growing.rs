@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::Write;
 
-use super::{Case, texts};
+use super::{Case, gzip, texts};
 use crate::ConnectorError;
 
 /// Returns the rows of all splits. Calls `change` after `polls` polls of the first split.
@@ -57,13 +57,8 @@ fn the_last_line_is_read_to_its_end() {
 
 #[test]
 fn a_compressed_file_is_read_as_far_as_it_went() {
-    let compressed = |text: &[u8]| {
-        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-        encoder.write_all(text).unwrap();
-        encoder.finish().unwrap()
-    };
-    let case = Case::new("log.gz", &compressed(b"1\n2\n"), "").sized(1 << 16, 1);
-    let more = compressed(b"3\n");
+    let case = Case::new("log.gz", &gzip(b"1\n2\n"), "").sized(1 << 16, 1);
+    let more = gzip(b"3\n");
     // Appends half of a gzip member, as if its writer were not done yet.
     assert_eq!(read_around(&case, 0, || append(&case, &more[..more.len() / 2])).unwrap(), ["1", "2"]);
 }
@@ -73,9 +68,12 @@ fn a_log_that_was_emptied_and_has_grown_again_is_not_gone_on_with() {
     let case = Case::new("log", b"1\n2\n3\n", "").sized(3, 1);
     let split = &case.splits().unwrap()[0];
     let (_, offset, _) = case.poll(&mut case.reader(), split, &[]).unwrap();
-    fs::write(&case.file, "another text, and longer\n").unwrap();
-    let error = case.poll(&mut case.reader(), split, &offset).unwrap_err();
-    assert!(error.to_string().contains("no line begins at byte 2"), "{error}");
+    // An offset of version 1 has only the position.
+    for (text, offset) in [("another text, and longer\n", &offset[..8]), ("7\n8\n9\n10\n", &offset)] {
+        fs::write(&case.file, text).unwrap();
+        let error = case.poll(&mut case.reader(), split, offset).unwrap_err();
+        assert!(error.to_string().contains("it has other content before byte 2"), "{error}");
+    }
 }
 
 #[test]
@@ -95,7 +93,7 @@ fn another_file_of_the_same_name_is_not_taken_for_the_same_one() {
     }
     let replaced = case();
     let error = read_around(&replaced, 0, || replace(&replaced)).unwrap_err();
-    assert!(matches!(error, ConnectorError::Changed { .. }), "{error}");
+    assert!(matches!(error, ConnectorError::FileLost { .. }), "{error}");
     let replaced = case();
     assert_eq!(
         read_around(&replaced, 1, || replace(&replaced)).unwrap(),

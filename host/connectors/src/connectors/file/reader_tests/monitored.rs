@@ -1,163 +1,261 @@
-//! Folders and logs that grow while a job runs.
+//! Folders whose files come, grow and go while a job runs.
 
 use std::fs;
 use std::io::Write;
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
 
-use proptest::prelude::*;
+use bytes::Bytes;
+use millrace_wire::{BatchBuilder, BatchFlags};
+use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Case, FileSourcePlan, texts};
-use crate::FileRoots;
+use super::{Case, FileReader, FileSourcePlan, Rows, joined, numbered, texts};
+use crate::clock::now_ms;
+use crate::connectors::file::known::name_of;
+use crate::connectors::file::split::FileSplit;
+use crate::connectors::file::stamp::FileStamp;
+use crate::{ConnectorError, FileRoots, PollStatus, SourceReader};
 
-/// A source that monitors its paths, and its state after the last scan.
-struct Monitored {
-    case: Case,
+pub const NONE: [&str; 0] = [];
+
+/// A job with a source that monitors its paths.
+pub struct Monitored {
+    pub case: Case,
     seen: Option<Vec<u8>>,
+    /// The splits that are not finished, with their offsets.
+    pub splits: Vec<(Bytes, Bytes)>,
+    /// What the next scan is told about a restore.
+    restored: Vec<(Bytes, Bytes)>,
+    pub reader: FileReader,
+    /// The rows that were read and not yet taken.
+    pub rows: Rows,
+    /// How far the clock of the scans is ahead.
+    pub ahead_ms: i64,
 }
 
 impl Monitored {
-    fn new(name: &str, options: &str) -> Self {
+    pub fn new(pattern: &str, options: &str) -> Self {
         let case = Case::new("unused", b"", "");
-        let pattern = case.file.with_file_name(name);
+        let pattern = case.file.with_file_name(pattern);
         let options = format!(r#"{{"paths": ["{}"], "monitor-interval": "1 s" {options}}}"#, pattern.display());
         fs::remove_file(&case.file).unwrap();
-        Self { case: Case { options, ..case }, seen: None }
+        Self::of(Case { options, ..case })
     }
 
-    fn append(&self, name: &str, text: &str) {
-        let path = self.case.file.with_file_name(name);
-        let mut file = fs::OpenOptions::new().append(true).create(true).open(path).unwrap();
-        file.write_all(text.as_bytes()).unwrap();
+    pub fn of(case: Case) -> Self {
+        let reader = case.reader();
+        Self { case, seen: None, splits: Vec::new(), restored: Vec::new(), reader, rows: Vec::new(), ahead_ms: 0 }
     }
 
-    fn rename(&self, from: &str, to: &str) {
-        fs::rename(self.case.file.with_file_name(from), self.case.file.with_file_name(to)).unwrap();
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.case.file.with_file_name(name)
     }
 
-    fn look(&mut self) -> Vec<Vec<u8>> {
+    pub fn append(&self, name: &str, bytes: impl AsRef<[u8]>) {
+        let mut file = fs::OpenOptions::new().append(true).create(true).open(self.path(name)).unwrap();
+        file.write_all(bytes.as_ref()).unwrap();
+    }
+
+    /// Puts a new file under a name.
+    pub fn deliver(&self, name: &str, bytes: impl AsRef<[u8]>) {
+        self.append(".new", bytes);
+        self.rename(".new", name);
+    }
+
+    pub fn rename(&self, from: &str, to: &str) {
+        fs::rename(self.path(from), self.path(to)).unwrap();
+    }
+
+    pub fn remove(&self, name: &str) {
+        fs::remove_file(self.path(name)).unwrap();
+    }
+
+    pub fn scan(&mut self) {
         let plan = FileSourcePlan::parse(&self.case.options).unwrap();
-        let found = plan.enumerate(self.seen.as_deref(), 2, &FileRoots::unrestricted()).unwrap();
+        let restored = std::mem::take(&mut self.restored);
+        let roots = FileRoots::unrestricted();
+        let found = plan.enumerate(self.seen.as_deref(), &restored, 2, &roots, now_ms() + self.ahead_ms).unwrap();
         self.seen = found.seen;
-        found.splits
+        self.splits.extend(found.splits.into_iter().map(|split| (split.into(), Bytes::new())));
     }
 
-    fn read(&self, splits: &[Vec<u8>]) -> Vec<String> {
-        splits.iter().flat_map(|split| texts(&self.case.read_split(split, &[]).unwrap().0)).collect()
+    /// Restarts from a checkpoint that is taken now.
+    pub fn restart(&mut self) {
+        self.reader = self.case.reader();
+        self.restored = self.splits.clone();
     }
 
-    fn new_splits(&mut self) -> Vec<String> {
-        let splits = self.look();
-        self.read(&splits)
+    /// Polls a split once.
+    pub fn poll(&mut self, at: usize) -> Result<PollStatus, ConnectorError> {
+        let mut out = BatchBuilder::new(BatchFlags::default());
+        let (split, offset) = &self.splits[at];
+        let polled = self.case.runtime.block_on(self.reader.poll(split, offset, &mut out, self.case.max_bytes))?;
+        self.rows.extend(out.finish_view().rows().map(|row| row.payload.to_vec()));
+        self.splits[at].1 = polled.offset.into();
+        if polled.status == PollStatus::Finished {
+            self.splits.remove(at);
+        }
+        Ok(polled.status)
+    }
+
+    /// Reads each split until it is finished or waits.
+    pub fn try_read(&mut self) -> Result<(), ConnectorError> {
+        let mut at = 0;
+        while at < self.splits.len() {
+            at += usize::from(matches!(self.poll(at)?, PollStatus::Idle { .. }));
+        }
+        Ok(())
+    }
+
+    pub fn read(&mut self) -> Vec<String> {
+        self.try_read().unwrap();
+        texts(&std::mem::take(&mut self.rows))
+    }
+
+    pub fn scan_and_read(&mut self) -> Vec<String> {
+        self.scan();
+        self.read()
+    }
+
+    pub fn drain(&mut self) -> Vec<String> {
+        self.reader.drain();
+        let rows = self.read();
+        assert_eq!(self.splits, []);
+        rows
     }
 }
-
-const NONE: [&str; 0] = [];
 
 #[test]
 fn new_files_and_whole_new_lines_are_read_once() {
-    let mut source = Monitored::new("", "");
-    assert_eq!(source.new_splits(), NONE, "a folder may be empty");
-    source.append("a", "1\n2\n3");
-    assert_eq!(source.new_splits(), ["1", "2"]);
-    assert_eq!(source.new_splits(), NONE);
-    source.append("a", "3\n4\n");
-    source.append("b", "5\n");
-    assert_eq!(source.new_splits(), ["33", "4", "5"]);
-    fs::remove_file(source.case.file.with_file_name("a")).unwrap();
-    assert_eq!(source.new_splits(), NONE);
-    source.append("a", "1\n2\n33\n");
-    assert_eq!(source.new_splits(), ["1", "2", "33"], "the first one is forgotten");
+    let mut job = Monitored::new("", "");
+    assert_eq!(job.scan_and_read(), NONE, "a folder may be empty");
+    job.append("a", "1\n2\n3");
+    assert_eq!(job.scan_and_read(), ["1", "2"]);
+    assert_eq!(job.scan_and_read(), NONE);
+    job.append("a", "3\n4\n");
+    job.append("b", "5\n");
+    assert_eq!(job.scan_and_read(), ["33", "4", "5"]);
+    job.remove("a");
+    assert_eq!(job.scan_and_read(), NONE);
+    job.append("a", "1\n2\n33\n");
+    assert_eq!(job.scan_and_read(), ["1", "2", "33"], "it is another file");
+    assert_eq!(job.case.logged(), NONE);
 }
 
 #[test]
-fn a_rotated_log_is_read_to_its_end() {
-    let mut source = Monitored::new("log*", "");
-    source.append("log", "1\n2\n");
-    let first = source.look();
-    source.append("log", "3\n");
-    source.rename("log", "log.1");
-    source.append("log", "4\n5\n6\n7\n");
-    assert_eq!(source.read(&first), ["1", "2"], "it was renamed before it was read");
-    assert_eq!(source.new_splits(), ["4", "5", "6", "7", "3"]);
-    source.rename("log.1", "log.2");
-    source.rename("log", "log.1");
-    assert_eq!(source.new_splits(), NONE);
-}
-
-#[test]
-fn a_log_that_was_emptied_is_read_anew() {
-    let mut source = Monitored::new("log", "");
-    source.append("log", "1\n2\n3\n");
-    assert_eq!(source.new_splits(), ["1", "2", "3"]);
-    fs::write(source.case.file.with_file_name("log"), "4\n").unwrap();
-    assert_eq!(source.new_splits(), ["4"]);
-}
-
-#[test]
-fn a_copy_of_a_folder_has_the_same_files() {
-    let mut source = Monitored::new("*", "");
-    source.append("a", "1\n");
-    assert_eq!(source.new_splits(), ["1"]);
-    // Like a file restored from a backup: another inode, another time.
-    source.append("copy", "1\n2\n");
-    fs::remove_file(source.case.file.with_file_name("a")).unwrap();
-    source.rename("copy", "a");
-    assert_eq!(source.new_splits(), ["2"]);
-}
-
-#[test]
-fn what_cannot_be_read_from_the_middle_is_read_once() {
-    let utf16: Vec<u8> = "\u{feff}a\nb\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let mut source = Monitored::new("*", "");
-    fs::write(source.case.file.with_file_name("a"), &utf16).unwrap();
-    assert_eq!(source.new_splits(), ["a", "b"]);
-    fs::write(source.case.file.with_file_name("a"), [&utf16[..], &utf16[2..]].concat()).unwrap();
-    assert_eq!(source.new_splits(), NONE);
-    let mut source = Monitored::new("*", r#", "format": "csv", "header": false, "columns": ["x"], "multiline": true"#);
-    source.append("a", "1\n");
-    assert_eq!(source.look().len(), 1);
-    source.append("a", "2\n");
-    assert_eq!(source.look().len(), 0);
-}
-
-/// What can happen to a folder of logs.
-#[derive(Debug, Clone)]
-enum Event {
-    Append(String),
-    Rotate,
-    Look,
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
-    #[test]
-    fn however_logs_are_written_each_line_is_read_once(events in prop::collection::vec(
-        prop_oneof![
-            4 => "[a-c]{0,3}\n?".prop_map(Event::Append), 1 => Just(Event::Rotate), 2 => Just(Event::Look)
-        ],
-        0..40,
-    )) {
-        let mut source = Monitored::new("log*", r#", "split-size": 1"#);
-        let mut logs = vec![String::new()];
-        let mut read = Vec::new();
-        for event in &events {
-            match event {
-                Event::Append(text) => {
-                    source.append("log", text);
-                    logs.last_mut().unwrap().push_str(text);
-                }
-                Event::Rotate if logs.last().unwrap().is_empty() => {}
-                Event::Rotate => {
-                    source.rename("log", &format!("log.{}", logs.len()));
-                    logs.push(String::new());
-                }
-                Event::Look => read.extend(source.new_splits()),
-            }
+fn a_file_that_is_made_anew_is_read_from_its_beginning() {
+    let header = joined(&numbered(0..200));
+    for (old, new) in [("1\n2\n3\n", "4\n"), ("1\n", "2\n"), ("1\n", "2\n3\n")] {
+        for header in ["", &header] {
+            let mut job = Monitored::new("log", "");
+            job.append("log", [header, old].concat());
+            job.scan_and_read();
+            fs::write(job.path("log"), [header, new].concat()).unwrap();
+            // The file system's clock may not have moved.
+            fs::File::open(job.path("log")).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+            assert_eq!(joined(&job.scan_and_read()), [header, new].concat());
         }
-        read.extend(source.new_splits());
-        let whole = |log: &String| log.rsplit_once('\n').map(|(lines, _)| lines.to_owned());
-        let mut lines: Vec<_> = logs.iter().filter_map(whole).flat_map(|log| log.split('\n').map(str::to_owned).collect::<Vec<_>>()).collect();
-        lines.sort();
-        read.sort();
-        prop_assert_eq!(read, lines);
     }
+}
+
+#[test]
+fn equal_files_are_all_read() {
+    let mut job = Monitored::new("", "");
+    job.deliver("batch-1.txt", "ok\n");
+    job.deliver("batch-2.txt", "ok\n");
+    assert_eq!(job.scan_and_read(), ["ok", "ok"]);
+    job.deliver("batch-3.txt", "ok\n");
+    job.scan();
+    job.ahead_ms = 60_000;
+    assert_eq!(job.scan_and_read(), ["ok"], "the others are still there");
+    let born = |job: &Monitored, name| job.path(name).metadata().unwrap().created().ok();
+    let first = born(&job, "batch-1.txt");
+    job.remove("batch-1.txt");
+    job.deliver("batch-4.txt", "ok\n");
+    while first.is_some() && born(&job, "batch-4.txt") == first {
+        job.remove("batch-4.txt");
+        job.deliver("batch-4.txt", "ok\n");
+    }
+    assert_eq!(job.scan_and_read(), ["ok"], "it may have the inode of the removed file");
+}
+
+#[test]
+fn a_file_that_is_restored_linked_or_briefly_away_is_not_read_again() {
+    let mut job = Monitored::new("*", "");
+    job.append("a", "1\n");
+    std::os::unix::fs::symlink("a", job.path("current")).unwrap();
+    assert_eq!(job.scan_and_read(), ["1"]);
+    // Like a file restored from a backup: another inode, another time.
+    job.deliver("a", "1\n2\n");
+    assert_eq!(job.scan_and_read(), ["2"]);
+    job.rename("a", ".away");
+    job.ahead_ms = 3_600_000;
+    assert_eq!(job.scan_and_read(), NONE);
+    job.ahead_ms *= 2;
+    assert_eq!(job.scan_and_read(), NONE);
+    job.rename(".away", "a");
+    assert_eq!(job.scan_and_read(), NONE, "an empty folder may be one that is not mounted");
+}
+
+#[test]
+fn a_file_that_is_removed_before_it_is_read_is_named_in_the_log() {
+    for hides in [false, true] {
+        let mut job = Monitored::new("", "");
+        job.deliver("a", "1\n");
+        job.deliver("b", "2\n");
+        job.scan();
+        if hides {
+            job.rename("a", "_a")
+        } else {
+            job.remove("a")
+        }
+        assert_eq!(job.scan_and_read(), ["2"]);
+        assert!(job.case.logged()[0].contains("/a\" was removed or changed before the job had read it"));
+        assert_eq!(job.reader.take_errors(), 1);
+    }
+    let mut job = Monitored::new("", r#", "lost-files": "fail""#);
+    job.deliver("a", "1\n");
+    job.scan();
+    job.remove("a");
+    assert!(matches!(job.try_read(), Err(ConnectorError::FileLost { .. })));
+}
+
+#[test]
+fn a_file_that_a_readers_machine_has_never_had_is_not_skipped() {
+    let mut job = Monitored::new("", "");
+    job.deliver("a", "1\n");
+    job.scan();
+    job.remove("a");
+    // As if the JobManager had seen a file that arrived after the last change of this folder.
+    let mut split = FileSplit::decode(&job.splits[0].0).unwrap();
+    split.origin.changed_ns = split.origin.changed_ns.map(|ns| ns + 3_600_000_000_000);
+    job.splits[0].0 = split.encode().unwrap().into();
+    assert!(job.try_read().unwrap_err().remedy().unwrap().contains("on every machine"));
+}
+
+#[test]
+fn a_file_that_is_moved_to_another_monitored_folder_is_found_there() {
+    let mut job = Monitored::new("", "");
+    job.deliver("a", "1\n");
+    job.scan();
+    fs::create_dir(job.path("old")).unwrap();
+    job.rename("a", "old/b");
+    assert_eq!(job.scan_and_read(), ["1"]);
+}
+
+#[test]
+fn the_state_of_version_1_is_continued() {
+    let mut job = Monitored::new("", "");
+    job.append("log", "1\n2\n3");
+    let metadata = job.path("log").metadata().unwrap();
+    let FileStamp { length, modified_ns, inode } = FileStamp::of(&metadata);
+    let path = job.path("log").canonicalize().unwrap();
+    let known = (metadata.ino(), name_of(&path), length, modified_ns, 4u64, 5u16, xxh3_64(b"1\n2\n3"));
+    job.seen = Some(postcard::to_stdvec(&(0u8, vec![known])).unwrap());
+    let split = (path.to_str().unwrap(), 0u64, 4u64, (length, modified_ns), 0u8, inode);
+    job.splits.push((postcard::to_stdvec(&split).unwrap().into(), 2u64.to_le_bytes().to_vec().into()));
+    job.restart();
+    assert_eq!(job.scan_and_read(), ["2"]);
+    job.append("log", "3\n4\n");
+    assert_eq!(job.scan_and_read(), ["33", "4"]);
 }
