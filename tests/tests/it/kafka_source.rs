@@ -8,7 +8,7 @@ use millrace_kafka::{Cause, Client, Fetcher, Isolation, KafkaError, Position, Se
 use millrace_tests::checkpoints;
 use millrace_tests::cluster::{Cluster, Run};
 use millrace_tests::jobs::Jobs;
-use millrace_tests::kafka_broker::KafkaBroker;
+use millrace_tests::kafka_broker::{self, KafkaBroker};
 use millrace_tests::native_bundle::write_bundle;
 use millrace_tests::process::run_to_end;
 use millrace_tests::processes::Processes;
@@ -271,6 +271,10 @@ async fn a_leader_that_does_not_know_the_epoch_of_a_position_refuses_it() -> Res
 #[tokio::test]
 #[ignore = "acceptance"]
 async fn a_truncated_log_and_another_cluster_are_noticed() -> Result<()> {
+    if kafka_broker::version().starts_with("3.") {
+        println!("skipped: a single broker of Kafka 3 keeps its leader epoch when it is killed and restarted");
+        return Ok(());
+    }
     let folder = tempfile::tempdir()?;
     let east = KafkaBroker::shared().await?;
     let west = KafkaBroker::start(folder.path()).await?;
