@@ -10,8 +10,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use millrace_http::{Proxies, SetupError, Tls};
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
-use reqwest::{Certificate, Method, RequestBuilder, Response, StatusCode};
+use reqwest::redirect::Policy;
+use reqwest::{ClientBuilder, Method, RequestBuilder, Response, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -63,17 +65,9 @@ pub(crate) struct Transport {
 
 impl Transport {
     pub(crate) fn new(addresses: &str, options: &ClientOptions) -> Result<Self, ClientError> {
-        // Fails harmlessly if another part of the process has installed the same crypto provider already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let bases: Vec<_> = addresses.split(',').map(|address| base_url(address.trim())).collect();
-        let builder = reqwest::Client::builder();
-        let builder = match &options.certificate_authority {
-            Some(path) => builder.tls_certs_only(authorities(path)?),
-            // Plain HTTP needs no certificates, and the machine may have none.
-            None if bases.iter().all(|base| base.starts_with(PLAIN)) => builder.tls_certs_only([]),
-            None => builder,
-        };
-        let http = builder
+        let http = builder(addresses, options.certificate_authority.as_deref())?
+            .redirect(Policy::default())
             .default_headers(headers(options)?)
             .connect_timeout(Duration::from_millis(options.connect_timeout_ms))
             .timeout(Duration::from_millis(options.request_timeout_ms))
@@ -174,12 +168,17 @@ fn base_url(address: &str) -> String {
     }
 }
 
-/// Reads the certificates in a PEM file.
-fn authorities(path: &Path) -> Result<Vec<Certificate>, ClientError> {
+/// Returns the builder of a client that trusts the authorities in a PEM file, or else those of the machine.
+fn builder(addresses: &str, authority: Option<&Path>) -> Result<ClientBuilder, ClientError> {
+    let proxies = Proxies::from_environment();
+    let Some(path) = authority else {
+        let failed =
+            |error: SetupError| ClientError::Unreachable { address: addresses.to_owned(), reason: error.to_string() };
+        return millrace_http::client(Tls::default(), &proxies).map_err(failed);
+    };
     let pem = std::fs::read(path).map_err(|source| ClientError::LocalFile { path: path.to_owned(), source })?;
-    let unusable = |reason: String| ClientError::Authority { path: path.to_owned(), reason };
-    let certificates = Certificate::from_pem_bundle(&pem).map_err(|error| unusable(error.to_string()))?;
-    if certificates.is_empty() { Err(unusable("it has no certificate in PEM".to_owned())) } else { Ok(certificates) }
+    let builder = Tls::trusting(&pem).and_then(|tls| millrace_http::client(tls, &proxies));
+    builder.map_err(|error| ClientError::Authority { path: path.to_owned(), reason: error.to_string() })
 }
 
 /// Returns the headers with the token and the tenant.

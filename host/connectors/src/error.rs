@@ -195,9 +195,9 @@ impl ConnectorError {
             }
             Self::OutsideOrigins { .. } => {
                 "use one of these origins, ask an admin to allow it with `millrace tenant allow TENANT \
-                 http=http://HOST:PORT`, or start all processes of the cluster with --http-origin http://HOST:PORT"
+                 http=https://HOST`, or start all processes of the cluster with --http-origin https://HOST"
             }
-            Self::Origin { .. } => "write http://HOST or http://HOST:PORT",
+            Self::Origin { .. } => "write https://HOST or http://HOST:PORT",
             Self::Request { .. } => "check that the service responds; the job resumes from its last checkpoint",
             Self::BadRow { .. } => "correct the record before the request, or the URL's placeholders",
             Self::Timeout { .. } => {

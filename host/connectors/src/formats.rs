@@ -23,6 +23,8 @@ mod line;
 mod oracle_tests;
 mod protobuf;
 mod registry;
+mod registry_client;
+mod registry_options;
 mod schema;
 
 pub use csv::{COLUMNS_MAX, CsvParser, CsvRecord, DELIMITER, Fed, bad_field_count, delimiter};

@@ -21,16 +21,23 @@ mod describe;
 mod entry;
 mod error;
 mod formats;
-mod http_get;
+mod http_client;
+mod http_headers;
+#[cfg(test)]
+mod http_tests;
+mod keystore;
 mod manual;
+mod oauth;
 mod operator;
 mod options;
 mod reach;
 mod registry;
 mod roots;
+mod secret_text;
 mod secrets;
 mod sink;
 mod source;
+mod tls_options;
 
 pub use async_io::{AsyncEvent, AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ResultOrder};
 pub use connector::{Arrived, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector, SplitOrder};

@@ -17,6 +17,7 @@ Millrace checks options when the application is submitted, and also whether serv
 in a folder that the cluster allows (`--file-root DIR`). Graphs never contain passwords and keys. An option refers to a secret by
 name, `{ secret = \"kafka-password\" }`, and each machine of the cluster provides it: as a file of that name in the folder
 `secrets.dir`, the way Kubernetes mounts secrets, or as the environment variable `MILLRACE_SECRET_KAFKA_PASSWORD`.
+[kafka-access.md](kafka-access.md) explains passwords, certificates and proxies for Kafka and HTTP.
 
 <!-- Generated from the types of the options by `MILLRACE_WRITE_DOCS=1 cargo test -p millrace-connectors manual`. -->
 ";

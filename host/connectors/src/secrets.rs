@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use millrace_types::TenantId;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
+use serde::de::{self, Deserialize, Deserializer};
+use serde_json::Value;
 
 use crate::ConnectorError;
 use crate::blocking::blocking;
@@ -15,7 +16,10 @@ const NAME_BYTES_MAX: usize = 100;
 /// Prefix of the environment variables that hold secrets of the default tenant.
 const VARIABLE: &str = "MILLRACE_SECRET_";
 
-/// The value of a secret option: `{ secret = "NAME" }`.
+/// The beginning of `${secret:NAME}`, which stands for a secret in a text.
+pub const PLACEHOLDER: &str = "${secret:";
+
+/// The value of a secret option: `{ secret = "NAME" }`, or `"${secret:NAME}"` where only texts can be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretName(String);
 
@@ -29,42 +33,34 @@ impl JsonSchema for SecretName {
     }
 }
 
+impl SecretName {
+    pub fn new(name: &str) -> Result<Self, String> {
+        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+        if !is_plain || name.is_empty() || name.len() > NAME_BYTES_MAX || name.starts_with('.') {
+            return Err(
+                "a secret name must have 1 to 100 letters, digits, '-', '_' and '.', and must not start with '.'"
+                    .to_owned(),
+            );
+        }
+        Ok(Self(name.to_owned()))
+    }
+
+    /// Reads the value of an option. The error omits the value, since it may be the password.
+    pub fn of_option(value: &Value) -> Result<Self, String> {
+        let name = match value {
+            Value::Object(table) => table.get("secret").and_then(Value::as_str).filter(|_| table.len() == 1),
+            other => other.as_str().and_then(|text| text.strip_prefix(PLACEHOLDER)?.strip_suffix('}')),
+        };
+        Self::new(name.ok_or(
+            "a secret must not be written inline: write { secret = \"NAME\" } or \"${secret:NAME}\", and store it as \
+             the file NAME in the folder secrets.dir",
+        )?)
+    }
+}
+
 impl<'de> Deserialize<'de> for SecretName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct NameVisitor;
-
-        impl<'de> Visitor<'de> for NameVisitor {
-            type Value = SecretName;
-
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("the name of a secret, as { secret = \"NAME\" }")
-            }
-
-            // The error omits the value, since it may be the password.
-            fn visit_str<E: de::Error>(self, _: &str) -> Result<SecretName, E> {
-                Err(E::custom(
-                    "a secret must not be written inline: write { secret = \"NAME\" } and store it under that name",
-                ))
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<SecretName, A::Error> {
-                match map.next_entry::<String, String>()? {
-                    Some((key, name)) if key == "secret" && map.next_key::<String>()?.is_none() => {
-                        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-                        if !is_plain || name.is_empty() || name.len() > NAME_BYTES_MAX || name.starts_with('.') {
-                            return Err(de::Error::custom(
-                                "a secret name must have 1 to 100 letters, digits, '-', '_' and '.', and must not \
-                                 start with '.'",
-                            ));
-                        }
-                        Ok(SecretName(name))
-                    }
-                    _ => Err(de::Error::custom("write { secret = \"NAME\" }")),
-                }
-            }
-        }
-
-        deserializer.deserialize_any(NameVisitor)
+        Self::of_option(&Value::deserialize(deserializer)?).map_err(de::Error::custom)
     }
 }
 
@@ -94,13 +90,32 @@ impl Secrets {
     /// Returns the current value of a secret.
     ///
     /// # Errors
-    /// If there is no such secret.
-    pub async fn get(&self, SecretName(name): &SecretName) -> Result<String, ConnectorError> {
+    /// If there is no such secret, or it is not a text.
+    pub async fn get(&self, name: &SecretName) -> Result<String, ConnectorError> {
+        String::from_utf8(self.read(name, true).await?).map_err(|_| ConnectorError::Service {
+            message: format!("the secret \"{}\" is not a text", name.0),
+            remedy: "store it in UTF-8",
+        })
+    }
+
+    pub(crate) async fn get_optional(&self, name: Option<&SecretName>) -> Result<Option<String>, ConnectorError> {
+        match name {
+            Some(name) => self.get(name).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Returns the current value of a secret that may be binary, such as a keystore.
+    pub(crate) async fn get_bytes(&self, name: &SecretName) -> Result<Vec<u8>, ConnectorError> {
+        self.read(name, false).await
+    }
+
+    async fn read(&self, SecretName(name): &SecretName, is_text: bool) -> Result<Vec<u8>, ConnectorError> {
         let variable = format!("{VARIABLE}{}", name.to_ascii_uppercase().replace(['-', '.'], "_"));
         if self.tenant.is_none()
             && let Ok(secret) = std::env::var(&variable)
         {
-            return Ok(secret);
+            return Ok(secret.into_bytes());
         }
         let missing = |reason: String| ConnectorError::Service {
             message: format!("there is no secret \"{name}\" here: {reason}"),
@@ -111,10 +126,13 @@ impl Secrets {
             return Err(missing(format!("{variable} is not set, and neither is secrets.dir")));
         };
         let path = folder.join(name);
-        let read = blocking(move || Ok(std::fs::read_to_string(path))).await?;
-        let text = read.map_err(|error| missing(error.to_string()))?;
+        let read = blocking(move || Ok(std::fs::read(path))).await?;
+        let mut bytes = read.map_err(|error| missing(error.to_string()))?;
         // Editors end files with a line break.
-        Ok(text.strip_suffix('\n').map(|text| text.strip_suffix('\r').unwrap_or(text)).unwrap_or(&text).to_owned())
+        if is_text && bytes.pop_if(|last| *last == b'\n').is_some() {
+            bytes.pop_if(|last| *last == b'\r');
+        }
+        Ok(bytes)
     }
 }
 
@@ -143,8 +161,12 @@ mod tests {
 
     #[test]
     fn a_secret_in_the_graph_is_refused_and_not_repeated() {
-        let error = name(r#""hunter2""#).unwrap_err();
-        assert!(error.contains("must not be written inline") && !error.contains("hunter2"), "{error}");
+        for inline in [r#""hunter2""#, "4711", r#""hunter2${secret:a}""#] {
+            let error = name(inline).unwrap_err();
+            assert!(error.contains("must not be written inline"), "{error}");
+            assert!(!error.contains("hunter2") && !error.contains("4711"), "{error}");
+        }
+        assert_eq!(name(r#""${secret:a}""#), name(r#"{"secret": "a"}"#));
         for wrong in [r#"{"secret": "../x"}"#, r#"{"secret": ""}"#, r#"{"name": "x"}"#, r#"{"secret": "a", "b": "c"}"#]
         {
             assert!(name(wrong).is_err(), "{wrong}");

@@ -32,6 +32,15 @@ pub(crate) trait Call: Encodable + HeaderVersion {
     }
 }
 
+/// Returns the first release of Kafka that has a request in a version that this client uses.
+pub(crate) fn first_release(key: ApiKey) -> &'static str {
+    match key {
+        ApiKey::ListTransactions | ApiKey::DescribeTransactions => "3.0",
+        // Every connection begins with version 3 of `ApiVersions`. All other requests are older than that.
+        _ => "2.4",
+    }
+}
+
 macro_rules! calls {
     ($($key:ident($request:ty) -> $response:ty, $oldest:literal to $newest:literal;)*) => {
         $(impl Call for $request {

@@ -8,7 +8,6 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use rustls::ClientConfig;
 use tokio::time::Instant;
 
 use crate::calls::Call;
@@ -17,7 +16,6 @@ use crate::error::{KafkaError, check};
 use crate::position::LogId;
 use crate::route::{address, log_id};
 use crate::settings::Settings;
-use crate::tls;
 
 /// First pause before a retry; each later pause is twice as long.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -57,7 +55,6 @@ pub struct Client(Arc<Shared>);
 
 struct Shared {
     settings: Settings,
-    tls: Option<Arc<ClientConfig>>,
     known: Mutex<Known>,
     /// Open connections that are not in use.
     idle: Mutex<Vec<(String, Connection)>>,
@@ -109,8 +106,7 @@ impl Client {
         if settings.bootstrap.is_empty() {
             return Err(KafkaError::Settings("no Kafka broker is configured".to_owned()));
         }
-        let tls = settings.tls.as_ref().map(tls::client).transpose()?;
-        let client = Self(Arc::new(Shared { settings, tls, known: Mutex::default(), idle: Mutex::default() }));
+        let client = Self(Arc::new(Shared { settings, known: Mutex::default(), idle: Mutex::default() }));
         let mut patience = client.patience("list the cluster's brokers");
         while let Err(error) = client.refresh_brokers().await {
             patience.after(error).await?;
@@ -285,7 +281,8 @@ impl Client {
         let request =
             FindCoordinatorRequest::default().with_key(StrBytes::from_string(key.clone())).with_key_type(kind);
         let answer = self.call_any(&request).await?;
-        check(|| format!("find the coordinator of \"{key}\""), answer.error_code)?;
+        check(|| format!("find the coordinator of \"{key}\""), answer.error_code)
+            .map_err(|error| error.saying(answer.error_message.as_deref()))?;
         let address = address(&answer.host, answer.port);
         self.known().coordinators.insert(of.clone(), address.clone());
         Ok(address)
@@ -305,7 +302,7 @@ impl Client {
                 continue;
             }
             match self.call(&address, request, Duration::ZERO).await {
-                Err(error @ KafkaError::Unreachable { .. }) => last = Some(error),
+                Err(error) if error.is_transient() => last = Some(error),
                 answered => return answered,
             }
         }
@@ -332,12 +329,14 @@ impl Client {
     async fn connection(&self, address: &str) -> Result<Connection, KafkaError> {
         let kept = {
             let mut idle = self.idle();
+            idle.retain(|(_, connection)| connection.is_usable());
             idle.iter().position(|(other, _)| other == address).map(|at| idle.swap_remove(at).1)
         };
-        match kept {
-            Some(connection) => Ok(connection),
-            None => Connection::open(address, &self.0.settings, self.0.tls.as_ref()).await,
+        if let Some(connection) = kept {
+            return Ok(connection);
         }
+        let opened = Connection::open(address, &self.0.settings).await;
+        opened.map_err(|error| if self.known().brokers.is_empty() { error } else { error.after_success() })
     }
 
     fn known(&self) -> std::sync::MutexGuard<'_, Known> {

@@ -6,6 +6,9 @@ use kafka_protocol::ResponseError;
 
 use crate::position::Lost;
 
+/// Maximum length of a broker's message in an error, in characters.
+const MESSAGE_CHARS_MAX: usize = 1_000;
+
 /// Why a request to Kafka failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum KafkaError {
@@ -25,7 +28,7 @@ pub enum KafkaError {
         /// The broker's message.
         reason: String,
     },
-    /// The TLS handshake failed.
+    /// One side refuses the other's certificate, or the two have no version of TLS in common.
     #[error("no TLS connection to the Kafka broker {address}: {reason}")]
     Tls {
         /// `HOST:PORT`.
@@ -33,16 +36,28 @@ pub enum KafkaError {
         /// What is wrong.
         reason: String,
     },
+    /// A certificate, password or token cannot be read or fetched.
+    #[error("{reason}")]
+    Credentials {
+        reason: String,
+        /// What the user can do.
+        remedy: &'static str,
+    },
+    /// A connection failed for this reason, which usually is permanent but may pass here.
+    #[error("{0}")]
+    ForNow(Box<KafkaError>),
     /// The settings are wrong.
     #[error("{0}")]
     Settings(String),
     /// A broker responded with an error.
-    #[error("Kafka refuses to {action}: {code}")]
+    #[error("Kafka refuses to {action}: {code}{}", quoted(said.as_deref()))]
     Refused {
         /// The requested action.
         action: String,
         /// Kafka's name of the error.
         code: ResponseError,
+        /// The broker's message, if the response has one.
+        said: Option<String>,
     },
     /// The topic does not exist.
     #[error("there is no topic \"{topic}\" in the Kafka cluster")]
@@ -77,15 +92,56 @@ fn because(last: &Option<Box<KafkaError>>) -> String {
     last.as_ref().map_or_else(String::new, |last| format!(": {last}"))
 }
 
+fn quoted(said: Option<&str>) -> String {
+    said.map_or_else(String::new, |said| format!(" (the broker says: {said})"))
+}
+
+/// Joins a broker's messages, without repetitions. Returns `None` if there is none.
+pub(crate) fn broker_words<'a>(messages: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let mut words = String::new();
+    for message in messages.into_iter().map(str::trim) {
+        if words.len() < MESSAGE_CHARS_MAX && !words.contains(message) {
+            words.push_str(if words.is_empty() { "" } else { "; " });
+            words.extend(message.chars().take(MESSAGE_CHARS_MAX));
+        }
+    }
+    (!words.is_empty()).then_some(words)
+}
+
 impl KafkaError {
     pub(crate) fn refused(action: impl Into<String>, code: ResponseError) -> Self {
-        Self::Refused { action: action.into(), code }
+        Self::Refused { action: action.into(), code, said: None }
+    }
+
+    /// Adds the messages of a response to a refusal.
+    pub(crate) fn saying<'a>(mut self, messages: impl IntoIterator<Item = &'a str>) -> Self {
+        if let Self::Refused { said, .. } = &mut self {
+            *said = broker_words(messages);
+        }
+        self
+    }
+
+    /// Adds a likely cause to a broken connection.
+    pub(crate) fn with_hint(mut self, hint: &str) -> Self {
+        if let Self::Unreachable { reason, .. } = &mut self {
+            *reason = format!("{reason} ({hint})");
+        }
+        self
+    }
+
+    /// Makes a refusal of credentials transient. Credentials that have worked before are probably being replaced, or
+    /// the broker has just started and does not know its users yet.
+    pub(crate) fn after_success(self) -> Self {
+        match self {
+            Self::Authentication { .. } | Self::Tls { .. } | Self::Credentials { .. } => Self::ForNow(Box::new(self)),
+            other => other,
+        }
     }
 
     /// Returns whether the same request may succeed later.
     pub fn is_transient(&self) -> bool {
         match self {
-            Self::Unreachable { .. } => true,
+            Self::Unreachable { .. } | Self::ForNow(_) => true,
             Self::Refused { code, .. } => code.is_retriable() || *code == ResponseError::ConcurrentTransactions,
             _ => false,
         }

@@ -8,6 +8,7 @@
 mod calls;
 mod client;
 mod connection;
+mod credentials;
 mod error;
 mod fetcher;
 mod frame;
@@ -19,11 +20,12 @@ mod records;
 mod route;
 mod sasl;
 mod settings;
-mod tls;
+mod stream;
 mod transactions;
 pub mod varint;
 
 pub use client::{Client, Topic, TopicPartition};
+pub use credentials::{Credentials, Login, Sasl, ScramHash, Secret};
 pub use error::KafkaError;
 pub use fetcher::Fetcher;
 pub use kafka_protocol::ResponseError;
@@ -32,5 +34,5 @@ pub use partitioner::partition_of_key;
 pub use position::{Cause, LogId, Lost, Position};
 pub use producer::{Producer, ProducerSettings, Writer};
 pub use records::{Compression, Fetched, Headers, Record};
-pub use settings::{Sasl, ScramHash, Secret, Settings, Tls};
+pub use settings::Settings;
 pub use transactions::{OpenTransaction, Outcome, Prepared, Span, SpanReader, Transaction};

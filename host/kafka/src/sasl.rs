@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::rand::SecureRandom;
 use ring::{digest, hmac, pbkdf2};
 
-use crate::settings::{Sasl, ScramHash};
+use crate::credentials::{Sasl, ScramHash};
 
 const NONCE_BYTES: usize = 24;
 
@@ -39,7 +39,14 @@ impl<'a> Exchange<'a> {
     pub(crate) fn begin(sasl: &'a Sasl) -> Result<Self, String> {
         Ok(match sasl {
             Sasl::Plain { username, password } => Self::Once(format!("\0{username}\0{}", password.0).into_bytes()),
-            Sasl::OauthBearer { token } => Self::Once(format!("n,,\x01auth=Bearer {}\x01\x01", token.0).into_bytes()),
+            Sasl::OauthBearer { token, extensions } => {
+                let mut message = format!("n,,\x01auth=Bearer {}\x01", token.0);
+                for (name, value) in extensions {
+                    message.push_str(&format!("{name}={value}\x01"));
+                }
+                message.push('\x01');
+                Self::Once(message.into_bytes())
+            }
             Sasl::Scram { hash, username, password } => {
                 let mut nonce = [0; NONCE_BYTES];
                 ring::rand::SystemRandom::new()
@@ -151,6 +158,13 @@ impl<'a> Scram<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn extensions_follow_the_token() {
+        let extensions = vec![("logicalCluster".to_owned(), "lkc-1".to_owned())];
+        let sasl = Sasl::OauthBearer { token: crate::Secret("abc".to_owned()), extensions };
+        assert_eq!(Exchange::begin(&sasl).unwrap().first(), b"n,,\x01auth=Bearer abc\x01logicalCluster=lkc-1\x01\x01");
+    }
 
     /// The example of RFC 7677.
     #[test]

@@ -23,10 +23,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use bytes::Bytes;
 use futures::StreamExt;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use millrace_http::Relay;
 use millrace_jobmanager::{Dispatcher, Group, Lead};
 use millrace_types::LeaderEpoch;
 use tokio::sync::watch;
@@ -48,12 +45,6 @@ const FORWARDED: HeaderName = HeaderName::from_static("x-millrace-forwarded");
 
 /// Time limit for connecting to the leader.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// Maximum number of idle connections to the leader.
-const IDLE_CONNECTIONS_MAX: usize = 16;
-
-/// How long an idle connection to the leader stays open.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Headers that apply to a single connection and are not forwarded.
 const HOP_BY_HOP: [HeaderName; 7] = [
@@ -79,7 +70,7 @@ pub(crate) struct Gate {
     document: Arc<OnceLock<Bytes>>,
     /// The handlers for the most recent epoch in which this process was the leader.
     routes: Arc<Mutex<Option<(LeaderEpoch, Router)>>>,
-    client: Client<HttpsConnector<HttpConnector>, Body>,
+    client: Relay<Body>,
     /// Whether the server is stopping. This ends event streams.
     stopping: watch::Sender<bool>,
 }
@@ -91,18 +82,7 @@ impl Gate {
         options: Arc<RestOptions>,
         address: std::net::SocketAddr,
     ) -> std::io::Result<Self> {
-        let mut connector = HttpConnector::new();
-        connector.set_nodelay(true);
-        connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        connector.enforce_http(false);
-        let tls = options.tls.client().map_err(std::io::Error::other)?;
-        let connector =
-            HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1().wrap_connector(connector);
-        let client = Client::builder(TokioExecutor::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
-            .build(connector);
+        let client = millrace_http::relay(options.tls.client().map_err(std::io::Error::other)?, CONNECT_TIMEOUT);
         Ok(Self {
             lead,
             group,

@@ -16,6 +16,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
+use millrace_http::{Proxies, SetupError, Tls};
 use millrace_jobmanager::{Dispatcher, Principal};
 use millrace_types::{Role, TenantId, Timestamp};
 use serde::Deserialize;
@@ -88,14 +89,10 @@ impl Oidc {
     /// Trusts a provider. Its keys are fetched when the first token arrives.
     ///
     /// # Errors
-    /// If this machine has no certificate authorities to verify the provider with.
-    pub fn new(options: OidcOptions) -> Result<Self, reqwest::Error> {
+    /// If the HTTP client cannot be set up.
+    pub fn new(options: OidcOptions) -> Result<Self, SetupError> {
         signatures::install();
-        // Another part of the process may have installed the same crypto provider already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let builder = reqwest::Client::builder().timeout(ANSWER_TIMEOUT).redirect(reqwest::redirect::Policy::none());
-        // A provider on loopback may use plain HTTP, which needs no certificates.
-        let builder = if options.issuer.starts_with("http://") { builder.tls_certs_only([]) } else { builder };
+        let builder = millrace_http::client(Tls::default(), &Proxies::from_environment())?.timeout(ANSWER_TIMEOUT);
         Ok(Self { http: builder.build()?, options: Arc::new(options), keys: Arc::default(), asking: Arc::default() })
     }
 

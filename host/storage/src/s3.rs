@@ -16,11 +16,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use http::Method;
 use http::header::{HeaderValue, IF_NONE_MATCH};
+use millrace_http::{Proxies, SetupError, Tls};
+use millrace_types::parse_duration_ms;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
-use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService, ReqwestConnector,
-};
-use object_store::{BackoffConfig, ClientOptions, RetryConfig};
+use object_store::client::{HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService};
+use object_store::{BackoffConfig, ClientConfigKey, ClientOptions, RetryConfig};
+use reqwest::redirect::Policy;
 use tokio::sync::Semaphore;
 
 /// Timeout of one request, including its body. A body is a bundle, or at most 8 MiB of a checkpoint file.
@@ -70,8 +71,6 @@ impl fmt::Debug for S3Options {
 impl S3Options {
     /// Returns a client of a bucket. Sends no request yet.
     pub(crate) fn client(&self, bucket: &str, requests: &Requests) -> Result<AmazonS3, object_store::Error> {
-        // Another part of the process may have installed the same crypto provider already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let text = |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
         let builder = self.builder(bucket, std::env::vars_os().filter_map(text));
         let backoff = BackoffConfig { max_backoff: BACKOFF_MAX, ..BackoffConfig::default() };
@@ -107,12 +106,10 @@ impl S3Options {
         if let Some((id, key)) = keys {
             builder = builder.with_access_key_id(id).with_secret_access_key(key);
         }
-        let mut client = ClientOptions::new().with_timeout(REQUEST_TIMEOUT).with_connect_timeout(CONNECT_TIMEOUT);
+        let mut client = ClientOptions::new();
         if let Some(endpoint) = self.endpoint.clone().or(of_s3).or(of_all) {
             let endpoint = endpoint.trim_end_matches('/');
-            // Plain HTTP must work on a machine without CA certificates.
-            let plain = endpoint.starts_with("http://");
-            client = client.with_allow_http(plain).with_no_system_certificates(plain);
+            client = client.with_allow_http(endpoint.starts_with("http://"));
             builder = builder.with_endpoint(match endpoint.split_once("://") {
                 Some((scheme, host)) if !self.path_style => format!("{scheme}://{bucket}.{host}"),
                 _ => endpoint.to_owned(),
@@ -155,9 +152,25 @@ struct CreateOnlyConnector(Requests);
 
 impl HttpConnector for CreateOnlyConnector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        let inner = ReqwestConnector::default().connect(options)?;
+        let failed = |error: SetupError| object_store::Error::Generic { store: "S3", source: error.into() };
+        let inner = HttpClient::new(http_client(options).map_err(failed)?);
         Ok(HttpClient::new(CreateOnly { inner, requests: self.0.clone() }))
     }
+}
+
+/// Returns a client for the bucket or for a source of credentials. `object_store` chooses for each whether plain HTTP is
+/// allowed, and asks for a short wait for the machine's metadata service, which exists only in a cloud.
+fn http_client(options: &ClientOptions) -> Result<reqwest::Client, SetupError> {
+    let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|allows| allows == "true");
+    let wait = options.get_config_value(&ClientConfigKey::ConnectTimeout);
+    let wait = wait.and_then(|wait| parse_duration_ms(&wait).ok()).map_or(CONNECT_TIMEOUT, Duration::from_millis);
+    let builder = millrace_http::client(Tls::default(), &Proxies::from_environment())?
+        .user_agent(concat!("millrace/", env!("CARGO_PKG_VERSION")))
+        .redirect(Policy::default())
+        .https_only(!allows_http)
+        .connect_timeout(wait.min(CONNECT_TIMEOUT))
+        .timeout(REQUEST_TIMEOUT);
+    Ok(builder.build()?)
 }
 
 /// Completes a multipart upload only if the object does not exist yet. The added header is not signed, which the

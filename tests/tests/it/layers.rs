@@ -27,7 +27,7 @@ const FORBIDDEN: [&str; 10] =
 
 /// The layers, bottom up. A crate may use those of lower layers.
 const LAYERS: [&[&str]; 7] = [
-    &["types", "tls", "kafka"],
+    &["types", "tls", "http", "kafka"],
     &["graph", "wire", "protocol", "rest-api"],
     &["job-core", "resource-core", "metadata-core", "task-core"],
     &["state", "storage", "metadata", "network", "sandbox", "connectors"],

@@ -24,6 +24,7 @@ mod fuzz_targets;
 mod group;
 mod growing_input;
 mod kafka;
+mod kafka_access;
 mod kafka_formats;
 mod kafka_sink;
 mod kafka_sink_sizes;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hyper::StatusCode;
+use http::{Request, StatusCode};
 use millrace_graph::Format;
 use millrace_wire::{BatchBuilder, BatchFlags};
 use schemars::JsonSchema;
@@ -15,8 +15,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::clock::now_ms;
 use crate::connector::{Listing, SourceConnector};
-use crate::http_get::HttpGet;
+use crate::http_client::HttpClient;
+use crate::http_headers::Headers;
 use crate::options::{ByteSize, Span, parse_options};
+use crate::tls_options::TlsOptions;
 use crate::{ConnectorError, PollStatus, Polled, Reach, SourceContext, SourceReader};
 
 /// Time limit for a response.
@@ -31,13 +33,13 @@ const SPLIT: &[u8] = b"1";
 /// Requests a document at regular intervals. Each document that differs from the previous one becomes a record, with
 /// the time of its arrival.
 ///
-/// The cluster has to allow the server, by `--http-origin http://HOST:PORT` at its start or `millrace tenant allow` for
+/// The cluster has to allow the server, by `--http-origin https://HOST` at its start or `millrace tenant allow` for
 /// one tenant. If a request fails or its status is not 200, the job logs the failure and tries again after the
 /// interval. Redirects are not followed.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
-    /// `http://HOST:PORT/…`.
+    /// `https://HOST/…` or `http://HOST:PORT/…`.
     url: String,
     /// Interval between requests.
     #[serde(default = "default_interval")]
@@ -48,6 +50,10 @@ pub struct Options {
     /// Maximum size of the document.
     #[serde(default = "default_body_max")]
     body_max: ByteSize,
+    /// Further headers of the requests, such as `{ Authorization = "Bearer ${secret:token}" }`.
+    headers: Option<Headers>,
+    /// Certificates for `https://`.
+    tls: Option<TlsOptions>,
 }
 
 fn default_interval() -> Span {
@@ -72,6 +78,11 @@ impl Options {
         }
         Ok(options)
     }
+
+    fn client(&self, reach: &Reach) -> HttpClient {
+        let headers = self.headers.clone().unwrap_or_default();
+        HttpClient::new(reach, headers, self.tls.clone().unwrap_or_default(), self.body_max.0 as usize)
+    }
 }
 
 #[async_trait]
@@ -88,13 +99,17 @@ impl SourceConnector for Options {
         reach.http.check_url(&self.url)
     }
 
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        self.client(reach).check().await
+    }
+
     async fn splits(&self, _seen: Option<&[u8]>, _readers: u32, _reach: &Reach) -> Result<Listing, ConnectorError> {
         Ok(vec![SPLIT.to_vec()].into())
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
         context.reach.http.check_url(&self.url)?;
-        let requests = HttpGet::new(None, self.body_max.0 as usize, REQUEST_TIMEOUT);
+        let requests = self.client(&context.reach);
         Ok(Box::new(Poller { options: *self, context, requests, due: Instant::now() }))
     }
 }
@@ -102,21 +117,23 @@ impl SourceConnector for Options {
 struct Poller {
     options: Options,
     context: SourceContext,
-    requests: HttpGet,
+    requests: HttpClient,
     due: Instant,
 }
 
 impl Poller {
     /// Requests the document. Returns `None` and logs the reason if there is none.
     async fn ask(&self) -> Option<Bytes> {
-        let wrong = match self.requests.get(&self.options.url).await {
+        let response =
+            self.requests.send_within(Request::get(&self.options.url).body(Bytes::new()), REQUEST_TIMEOUT).await;
+        let wrong = match response.map(|response| (response.status(), response.into_body())) {
             Ok((StatusCode::OK, body)) if self.options.json => match serde_json::from_slice::<IgnoredAny>(&body) {
                 Ok(_) => return Some(body),
                 Err(error) => format!("its response is not JSON: {error}"),
             },
             Ok((StatusCode::OK, body)) => return Some(body),
             Ok((status, _)) => format!("it responded with {status}"),
-            Err(reason) => reason,
+            Err(error) => error.to_string(),
         };
         self.context.log.line(&format!("polling {} failed and will be retried: {wrong}", self.options.url));
         None

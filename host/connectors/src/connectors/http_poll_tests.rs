@@ -3,11 +3,9 @@
 
 use std::sync::{Arc, Mutex};
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
-
 use super::*;
-use crate::{HttpOrigins, TaskLog};
+use crate::TaskLog;
+use crate::http_tests::{Server, response};
 
 /// The lines of a task's log.
 #[derive(Default)]
@@ -19,29 +17,18 @@ impl TaskLog for Lines {
     }
 }
 
-/// Answers each request with the next of these responses.
-async fn serve(answers: Vec<(&'static str, &'static str)>) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let origin = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(async move {
-        for (status, body) in answers {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            let _request = stream.read(&mut [0; 4096]).await.unwrap();
-            let head = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", body.len());
-            stream.write_all((head + body).as_bytes()).await.unwrap();
-        }
-    });
-    origin
-}
-
 #[tokio::test]
 async fn each_new_document_is_a_record() {
     let ok = "200 OK";
-    let origin = serve(vec![(ok, "[1]"), (ok, "[1]"), ("503 Service Unavailable", ""), (ok, "["), (ok, "[2]")]).await;
-    let options = format!(r#"{{"url": "{origin}/x", "interval": "1 ms", "json": true}}"#);
+    let answers = [(ok, "[1]"), (ok, "[1]"), ("503 Service Unavailable", ""), (ok, "["), (ok, "[2]")];
+    let server = Server::answering(answers.map(|(status, body)| response(status, body))).await;
+    let headers = r#""headers": {"Authorization": "Bearer ${secret:token}"}"#;
+    let options = format!(r#"{{"url": "{}/x", "interval": "1 ms", "json": true, {headers}}}"#, server.origin);
     let source = || Box::new(Options::parse(&options).unwrap());
     let log = Arc::new(Lines::default());
-    let reach = Reach { http: HttpOrigins::only([origin.as_str()]).unwrap(), ..Reach::none() };
+    let reach = server.reach();
+    assert!(source().probe(&reach).await.unwrap_err().to_string().contains("no secret \"token\""));
+    server.set_secret("token", "sesame");
     source().check(&reach).await.unwrap();
     assert!(source().check(&Reach::none()).await.is_err());
     let mut reader = source().reader(SourceContext { reach, log: log.clone() }).unwrap();
@@ -54,6 +41,7 @@ async fn each_new_document_is_a_record() {
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
     assert_eq!(found, [b"[1]", b"[2]"]);
+    assert!(server.requests()[0].contains("authorization: Bearer sesame\r\n"));
     let lines = log.0.lock().unwrap();
     assert!(lines[0].contains("503") && lines[1].contains("not JSON"), "{lines:?}");
 }

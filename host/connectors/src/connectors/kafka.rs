@@ -8,9 +8,12 @@
 
 mod columns;
 mod committable;
+mod credentials;
 mod dead_letters;
 mod group_offsets;
+mod jaas;
 mod losses;
+mod pasted;
 mod plan;
 #[cfg(test)]
 mod plan_tests;
@@ -19,6 +22,7 @@ mod properties;
 mod reader;
 mod registry_option;
 mod rewriting;
+mod sasl_names;
 mod sink;
 mod sink_options;
 mod sink_remedies;
@@ -53,8 +57,12 @@ impl From<KafkaError> for ConnectorError {
                 "check properties.sasl.* and the secret, and the user's rights in Kafka"
             }
             KafkaError::Tls { .. } => {
-                "put the brokers' CA certificate in properties.ssl.truststore.certificates, or correct \
-                 properties.security.protocol"
+                "put the brokers' CA certificate in properties.ssl.truststore.certificates and, if they require one, the \
+                 client's in properties.ssl.keystore.*; or correct properties.security.protocol"
+            }
+            KafkaError::Credentials { remedy, .. } => *remedy,
+            KafkaError::Unsupported { .. } => {
+                "use Kafka 3.0 or later; sources, and sinks with guarantee = \"at-least-once\", work from 2.4 on"
             }
             KafkaError::NoTopic { .. } => "create the topic, or correct its name",
             KafkaError::Lost(lost) if matches!(lost.cause, Cause::OtherCluster { .. }) => {
@@ -71,10 +79,10 @@ impl From<KafkaError> for ConnectorError {
     }
 }
 
-/// For a timeout, returns the last error before it. Returns any other error unchanged.
+/// Returns the cause of a timeout or of a transient failure. Returns any other error unchanged.
 fn root(error: &KafkaError) -> &KafkaError {
     match error {
-        KafkaError::Timeout { last: Some(last), .. } => root(last),
+        KafkaError::Timeout { last: Some(last), .. } | KafkaError::ForNow(last) => root(last),
         other => other,
     }
 }

@@ -2,7 +2,7 @@
 
 use millrace_metadata_core::MetadataState;
 use millrace_storage::Capabilities;
-use millrace_types::{ConnectorGrants, Grants, Quota, SandboxLimits, TenantId};
+use millrace_types::{ConnectorGrants, Grants, HttpGrant, Quota, SandboxLimits, TenantId};
 
 use crate::error::DispatcherError;
 
@@ -70,10 +70,11 @@ impl InstanceQuotas {
 /// Returns the HTTP origins and Kafka brokers that a tenant's connectors may access.
 pub(crate) fn connector_grants(state: &MetadataState, tenant: &TenantId) -> ConnectorGrants {
     let grants = state.grants(tenant);
-    // Connectors do not support HTTPS yet.
-    let http = grants.http.iter().filter(|grant| !grant.is_encrypted);
+    let origin = |grant: &HttpGrant| {
+        format!("{}://{}:{}", if grant.is_encrypted { "https" } else { "http" }, grant.host, grant.port)
+    };
     ConnectorGrants {
-        http_origins: http.map(|grant| format!("http://{}:{}", grant.host, grant.port)).collect(),
+        http_origins: grants.http.iter().map(origin).collect(),
         kafka_brokers: state.brokers(tenant).map(ToString::to_string).collect(),
     }
 }

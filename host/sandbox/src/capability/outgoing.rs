@@ -4,12 +4,14 @@
 //! - Every request is checked. The host follows no redirects, so a redirect cannot bypass the check.
 //! - A name is resolved once, and the connection uses only the checked addresses. Addresses of loopback or a private
 //!   network are excluded unless the grant allows them.
+//! - No request goes through a proxy, which would resolve the name again.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Limited};
+use millrace_http::{Proxies, SetupError, Tls};
 use millrace_types::Grants;
 use reqwest::Url;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
@@ -112,11 +114,11 @@ struct Clients {
 }
 
 static CLIENTS: LazyLock<Result<Clients, String>> = LazyLock::new(|| {
-    // Fails harmlessly if another part of the process has already installed the same provider.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let client = || reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
-    let public = client().dns_resolver(Arc::new(PublicNames)).build().map_err(|error| error.to_string())?;
-    Ok(Clients { public, anywhere: client().build().map_err(|error| error.to_string())? })
+    let build = || -> Result<Clients, SetupError> {
+        let client = || millrace_http::client(Tls::default(), &Proxies::none());
+        Ok(Clients { public: client()?.dns_resolver(Arc::new(PublicNames)).build()?, anywhere: client()?.build()? })
+    };
+    build().map_err(|error| error.to_string())
 });
 
 /// A resolver that returns only public addresses.

@@ -87,8 +87,15 @@ impl HttpLookup<Raw> {
 }
 
 impl<E> HttpLookup<E> {
-    fn option(self, name: &str, value: impl Into<serde_json::Value>) -> Self {
+    /// Sets an option of the connector by its name, such as `tls`.
+    pub fn option(self, name: &str, value: impl Into<serde_json::Value>) -> Self {
         Self { operator: self.operator.option(name, value) }
+    }
+
+    /// Sets further headers of the requests. `${secret:NAME}` in a value stands for a secret of the cluster:
+    /// `[("Authorization", "Bearer ${secret:token}")]`.
+    pub fn headers<'a>(self, headers: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+        self.option("headers", headers.into_iter().collect::<serde_json::Value>())
     }
 
     /// Emits answers in the order of the records: Flink's `orderedWait`. This is the default.

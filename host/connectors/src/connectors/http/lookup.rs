@@ -1,25 +1,23 @@
 //! Sends the requests of the `http-lookup` operator.
 
-use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
-use hyper::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, USER_AGENT};
-use hyper::{Method as HttpMethod, Request, StatusCode, Uri};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE};
+use http::{Method as HttpMethod, Request, Response, StatusCode, Uri};
+use millrace_graph::Format;
+use tokio::time::Instant;
 
 use super::body;
 use super::options::{HttpLookupPlan, Method};
 use super::record::{Record, RecordFormat};
-use crate::ConnectorError;
 use crate::async_io::{AsyncFunction, AsyncRow};
-
-/// How long an unused connection is kept.
-const IDLE_CONNECTION: Duration = Duration::from_secs(30);
+use crate::connector::OperatorConnector;
+use crate::http_client::{HttpClient, NoResponse, retry_after};
+use crate::operator::AsyncOperator;
+use crate::{ConnectorError, Reach};
 
 /// First pause before a retry; each later pause is twice as long.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -27,37 +25,39 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Longest pause between retries.
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// The `User-Agent` header.
-const AGENT: HeaderValue = HeaderValue::from_static(concat!("millrace/", env!("CARGO_PKG_VERSION")));
+impl OperatorConnector for HttpLookupPlan {
+    fn accepts(&self) -> Format {
+        match self.format {
+            RecordFormat::Raw => Format::Raw,
+            RecordFormat::Json => Format::Json,
+            RecordFormat::Fields => Format::Fields,
+        }
+    }
+
+    fn format(&self) -> Format {
+        Format::Json
+    }
+
+    fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        reach.http.check(self.url.origin())
+    }
+
+    fn open(self: Box<Self>, reach: &Reach) -> Result<AsyncOperator, ConnectorError> {
+        self.check(reach)?;
+        let settings = self.settings;
+        Ok(AsyncOperator { function: Arc::new(HttpLookup::new(*self, reach)), settings })
+    }
+}
 
 /// The requests of one subtask, which share connections.
 pub struct HttpLookup {
     plan: HttpLookupPlan,
-    client: Client<HttpConnector, Full<Bytes>>,
-}
-
-/// The response of a service.
-struct Answer {
-    status: StatusCode,
-    body: Bytes,
-}
-
-/// Why there is no response.
-enum NoAnswer {
-    /// A retry may succeed.
-    Unreached(String),
-    /// A retry would not help.
-    Refused(String),
+    client: HttpClient,
 }
 
 impl HttpLookup {
-    pub fn new(plan: HttpLookupPlan) -> Self {
-        let mut connector = HttpConnector::new();
-        connector.set_nodelay(true);
-        let client = Client::builder(TokioExecutor::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_CONNECTION)
-            .build(connector);
+    pub fn new(plan: HttpLookupPlan, reach: &Reach) -> Self {
+        let client = HttpClient::new(reach, plan.headers.clone(), plan.tls.clone(), plan.body_bytes_max);
         Self { plan, client }
     }
 
@@ -65,70 +65,55 @@ impl HttpLookup {
         self.plan.url.as_str().to_owned()
     }
 
-    fn request(&self, uri: Uri, payload: &Bytes, record: &Record<'_>) -> Result<Request<Full<Bytes>>, String> {
-        let request = Request::builder().uri(uri).header(USER_AGENT, AGENT).header(ACCEPT_ENCODING, body::ACCEPTED);
+    fn request(&self, uri: Uri, payload: &Bytes, record: &Record<'_>) -> Result<Request<Bytes>, String> {
+        let request = Request::builder().uri(uri).header(ACCEPT_ENCODING, body::ACCEPTED);
         let request = match self.plan.method {
-            Method::Get => request.method(HttpMethod::GET).body(Full::default()),
+            Method::Get => request.method(HttpMethod::GET).body(Bytes::new()),
             Method::Post => {
                 let (kind, body) = match self.plan.format {
                     RecordFormat::Raw => ("text/plain; charset=utf-8", payload.clone()),
                     RecordFormat::Json => ("application/json", payload.clone()),
                     RecordFormat::Fields => ("application/json", Bytes::from(record.json())),
                 };
-                request.method(HttpMethod::POST).header(CONTENT_TYPE, kind).body(Full::new(body))
+                request.method(HttpMethod::POST).header(CONTENT_TYPE, kind).body(body)
             }
         };
         request.map_err(|error| error.to_string())
     }
 
-    async fn ask(&self, request: Request<Full<Bytes>>) -> Result<Answer, NoAnswer> {
-        let response = self.client.request(request).await.map_err(|error| NoAnswer::Unreached(causes(&error)))?;
-        let status = response.status();
-        let encodings = response.headers().get_all(CONTENT_ENCODING).iter();
-        let encoding = encodings.filter_map(|value| value.to_str().ok()).collect::<Vec<_>>().join(",");
-        let body = Limited::new(response.into_body(), self.plan.body_bytes_max).collect().await;
-        let body = body.map_err(|error| {
-            if error.is::<LengthLimitError>() {
-                return NoAnswer::Refused(body::too_long(self.plan.body_bytes_max));
-            }
-            NoAnswer::Unreached(causes(error.as_ref()))
-        })?;
-        let body = body::decode(body.to_bytes(), &encoding, self.plan.body_bytes_max).map_err(NoAnswer::Refused)?;
-        Ok(Answer { status, body })
-    }
-
-    /// Sends a request, and retries after transient failures up to the retry limit.
-    async fn ask_again(&self, request: Request<Full<Bytes>>) -> Result<Answer, String> {
+    /// Sends a request, and retries after transient failures up to the retry limit. The last response counts.
+    async fn ask(&self, request: &Request<Bytes>) -> Result<Response<Bytes>, NoResponse> {
+        let began = Instant::now();
+        // Waiting for a rate limit must leave time for the attempt after it. Otherwise the record would time out and fail
+        // the job, although there is a response for it.
+        let has_time =
+            |wait: Duration| self.plan.settings.timeout.is_none_or(|limit| began.elapsed() + wait < limit / 2);
         let mut pause = RETRY_PAUSE;
-        for left in (0..=self.plan.retries).rev() {
-            match self.ask(request.clone()).await {
-                Ok(answer) if left == 0 || !is_transient(answer.status) => return Ok(answer),
-                Err(NoAnswer::Refused(reason)) => return Err(reason),
-                Err(NoAnswer::Unreached(reason)) if left == 0 => return Err(reason),
-                Ok(_) | Err(NoAnswer::Unreached(_)) => {}
-            }
-            tokio::time::sleep(pause).await;
+        for _ in 0..self.plan.retries {
+            let wait = match self.client.send(request).await {
+                Ok(response) => {
+                    let wait = retry_after(&response).unwrap_or_default().max(pause);
+                    let is_limited = response.status() == StatusCode::TOO_MANY_REQUESTS;
+                    match (is_unavailable(response.status()), has_time(wait)) {
+                        (true, true) => wait,
+                        (true, false) => pause,
+                        (false, true) if is_limited => wait,
+                        (false, _) => return Ok(response),
+                    }
+                }
+                Err(NoResponse::Unreached(_)) => pause,
+                Err(error) => return Err(error),
+            };
+            tokio::time::sleep(wait).await;
             pause = (pause * 2).min(RETRY_PAUSE_MAX);
         }
-        Err("no attempt was made".to_owned())
+        self.client.send(request).await
     }
 }
 
 /// Returns whether a status means that the service is temporarily unavailable.
-fn is_transient(status: StatusCode) -> bool {
+fn is_unavailable(status: StatusCode) -> bool {
     matches!(status, StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT)
-}
-
-/// Returns the text of an error with its causes.
-fn causes(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(": ");
-        text.push_str(&error.to_string());
-        cause = error.source();
-    }
-    text
 }
 
 #[async_trait]
@@ -146,7 +131,15 @@ impl AsyncFunction for HttpLookup {
             (self.request(uri, &row.payload, &record).map_err(bad)?, record.json())
         };
         let failed = |reason| ConnectorError::Request { service: self.service_name(), reason };
-        let Answer { status, body } = self.ask_again(request).await.map_err(failed)?;
+        let response = self.ask(&request).await.map_err(|error| match error {
+            NoResponse::Unreached(reason) => failed(reason),
+            NoResponse::TooLong(bytes_max) => failed(body::too_long(bytes_max)),
+            NoResponse::NotSent(error) => error,
+        })?;
+        let status = response.status();
+        let encodings = response.headers().get_all(CONTENT_ENCODING).iter();
+        let encoding = encodings.filter_map(|value| value.to_str().ok()).collect::<Vec<_>>().join(",");
+        let body = body::decode(response.into_body(), &encoding, self.plan.body_bytes_max).map_err(failed)?;
         let body = serde_json::Value::from(String::from_utf8_lossy(&body)).to_string();
         let result = format!("{{\"input\":{input},\"status\":{},\"body\":{body}}}", status.as_u16());
         if result.len() > millrace_types::RECORD_BYTES_MAX as usize {

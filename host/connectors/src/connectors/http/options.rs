@@ -3,18 +3,16 @@
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use millrace_graph::Format;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::lookup::HttpLookup;
 use super::record::RecordFormat;
 use super::template::UrlTemplate;
+use crate::ConnectorError;
 use crate::async_io::{AsyncSettings, ResultOrder};
-use crate::connector::OperatorConnector;
-use crate::operator::AsyncOperator;
+use crate::http_headers::Headers;
 use crate::options::{ByteSize, parse_options};
-use crate::{ConnectorError, Reach};
+use crate::tls_options::TlsOptions;
 
 /// The connector's name.
 pub const NAME: &str = "http-lookup";
@@ -67,12 +65,12 @@ pub enum Mode {
 
 /// Sends an HTTP request for each record, and emits the response as JSON: `{"input": …, "status": 200, "body": "…"}`.
 ///
-/// The cluster has to allow the service, by `--http-origin http://HOST:PORT` at its start or `millrace tenant allow`
+/// The cluster has to allow the service, by `--http-origin https://HOST` at its start or `millrace tenant allow`
 /// for one tenant. Responses may be compressed with gzip or deflate. Redirects are not followed.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
-    /// `http://HOST:PORT/…`, where `{}` stands for the record and `{name}` for one of its fields.
+    /// `https://HOST/…` or `http://HOST:PORT/…`, where `{}` stands for the record and `{name}` for one of its fields.
     url: String,
     /// Method of the requests.
     #[serde(default)]
@@ -89,12 +87,16 @@ pub struct Options {
     /// Time limit for a record, including all attempts, in milliseconds. At most an hour.
     #[schemars(extend("default" = TIMEOUT_MS))]
     timeout_ms: Option<u64>,
-    /// Number of retries of a GET if the service is unavailable, at most 100. A POST is not retried.
+    /// Number of retries of a GET if the service is unavailable or responds with 429, at most 100. A POST is not retried.
     #[schemars(extend("default" = GET_RETRIES))]
     retries: Option<u32>,
     /// Maximum size of a response's body after decompression, up to 2 MiB.
     #[schemars(extend("default" = ByteSize(BODY_BYTES)))]
     body_max: Option<ByteSize>,
+    /// Further headers of the requests, such as `{ Authorization = "Bearer ${secret:token}" }`.
+    headers: Option<Headers>,
+    /// Certificates for `https://`.
+    tls: Option<TlsOptions>,
 }
 
 /// A `http-lookup` operator with parsed options.
@@ -105,7 +107,9 @@ pub struct HttpLookupPlan {
     pub(super) format: RecordFormat,
     pub(super) retries: u32,
     pub(super) body_bytes_max: usize,
-    settings: AsyncSettings,
+    pub(super) headers: Headers,
+    pub(super) tls: TlsOptions,
+    pub(super) settings: AsyncSettings,
 }
 
 impl HttpLookupPlan {
@@ -147,31 +151,18 @@ impl HttpLookupPlan {
         };
         let settings = AsyncSettings { order, capacity, timeout: Some(Duration::from_millis(timeout_ms)) };
         let body_bytes_max = usize::try_from(body_max).unwrap_or(usize::MAX);
-        Ok(Self { url, method: options.method, format: options.format, retries, body_bytes_max, settings })
-    }
-}
-
-impl OperatorConnector for HttpLookupPlan {
-    fn accepts(&self) -> Format {
-        match self.format {
-            RecordFormat::Raw => Format::Raw,
-            RecordFormat::Json => Format::Json,
-            RecordFormat::Fields => Format::Fields,
-        }
-    }
-
-    fn format(&self) -> Format {
-        Format::Json
-    }
-
-    fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        reach.http.check(self.url.origin())
-    }
-
-    fn open(self: Box<Self>, reach: &Reach) -> Result<AsyncOperator, ConnectorError> {
-        self.check(reach)?;
-        let settings = self.settings;
-        Ok(AsyncOperator { function: std::sync::Arc::new(HttpLookup::new(*self)), settings })
+        let headers = options.headers.unwrap_or_default();
+        let tls = options.tls.unwrap_or_default();
+        Ok(Self {
+            url,
+            method: options.method,
+            format: options.format,
+            retries,
+            body_bytes_max,
+            headers,
+            tls,
+            settings,
+        })
     }
 }
 
@@ -183,7 +174,7 @@ mod tests {
     #[test]
     fn what_is_not_stated_is_as_in_flink() {
         let plan = HttpLookupPlan::parse(r#"{"url": "http://a/{}"}"#).unwrap();
-        assert_eq!((plan.method, plan.retries, plan.accepts()), (Method::Get, GET_RETRIES, Format::Raw));
+        assert_eq!((plan.method, plan.retries, plan.format), (Method::Get, GET_RETRIES, RecordFormat::Raw));
         let AsyncSettings { order, capacity, timeout } = plan.settings;
         assert_eq!((order, capacity.get(), timeout), (ResultOrder::Ordered, 100, Some(Duration::from_secs(10))));
         let plan = HttpLookupPlan::parse(
@@ -197,7 +188,7 @@ mod tests {
     fn wrong_options_are_named() {
         for (options, named) in [
             ("{}", "url"),
-            (r#"{"url": "https://a"}"#, "https"),
+            (r#"{"url": "ftp://a"}"#, "https"),
             (r#"{"url": "http://a/{id}"}"#, "id"),
             (r#"{"url": "http://a", "capacity": 0}"#, "capacity"),
             (r#"{"url": "http://a", "capacity": 10001}"#, "capacity"),

@@ -8,39 +8,33 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use hyper::http::uri::Authority;
+use http::uri::Authority;
+use millrace_types::default_port;
 
 use crate::ConnectorError;
 
-const HTTP_PORT: u16 = 80;
-
-/// The target of requests: `http://HOST:PORT`.
+/// The target of requests: `https://HOST` or `http://HOST:PORT`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Origin {
+    is_encrypted: bool,
     host: String,
     port: u16,
 }
 
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.port {
-            HTTP_PORT => write!(f, "http://{}", self.host),
-            port => write!(f, "http://{}:{port}", self.host),
-        }
+        write!(f, "{}://{}", if self.is_encrypted { "https" } else { "http" }, self.host)?;
+        if self.port == default_port(self.is_encrypted) { Ok(()) } else { write!(f, ":{}", self.port) }
     }
 }
 
 impl Origin {
     /// Splits the origin off a URL. Returns it with the rest, which is empty or begins with `/` or `?`.
     pub fn split(url: &str) -> Result<(Self, &str), String> {
-        let Some((scheme, rest)) = url.split_once("://") else {
-            return Err("it does not begin with http://".to_owned());
-        };
-        if scheme.eq_ignore_ascii_case("https") {
-            return Err("https is not supported yet: use an http:// service, such as a proxy that adds TLS".to_owned());
-        }
-        if !scheme.eq_ignore_ascii_case("http") {
-            return Err("it does not begin with http://".to_owned());
+        let (scheme, rest) = url.split_once("://").unwrap_or_default();
+        let is_encrypted = scheme.eq_ignore_ascii_case("https");
+        if !is_encrypted && !scheme.eq_ignore_ascii_case("http") {
+            return Err("it does not begin with https:// or http://".to_owned());
         }
         let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
         let (authority, rest) = rest.split_at(end);
@@ -51,13 +45,13 @@ impl Origin {
         let stated = authority.len() > parsed.host().len();
         let port = match parsed.port_u16() {
             Some(port) if port > 0 => port,
-            None if !stated => HTTP_PORT,
+            None if !stated => default_port(is_encrypted),
             _ => return Err(format!("\"{authority}\" needs a port from 1 to 65535")),
         };
         if parsed.host().is_empty() {
             return Err("it names no host".to_owned());
         }
-        Ok((Self { host: parsed.host().to_ascii_lowercase(), port }, rest))
+        Ok((Self { is_encrypted, host: parsed.host().to_ascii_lowercase(), port }, rest))
     }
 }
 
@@ -82,7 +76,7 @@ impl HttpOrigins {
         Self(Origins::Unrestricted)
     }
 
-    /// Allows these origins: `http://HOST` or `http://HOST:PORT`.
+    /// Allows these origins: `https://HOST` or `http://HOST:PORT`.
     ///
     /// # Errors
     /// If a text is not an origin.
@@ -117,8 +111,9 @@ impl HttpOrigins {
 
     /// Checks that requests may go to a URL.
     pub(crate) fn check_url(&self, url: &str) -> Result<(), ConnectorError> {
-        let (origin, _) =
-            Origin::split(url).map_err(|reason| ConnectorError::Origin { text: url.to_owned(), reason })?;
+        // A password may precede the host.
+        let shown = || url.rsplit_once('@').map_or_else(|| url.to_owned(), |(_, rest)| format!("…@{rest}"));
+        let (origin, _) = Origin::split(url).map_err(|reason| ConnectorError::Origin { text: shown(), reason })?;
         self.check(&origin)
     }
 
@@ -154,6 +149,8 @@ mod tests {
         }
         for url in [
             "http://service.example:8080/",
+            "https://service.example/",
+            "https://service.example:80/",
             "http://127.0.0.1/",
             "http://localhost:8080/",
             "http://service.example.evil/",
@@ -169,7 +166,6 @@ mod tests {
     #[test]
     fn what_is_no_origin_is_refused() {
         for (url, reason) in [
-            ("https://service.example", "https is not supported"),
             ("ftp://service.example", "http://"),
             ("service.example", "http://"),
             ("http://", "HOST"),
@@ -184,6 +180,8 @@ mod tests {
             let refused = Origin::split(url).unwrap_err();
             assert!(refused.contains(reason), "{url}: {refused}");
         }
+        let error = HttpOrigins::none().check_url("https://ali:hunter2@service.example").unwrap_err();
+        assert!(!error.to_string().contains("hunter2"), "{error}");
         let error = HttpOrigins::only(["http://service.example/path"]).unwrap_err();
         assert!(error.to_string().contains("http://service.example/path"), "{error}");
     }

@@ -2,6 +2,7 @@
 
 use super::origins::Origin;
 use super::record::Record;
+use crate::http_client::escaped;
 
 /// Maximum length of a URL, in bytes. Most servers reject longer URLs.
 const URL_BYTES_MAX: usize = 8 * 1024;
@@ -42,7 +43,7 @@ impl UrlTemplate {
         parts.push(Part::Text(rest.to_owned()));
         let template = Self { text: text.to_owned(), origin, parts };
         match template.fill(|_| Ok("x".to_owned())) {
-            Ok(url) if url.parse::<hyper::Uri>().is_ok() => Ok(template),
+            Ok(url) if url.parse::<http::Uri>().is_ok() => Ok(template),
             _ => Err("it has characters that a URL cannot have".to_owned()),
         }
     }
@@ -71,7 +72,7 @@ impl UrlTemplate {
         for part in &self.parts {
             match part {
                 Part::Text(text) => url.push_str(text),
-                Part::Record | Part::Field(_) => encode(&value(part)?, &mut url),
+                Part::Record | Part::Field(_) => url.push_str(&escaped(&value(part)?)),
             }
         }
         if !url[path..].starts_with('/') {
@@ -84,26 +85,12 @@ impl UrlTemplate {
     }
 
     /// Returns the URL for a record.
-    pub fn url(&self, record: &Record<'_>) -> Result<hyper::Uri, String> {
+    pub fn url(&self, record: &Record<'_>) -> Result<http::Uri, String> {
         let url = self.fill(|part| match part {
             Part::Field(name) => record.field(name),
             Part::Record | Part::Text(_) => record.text(),
         })?;
         url.parse().map_err(|_| "its URL is malformed".to_owned())
-    }
-}
-
-/// Appends a value to a path or query. Escapes everything but letters, digits and `-._~`.
-fn encode(value: &str, url: &mut String) {
-    const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-    for byte in value.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            url.push(char::from(byte));
-        } else {
-            url.push('%');
-            url.push(char::from(DIGITS[usize::from(byte >> 4)]));
-            url.push(char::from(DIGITS[usize::from(byte & 15)]));
-        }
     }
 }
 

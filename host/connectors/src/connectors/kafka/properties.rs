@@ -1,14 +1,24 @@
 //! Connection settings of a cluster, under the names of Kafka's own properties.
 
+use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_kafka::{Client, Sasl, ScramHash, Secret, Settings, Tls};
+use millrace_kafka::{Client, Settings};
 use millrace_types::BrokerAddress;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::credentials::{JobCredentials, Mechanism, extensions};
+use super::sasl_names::{CLIENT_ID, CLIENT_SECRET, ENDPOINT, EXTENSIONS, MECHANISM, PASSWORD, SCOPE, TOKEN, USERNAME};
+use crate::oauth::Tokens;
+use crate::secret_text::SecretText;
 use crate::secrets::SecretName;
-use crate::{ConnectorError, Reach};
+use crate::tls_options::{Location, TlsOptions};
+use crate::{ConnectorError, Reach, TaskLog};
+
+/// The time limits that a user can set, in milliseconds.
+const TIMEOUTS_MS: RangeInclusive<u64> = 1_000..=3_600_000;
 
 /// Time limit for connecting to a cluster while a user waits.
 const PROBE_PATIENCE: Duration = Duration::from_secs(8);
@@ -31,24 +41,18 @@ pub enum Protocol {
     SaslSsl,
 }
 
-/// Authentication method.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-pub enum Mechanism {
-    /// user name and password, which the broker sees
-    #[serde(rename = "PLAIN")]
-    Plain,
-    /// user name and password; the password is never sent
-    #[serde(rename = "SCRAM-SHA-256")]
-    ScramSha256,
-    /// like `SCRAM-SHA-256`, with a longer hash
-    #[serde(rename = "SCRAM-SHA-512")]
-    ScramSha512,
-    /// a token of an identity provider
-    #[serde(rename = "OAUTHBEARER")]
-    OauthBearer,
+/// Whether a broker's certificate has to name its host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Identification {
+    /// it has to
+    #[default]
+    Https,
+    /// not if it is from an authority in `ssl.truststore.certificates`
+    None,
 }
 
-/// Kafka's own properties of clients.
+/// Kafka's own properties of clients. `pasted.rs` translates other names and values into these.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Properties {
@@ -71,22 +75,72 @@ pub struct Properties {
     pub sasl_mechanism: Option<Mechanism>,
     /// User name.
     #[serde(rename = "sasl.username")]
-    pub sasl_username: Option<String>,
+    pub sasl_username: Option<SecretText>,
     /// Password of the user.
     #[serde(rename = "sasl.password")]
     pub sasl_password: Option<SecretName>,
-    /// Token for `OAUTHBEARER`.
+    /// A login module with its options, as for Java's client. A text is accepted too, with `${secret:NAME}` as the
+    /// password.
+    #[serde(rename = "sasl.jaas.config")]
+    pub sasl_jaas: Option<SecretName>,
+    /// Token for `OAUTHBEARER`, which another program renews.
     #[serde(rename = "sasl.oauthbearer.token")]
     pub sasl_token: Option<SecretName>,
-    /// Certificates of trusted authorities, in PEM; those of the machine unless set.
+    /// Instead of a token: the token endpoint of an identity provider. The cluster has to allow it, as for `http-lookup`.
+    #[serde(rename = "sasl.oauthbearer.token.endpoint.url")]
+    pub oauth_endpoint: Option<String>,
+    /// The client's id at the identity provider.
+    #[serde(rename = "sasl.oauthbearer.client.id")]
+    pub oauth_client_id: Option<SecretText>,
+    /// The client's secret at the identity provider.
+    #[serde(rename = "sasl.oauthbearer.client.secret")]
+    pub oauth_client_secret: Option<SecretName>,
+    /// The scope to ask the identity provider for.
+    #[serde(rename = "sasl.oauthbearer.scope")]
+    pub oauth_scope: Option<String>,
+    /// Values to send to the broker with a token: `logicalCluster=lkc-1,identityPoolId=pool-1`.
+    #[serde(rename = "sasl.oauthbearer.extensions")]
+    pub oauth_extensions: Option<String>,
+    /// Certificates of the identity provider's authorities; those of the machine unless set.
+    #[serde(rename = "https.ca.location")]
+    pub oauth_authorities: Option<Location>,
+    /// Certificates of trusted authorities, in PEM, PKCS #12 or JKS; those of the machine unless set. Also called
+    /// `ssl.truststore.location` and `ssl.ca.location`.
     #[serde(rename = "ssl.truststore.certificates")]
-    pub truststore: Option<String>,
-    /// Client certificate with its chain, in PEM.
+    pub truststore: Option<Location>,
+    /// Password of the file with the authorities.
+    #[serde(rename = "ssl.truststore.password")]
+    pub truststore_password: Option<SecretName>,
+    /// Whether a broker's certificate has to name its host.
+    #[serde(rename = "ssl.endpoint.identification.algorithm", default)]
+    pub identification: Identification,
+    /// Client certificate with its chain, in PEM, PKCS #12 or JKS. Also called `ssl.keystore.location` and
+    /// `ssl.certificate.location`.
     #[serde(rename = "ssl.keystore.certificate.chain")]
-    pub keystore_chain: Option<String>,
-    /// Private key of the client certificate, in PEM.
+    pub keystore: Option<Location>,
+    /// Password of the file with the client certificate.
+    #[serde(rename = "ssl.keystore.password")]
+    pub keystore_password: Option<SecretName>,
+    /// Private key of the client certificate, in PEM, unless it is in the same file.
     #[serde(rename = "ssl.keystore.key")]
     pub keystore_key: Option<SecretName>,
+    /// Instead of `ssl.keystore.key`: a file with the key.
+    #[serde(rename = "ssl.key.location")]
+    pub key_location: Option<Location>,
+    /// Password of the key, if it differs from that of the keystore.
+    #[serde(rename = "ssl.key.password")]
+    pub key_password: Option<SecretName>,
+    /// Time limit of a request, in milliseconds.
+    #[serde(rename = "request.timeout.ms")]
+    #[schemars(extend("default" = 30_000))]
+    pub request_timeout_ms: Option<u64>,
+    /// How long requests are retried while no broker answers, in milliseconds. After that the task fails.
+    #[serde(rename = "default.api.timeout.ms")]
+    #[schemars(extend("default" = 60_000))]
+    pub api_timeout_ms: Option<u64>,
+    /// What the job's log says about the given properties.
+    #[serde(skip)]
+    pub notes: Vec<String>,
 }
 
 impl Properties {
@@ -98,22 +152,49 @@ impl Properties {
                 "option \"properties.bootstrap.servers\": specify brokers as HOST:PORT, separated by commas".to_owned()
             );
         }
-        let needs_sasl = matches!(self.security_protocol, Protocol::SaslPlaintext | Protocol::SaslSsl);
-        let has = |is_there: bool, option: &str| {
-            if is_there { Ok(()) } else { Err(format!("option \"properties.{option}\" is missing")) }
-        };
-        match self.sasl_mechanism {
-            None => has(!needs_sasl, "sasl.mechanism"),
-            Some(_) if !needs_sasl => {
-                Err("option \"properties.sasl.mechanism\": it needs \"properties.security.protocol\" SASL_SSL or \
-                     SASL_PLAINTEXT"
-                    .to_owned())
+        for (name, timeout) in
+            [("request.timeout.ms", self.request_timeout_ms), ("default.api.timeout.ms", self.api_timeout_ms)]
+        {
+            if timeout.is_some_and(|timeout| !TIMEOUTS_MS.contains(&timeout)) {
+                let (least, most) = TIMEOUTS_MS.into_inner();
+                return Err(format!("option \"properties.{name}\": it has to be from {least} to {most}"));
             }
-            Some(Mechanism::OauthBearer) => has(self.sasl_token.is_some(), "sasl.oauthbearer.token"),
-            Some(_) => has(self.sasl_username.is_some(), "sasl.username")
-                .and_then(|()| has(self.sasl_password.is_some(), "sasl.password")),
-        }?;
-        has(self.keystore_chain.is_some() == self.keystore_key.is_some(), "ssl.keystore.key")
+        }
+        let has_key = self.keystore_key.is_some() || self.key_location.is_some();
+        match &self.keystore {
+            None => require(!has_key, "ssl.keystore.certificate.chain")?,
+            Some(Location::Inline(_)) => require(has_key, "ssl.keystore.key")?,
+            Some(Location::File(_) | Location::Secret(_)) => {}
+        }
+        self.check_sasl()
+    }
+
+    fn check_sasl(&self) -> Result<(), String> {
+        extensions(self.oauth_extensions.as_deref().unwrap_or_default())?;
+        let needs_sasl = matches!(self.security_protocol, Protocol::SaslPlaintext | Protocol::SaslSsl);
+        let required: &[&str] = match self.sasl_mechanism {
+            None => return require(!needs_sasl && self.sasl_jaas.is_none(), MECHANISM),
+            Some(_) if !needs_sasl => {
+                return Err(
+                    "option \"properties.sasl.mechanism\": it needs \"properties.security.protocol\" SASL_SSL or \
+                     SASL_PLAINTEXT"
+                        .to_owned(),
+                );
+            }
+            // What the secret holds is checked when the job connects.
+            Some(_) if self.sasl_jaas.is_some() => &[],
+            Some(Mechanism::OauthBearer) if self.sasl_token.is_some() => &[],
+            Some(Mechanism::OauthBearer) if self.oauth_endpoint.is_none() && self.oauth_client_id.is_none() => &[TOKEN],
+            Some(Mechanism::OauthBearer) => &[ENDPOINT, CLIENT_ID, CLIENT_SECRET],
+            Some(_) => &[USERNAME, PASSWORD],
+        };
+        let given = self.sasl();
+        required.iter().try_for_each(|name| require(given.iter().any(|(other, _)| other == name), name))
+    }
+
+    /// Tells the job's log which properties are ignored.
+    pub fn log_notes(&self, log: &dyn TaskLog) {
+        self.notes.iter().for_each(|note| log.line(note));
     }
 
     pub fn servers(&self) -> impl Iterator<Item = String> {
@@ -121,54 +202,81 @@ impl Properties {
         servers.map(str::to_owned)
     }
 
-    /// Checks that connectors may reach the brokers.
+    /// Checks that connectors may reach the brokers and the identity provider.
     pub fn check_reach(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.servers().try_for_each(|server| reach.kafka.check(&server))
+        self.servers().try_for_each(|server| reach.kafka.check(&server))?;
+        self.oauth_endpoint.iter().try_for_each(|url| reach.http.check_url(url))
     }
 
     /// Connects to the cluster.
     pub async fn connect(&self, reach: &Reach) -> Result<Client, ConnectorError> {
-        Client::connect(self.settings(reach).await?).await.map_err(ConnectorError::from)
+        Client::connect(self.settings(reach)?).await.map_err(ConnectorError::from)
     }
 
     /// Connects to the cluster while a user waits.
     pub async fn probe(&self, reach: &Reach) -> Result<Client, ConnectorError> {
-        let settings = Settings { patience: PROBE_PATIENCE, ..self.settings(reach).await? };
+        let mut settings = self.settings(reach)?;
+        settings.patience = settings.patience.min(PROBE_PATIENCE);
+        settings.request_timeout = settings.request_timeout.min(PROBE_PATIENCE);
         Client::connect(settings).await.map_err(ConnectorError::from)
     }
 
-    async fn settings(&self, reach: &Reach) -> Result<Settings, ConnectorError> {
+    fn settings(&self, reach: &Reach) -> Result<Settings, ConnectorError> {
         self.check_reach(reach)?;
         let mut settings = Settings::new(self.servers().collect());
         if let Some(client_id) = &self.client_id {
             settings.client_id.clone_from(client_id);
         }
-        if matches!(self.security_protocol, Protocol::Ssl | Protocol::SaslSsl) {
-            let identity = match (&self.keystore_chain, &self.keystore_key) {
-                (Some(chain), Some(key)) => Some((chain.clone(), Secret(reach.secrets.get(key).await?))),
-                _ => None,
-            };
-            settings.tls = Some(Tls { authorities: self.truststore.clone(), identity });
-        }
-        settings.sasl = self.sasl(reach).await?;
+        settings.request_timeout = self.request_timeout_ms.map_or(settings.request_timeout, Duration::from_millis);
+        settings.patience = self.api_timeout_ms.map_or(settings.patience, Duration::from_millis);
+        settings.credentials = Some(Arc::new(self.credentials(reach)));
         Ok(settings)
     }
 
-    async fn sasl(&self, reach: &Reach) -> Result<Option<Sasl>, ConnectorError> {
-        let Some(mechanism) = self.sasl_mechanism else { return Ok(None) };
-        let secret = async |name: &Option<SecretName>| match name {
-            Some(name) => reach.secrets.get(name).await.map(Secret),
-            None => Ok(Secret::default()),
-        };
-        let username = self.sasl_username.clone().unwrap_or_default();
-        Ok(Some(match mechanism {
-            Mechanism::OauthBearer => Sasl::OauthBearer { token: secret(&self.sasl_token).await? },
-            Mechanism::Plain => Sasl::Plain { username, password: secret(&self.sasl_password).await? },
-            Mechanism::ScramSha256 | Mechanism::ScramSha512 => {
-                let is_short = mechanism == Mechanism::ScramSha256;
-                let hash = if is_short { ScramHash::Sha256 } else { ScramHash::Sha512 };
-                Sasl::Scram { hash, username, password: secret(&self.sasl_password).await? }
-            }
-        }))
+    pub(super) fn credentials(&self, reach: &Reach) -> JobCredentials {
+        let of_provider = TlsOptions { authorities: self.oauth_authorities.clone(), ..TlsOptions::default() };
+        JobCredentials {
+            reach: reach.clone(),
+            tls: matches!(self.security_protocol, Protocol::Ssl | Protocol::SaslSsl).then(|| self.tls()),
+            mechanism: self.sasl_mechanism,
+            jaas: self.sasl_jaas.clone(),
+            sasl: self.sasl(),
+            tokens: Tokens::new(reach, of_provider),
+        }
     }
+
+    pub(super) fn tls(&self) -> TlsOptions {
+        TlsOptions {
+            authorities: self.truststore.clone(),
+            authorities_password: self.truststore_password.clone(),
+            accept_any_name: self.identification == Identification::None,
+            certificate: self.keystore.clone(),
+            password: self.keystore_password.clone(),
+            key: self.keystore_key.clone().map(Location::Secret).or_else(|| self.key_location.clone()),
+            key_password: self.key_password.clone(),
+        }
+    }
+
+    /// Returns the properties that are set and that the mechanism uses.
+    fn sasl(&self) -> Vec<(&'static str, SecretText)> {
+        let all = match self.sasl_mechanism {
+            Some(Mechanism::OauthBearer) => vec![
+                (TOKEN, self.sasl_token.clone().map(SecretText::from)),
+                (ENDPOINT, self.oauth_endpoint.clone().map(SecretText::from)),
+                (CLIENT_ID, self.oauth_client_id.clone()),
+                (CLIENT_SECRET, self.oauth_client_secret.clone().map(SecretText::from)),
+                (SCOPE, self.oauth_scope.clone().map(SecretText::from)),
+                (EXTENSIONS, self.oauth_extensions.clone().map(SecretText::from)),
+            ],
+            _ => vec![
+                (USERNAME, self.sasl_username.clone()),
+                (PASSWORD, self.sasl_password.clone().map(SecretText::from)),
+            ],
+        };
+        all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    }
+}
+
+fn require(is_there: bool, property: &str) -> Result<(), String> {
+    if is_there { Ok(()) } else { Err(format!("option \"properties.{property}\" is missing")) }
 }

@@ -4,7 +4,7 @@ use crate::formats::RegistryOptions;
 
 pub fn check_registry(is_needed: bool, stated: Option<&RegistryOptions>) -> Result<(), String> {
     if is_needed == stated.is_some() {
-        return Ok(());
+        return stated.map_or(Ok(()), RegistryOptions::check);
     }
     Err("option \"schema-registry\": it is required for the formats *-confluent, and not allowed for others".to_owned())
 }

@@ -7,7 +7,7 @@ use millrace_kafka::KafkaError;
 use super::sink_options::{Guarantee, SinkOptions};
 use super::writer::KafkaWriter;
 use crate::connector::SinkConnector;
-use crate::formats::WrittenFormat;
+use crate::formats::{RegistryOptions, WrittenFormat};
 use crate::{ConnectorError, Reach, Sink, SinkContext};
 
 /// A `kafka` sink with parsed options.
@@ -45,14 +45,21 @@ impl SinkConnector for KafkaSink {
 
     async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
         if let Some(registry) = &self.options.schema_registry {
-            reach.http.check_url(&registry.url)?;
+            registry.check_reach(reach)?;
         }
         self.options.properties.check_reach(reach)
     }
 
     async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.options.encoder(reach).await?;
+        let schema_registry = self.options.schema_registry.as_ref().map(RegistryOptions::for_probe);
+        SinkOptions { schema_registry, ..self.options.clone() }.encoder(reach).await?;
         let client = self.options.properties.probe(reach).await?;
+        // An old broker is refused now. Any other error may have passed by the time that the job needs the list.
+        if self.publishes_with_checkpoints()
+            && let Err(error @ KafkaError::Unsupported { .. }) = client.ongoing_transactions("").await
+        {
+            return Err(error.into());
+        }
         let topic: Vec<_> = self.options.topic.iter().cloned().collect();
         match client.topics(&topic, false).await {
             // Brokers create the topic for the first record, if they are configured to.
@@ -62,6 +69,7 @@ impl SinkConnector for KafkaSink {
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        self.options.properties.log_notes(&*context.log);
         Ok(Box::new(KafkaWriter::open(self.options, &context).await?))
     }
 }

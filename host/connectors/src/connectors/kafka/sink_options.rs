@@ -5,10 +5,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::columns::Column;
+use super::pasted::{self, Side};
 use super::properties::Properties;
 use super::registry_option::check_registry;
 use crate::formats::{Encoder, RegistryOptions, WriteOptions, WrittenFormat};
-use crate::options::parse_options;
 use crate::{ConnectorError, Reach};
 
 /// Default time limit of a transaction, in milliseconds: the maximum that brokers allow by default.
@@ -77,7 +77,8 @@ pub enum Lost {
 pub struct SinkOptions {
     /// Topic to write to. Required unless the records name their topics. Brokers may create it.
     pub topic: Option<String>,
-    /// Kafka's client properties, listed below.
+    /// Kafka's client properties, as a table or as the text of a properties file. Besides those below, the properties of
+    /// other clients are [understood](kafka-access.md#pasting-a-configuration).
     pub properties: Properties,
     /// Delivery guarantee.
     #[serde(default)]
@@ -129,7 +130,8 @@ impl From<CompressionType> for Compression {
 
 impl SinkOptions {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
-        let options: Self = parse_options("sink", "kafka", text)?;
+        let (mut options, notes) = pasted::parse::<Self>(Side::Sink, text)?;
+        options.properties.notes = notes;
         options.check().map_err(|reason| ConnectorError::Options { kind: "sink", connector: "kafka", reason })?;
         Ok(options)
     }

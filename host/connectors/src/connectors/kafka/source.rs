@@ -161,7 +161,7 @@ impl SourceConnector for KafkaSource {
 
     async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
         if let Some(registry) = &self.options.schema_registry {
-            reach.http.check_url(&registry.url)?;
+            registry.check_reach(reach)?;
         }
         self.options.properties.check_reach(reach)
     }
@@ -204,6 +204,7 @@ impl SourceConnector for KafkaSource {
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        self.options.properties.log_notes(&*context.log);
         Ok(Box::new(KafkaReader::new(self.options, context)))
     }
 }

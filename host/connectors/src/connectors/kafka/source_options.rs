@@ -8,11 +8,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::columns::Column;
+use super::pasted::{self, Side};
 use super::properties::Properties;
 use super::registry_option::check_registry;
 use crate::ConnectorError;
 use crate::formats::{Form, ReadOptions, RegistryOptions, ValueFormat, delimiter};
-use crate::options::{Span, parse_options};
+use crate::options::Span;
 
 /// Maximum number of topics that a source may name.
 const TOPICS_MAX: usize = 1_000;
@@ -102,7 +103,8 @@ pub struct SourceOptions {
     pub topics: Vec<String>,
     /// Instead of `topics`: a pattern for their names, in which `*` stands for any text and `?` for any character.
     pub topic_pattern: Option<String>,
-    /// Kafka's client properties, listed below.
+    /// Kafka's client properties, as a table or as the text of a properties file. Besides those below, the properties of
+    /// other clients are [understood](kafka-access.md#pasting-a-configuration).
     pub properties: Properties,
     /// Where reading begins, unless the job resumes from a checkpoint.
     #[serde(default)]
@@ -172,7 +174,8 @@ pub fn partition_of(text: &str) -> Option<(&str, i32)> {
 
 impl SourceOptions {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
-        let options: Self = parse_options("source", "kafka", text)?;
+        let (mut options, notes) = pasted::parse::<Self>(Side::Source, text)?;
+        options.properties.notes = notes;
         options.check().map_err(|reason| ConnectorError::Options { kind: "source", connector: "kafka", reason })?;
         Ok(options)
     }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use millrace_http::{Proxies, SetupError, Tls};
+use reqwest::redirect::Policy;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
@@ -25,14 +27,9 @@ pub(crate) struct Exporter {
 }
 
 impl Exporter {
-    pub(crate) fn new(endpoint: &str, options: &TraceOptions) -> Result<Self, reqwest::Error> {
-        // The HTTP client needs a default TLS provider. An error only means that another part of the process has
-        // already installed the same provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let http = reqwest::Client::builder().timeout(Duration::from_millis(options.timeout_ms));
-        // Plain HTTP needs no certificates from the machine.
-        let http = if endpoint.starts_with("https://") { http } else { http.tls_certs_only([]) };
-        let http = http.build()?;
+    pub(crate) fn new(endpoint: &str, options: &TraceOptions) -> Result<Self, SetupError> {
+        let http = millrace_http::client(Tls::default(), &Proxies::from_environment())?;
+        let http = http.redirect(Policy::default()).timeout(Duration::from_millis(options.timeout_ms)).build()?;
         let endpoint = endpoint.trim_end_matches('/');
         let url = if endpoint.ends_with("/v1/traces") { endpoint.to_owned() } else { format!("{endpoint}/v1/traces") };
         Ok(Self { http, url, service_name: options.service_name.clone() })
