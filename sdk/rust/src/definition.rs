@@ -3,54 +3,17 @@
 //! Nodes are added after the nodes that they read, so ids are a topological order. Everything depends only on the order
 //! of the builder's calls: the same builder with the same arguments gives the same definition.
 
-use std::any::{Any, TypeId};
+pub(crate) mod finish;
+pub(crate) mod ports;
+
+use std::any::Any;
 use std::rc::Rc;
 
-use crate::error::Result;
+pub(crate) use ports::{InputDef, MAIN_OUTPUT, PortDef, PortKind};
+
 use crate::graph::{Chaining, Edge, Format, GuestCode, NativeConnector, NodeKind, Partitioning, WatermarkAlignment};
-use crate::offered::Offered;
 use crate::operator::source::ErasedSource;
-use crate::runtime::assembly::Assembly;
-
-/// The main output of a node; side outputs follow.
-pub(crate) const MAIN_OUTPUT: u32 = 0;
-
-/// Creates a node's operator in an instance.
-pub(crate) type OperatorFactory = Box<dyn FnOnce(&mut Assembly<'_>) -> Result<()>>;
-
-/// An input port of a node.
-pub(crate) struct InputDef {
-    /// The operator's input to which the records belong.
-    pub input: u32,
-    pub format: Format,
-    /// An `InputFactory<T>`; `None` for keyed inputs, which the operator makes itself.
-    pub factory: Option<Box<dyn Any>>,
-}
-
-/// The kind of a port, which distinguishes the ports of one output.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PortKind {
-    /// Records in a format.
-    Plain(TypeId),
-    /// Keyed records. The number identifies the `key_by` call.
-    Keyed(u32),
-}
-
-/// An output port of a node.
-pub(crate) struct PortDef {
-    pub output: u32,
-    pub kind: PortKind,
-    /// A `PortFactory<T>`.
-    pub factory: Box<dyn Any>,
-}
-
-/// A side output that has a reader.
-pub(crate) struct SideDef {
-    pub tag: String,
-    pub record: TypeId,
-    /// Creates its `SideOutput<T>`.
-    pub connect: fn(&mut Assembly<'_>, u32) -> Result<Box<dyn Any>>,
-}
+use crate::runtime::assembly::{NodeCode, OperatorFactory, SideDef};
 
 /// A node and its code.
 pub(crate) struct NodeDef {
@@ -132,6 +95,11 @@ impl NodeDef {
         Self::new(NodeKind::NativeOperator(connector), "lookup", name)
     }
 
+    /// Returns what an instance needs to run the node.
+    pub fn into_code(self) -> NodeCode {
+        NodeCode { name: self.name, inputs: self.inputs, ports: self.ports, sides: self.sides, operator: self.operator }
+    }
+
     /// Returns the node's uid, which by default consists of its position, kind and name.
     pub fn uid_at(&self, position: usize) -> String {
         match &self.uid {
@@ -158,23 +126,13 @@ pub(crate) struct Definition {
     pub parallelism: u32,
     /// Number of `key_by` calls.
     pub selectors: u32,
-    /// Operators for other components.
-    pub offered: Vec<Offered>,
     /// Deferred errors from builder calls that return no `Result`.
     pub errors: Vec<String>,
 }
 
 impl Definition {
     pub fn new(parallelism: u32) -> Self {
-        Self {
-            name: None,
-            nodes: Vec::new(),
-            edges: Vec::new(),
-            parallelism,
-            selectors: 0,
-            offered: Vec::new(),
-            errors: Vec::new(),
-        }
+        Self { name: None, nodes: Vec::new(), edges: Vec::new(), parallelism, selectors: 0, errors: Vec::new() }
     }
 
     /// Adds a node and returns its id.

@@ -13,6 +13,8 @@ use crate::stream::Stream;
 /// The entry point for building an application: adds its sources.
 pub struct Environment {
     pub(crate) definition: Rc<RefCell<Definition>>,
+    /// Operators for other components.
+    offered: RefCell<Vec<Offered>>,
 }
 
 /// A source of a stream: a connector of the host, or a [`Source`](crate::Source) of the application.
@@ -26,7 +28,11 @@ pub trait IntoSource {
 
 impl Environment {
     pub(crate) fn new(definition: Rc<RefCell<Definition>>) -> Self {
-        Self { definition }
+        Self { definition, offered: RefCell::default() }
+    }
+
+    pub(crate) fn into_offered(self) -> Vec<Offered> {
+        self.offered.into_inner()
     }
 
     /// Sets the name of the application.
@@ -65,7 +71,7 @@ impl Environment {
         // Only the format's type matters.
         let _ = format;
         let offered = Offered::build::<T, U, F>(name, build)?;
-        self.definition.borrow_mut().offered.push(offered);
+        self.offered.borrow_mut().push(offered);
         Ok(())
     }
 }

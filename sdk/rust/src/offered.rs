@@ -5,12 +5,12 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use crate::data::Data;
+use crate::definition::finish::finish;
 use crate::definition::{Definition, NodeDef};
 use crate::error::{Error, Result};
 use crate::format::{Decode, Encode};
 use crate::graph::{GuestCode, NativeConnector, NodeKind, Partitioning, StreamGraph};
 use crate::host::{Addition, Clock, Host, Level};
-use crate::program::finish;
 use crate::runtime::input::plain_input;
 use crate::runtime::{Instance, OpenContext, StateDescriptor};
 use crate::stream::Stream;

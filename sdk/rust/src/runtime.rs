@@ -5,11 +5,13 @@
 //! has all of the instance's state and timers. Until then, some window operators hold back timers.
 
 pub(crate) mod assembly;
+pub(crate) mod calls;
 pub(crate) mod current;
 pub(crate) mod input;
 pub(crate) mod instance;
 pub(crate) mod port;
 pub(crate) mod receiver;
 
+pub use calls::{OpenContext, PollStatus, Polled, StateDescriptor, StateKind};
 pub use current::operator_name;
-pub use instance::{Instance, OpenContext, PollStatus, Polled, StateDescriptor, StateKind};
+pub use instance::Instance;

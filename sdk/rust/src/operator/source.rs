@@ -7,7 +7,7 @@ use crate::collector::Collector;
 use crate::data::Data;
 use crate::error::{Error, Result};
 use crate::host::Host;
-use crate::runtime::instance::{PollStatus, Polled};
+use crate::runtime::calls::{PollStatus, Polled};
 
 /// The state of a split after a poll.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

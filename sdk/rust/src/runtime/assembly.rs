@@ -1,20 +1,20 @@
 //! Assembles a segment from the last operator to the first, because each operator needs its downstream receiver.
 
-use std::any::Any;
+use std::any::{Any, TypeId};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use super::calls::{OpenContext, StateDescriptor};
 use super::current::Label;
 use super::input::{BatchInput, InputFactory};
-use super::instance::{OpenContext, StateDescriptor};
 use super::port::{PortBuffer, PortFactory, PortHandle};
 use super::receiver::{BoxReceiver, join};
 use crate::accumulators::{Accumulators, InstanceAccumulators};
 use crate::batch::{BatchReader, BatchWriter};
 use crate::collector::{Collector, SideOutput, SideOutputs};
 use crate::data::{Data, Fingerprint};
-use crate::definition::{MAIN_OUTPUT, NodeDef, PortKind};
+use crate::definition::ports::{InputDef, MAIN_OUTPUT, PortDef, PortKind};
 use crate::error::{Error, Result};
 use crate::graph::{Edge, Format, Partitioning};
 use crate::host::{Clock, Host};
@@ -45,6 +45,27 @@ pub(crate) trait Control {
     fn flush(&mut self);
 }
 
+/// Creates a node's operator in an instance.
+pub(crate) type OperatorFactory = Box<dyn FnOnce(&mut Assembly<'_>) -> Result<()>>;
+
+/// A side output that has a reader.
+pub(crate) struct SideDef {
+    pub tag: String,
+    pub record: TypeId,
+    /// Creates its `SideOutput<T>`.
+    pub connect: fn(&mut Assembly<'_>, u32) -> Result<Box<dyn Any>>,
+}
+
+/// The code of a node, and its connections to other nodes.
+pub(crate) struct NodeCode {
+    pub name: String,
+    pub inputs: Vec<InputDef>,
+    pub ports: Vec<PortDef>,
+    pub sides: Vec<SideDef>,
+    /// `None` for nodes that do not run in this component.
+    pub operator: Option<OperatorFactory>,
+}
+
 /// The parts of one node in an instance.
 #[derive(Default)]
 pub(crate) struct NodeRuntime {
@@ -58,7 +79,7 @@ pub(crate) struct Assembly<'a> {
     host: Rc<dyn Host>,
     context: &'a OpenContext,
     edges: &'a [Edge],
-    definitions: Vec<NodeDef>,
+    definitions: Vec<NodeCode>,
     segment: BTreeSet<u32>,
     /// Number of the segment's operators that keep state, and share the cache's budget.
     keyed_operators: usize,
@@ -79,7 +100,7 @@ fn internal(what: &str) -> Error {
 impl<'a> Assembly<'a> {
     /// Assembles the operators that `context` names.
     pub fn run(
-        definitions: Vec<NodeDef>,
+        definitions: Vec<NodeCode>,
         edges: &'a [Edge],
         host: Rc<dyn Host>,
         context: &'a OpenContext,
@@ -117,7 +138,7 @@ impl<'a> Assembly<'a> {
         Ok(assembly)
     }
 
-    fn definition(&self) -> &NodeDef {
+    fn definition(&self) -> &NodeCode {
         &self.definitions[self.node as usize]
     }
 

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use super::port::PortHandle;
+use super::port::buffer::PortHandle;
 use crate::batch::BatchReader;
 use crate::chunk::Chunk;
 use crate::error::Result;

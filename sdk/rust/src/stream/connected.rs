@@ -101,6 +101,13 @@ pub struct ConnectedKeyedStreams<K, A, B> {
     pub(crate) second: KeyedStream<K, B>,
 }
 
+impl<K: Data, T: Data> KeyedStream<K, T> {
+    /// Connects two streams with the same type of key to an operator with two inputs.
+    pub fn connect<B: Data>(&self, other: &KeyedStream<K, B>) -> ConnectedKeyedStreams<K, T, B> {
+        ConnectedKeyedStreams { first: self.clone(), second: other.clone() }
+    }
+}
+
 impl<K: Data, A: Data, B: Data> ConnectedKeyedStreams<K, A, B> {
     /// Runs a function with state and timers for each key that both streams share.
     pub fn process<F: KeyedCoProcessFunction<K, A, B>>(&self, function: F) -> Stream<F::Output> {

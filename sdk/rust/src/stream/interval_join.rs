@@ -36,6 +36,13 @@ pub struct IntervalJoin<K, A, B> {
     late_second: Option<OutputTag<B>>,
 }
 
+impl<K: Data, T: Data> KeyedStream<K, T> {
+    /// Pairs the records of both streams whose timestamps are close.
+    pub fn interval_join<B: Data>(&self, other: &KeyedStream<K, B>) -> IntervalJoin<K, T, B> {
+        IntervalJoin::new(self.clone(), other.clone())
+    }
+}
+
 impl<K: Data, A: Data, B: Data> IntervalJoin<K, A, B> {
     pub(super) fn new(first: KeyedStream<K, A>, second: KeyedStream<K, B>) -> Self {
         let bounds = Bounds { lower_ms: 0, upper_ms: 0 };

@@ -5,14 +5,10 @@ use std::marker::PhantomData;
 use std::rc::Rc;
 
 use super::Stream;
-use super::connected::ConnectedKeyedStreams;
-use super::interval_join::IntervalJoin;
-use super::windowed::WindowedStream;
 use crate::data::Data;
 use crate::definition::NodeDef;
 use crate::operator::aggregate::Reduce;
 use crate::operator::keyed::{KeyedInput, KeyedOperator, KeyedProcessFunction};
-use crate::operator::window::{DefaultTrigger, WindowAssigner};
 use crate::runtime::assembly::Control;
 use crate::runtime::port::PortFactory;
 
@@ -83,21 +79,6 @@ impl<K: Data, T: Data> KeyedStream<K, T> {
     /// Reduces the records of each key, and emits the running result after every record.
     pub fn reduce(&self, function: impl Fn(T, T) -> T + 'static) -> Stream<T> {
         self.operator("keyed-reduce", "Keyed Reduce", Reduce(function))
-    }
-
-    /// Groups the records of each key in windows.
-    pub fn window<A: WindowAssigner<T>>(&self, windows: A) -> WindowedStream<K, T, A, DefaultTrigger> {
-        WindowedStream::new(self.clone(), windows)
-    }
-
-    /// Pairs the records of both streams whose timestamps are close.
-    pub fn interval_join<B: Data>(&self, other: &KeyedStream<K, B>) -> IntervalJoin<K, T, B> {
-        IntervalJoin::new(self.clone(), other.clone())
-    }
-
-    /// Connects two streams with the same type of key to an operator with two inputs.
-    pub fn connect<B: Data>(&self, other: &KeyedStream<K, B>) -> ConnectedKeyedStreams<K, T, B> {
-        ConnectedKeyedStreams { first: self.clone(), second: other.clone() }
     }
 }
 

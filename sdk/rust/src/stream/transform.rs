@@ -13,7 +13,7 @@ use super::keyed::KeyedStream;
 use crate::chunk::Chunk;
 use crate::collector::{Collector, OutputTag};
 use crate::data::Data;
-use crate::definition::{MAIN_OUTPUT, NodeDef, SideDef};
+use crate::definition::{MAIN_OUTPUT, NodeDef};
 use crate::error::Result;
 use crate::format::{Decode, ForeignFormat};
 use crate::graph::GuestCode;
@@ -21,7 +21,7 @@ use crate::operator::map_bytes::{MapBytes, RecordBuffer};
 use crate::operator::process::{Process, ProcessContext};
 use crate::operator::stateless::{Filter, FilterMap, FlatMap, Map, TryFlatMap, TryMap};
 use crate::operator::watermarks::{WatermarkStrategy, Watermarks};
-use crate::runtime::assembly::Control;
+use crate::runtime::assembly::{Control, SideDef};
 use crate::runtime::input::plain_input;
 use crate::runtime::port::{OwnKeys, PortFactory, SelectKeys, WriteRow, keyed_port};
 

@@ -11,7 +11,7 @@ use super::windowed::CONTENTS;
 use crate::batch::Row;
 use crate::collector::{Collector, OutputTag};
 use crate::data::Data;
-use crate::definition::{NodeDef, OperatorFactory};
+use crate::definition::NodeDef;
 use crate::error::{Error, Result};
 use crate::operator::passed::Passed;
 use crate::operator::window::assigner::Regular;
@@ -23,7 +23,7 @@ use crate::operator::window::timers::HeldTimers;
 use crate::operator::window::{
     DefaultTrigger, LateOutput, Lateness, TimeWindow, Trigger, WindowAssigner, WindowContext,
 };
-use crate::runtime::assembly::Control;
+use crate::runtime::assembly::{Control, OperatorFactory};
 use crate::state::States;
 
 /// Marks [`PairedStreams`] of [`Stream::join`], which return each pair of records of a key and window.

@@ -61,6 +61,13 @@ pub struct WindowedStream<K, T, A, R> {
     lateness: Lateness<T>,
 }
 
+impl<K: Data, T: Data> KeyedStream<K, T> {
+    /// Groups the records of each key in windows.
+    pub fn window<A: WindowAssigner<T>>(&self, windows: A) -> WindowedStream<K, T, A, DefaultTrigger> {
+        WindowedStream::new(self.clone(), windows)
+    }
+}
+
 impl<K: Data, T: Data, A: WindowAssigner<T>> WindowedStream<K, T, A, DefaultTrigger> {
     pub(super) fn new(keyed: KeyedStream<K, T>, assigner: A) -> Self {
         let trigger = assigner.default_trigger();
