@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::iter::Peekable;
 use std::path::Path;
 use std::process::Command;
 
@@ -104,8 +105,8 @@ fn no_crate_is_forgotten() -> Result<()> {
     Ok(())
 }
 
-/// Returns the files of a crate by module path, each with the files that it imports.
-fn imports(source: &Path) -> Result<BTreeMap<String, BTreeSet<String>>> {
+/// Returns the text of a crate's files by module path. Files of tests and the crate's root are left out.
+fn modules(source: &Path) -> Result<BTreeMap<String, String>> {
     let mut texts = BTreeMap::new();
     let mut folders = vec![source.to_owned()];
     while let Some(folder) = folders.pop() {
@@ -115,36 +116,82 @@ fn imports(source: &Path) -> Result<BTreeMap<String, BTreeSet<String>>> {
                 folders.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 let module = path.strip_prefix(source)?.with_extension("").to_string_lossy().replace('/', "::");
-                // Imports that only tests use do not count.
-                let text = fs::read_to_string(&path)?;
-                let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default().to_owned();
-                if !module.contains("tests") && module != "lib" {
-                    texts.insert(module, code);
+                if !module.contains("tests") && module != "lib" && module != "main" {
+                    texts.insert(module, fs::read_to_string(&path)?);
                 }
             }
         }
     }
-    let modules: BTreeSet<String> = texts.keys().cloned().collect();
-    // Finds the longest prefix of the path that is a file.
-    let file = |path: &str| {
-        let parts: Vec<&str> = path.split("::").collect();
-        (1..=parts.len()).rev().map(|count| parts[..count].join("::")).find(|path| modules.contains(path))
-    };
-    let of_file = |(module, text): (&String, &String)| {
-        let used = text.split("crate::").skip(1).flat_map(paths).filter_map(|path| file(&path));
-        (module.clone(), used.filter(|used| used != module).collect())
-    };
-    Ok(texts.iter().map(of_file).collect())
+    Ok(texts)
 }
 
-/// Returns the paths that follow `crate::`: one, or several in braces.
-fn paths(text: &str) -> Vec<String> {
-    let end = text.find(|char: char| !char.is_alphanumeric() && char != '_' && char != ':').unwrap_or(text.len());
-    let (head, rest) = text.split_at(end);
-    let Some(names) = rest.strip_prefix('{').and_then(|rest| rest.split_once('}')) else {
-        return vec![head.trim_end_matches(':').to_owned()];
+/// Returns each file with the files that it names by a path from `crate` or `super`.
+fn imports(modules: &BTreeMap<String, String>) -> BTreeMap<String, BTreeSet<String>> {
+    // Finds the longest prefix of the path that is a file.
+    let file = |path: &[&str]| {
+        (1..=path.len()).rev().map(|count| path[..count].join("::")).find(|path| modules.contains_key(path))
     };
-    names.0.split([',', '{', ' ', '\n']).filter(|name| !name.is_empty()).map(|name| format!("{head}{name}")).collect()
+    let of_file = |(module, text): (&String, &String)| {
+        let code = production_code(text);
+        let mut tokens = tokens(&code).peekable();
+        let mut paths = Vec::new();
+        while let Some(token) = tokens.peek() {
+            if matches!(*token, "crate" | "super") {
+                read_paths(&mut tokens, module.split("::").collect(), &mut paths);
+            } else {
+                tokens.next();
+            }
+        }
+        (module.clone(), paths.iter().filter_map(|path| file(path)).filter(|used| used != module).collect())
+    };
+    modules.iter().map(of_file).collect()
+}
+
+/// Returns a file's text without comment lines, visibilities, and the inline test modules at its end.
+fn production_code(text: &str) -> String {
+    let is_test_module = |(at, attribute): &(usize, &str)| {
+        let next_line = text[at + attribute.len()..].lines().next().unwrap_or_default();
+        next_line.split(' ').any(|word| word == "mod") && next_line.ends_with('{')
+    };
+    let end = text.match_indices("\n#[cfg(test)]\n").find(is_test_module).map_or(text.len(), |(at, _)| at);
+    let lines: Vec<&str> = text[..end].lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    lines.join("\n").replace("pub(super)", "").replace("pub(crate)", "")
+}
+
+/// Splits code into words and single other characters, without white space.
+fn tokens(code: &str) -> impl Iterator<Item = &str> {
+    let ends_word = |char: char| !char.is_alphanumeric() && char != '_';
+    let parts = code.split_inclusive(ends_word).flat_map(move |part| {
+        let (word, other) = part.split_at(part.trim_end_matches(ends_word).len());
+        [word, other]
+    });
+    parts.filter(|token| !token.trim().is_empty())
+}
+
+/// Reads a path or a tree of paths in braces, which continues `path`. Adds each complete path to `paths`.
+fn read_paths<'a>(
+    tokens: &mut Peekable<impl Iterator<Item = &'a str>>,
+    mut path: Vec<&'a str>,
+    paths: &mut Vec<Vec<&'a str>>,
+) {
+    loop {
+        match tokens.next() {
+            Some("crate") => path.clear(),
+            Some("super") => _ = path.pop(),
+            Some("{") => {
+                while tokens.peek().is_some() && tokens.next_if_eq(&"}").is_none() {
+                    read_paths(tokens, path.clone(), paths);
+                    // Skips a new name and the comma.
+                    while tokens.next_if(|token| *token != "}").is_some_and(|token| token != ",") {}
+                }
+                return;
+            }
+            name => path.extend(name),
+        }
+        if tokens.next_if_eq(&":").and_then(|_| tokens.next_if_eq(&":")).is_none() {
+            return paths.push(path);
+        }
+    }
 }
 
 /// Returns the files that are part of an import cycle.
@@ -165,14 +212,41 @@ fn circular(imports: &BTreeMap<String, BTreeSet<String>>) -> Vec<&String> {
 #[test]
 fn files_do_not_import_each_other_in_circles() -> Result<()> {
     let mut found = BTreeMap::new();
-    for entry in fs::read_dir(repository::root().join("host"))? {
-        let folder = entry?.path();
-        let imports = imports(&folder.join("src"))?;
-        let circular: Vec<String> = circular(&imports).into_iter().cloned().collect();
-        if !circular.is_empty() {
-            found.insert(folder.file_name().unwrap_or_default().to_string_lossy().into_owned(), circular);
+    for parent in ["host", "sdk"] {
+        for entry in fs::read_dir(repository::root().join(parent))? {
+            let folder = entry?.path();
+            if !folder.join("Cargo.toml").exists() {
+                continue;
+            }
+            let imports = imports(&modules(&folder.join("src"))?);
+            let circular: Vec<String> = circular(&imports).into_iter().cloned().collect();
+            if !circular.is_empty() {
+                found.insert(folder, circular);
+            }
         }
     }
     assert!(found.is_empty(), "give what these files share a file of its own: {found:#?}");
     Ok(())
+}
+
+#[test]
+fn a_circle_is_found_however_its_import_is_written() {
+    let is_circle = |text: &str| {
+        let files = [("a", ""), ("a::b", "use crate::a::c::d::D;"), ("a::c", ""), ("a::c::d", text), ("e", "")];
+        let modules = files.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
+        !circular(&imports(&modules)).is_empty()
+    };
+    for text in [
+        "use crate::a::b::B;",
+        "use super::super::b::B;",
+        "use super::super::{A as Z, b::{self, B}};",
+        "use crate::{e::{E, F}, a::b::*};",
+        "fn f() { super::super::b::g::<u8>(); }",
+        "\n#[cfg(test)]\nmod tests;\nuse crate::a::b;",
+    ] {
+        assert!(is_circle(text), "{text}");
+    }
+    for text in ["use super::b;", "/// See [`crate::a::b`].", "\n#[cfg(test)]\nmod tests {\n    use crate::a::b;\n}"] {
+        assert!(!is_circle(text), "{text}");
+    }
 }
