@@ -7,6 +7,7 @@
 mod counting;
 mod create;
 mod load;
+mod sealed;
 mod snapshot;
 mod write;
 

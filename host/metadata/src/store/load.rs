@@ -9,6 +9,7 @@ use openraft::{EntryPayload, RaftLogId};
 use redb::{Database, ReadTransaction, ReadableDatabase, ReadableTable};
 use serde::de::DeserializeOwned;
 
+use super::sealed::{read_sealed, unreadable};
 use super::snapshot::read_snapshot;
 use super::{
     COMMITTED_KEY, COMMITTED_PLACE, FORMAT, FORMAT_KEY, LOG, Loaded, MEMBER_KEY, MEMBER_PLACE, META, PURGED_KEY,
@@ -16,7 +17,7 @@ use super::{
 };
 use crate::error::MetadataError;
 use crate::options::MetadataOptions;
-use crate::record::{self, RecordError, VERSION};
+use crate::record::{self, RecordError};
 use crate::types::{Entry, LogId, MemberId};
 
 impl Store {
@@ -212,20 +213,4 @@ fn read_meta<T: DeserializeOwned>(
     let sealed = read_sealed(txn, key).map_err(|cause| MetadataError::while_opening(path, cause))?;
     let decoded = sealed.map(|sealed| record::decode(place, &sealed)).transpose();
     decoded.map_err(|cause| unreadable(path, &format!("the record \"{key}\""), &cause))
-}
-
-pub(super) fn read_sealed(txn: &ReadTransaction, key: &str) -> Result<Option<Vec<u8>>, redb::Error> {
-    Ok(txn.open_table(META)?.get(key)?.map(|sealed| sealed.value().to_vec()))
-}
-
-/// Returns the error for a record that cannot be read.
-pub(super) fn unreadable(path: &Path, what: &str, cause: &RecordError) -> MetadataError {
-    let path = path.to_owned();
-    let what = what.to_owned();
-    let known = VERSION;
-    match cause {
-        RecordError::Newer(found) => MetadataError::NewerVersion { path, what, found: *found, known },
-        RecordError::Older(found) => MetadataError::OlderVersion { path, what, found: *found, known },
-        RecordError::Damaged(how) => MetadataError::corrupt(&path, format!("{what} is unreadable: {how}")),
-    }
 }

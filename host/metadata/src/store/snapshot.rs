@@ -8,7 +8,7 @@ use redb::{ReadTransaction, ReadableDatabase};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::load::{read_sealed, unreadable};
+use super::sealed::{read_sealed, unreadable};
 use super::{Loaded, SNAPSHOT, SNAPSHOT_KEY, SNAPSHOT_PLACE, Store};
 use crate::error::MetadataError;
 use crate::record;
