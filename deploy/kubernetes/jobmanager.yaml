@@ -27,6 +27,8 @@ spec:
         app.kubernetes.io/component: jobmanager
     spec:
       automountServiceAccountToken: false
+      # The variables for the Services millrace-… would look like options.
+      enableServiceLinks: false
       # Time to finish open requests and notify the other members.
       terminationGracePeriodSeconds: 30
       securityContext:

@@ -25,6 +25,8 @@ spec:
         app.kubernetes.io/component: taskmanager
     spec:
       automountServiceAccountToken: false
+      # The variables for the Services millrace-… would look like options.
+      enableServiceLinks: false
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true

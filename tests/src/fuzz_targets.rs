@@ -48,14 +48,14 @@ pub fn bundle(bytes: &[u8]) {
     let limits = BundleLimits { bundle_bytes_max: SMALL, ..BundleLimits::default() };
     if let Ok(bundle) = read_bundle(Bytes::copy_from_slice(bytes), "fuzz.mrb", &limits) {
         assert!(bytes.len() as u64 <= SMALL);
-        assert!(!bundle.components.is_empty(), "a bundle without a component was taken");
+        let can_run = !bundle.components.is_empty() || bundle.manifest.graph.is_some();
+        assert!(can_run, "a bundle without a component or a graph was taken");
     }
 }
 
 /// Parses a manifest. An accepted manifest must survive a round trip.
 pub fn manifest(bytes: &[u8]) {
-    let Ok(text) = std::str::from_utf8(bytes) else { return };
-    let Ok(manifest) = Manifest::parse(text) else { return };
+    let Ok(manifest) = Manifest::parse(bytes) else { return };
     let Ok(written) = manifest.to_toml() else { panic!("a manifest that was read cannot be written") };
     assert!(Manifest::parse(&written).is_ok_and(|again| again == manifest), "{written}");
 }

@@ -15,6 +15,7 @@ pub mod exposition;
 pub mod flink;
 pub mod fuzz_files;
 pub mod fuzz_formats;
+pub mod fuzz_jobs;
 pub mod fuzz_targets;
 pub mod jobs;
 pub mod kafka_broker;

@@ -17,6 +17,9 @@ use crate::ConnectorError;
 /// Maximum length of the options text, in bytes. The text comes from an untrusted guest.
 const OPTIONS_BYTES_MAX: usize = 1024 * 1024;
 
+/// Maximum length of an unknown name in an error, in characters.
+const NAME_CHARS_MAX: usize = 80;
+
 /// Minimum similarity, from 0 to 1, at which an error suggests a known name.
 const ALIKE: f64 = 0.7;
 
@@ -69,6 +72,7 @@ fn unknown_in(given: &Map<String, Value>, schema: &Value) -> Option<String> {
             unknown_in(value.as_object()?, inner)
         });
     };
+    let name: String = name.chars().take(NAME_CHARS_MAX).collect();
     if known.is_empty() {
         return Some(format!("there is no option {name:?}; it has no options"));
     }

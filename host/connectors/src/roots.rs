@@ -5,6 +5,7 @@
 //! - After a file is opened, the path that the kernel reports for it is checked too. This catches a link that was
 //!   swapped after the first check.
 //! - Outside the roots, existing and missing paths give the same error.
+//! - The cluster's own files are out of reach, even inside a root.
 
 use std::fs::File;
 use std::io;
@@ -16,10 +17,17 @@ use rustix::fd::{AsRawFd, OwnedFd};
 use rustix::fs::{Mode, OFlags};
 
 use crate::ConnectorError;
+use crate::reserved::{Contents, Reserved};
 
 /// The folders that file connectors may reach. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct FileRoots(Roots);
+pub struct FileRoots {
+    roots: Roots,
+    /// The cluster's own folders, with canonical paths.
+    reserved: Arc<[Reserved]>,
+    /// A tenant that may use its part of the reserved folders with these contents.
+    admitted: Option<(TenantId, &'static [Contents])>,
+}
 
 #[derive(Debug, Clone)]
 enum Roots {
@@ -30,30 +38,70 @@ enum Roots {
 }
 
 impl FileRoots {
+    fn new(roots: Roots) -> Self {
+        Self { roots, reserved: Arc::from([]), admitted: None }
+    }
+
     /// Allows everything that the process's user may read and write.
     pub fn unrestricted() -> Self {
-        Self(Roots::Unrestricted)
+        Self::new(Roots::Unrestricted)
     }
 
     /// Allows nothing.
     pub fn none() -> Self {
-        Self(Roots::Only(Arc::from([])))
+        Self::new(Roots::Only(Arc::from([])))
     }
 
     /// Returns whether only the permissions of the process's user limit access.
     pub fn is_unrestricted(&self) -> bool {
-        matches!(self.0, Roots::Unrestricted)
+        matches!(self.roots, Roots::Unrestricted)
     }
 
     /// Returns the roots for a tenant's jobs. The default tenant gets all roots. Any other tenant gets the subfolder
     /// with its name in each root.
     #[must_use]
     pub fn of_tenant(&self, tenant: &TenantId) -> Self {
-        match &self.0 {
-            _ if *tenant == TenantId::default_tenant() => self.clone(),
-            Roots::Unrestricted => Self::none(),
-            Roots::Only(roots) => Self(Roots::Only(roots.iter().map(|root| root.join(tenant.as_str())).collect())),
-        }
+        let roots = match &self.roots {
+            _ if *tenant == TenantId::default_tenant() => self.roots.clone(),
+            Roots::Unrestricted => Roots::Only(Arc::from([])),
+            Roots::Only(roots) => Roots::Only(roots.iter().map(|root| root.join(tenant.as_str())).collect()),
+        };
+        Self { roots, ..self.clone() }
+    }
+
+    /// Returns the same roots without the cluster's own folders. Does blocking IO.
+    #[must_use]
+    pub fn without(&self, reserved: impl IntoIterator<Item = Reserved>) -> Self {
+        Self { reserved: reserved.into_iter().map(Reserved::canonical).collect(), ..self.clone() }
+    }
+
+    /// Returns the roots for the folders of checkpoints and savepoints that a tenant names. They include the tenant's
+    /// part of the cluster's folders with these contents. Not for connectors.
+    #[must_use]
+    pub fn for_state_of(&self, tenant: &TenantId, contents: &'static [Contents]) -> Self {
+        Self { admitted: Some((tenant.clone(), contents)), ..self.of_tenant(tenant) }
+    }
+
+    /// Returns whether a folder may be meant for the files of jobs: a root lies in it, or every folder is allowed. Does
+    /// blocking IO.
+    pub fn may_have_files_in(&self, folder: &Path) -> bool {
+        let Roots::Only(roots) = &self.roots else { return true };
+        let folder = Reserved::whole(folder).canonical().path;
+        roots.iter().any(|root| root.starts_with(&folder) || root.parent().is_none())
+    }
+
+    /// Returns whether a canonical path, or a location in S3, is the cluster's own.
+    pub fn is_reserved(&self, path: &Path) -> bool {
+        let admits = |reserved: &Reserved| {
+            let admitted = self.admitted.as_ref().filter(|(_, contents)| contents.contains(&reserved.contents));
+            admitted.is_some_and(|(tenant, _)| reserved.is_part_of(tenant, path))
+        };
+        self.reserved.iter().any(|reserved| reserved.holds(path) && !admits(reserved))
+    }
+
+    /// Returns whether deleting a folder would delete one of the cluster's.
+    pub fn encloses_reserved(&self, folder: &Path) -> bool {
+        self.reserved.iter().any(|reserved| reserved.path.starts_with(folder))
     }
 
     /// Allows these folders and all below them. Does blocking IO.
@@ -66,19 +114,27 @@ impl FileRoots {
             if path.is_dir() { Ok(path) } else { Err(refuse(folder, "a file root has to be a folder")) }
         };
         let roots: Result<Vec<_>, _> = folders.into_iter().map(|folder| canonical(folder.as_ref())).collect();
-        Ok(Self(Roots::Only(roots?.into())))
+        Ok(Self::new(Roots::Only(roots?.into())))
     }
 
-    /// Returns whether the canonical path lies within the roots.
+    /// Returns whether the canonical path may be reached.
     fn covers(&self, canonical: &Path) -> bool {
-        match &self.0 {
+        self.contains(canonical) && !self.is_reserved(canonical)
+    }
+
+    fn contains(&self, canonical: &Path) -> bool {
+        match &self.roots {
             Roots::Unrestricted => true,
             Roots::Only(roots) => roots.iter().any(|root| canonical.starts_with(root)),
         }
     }
 
-    fn outside(&self, path: &Path) -> ConnectorError {
-        let roots = match &self.0 {
+    /// Returns the error for a path whose target may not be reached.
+    fn outside(&self, path: &Path, target: &Path) -> ConnectorError {
+        if self.contains(target) {
+            return refuse(path, "the cluster keeps its own files there");
+        }
+        let roots = match &self.roots {
             Roots::Only(roots) if !roots.is_empty() => {
                 roots.iter().map(|root| root.display().to_string()).collect::<Vec<_>>().join(", ")
             }
@@ -126,12 +182,12 @@ impl FileRoots {
         // A dangling link exists but cannot be followed: creating its target could leave the roots.
         let mut canonical = existing.canonicalize().map_err(|error| self.unreachable(path, &absolute, error))?;
         canonical.extend(missing.into_iter().rev());
-        if self.covers(&canonical) { Ok(canonical) } else { Err(self.outside(path)) }
+        if self.covers(&canonical) { Ok(canonical) } else { Err(self.outside(path, &canonical)) }
     }
 
     /// Returns the error for a path that cannot be followed. It must not reveal what exists outside the roots.
     fn unreachable(&self, path: &Path, absolute: &Path, error: io::Error) -> ConnectorError {
-        if self.covers(absolute) { ConnectorError::io("follow", path)(error) } else { self.outside(path) }
+        if self.covers(absolute) { ConnectorError::io("follow", path)(error) } else { self.outside(path, absolute) }
     }
 
     /// Opens a regular file for reading. Fails instead of blocking if the path is a named pipe.
@@ -181,7 +237,7 @@ impl FileRoots {
             // The file was just created, through a folder that was swapped for a link.
             std::fs::remove_file(path).map_err(ConnectorError::io("remove", path))?;
         }
-        Err(self.outside(path))
+        Err(self.outside(path, &opened))
     }
 }
 
@@ -265,6 +321,25 @@ mod tests {
         }
         assert!(resolve(&roots.of_tenant(&TenantId::default_tenant()), "rival/in").is_ok());
         assert!(outside(&FileRoots::unrestricted().of_tenant(&TenantId::new("acme").unwrap()).resolve("/")));
+    }
+
+    #[test]
+    fn the_clusters_folders_are_refused_under_every_name() {
+        let temp = tempfile::tempdir().unwrap();
+        let base = temp.path().canonicalize().unwrap();
+        fs::create_dir_all(base.join("storage/blob")).unwrap();
+        fs::write(base.join("storage/blob/bundle"), "x").unwrap();
+        symlink(base.join("storage"), base.join("link")).unwrap();
+        let reserved = ["link/blob", "link/later"].map(|path| Reserved::whole(base.join(path)));
+        for roots in [FileRoots::only([&base]).unwrap(), FileRoots::unrestricted()] {
+            let roots = roots.without(reserved.clone());
+            for path in ["storage/blob", "link/blob/bundle", "storage/../storage/blob/none", "storage/later/a"] {
+                let error = roots.resolve_path(&base.join(path)).unwrap_err().to_string();
+                assert!(error.contains("the cluster keeps its own files there"), "{path}: {error}");
+            }
+            assert!(roots.open_checked(&base.join("link/blob/bundle"), OFlags::RDONLY).is_err());
+            assert!(roots.resolve_path(&base.join("storage/out")).is_ok());
+        }
     }
 
     #[test]

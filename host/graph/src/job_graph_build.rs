@@ -1,12 +1,12 @@
 //! Builds the JobGraph from the StreamGraph.
 
-use millrace_types::{NodeId, VertexId};
+use millrace_types::{MAX_PARALLELISM_PER_VERTEX, NodeId, VertexId};
 use sha2::{Digest as _, Sha256};
 
 use crate::chaining::{Chain, chains};
 use crate::context::{GraphContext, GraphLimits};
 use crate::describe::{chain_description, chain_name};
-use crate::error::GraphError;
+use crate::error::{GraphError, NodeRef};
 use crate::job_graph::{JobEdge, JobGraph, JobVertex};
 use crate::resolve::{Resolved, resolve};
 use crate::segment::segments;
@@ -28,7 +28,17 @@ impl JobGraph {
         Ok(job_graph)
     }
 
-    fn check_size(&self, limits: &GraphLimits) -> Result<(), GraphError> {
+    /// Checks the numbers of subtasks and channels. Call it again after [`JobGraph::resized`] has raised a parallelism.
+    ///
+    /// # Errors
+    /// If there are more than the limits allow.
+    pub fn check_size(&self, limits: &GraphLimits) -> Result<(), GraphError> {
+        let too_wide = self.vertices.iter().find(|vertex| vertex.parallelism > MAX_PARALLELISM_PER_VERTEX);
+        if let Some(JobVertex { nodes, parallelism, .. }) = too_wide
+            && let Some((id, head)) = nodes.first()
+        {
+            return Err(GraphError::Parallelism { node: NodeRef::new(id.0 as usize, head), parallelism: *parallelism });
+        }
         let subtasks = self.vertices.iter().map(|vertex| u64::from(vertex.parallelism)).sum();
         if subtasks > u64::from(limits.subtasks_max) {
             return Err(GraphError::TooManySubtasks { subtasks, max: limits.subtasks_max });

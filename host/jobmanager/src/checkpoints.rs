@@ -2,6 +2,7 @@
 
 pub(crate) mod checkpoint_files;
 pub(crate) mod checkpoint_folders;
+pub(crate) mod description;
 pub(crate) mod shared_folder;
 pub(crate) mod source_starts;
 pub(crate) mod start;

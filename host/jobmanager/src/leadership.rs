@@ -6,3 +6,4 @@ pub(crate) mod group;
 pub(crate) mod lead;
 pub(crate) mod leading;
 pub(crate) mod recovery;
+mod token_rule;

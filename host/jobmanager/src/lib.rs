@@ -16,6 +16,8 @@ mod checkpoints;
 mod clock;
 mod dispatcher;
 mod error;
+#[doc(hidden)]
+pub mod fuzzing;
 mod job;
 mod job_master;
 mod leadership;

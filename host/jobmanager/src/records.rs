@@ -1,17 +1,24 @@
 //! Writes the leader's decisions to the metadata log, and carries out the resulting cleanup.
 //!
-//! Invariant: before [`Records::write`] returns, it forgets expired jobs and deletes unused blobs. If a deletion fails,
-//! the next leader retries it.
+//! Invariants:
+//! - Before [`Records::write`] returns, it forgets expired jobs and deletes unused blobs. If a deletion fails, the next
+//!   upload of the blob or the next leader retries it.
+//! - No upload begins while this leader deletes blobs of its tenant, so a slow deletion cannot hit the new bytes.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use millrace_metadata::{MetadataError, MetadataHandle, StateWatch};
-use millrace_metadata_core::{Applied, Command, JobRetention, MetadataState, Response};
+use millrace_metadata_core::{Applied, Command, JobRetention, MetadataState, Rejection, Response};
 use millrace_storage::BlobStore;
-use millrace_types::{BlobKey, LeaderEpoch};
+use millrace_types::{BlobKey, LeaderEpoch, TenantId};
+use tokio::sync::OwnedMutexGuard;
 
 use crate::clock;
 use crate::job::registry::JobRegistry;
+
+/// How often an upload tries to begin while its blobs are marked for deletion.
+const UPLOAD_ATTEMPTS_MAX: u32 = 4;
 
 /// Gives one leader access to the metadata log; cheap to clone.
 #[derive(Clone)]
@@ -21,6 +28,8 @@ pub(crate) struct Records {
     blobs: BlobStore,
     jobs: JobRegistry,
     retention: JobRetention,
+    /// The locks of the tenants whose blobs are being deleted, or whose uploads begin.
+    turns: Arc<Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<()>>>>>,
 }
 
 impl Records {
@@ -32,7 +41,7 @@ impl Records {
         jobs: JobRegistry,
         retention: JobRetention,
     ) -> Self {
-        Self { epoch, metadata: metadata.in_epoch(epoch), blobs, jobs, retention }
+        Self { epoch, metadata: metadata.in_epoch(epoch), blobs, jobs, retention, turns: Arc::default() }
     }
 
     pub(crate) fn metadata(&self) -> &MetadataHandle {
@@ -75,11 +84,45 @@ impl Records {
         self.delete_blobs(condemned).await;
     }
 
+    /// Begins an upload. First completes the deletion of those of its blobs that are marked for it.
+    pub(crate) async fn begin_upload(&self, tenant: &TenantId, blobs: Vec<BlobKey>) -> Result<Response, MetadataError> {
+        let _turn = self.turn_of(tenant).await;
+        let mut attempts = 1;
+        loop {
+            self.delete_in_turn(&blobs).await;
+            match self.metadata.propose(Command::BeginUpload { tenant: tenant.clone(), blobs: blobs.clone() }).await {
+                // A job may have ended, or the bundle may have been removed, just now.
+                Err(MetadataError::Rejected(Rejection::BlobBeingDeleted(_))) if attempts < UPLOAD_ATTEMPTS_MAX => {}
+                begun => return begun.map(|applied| applied.response),
+            }
+            attempts += 1;
+        }
+    }
+
+    /// Waits until nothing else deletes a tenant's blobs or begins an upload of it.
+    async fn turn_of(&self, tenant: &TenantId) -> OwnedMutexGuard<()> {
+        let turn = {
+            let mut turns = self.turns.lock().unwrap_or_else(PoisonError::into_inner);
+            turns.retain(|_, turn| Arc::strong_count(turn) > 1);
+            Arc::clone(turns.entry(tenant.clone()).or_default())
+        };
+        turn.lock_owned().await
+    }
+
     async fn delete_blobs(&self, condemned: Vec<BlobKey>) {
+        for of_tenant in condemned.chunk_by(|a, b| a.tenant == b.tenant) {
+            let _turn = self.turn_of(&of_tenant[0].tenant).await;
+            self.delete_in_turn(of_tenant).await;
+        }
+    }
+
+    /// Deletes those of a tenant's blobs that are still marked for deletion. The caller has the tenant's turn.
+    async fn delete_in_turn(&self, blobs: &[BlobKey]) {
+        let state = self.state();
         let mut deleted = Vec::new();
-        for key in condemned {
-            match self.blobs.delete(&key).await {
-                Ok(()) => deleted.push(key),
+        for key in blobs.iter().filter(|key| state.is_condemned(key)) {
+            match self.blobs.delete(key).await {
+                Ok(()) => deleted.push(key.clone()),
                 Err(error) => tracing::warn!(blob = %key, %error, "a blob could not be deleted"),
             }
         }

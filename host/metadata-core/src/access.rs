@@ -32,6 +32,17 @@ impl TokenRecord {
     }
 }
 
+/// Whether clients need tokens where the configuration leaves it open. The rule only ever moves towards `Required`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum TokenRule {
+    /// No leader has decided yet. Counts as `Required`.
+    #[default]
+    Undecided,
+    /// The cluster is from a release without tokens and has never had one, so its clients have none.
+    Waived,
+    Required,
+}
+
 /// The added tenants and all tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct Access {

@@ -72,6 +72,7 @@ impl MetadataState {
             Command::RevokeToken { tenant, token } => self.revoke_token(&tenant, token),
             Command::SetGrants { tenant, grants } => self.set_grants(tenant, grants),
             Command::SetBrokers { tenant, brokers } => self.set_brokers(tenant, brokers),
+            Command::DecideTokens { may_waive } => Ok(self.decide_tokens(may_waive)),
             Command::RecordUsage { at, used } => Ok(self.record_usage(at, used)),
         }
     }
@@ -113,8 +114,9 @@ impl MetadataState {
     fn blobs_deleted(&mut self, blobs: &[BlobKey]) -> Applied {
         let mut changed = false;
         for blob in blobs {
-            let condemned = self.tenants.get(&blob.tenant).is_some_and(|tenant| tenant.condemned.contains(blob));
-            if condemned && let Some(tenant) = self.tenant_mut(&blob.tenant) {
+            if self.is_condemned(blob)
+                && let Some(tenant) = self.tenant_mut(&blob.tenant)
+            {
                 tenant.condemned.remove(blob);
                 changed = true;
             }

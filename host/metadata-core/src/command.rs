@@ -175,6 +175,10 @@ pub enum Command {
         tenant: TenantId,
         brokers: BTreeSet<BrokerAddress>,
     },
+    /// Sets the [`crate::TokenRule`]. Tokens are waived only if they have never been required or created.
+    DecideTokens {
+        may_waive: bool,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -27,7 +27,7 @@ mod rejection;
 mod state;
 mod usage;
 
-pub use access::{TenantRecord, TokenRecord};
+pub use access::{TenantRecord, TokenRecord, TokenRule};
 pub use command::{Applied, Command, Response, UploadId};
 pub use record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
 pub use rejection::Rejection;

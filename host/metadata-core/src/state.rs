@@ -6,7 +6,7 @@ use std::sync::Arc;
 use millrace_types::{BlobKey, BrokerAddress, BundleId, Digest, Grants, JobId, LeaderEpoch, Quota, TenantId, TokenId};
 use serde::{Deserialize, Serialize};
 
-use crate::access::{Access, TenantRecord, TokenRecord};
+use crate::access::{Access, TenantRecord, TokenRecord, TokenRule};
 use crate::command::UploadId;
 use crate::record::{BundleRecord, JobRecord};
 use crate::usage::TenantUsage;
@@ -25,8 +25,10 @@ pub struct MetadataState {
     pub(crate) usage: BTreeMap<TenantId, Arc<TenantUsage>>,
     /// The HTTP origins and environment variables that tenants' code may access. The last field in record version 8.
     pub(crate) grants: BTreeMap<TenantId, Arc<Grants>>,
-    /// The Kafka brokers that tenants' connectors may reach. The last field.
+    /// The Kafka brokers that tenants' connectors may reach. Added in record version 9.
     pub(crate) brokers: BTreeMap<TenantId, Arc<BTreeSet<BrokerAddress>>>,
+    /// Added in record version 10. The last field.
+    pub(crate) token_rule: TokenRule,
 }
 
 impl Default for MetadataState {
@@ -41,6 +43,7 @@ impl Default for MetadataState {
             usage: BTreeMap::new(),
             grants: BTreeMap::new(),
             brokers: BTreeMap::new(),
+            token_rule: TokenRule::Undecided,
         }
     }
 }
@@ -110,6 +113,10 @@ impl MetadataState {
         self.tenants.values().flat_map(|tenant| &tenant.condemned)
     }
 
+    pub fn is_condemned(&self, blob: &BlobKey) -> bool {
+        self.tenants.get(&blob.tenant).is_some_and(|tenant| tenant.condemned.contains(blob))
+    }
+
     /// Returns the record of the token with this SHA-256, even if the token has expired.
     pub fn token(&self, digest: &Digest) -> Option<&Arc<TokenRecord>> {
         self.access.tokens.get(digest)
@@ -117,6 +124,10 @@ impl MetadataState {
 
     pub fn tokens(&self) -> impl Iterator<Item = (TokenId, &Arc<TokenRecord>)> {
         self.access.tokens.iter().map(|(digest, token)| (TokenId::from(*digest), token))
+    }
+
+    pub fn token_rule(&self) -> TokenRule {
+        self.token_rule
     }
 
     /// Returns the tenants that were added. The default tenant is built in, and is included only if it has quotas.

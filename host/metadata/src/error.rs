@@ -26,7 +26,7 @@ pub enum MetadataError {
     /// The file is damaged.
     #[error(
         "the metadata file {} is damaged: {what}; restore it from a backup, or move it away to start without bundles \
-         and jobs", path.display()
+         and jobs. In a group, always move it away: the other members then send their data", path.display()
     )]
     Corrupt { path: PathBuf, what: String },
     /// Log entries are damaged, or this version cannot read them.

@@ -38,6 +38,8 @@ pub(crate) struct Group {
     pub(crate) has_decided: Arc<AtomicBool>,
     /// How often this member's file was synced.
     pub(crate) syncs: Arc<AtomicU64>,
+    /// [`crate::MetadataHandle::is_from_before_tokens`].
+    pub(crate) is_from_before_tokens: bool,
 }
 
 impl std::fmt::Debug for Group {
@@ -128,8 +130,25 @@ impl Group {
         }
         self.acks.invite();
         let raft = self.raft.clone();
-        self.run(async move { raft.add_learner(id, addresses, true).await.map(drop) }).await?;
+        self.run(async move { raft.add_learner(id, addresses, false).await.map(drop) }).await?;
+        self.catch_up(id).await?;
         self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id]))).await
+    }
+
+    /// Waits until a learner has the entry that added it. As a blank voter it could block the quorum that it needs to
+    /// get the state.
+    async fn catch_up(&self, id: MemberId) -> Result<(), MetadataError> {
+        let is_decided = |metrics: &Metrics| {
+            // A member that no longer leads has no replication, and the next change names the leader.
+            let Some(replication) = &metrics.replication else { return true };
+            let matched = replication.get(&id).copied().flatten();
+            matched.is_some() && matched >= *metrics.membership_config.log_id()
+        };
+        let wait = self.raft.wait(Some(CHANGE_TIMEOUT));
+        wait.metrics(is_decided, "a new member").await.map(drop).map_err(|_| {
+            let what = format!("member {id} has not received the data: check that it runs at that address with --join");
+            self.stopped_or(MetadataError::OutcomeUnknown(what))
+        })
     }
 
     /// Removes a member, whether or not it votes.

@@ -12,6 +12,7 @@
 //!   rollback.
 //! - After a failed write nothing more is written, committed or answered, since the state of the file is unknown.
 //!   [`MetadataService::fatal`] returns the cause, and the process ends with it.
+//! - A member with an empty file neither votes nor counts towards a quorum until it has the group's state.
 //! - [`MetadataHandle::leadership`] and the [`Lease`] end a leader's tenure before a successor can act.
 //! - A command that is proposed in an epoch is refused once a later epoch has begun.
 //! - Log, queue, messages and snapshots have limits. Entries leave the log only when a snapshot on disk includes them.
@@ -20,9 +21,11 @@
 #![allow(clippy::result_large_err, reason = "openraft's errors are as large as they are")]
 
 mod acks;
+mod admission;
 mod batcher;
 mod disk;
 mod error;
+mod founding;
 mod group;
 mod handle;
 mod lead;
@@ -33,6 +36,7 @@ mod membership;
 mod options;
 mod peers;
 mod record;
+mod seeding;
 mod service;
 mod store;
 #[cfg(test)]

@@ -64,6 +64,9 @@ pub struct MetadataOptions {
     pub member: MemberId,
     /// How the group is formed if the file is new; ignored later.
     pub formation: Formation,
+    /// Whether it is certain that this member has never run before, on any disk. It then founds a group together with a
+    /// majority of the initial members. Otherwise it waits for all of them, since one may hold what it has lost.
+    pub is_first_run: bool,
     pub timing: Timing,
     /// How long a caller waits for a command. After this time, the outcome is reported as unknown.
     pub proposal_timeout: Duration,
@@ -85,6 +88,7 @@ impl MetadataOptions {
             snapshot_entries: 1_024,
             member,
             formation: Formation::Bootstrap(BTreeMap::from([(member, MemberAddresses::default())])),
+            is_first_run: false,
             timing: Timing::default(),
             proposal_timeout: Duration::from_secs(5),
             skipped_entries: BTreeSet::new(),
@@ -96,7 +100,8 @@ impl MetadataOptions {
 /// How a member joins a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Formation {
-    /// The initial members. Each may be started with the same list: the group is formed only once.
+    /// The initial members. Each may be started with the same list, even after it has lost its file: the group is formed
+    /// only once.
     Bootstrap(BTreeMap<MemberId, MemberAddresses>),
     /// An existing group will add this member ([`crate::MetadataHandle::add_member`]).
     Join,

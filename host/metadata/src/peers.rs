@@ -1,4 +1,5 @@
-//! Communication between members: Raft's three calls, encoded as bytes that a [`Transport`] carries.
+//! Communication between members: Raft's three calls and two for blank members, encoded as bytes that a [`Transport`]
+//! carries.
 
 mod client;
 mod grpc;

@@ -9,21 +9,32 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The version that is written. Early versions did not store members, job requirements, or which watermarks depend on
 /// time.
-pub(crate) const VERSION: u8 = 9;
+pub(crate) const VERSION: u8 = 10;
 
 /// The oldest version that can be read. Its log entries need no conversion, but its state lacks the newest fields
 /// ([`missing_fields`]).
 const VERSION_MIN: u8 = 6;
 
-/// Returns the bytes to append to a state of an older version: empty maps for the missing fields. Version 7 added
-/// access data, version 8 usage and grants, and version 9 brokers.
+/// Returns the bytes to append to a state of an older version: the defaults of the missing fields. Version 7 added
+/// access data, version 8 usage and grants, version 9 brokers, and version 10 the rule for tokens.
 pub(crate) fn missing_fields(record: &[u8]) -> &'static [u8] {
     match record.first() {
-        Some(6) => &[0, 0, 0, 0, 0],
-        Some(7) => &[0, 0, 0],
-        Some(8) => &[0],
+        Some(6) => &[0, 0, 0, 0, 0, 0],
+        Some(7) => &[0, 0, 0, 0],
+        Some(8) => &[0, 0],
+        Some(9) => &[0],
         _ => &[],
     }
+}
+
+/// Returns whether a release without tokens wrote a record.
+pub(crate) fn is_from_before_tokens(record: &[u8]) -> bool {
+    record.first() == Some(&6)
+}
+
+/// Returns whether a record is from a release that required tokens, and did not store that it did.
+pub(crate) fn implies_tokens(record: &[u8]) -> bool {
+    matches!(record.first(), Some(7..=9))
 }
 
 const HEADER_BYTES: usize = 1 + 8;
@@ -45,9 +56,13 @@ fn seed(version: u8, place: u64) -> u64 {
 
 /// Returns the record with this payload for this position.
 pub(crate) fn seal(place: u64, payload: &[u8]) -> Vec<u8> {
+    seal_as(VERSION, place, payload)
+}
+
+pub(crate) fn seal_as(version: u8, place: u64, payload: &[u8]) -> Vec<u8> {
     let mut record = Vec::with_capacity(HEADER_BYTES + payload.len());
-    record.push(VERSION);
-    record.extend_from_slice(&xxh3_64_with_seed(payload, seed(VERSION, place)).to_le_bytes());
+    record.push(version);
+    record.extend_from_slice(&xxh3_64_with_seed(payload, seed(version, place)).to_le_bytes());
     record.extend_from_slice(payload);
     record
 }

@@ -1,5 +1,6 @@
 //! The running member of the group: its threads, start and end.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -7,16 +8,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use openraft::error::{InitializeError, RaftError};
 use openraft::{Config, SnapshotPolicy};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 
 use crate::acks::Acks;
+use crate::admission::Admission;
 use crate::batcher;
 use crate::disk::{Disk, Fault};
 use crate::error::MetadataError;
+use crate::founding::Founder;
 use crate::group::Group;
 use crate::handle::MetadataHandle;
 use crate::lead;
@@ -28,6 +30,7 @@ use crate::options::{
     SNAPSHOT_CHUNK_BYTES,
 };
 use crate::peers::{GrpcTransport, PeerEndpoint, PeerServer, Peers, Transport, serve};
+use crate::seeding;
 use crate::store::{Loaded, Store};
 use crate::types::Raft;
 
@@ -106,8 +109,12 @@ impl MetadataService {
                 return Err(error);
             }
         };
-        let server = PeerServer { member: options.member, raft: started.raft.clone(), acks: Arc::clone(&started.acks) };
-        let endpoint = PeerEndpoint::new(server);
+        let endpoint = PeerEndpoint::new(PeerServer {
+            member: options.member,
+            raft: started.raft.clone(),
+            acks: Arc::clone(&started.acks),
+            admission: Arc::clone(&started.admission),
+        });
         Ok((Self { started, endpoint, fault, runtime: Some(runtime), writer: Some(writer) }, handle))
     }
 
@@ -223,6 +230,7 @@ fn check(options: &MetadataOptions) -> Result<Arc<Config>, MetadataError> {
 struct Started {
     raft: Raft,
     acks: Arc<Acks>,
+    admission: Arc<Admission>,
     /// The task that watches who leads.
     lead: AbortHandle,
 }
@@ -247,17 +255,24 @@ impl Starting {
         let snapshots = Arc::new(Snapshots::new(disk.clone(), &loaded));
         let log = LogStorage::new(disk.clone(), &loaded, snapshots.covered(), Arc::clone(&appended));
         let syncs = Arc::clone(&disk.store.syncs);
+        let admission = Arc::new(Admission::new(loaded.last.is_some(), snapshots.covered()));
+        let is_from_before_tokens = loaded.is_from_before_tokens;
         let machine = Machine::new(disk, Arc::clone(&snapshots), loaded, published);
-        let peers = Peers { transport, acks: Arc::clone(&acks) };
+        let (blank, blank_members) = mpsc::channel(MEMBERS_MAX);
+        let peers = Peers { transport, acks: Arc::clone(&acks), blank };
         let unnamed = |error: &dyn std::fmt::Display| MetadataError::Internal(format!("Raft did not start: {error}"));
         let named = |error: &dyn std::fmt::Display| fault.cause().unwrap_or_else(|| unnamed(error));
-        let raft = Raft::new(options.member, config, peers, log, machine).await.map_err(|error| named(&error))?;
-        if let Formation::Bootstrap(members) = &options.formation
-            && let Err(error) = raft.initialize(members.clone()).await
-            // The group exists already.
-            && !matches!(error, RaftError::APIError(InitializeError::NotAllowed(_)))
-        {
-            return Err(named(&error));
+        let raft =
+            Raft::new(options.member, config, peers.clone(), log, machine).await.map_err(|error| named(&error))?;
+        if admission.blank().is_some() {
+            let founder = Founder {
+                member: options.member,
+                is_first_run: options.is_first_run,
+                raft: raft.clone(),
+                peers: peers.clone(),
+                admission: Arc::clone(&admission),
+            };
+            begin_founding(founder, &options.formation).await.map_err(|error| named(&error))?;
         }
         let (published_lead, leadership) = watch::channel(Leadership::NoLeader);
         let follower = lead::Follower {
@@ -281,6 +296,7 @@ impl Starting {
             proposal_timeout: options.proposal_timeout,
             has_decided: Arc::default(),
             syncs,
+            is_from_before_tokens,
         };
         if is_alone(options.member, &raft).await {
             let leads = wait_to_lead(&raft, &fault, leadership.clone(), last_index);
@@ -289,9 +305,21 @@ impl Starting {
         }
         let (proposals, queue) = mpsc::channel(QUEUE_COMMANDS_MAX);
         tokio::spawn(batcher::run(group.clone(), queue));
-        let started = Started { raft, acks: Arc::clone(&group.acks), lead };
+        tokio::spawn(seeding::run(group.clone(), peers, blank_members));
+        let started = Started { raft, acks: Arc::clone(&group.acks), admission, lead };
         Ok((started, MetadataHandle::new(proposals, state, leadership, group)))
     }
+}
+
+/// Founds a group of one at once. A larger group is founded in the background, if it does not exist yet.
+async fn begin_founding(founder: Founder, formation: &Formation) -> Result<(), String> {
+    match formation {
+        Formation::Bootstrap(members) if members.len() == 1 => return founder.found(members, &BTreeMap::new()).await,
+        Formation::Bootstrap(members) => founder.admission.propose_initial(members.clone()),
+        Formation::Join => {}
+    }
+    tokio::spawn(founder.run());
+    Ok(())
 }
 
 /// Returns whether this member is the only voter.

@@ -1,5 +1,6 @@
 //! The types that Raft needs: log entries, responses and members.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io::Cursor;
 
@@ -26,8 +27,11 @@ pub(crate) type StoredMembership = openraft::StoredMembership<MemberId, MemberAd
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<MemberId, MemberAddresses>;
 pub(crate) type Metrics = openraft::RaftMetrics<MemberId, MemberAddresses>;
 
-/// Id of a member. Ids are never reused.
+/// Id of a member. The id of a removed member is never reused.
 pub type MemberId = u64;
+
+/// Members by id.
+pub(crate) type Members = BTreeMap<MemberId, MemberAddresses>;
 
 /// The addresses of a member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

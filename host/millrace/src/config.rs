@@ -13,17 +13,17 @@ mod security;
 mod tls;
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use millrace_jobmanager::{
     CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions, SCHEDULER_OPTIONS, SchedulerOptions,
     WorkerOptions, inline_bytes, state_backend,
 };
-use millrace_storage::parse_toml;
+use millrace_storage::{StorageLocation, parse_toml};
 use millrace_types::{Setter, Setting, parse_bytes, parse_duration_ms, parse_seconds_ms, suggestion};
 
-pub(crate) use lists::{origins, parse_definitions, split_roots};
+pub(crate) use lists::{origins, parse_definitions, split_folders, split_roots};
 pub(crate) use native::{DRIVER, PROCESS_DIR, PROCESS_DRIVER, PROCESS_ENDS, REPLACES};
 // A glob import, so that a new option needs no line here.
 pub(crate) use options::*;
@@ -33,12 +33,14 @@ pub(crate) use security::is_loopback;
 #[derive(Debug, Clone)]
 pub(crate) struct Configuration {
     values: BTreeMap<&'static str, (String, String)>,
+    /// The file that options were read from.
+    file: Option<PathBuf>,
 }
 
 impl Configuration {
     /// Reads the file, the environment and `-D`, and validates every value.
     pub(crate) fn load(file: Option<&Path>, define: &[String]) -> Result<Self> {
-        let mut configuration = Self { values: BTreeMap::new() };
+        let mut configuration = Self { values: BTreeMap::new(), file: file.map(Path::to_owned) };
         if let Some(path) = file {
             let file = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
             let table = parse_toml(&file).map_err(|what| anyhow!("{} is not TOML: {what}", path.display()))?;
@@ -50,7 +52,7 @@ impl Configuration {
         }
         for spec in OPTIONS.iter() {
             let name = environment_name(spec.key);
-            if let Ok(value) = std::env::var(&name) {
+            if let Some(value) = std::env::var(&name).ok().filter(|value| !is_service_link(&name, value)) {
                 configuration.set(spec.key, value, &format!("the environment variable {name}"))?;
             }
         }
@@ -133,6 +135,25 @@ impl Configuration {
         Ok(url.map(str::to_owned))
     }
 
+    /// Returns the location that an option names, if it is set. Relative paths begin at the working directory.
+    pub(crate) fn location(&self, key: &'static str) -> Result<Option<StorageLocation>> {
+        let text = self.text(key);
+        if text.is_empty() {
+            return Ok(None);
+        }
+        if text.contains(':') {
+            return StorageLocation::parse(text).context(key).map(Some);
+        }
+        Ok(Some(StorageLocation::Local(std::path::absolute(text).context(key)?)))
+    }
+
+    /// Returns the files and folders that hold secrets, or options that may be secret.
+    pub(crate) fn private_paths(&self) -> Vec<PathBuf> {
+        let keys = [SECRETS_DIR, PROCESS_DIR].into_iter().chain(tls::KEYSTORES);
+        let stated = keys.map(|key| self.text(key)).filter(|path| !path.is_empty()).map(PathBuf::from);
+        stated.chain(self.file.clone()).collect()
+    }
+
     /// Stores the values of these options, or their defaults.
     pub(crate) fn apply<T>(&self, settings: &[Setting<T>], options: &mut T) -> Result<()> {
         for Setting { key, setter, .. } in settings {
@@ -204,6 +225,12 @@ fn environment_name(key: &str) -> String {
     let mut name = String::from("MILLRACE_");
     name.extend(key.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' }));
     name
+}
+
+/// Returns whether Kubernetes has set a variable. It gives each pod `NAME_PORT=tcp://ADDRESS:PORT` for every Service of
+/// its namespace, so a Service `millrace-rest` looks like the option `rest.port`.
+fn is_service_link(name: &str, value: &str) -> bool {
+    name.ends_with("_PORT") && ["tcp://", "udp://", "sctp://"].iter().any(|scheme| value.starts_with(scheme))
 }
 
 fn flatten(prefix: &str, value: &toml::Value, out: &mut Vec<(String, String)>) {

@@ -7,9 +7,11 @@ mod log_fields;
 mod machine;
 mod members;
 mod native;
+mod reserved;
 mod setup;
 pub(crate) mod standalone;
 pub(crate) mod taskmanager;
+mod tokens;
 
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

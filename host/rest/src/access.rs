@@ -47,7 +47,12 @@ type Answer<T> = Result<Json<T>, RestError>;
 
 fn session_info(state: &RestState, principal: Principal) -> SessionInfo {
     let Principal { tenant, role, .. } = principal;
-    SessionInfo { tenant: tenant.to_string(), role, authentication: state.options.authentication }
+    SessionInfo {
+        tenant: tenant.to_string(),
+        role,
+        authentication: state.requires_tokens(),
+        tokens_waived: state.waives_tokens(),
+    }
 }
 
 /// `GET /session`.
@@ -92,7 +97,7 @@ async fn sign_in(
     Body(stated): Body<SignIn>,
 ) -> Result<WithCookie<SessionInfo>, RestError> {
     let token = stated.token.trim();
-    let principal = if state.options.authentication {
+    let principal = if state.requires_tokens() {
         identify(&state, token).await?
     } else {
         return Err(RestError::bad_request("This cluster does not require tokens."));

@@ -1,22 +1,74 @@
 //! An upload: a multipart form with one file; the field may have any name.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use aide::OperationInput;
 use aide::generate::GenContext;
 use aide::openapi::{MediaType, Operation, RequestBody, SchemaObject};
 use aide::operation::set_body;
+use axum::body::{Body, BodyDataStream};
+use axum::extract::multipart::MultipartError;
 use axum::extract::{FromRequest, Multipart, Request};
+use axum::http::StatusCode;
+use futures::StreamExt;
 use schemars::json_schema;
 
 use crate::error::RestError;
 
+/// Maximum size of everything in a form but its file, in bytes. The parser holds the headers of a part, and whatever
+/// precedes the first part, in memory until they end.
+const OVERHEAD_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
 /// The unread form.
-pub(crate) struct Form(pub(crate) Multipart);
+pub(crate) struct Form {
+    pub(crate) parts: Multipart,
+    pub(crate) overhead: Overhead,
+}
+
+/// Counts the bytes of a form that have arrived and were not taken as its file. Clones share the count.
+#[derive(Clone, Default)]
+pub(crate) struct Overhead(Arc<AtomicU64>);
+
+impl Overhead {
+    /// Returns a body that fails once the overhead is too large.
+    fn watch(&self, body: Body) -> Body {
+        let next = |(mut chunks, count): (BodyDataStream, Arc<AtomicU64>)| async move {
+            // The parser takes all chunks that are ready before it looks at any. And if it gets the first boundary
+            // together with the end of the body, it may report the form as incomplete.
+            tokio::task::yield_now().await;
+            let chunk = chunks.next().await?.and_then(|chunk| {
+                let before = count.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+                if before > OVERHEAD_BYTES_MAX { Err(axum::Error::new("too much overhead")) } else { Ok(chunk) }
+            });
+            Some((chunk, (chunks, count)))
+        };
+        Body::from_stream(futures::stream::unfold((body.into_data_stream(), Arc::clone(&self.0)), next).fuse())
+    }
+
+    /// Notes that bytes belong to the file.
+    pub(crate) fn take_as_file(&self, bytes: usize) {
+        self.0.fetch_sub(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Returns the response to an error of the parser.
+    pub(crate) fn explain(&self, error: &MultipartError) -> RestError {
+        if self.0.load(Ordering::Relaxed) > OVERHEAD_BYTES_MAX {
+            let text =
+                format!("The upload has more than {OVERHEAD_BYTES_MAX} bytes outside of its file: send only the file");
+            return RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text);
+        }
+        RestError::new(error.status(), format!("The upload cannot be read: {}", error.body_text()))
+    }
+}
 
 impl<S: Send + Sync> FromRequest<S> for Form {
     type Rejection = RestError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, RestError> {
-        Multipart::from_request(request, state).await.map(Self).map_err(|rejection| {
+        let overhead = Overhead::default();
+        let parts = Multipart::from_request(request.map(|body| overhead.watch(body)), state).await;
+        parts.map(|parts| Self { parts, overhead }).map_err(|rejection| {
             let hint = "send a multipart form with the bundle as its file, such as curl -F jarfile=@app.mrb";
             RestError::bad_request(format!("The upload is not a multipart form ({}): {hint}", rejection.body_text()))
         })

@@ -24,6 +24,8 @@ mod figures;
 mod flame_graphs;
 mod form;
 mod formalities;
+#[doc(hidden)]
+pub mod fuzzing;
 mod gate;
 mod group;
 mod jobs;

@@ -4,6 +4,8 @@
 //! - A token is accepted only if it is signed with a current key of the provider, is for this cluster's audience, and
 //!   has not expired.
 //! - A token grants the role that its claims name. Without a role it grants nothing.
+//! - Anybody may be able to name a group at the provider. So a name is never split, and with a mapping only the mapping
+//!   gives roles.
 //! - Keys are fetched at most once in [`REFRESH_MIN`], however many unknown keys are requested.
 
 mod signatures;
@@ -38,6 +40,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum size of the provider's responses, in bytes.
 const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
+/// The claims whose text is a list of words (RFC 8693, and Microsoft's name for it).
+const SCOPE_CLAIMS: [&str; 2] = ["scope", "scp"];
+
 /// The trusted provider, and the meaning of its claims.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OidcOptions {
@@ -49,7 +54,7 @@ pub struct OidcOptions {
     pub tenant_claim: String,
     /// The claim that names roles, or values that [`Self::roles`] maps to roles.
     pub role_claim: String,
-    /// Maps other values of the role claim to roles.
+    /// Maps values of the role claim to roles. If it is empty, the values are the names of roles.
     pub roles: BTreeMap<String, Role>,
 }
 
@@ -153,13 +158,14 @@ impl Oidc {
 
     /// Returns the highest role that the claims name.
     fn role(&self, claims: &Map<String, Value>) -> Option<Role> {
-        let names: Vec<&str> = match claims.get(&self.options.role_claim)? {
-            // A scope is a list in a single string.
-            Value::String(text) => text.split(' ').collect(),
+        let OidcOptions { role_claim, roles, .. } = &*self.options;
+        let names: Vec<&str> = match claims.get(role_claim)? {
+            Value::String(text) if SCOPE_CLAIMS.contains(&role_claim.as_str()) => text.split(' ').collect(),
+            Value::String(text) => vec![text.as_str()],
             Value::Array(values) => values.iter().filter_map(Value::as_str).collect(),
             _ => return None,
         };
-        let role = |name: &str| self.options.roles.get(name).copied().or_else(|| Role::from_str(name).ok());
+        let role = |name: &str| if roles.is_empty() { Role::from_str(name).ok() } else { roles.get(name).copied() };
         names.into_iter().filter_map(role).max()
     }
 
@@ -228,21 +234,34 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn claims_name_roles_or_what_stands_for_them() {
+    fn role(claim: &str, roles: &[(&str, Role)], value: &Value) -> Option<Role> {
         let options = OidcOptions {
             issuer: "http://127.0.0.1:1".to_owned(),
             audience: "millrace".to_owned(),
             tenant_claim: "tenant".to_owned(),
-            role_claim: "groups".to_owned(),
-            roles: BTreeMap::from([("data-team".to_owned(), Role::Developer)]),
+            role_claim: claim.to_owned(),
+            roles: roles.iter().map(|(name, role)| ((*name).to_owned(), *role)).collect(),
         };
-        let oidc = Oidc::new(options).unwrap();
-        let role = |value: Value| oidc.role(json!({ "groups": value }).as_object().unwrap());
-        assert_eq!(role(json!(["viewer", "data-team", "others"])), Some(Role::Developer));
-        assert_eq!(role(json!("openid operator")), Some(Role::Operator));
-        for none in [json!([]), json!("others"), json!(7), json!({ "admin": true })] {
-            assert_eq!(role(none.clone()), None, "{none}");
+        Oidc::new(options).unwrap().role(json!({ claim: value }).as_object().unwrap())
+    }
+
+    #[test]
+    fn with_a_mapping_only_whole_mapped_names_give_roles() {
+        let mapping = [("Data Team", Role::Developer), ("sre", Role::Admin), ("all", Role::Viewer)];
+        for value in [json!("Data Team"), json!(["all", "Data Team", "admin"])] {
+            assert_eq!(role("groups", &mapping, &value), Some(Role::Developer), "{value}");
         }
+        let others = [json!("wiki admin"), json!("former sre"), json!("admin"), json!(["admin"]), json!("Data")];
+        for value in others.iter().chain(&[json!([]), json!(7), json!({ "sre": true })]) {
+            assert_eq!(role("groups", &mapping, value), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn without_a_mapping_roles_have_their_names_and_only_scopes_are_split() {
+        assert_eq!(role("role", &[], &json!(["viewer", "operator", "others"])), Some(Role::Operator));
+        assert_eq!(role("role", &[], &json!("wiki admin")), None);
+        assert_eq!(role("scope", &[], &json!("openid operator")), Some(Role::Operator));
+        assert_eq!(role("scp", &[("jobs", Role::Developer)], &json!("admin jobs")), Some(Role::Developer));
     }
 }

@@ -14,7 +14,7 @@ use crate::origin::Origin;
 pub struct RestOptions {
     /// The address to listen on, as `HOST:PORT`; port 0 picks a free port.
     pub listen: String,
-    /// Whether clients need a token: Millrace's `security.authentication.enabled`.
+    /// Whether clients need a token, unless the cluster waives them: Millrace's `security.authentication.enabled`.
     pub authentication: bool,
     /// An identity provider whose tokens are accepted in addition to the cluster's own.
     pub oidc: Option<Oidc>,

@@ -36,10 +36,13 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Query<T> {
     type Rejection = RestError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, RestError> {
-        let text = joined(parts.uri.query().unwrap_or_default());
-        let found = text.and_then(|text| serde_urlencoded::from_str(&text));
-        found.map(Self).map_err(|error| RestError::bad_request(unreadable(&error.to_string())))
+        parse_query(parts.uri.query().unwrap_or_default()).map(Self)
     }
+}
+
+pub(crate) fn parse_query<T: DeserializeOwned>(query: &str) -> Result<T, RestError> {
+    let found = joined(query).and_then(|text| serde_urlencoded::from_str(&text));
+    found.map_err(|error| RestError::bad_request(unreadable(&error.to_string())))
 }
 
 /// Merges repeated parameters: as in Flink, their values become a comma-separated list.

@@ -18,3 +18,14 @@ pub(crate) struct RestState {
     pub(crate) events: Hub,
     pub(crate) uploads: Uploads,
 }
+
+impl RestState {
+    /// Returns whether the server would require tokens, were the cluster not from a release without them.
+    pub(crate) fn waives_tokens(&self) -> bool {
+        self.options.authentication && self.dispatcher.waives_tokens()
+    }
+
+    pub(crate) fn requires_tokens(&self) -> bool {
+        self.options.authentication && !self.dispatcher.waives_tokens()
+    }
+}

@@ -62,8 +62,9 @@ struct Asking(Result<Principal, RestError>);
 
 /// Authenticates the request for the layers and handlers that follow.
 pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Request, next: Next) -> Response {
-    let token = state.options.authentication.then(|| token_of(request.headers())).flatten().map(str::to_owned);
-    let asking = principal_of(&state, request.headers(), token.as_deref()).await;
+    let requires_token = state.requires_tokens();
+    let token = requires_token.then(|| token_of(request.headers())).flatten().map(str::to_owned);
+    let asking = principal_of(&state, request.headers(), requires_token, token.as_deref()).await;
     let audited = state.options.audit.as_ref().and_then(|audit| audit.asked(&request));
     let by = asking.as_ref().ok().cloned();
     let ends_at = by.as_ref().filter(|by| by.subject.is_some()).and_then(|by| by.expires_at);
@@ -75,6 +76,9 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     match (token, ends_at) {
         (Some(_), Some(end)) if is_event_stream(&answer) => until(answer, end),
         (Some(token), None) if is_event_stream(&answer) => until_refused(answer, state.dispatcher, token),
+        (None, _) if state.options.authentication && is_event_stream(&answer) => {
+            until_required(answer, state.dispatcher)
+        }
         _ => answer,
     }
 }
@@ -90,8 +94,14 @@ fn until_refused(answer: Response, dispatcher: Dispatcher, token: String) -> Res
     answer.map(|body| Body::from_stream(body.into_data_stream().take_until(Box::pin(refused))))
 }
 
+/// Ends a stream that was opened without a token when the cluster begins to require them.
+fn until_required(answer: Response, dispatcher: Dispatcher) -> Response {
+    let required = async move { dispatcher.ends_waiver().await };
+    answer.map(|body| Body::from_stream(body.into_data_stream().take_until(Box::pin(required))))
+}
+
 /// Returns the token of a request: programs send it in a header, browsers in a cookie.
-fn token_of(headers: &HeaderMap) -> Option<&str> {
+pub(crate) fn token_of(headers: &HeaderMap) -> Option<&str> {
     if let Some(shown) = headers.get(header::AUTHORIZATION) {
         let (scheme, token) = shown.to_str().ok()?.trim().split_once(' ')?;
         return scheme.eq_ignore_ascii_case("bearer").then(|| token.trim());
@@ -109,9 +119,14 @@ pub(crate) async fn identify(state: &RestState, token: &str) -> Result<Principal
     }
 }
 
-async fn principal_of(state: &RestState, headers: &HeaderMap, token: Option<&str>) -> Result<Principal, RestError> {
+async fn principal_of(
+    state: &RestState,
+    headers: &HeaderMap,
+    requires_token: bool,
+    token: Option<&str>,
+) -> Result<Principal, RestError> {
     let principal = match token {
-        _ if !state.options.authentication => Principal::anonymous(),
+        _ if !requires_token => Principal::anonymous(),
         None => return Err(no_token()),
         Some(token) => identify(state, token).await?,
     };

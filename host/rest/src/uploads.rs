@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use axum::extract::multipart::{Field, MultipartError};
+use axum::extract::multipart::Field;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use millrace_types::TenantId;
@@ -22,7 +22,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::RestError;
-use crate::form::Form;
+use crate::form::{Form, Overhead};
 use crate::options::RestOptions;
 
 /// Maximum number of uploads in progress; more are refused.
@@ -116,13 +116,14 @@ impl Uploads {
             let text = format!("{UPLOADS_MAX} uploads are in progress, which is the limit: try again in a while");
             return Err(RestError::new(StatusCode::SERVICE_UNAVAILABLE, text));
         };
-        let Form(mut form) = form;
+        let Form { mut parts, overhead } = form;
+        let broken = |error| overhead.explain(&error);
         let deadline = Instant::now() + PROGRESS_TIMEOUT;
         while let Some(field) =
-            timeout_at(deadline, form.next_field()).await.map_err(|_| stalled(0))?.map_err(broken)?
+            timeout_at(deadline, parts.next_field()).await.map_err(|_| stalled(0))?.map_err(broken)?
         {
             if let Some(name) = name_of(&field) {
-                let (file, length) = self.write(field).await?;
+                let (file, length) = self.write(field, &overhead).await?;
                 // The semaphore is never closed.
                 let turn = self.whole.clone().acquire_owned().await;
                 let turn = turn.map_err(|closed| self.storage_error(&Error::other(closed)))?;
@@ -137,7 +138,8 @@ impl Uploads {
 
     /// Writes a file to disk. Reads the upload to its end even if it cannot be stored. Otherwise the connection would
     /// break while the client is sending, and the client would miss the response.
-    async fn write(&self, mut field: Field<'_>) -> Result<(File, u64), RestError> {
+    async fn write(&self, mut field: Field<'_>, overhead: &Overhead) -> Result<(File, u64), RestError> {
+        let broken = |error| overhead.explain(&error);
         let folder = self.folder.clone();
         let file = tokio::task::spawn_blocking(move || tempfile::tempfile_in(folder)).await;
         let file = file.map_err(Error::other).and_then(|file| file).map_err(|error| self.storage_error(&error))?;
@@ -151,6 +153,7 @@ impl Uploads {
         while let Some(chunk) =
             timeout_at(deadline, field.chunk()).await.map_err(|_| stalled(length))?.map_err(broken)?
         {
+            overhead.take_as_file(chunk.len());
             length += chunk.len() as u64;
             if length >= awaited {
                 (awaited, deadline) = (length + PROGRESS_BYTES, Instant::now() + PROGRESS_TIMEOUT);
@@ -189,11 +192,6 @@ fn name_of(field: &Field<'_>) -> Option<String> {
     let stated = field.file_name();
     let is_file = stated.is_some() || field.name() == Some(FILE_FIELD);
     is_file.then(|| stated.filter(|name| !name.is_empty()).unwrap_or(UNNAMED).to_owned())
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "what `map_err` hands over")]
-fn broken(error: MultipartError) -> RestError {
-    RestError::new(error.status(), format!("The upload cannot be read: {}", error.body_text()))
 }
 
 fn stalled(length: u64) -> RestError {
@@ -262,6 +260,26 @@ mod tests {
             refused(receive(&uploads, form(&["name=\"jarfile\""], Body::from("123456\r\n--x--\r\n")).await).await);
         assert!(status == StatusCode::PAYLOAD_TOO_LARGE && text.contains("rest.upload.size-max"), "{text}");
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "nothing is left");
+    }
+
+    #[tokio::test]
+    async fn only_the_file_of_a_form_may_be_large() {
+        let folder = tempfile::tempdir().unwrap();
+        let uploads = uploads(folder.path(), 8 << 20);
+        let receive_from = async |start: &'static str| {
+            let filler = stream::repeat(Bytes::from(vec![b'a'; 1 << 20])).take(7);
+            let chunks = stream::iter([Bytes::from(start)]).chain(filler).chain(stream::iter(["\r\n--x--\r\n".into()]));
+            let request = Request::post("/").header("content-type", "multipart/form-data; boundary=x");
+            let mut request = request.body(Body::from_stream(chunks.map(Ok::<_, Infallible>))).unwrap();
+            axum::extract::DefaultBodyLimit::disable().apply(&mut request);
+            receive(&uploads, Form::from_request(request, &()).await.unwrap_or_else(|_| panic!("it is a form"))).await
+        };
+        let file = receive_from("--x\r\nContent-Disposition: form-data; name=\"jarfile\"\r\n\r\n").await;
+        assert_eq!(file.unwrap().bytes.len(), 7 << 20);
+        for start in ["no boundary", "--x\r\nEndless-Header: "] {
+            let (status, text) = refused(receive_from(start).await);
+            assert!(status == StatusCode::PAYLOAD_TOO_LARGE && text.contains("outside of its file"), "{text}");
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -19,6 +19,8 @@ const HEADER_BYTES: usize = 8;
 const CUSTOM: u8 = 0;
 /// Maximum size of all files of a component, in bytes: each instance gets a copy.
 pub const FILES_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum number of files of a component.
+const FILES_MAX: usize = 100_000;
 
 /// Files by name.
 pub(crate) type Files = Arc<BTreeMap<String, Bytes>>;
@@ -46,12 +48,13 @@ pub fn add_files(component: &mut Vec<u8>, files: &BTreeMap<String, Vec<u8>>) -> 
 
 /// Splits a component into its code and its files; `None` if it has no files.
 pub(crate) fn part(component: &Bytes) -> Result<Option<(Bytes, Files)>, ComponentError> {
-    let Some((start, section)) = last_section(component) else { return Ok(None) };
-    let mut rest = component.slice(section..);
-    if take(&mut rest).is_none_or(|name| name != SECTION.as_bytes()) {
-        return Ok(None);
+    let Some((start, mut rest)) = section_of_files(component) else { return Ok(None) };
+    let refuse = |message: &str| ComponentError::Invalid { offset: start, message: message.to_owned() };
+    let invalid = || refuse("its section of files is damaged");
+    // The caller compiles the code as a component of its own, which would part it again and again.
+    if section_of_files(&component.slice(..start)).is_some() {
+        return Err(refuse("it has more than one section of files"));
     }
-    let invalid = || ComponentError::Invalid { offset: start, message: "its section of files is damaged".to_owned() };
     if rest.len() > FILES_BYTES_MAX {
         return Err(ComponentError::FilesTooLarge { bytes: rest.len(), limit: FILES_BYTES_MAX });
     }
@@ -64,8 +67,18 @@ pub(crate) fn part(component: &Bytes) -> Result<Option<(Bytes, Files)>, Componen
         };
         let (name, content) = text().zip(text()).ok_or_else(invalid)?;
         files.insert(String::from_utf8(name.into()).map_err(|_| invalid())?, content);
+        if files.len() > FILES_MAX {
+            return Err(refuse(&format!("it has more than {FILES_MAX} files")));
+        }
     }
     Ok(Some((component.slice(..start), Arc::new(files))))
+}
+
+/// Returns the offset and the content of a component's last section, if that is its section of files.
+fn section_of_files(component: &Bytes) -> Option<(usize, Bytes)> {
+    let (start, section) = last_section(component)?;
+    let mut rest = component.slice(section..);
+    (take(&mut rest)? == SECTION.as_bytes()).then_some((start, rest))
 }
 
 trait SplitChecked: Sized {
@@ -165,6 +178,12 @@ mod tests {
         let length = damaged.len() - 7;
         damaged[length] = 200;
         assert!(matches!(part(&damaged.into()), Err(ComponentError::Invalid { .. })));
+        let mut twice = whole.to_vec();
+        add_files(&mut twice, &BTreeMap::new()).unwrap();
+        assert!(part(&twice.into()).unwrap_err().to_string().contains("more than one section"));
+        let mut many = CODE.to_vec();
+        add_files(&mut many, &(0..=FILES_MAX).map(|name| (name.to_string(), Vec::new())).collect()).unwrap();
+        assert!(part(&many.into()).unwrap_err().to_string().contains("more than 100000 files"));
         let files = BTreeMap::from([("a".to_owned(), vec![0; FILES_BYTES_MAX])]);
         assert!(matches!(add_files(&mut CODE.to_vec(), &files), Err(ComponentError::FilesTooLarge { .. })));
     }

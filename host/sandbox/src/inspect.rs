@@ -3,7 +3,7 @@
 use wasmparser::{BinaryReaderError, ComponentExternalKind, Encoding, Parser, Payload};
 
 use crate::error::ComponentError;
-use crate::validate::{invalid, validate};
+use crate::validate::{DEPTH_MAX, invalid, validate};
 
 /// Names of the contract's interfaces, up to the version.
 const PROGRAM: &str = "millrace:app/program@";
@@ -11,6 +11,9 @@ const OPERATOR: &str = "millrace:app/operator@";
 const CONTRACT: &str = "millrace:app/";
 /// The packages of WASI 0.2.
 const WASI_PACKAGES: [&str; 7] = ["cli", "clocks", "filesystem", "http", "io", "random", "sockets"];
+
+/// Maximum number of a component's imports, and of its exports.
+const NAMES_MAX: usize = 1_000;
 
 /// Limits of a component.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,18 +38,25 @@ pub struct ComponentInfo {
     pub exports: Vec<String>,
 }
 
-/// Validates a component and checks what it imports and exports.
+/// Validates a component and checks what it imports and exports. Validation can take a hundred times the component's
+/// size in memory, so a server leaves it to the compile child.
 ///
 /// # Errors
 /// If the component is refused, with the reason.
 pub fn inspect_component(bytes: &[u8], limits: &InspectLimits) -> Result<ComponentInfo, ComponentError> {
+    let info = describe_component(bytes, limits)?;
+    validate(bytes)?;
+    Ok(info)
+}
+
+/// Checks what a component imports and exports, with little memory and without recursion. Does not validate it.
+pub(crate) fn describe_component(bytes: &[u8], limits: &InspectLimits) -> Result<ComponentInfo, ComponentError> {
     let length = bytes.len() as u64;
     if length > limits.component_bytes_max {
         return Err(ComponentError::TooLarge { bytes: length, limit: limits.component_bytes_max });
     }
     check_header(bytes)?;
-    validate(bytes)?;
-    let names = top_level_names(bytes).map_err(|error| invalid(bytes, &error))?;
+    let names = top_level_names(bytes)?;
     names.imports.iter().try_for_each(|name| check_import(name))?;
     names.exports.iter().try_for_each(|name| check_version(name))?;
     let exports = |prefix: &str| names.exports.iter().any(|name| name.starts_with(prefix));
@@ -83,21 +93,33 @@ struct Names {
 
 /// Returns the imports and exports of the outermost component. Inner components and modules need no check, since they
 /// reach the host only through the outermost component.
-fn top_level_names(bytes: &[u8]) -> Result<Names, BinaryReaderError> {
+fn top_level_names(bytes: &[u8]) -> Result<Names, ComponentError> {
+    let unreadable = |error: BinaryReaderError| invalid(bytes, &error);
+    let beyond = |offset: usize, message: String| Err(ComponentError::Invalid { offset, message });
+    let too_many = |offset| beyond(offset, format!("it has more than {NAMES_MAX} imports or exports"));
     let mut names = Names { imports: Vec::new(), exports: Vec::new() };
     let mut depth = 0usize;
     for payload in Parser::new(0).parse_all(bytes) {
-        match payload? {
+        match payload.map_err(unreadable)? {
+            Payload::Version { range, .. } if depth == DEPTH_MAX => {
+                return beyond(range.start, format!("components are nested more than {DEPTH_MAX} levels deep"));
+            }
             Payload::Version { encoding: Encoding::Module | Encoding::Component, .. } => depth += 1,
             Payload::End(_) => depth = depth.saturating_sub(1),
             Payload::ComponentImportSection(imports) if depth == 1 => {
+                if names.imports.len() + imports.count() as usize > NAMES_MAX {
+                    return too_many(imports.range().start);
+                }
                 for import in imports {
-                    names.imports.push(import?.name.name.to_owned());
+                    names.imports.push(import.map_err(unreadable)?.name.name.to_owned());
                 }
             }
             Payload::ComponentExportSection(exports) if depth == 1 => {
+                if names.exports.len() + exports.count() as usize > NAMES_MAX {
+                    return too_many(exports.range().start);
+                }
                 for export in exports {
-                    let export = export?;
+                    let export = export.map_err(unreadable)?;
                     if export.kind == ComponentExternalKind::Instance {
                         names.exports.push(export.name.name.to_owned());
                     }

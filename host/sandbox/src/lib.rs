@@ -3,7 +3,7 @@
 //! # The life of an instance
 //!
 //! 1. **Inspected.** [`inspect_component`] validates a component's bytes and its imports, and compiles nothing.
-//!    Both `millrace build` and [`Sandbox::compile`] call it, the latter before it starts a compiler.
+//!    `millrace build` and the compile child call it. [`Sandbox::compile`] itself only reads imports and exports.
 //! 2. **Compiled.** [`Sandbox::compile`] compiles the component in a child process ([`compile_child_main`]), and
 //!    loads the result. The imports are resolved then, once for all instances.
 //! 3. **Built.** [`Sandbox::build_graph`] and [`Sandbox::enumerate_splits`] run the application's builder in an
@@ -48,6 +48,8 @@ mod engine;
 mod error;
 mod faults;
 mod files;
+#[doc(hidden)]
+pub mod fuzzing;
 mod graph;
 mod guest;
 mod host;

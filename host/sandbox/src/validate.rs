@@ -10,7 +10,7 @@ use wasmparser::{
 use crate::error::ComponentError;
 
 /// Maximum depth of components and modules in components, and of types in types. Toolchains need fewer than five levels.
-const DEPTH_MAX: usize = 100;
+pub(crate) const DEPTH_MAX: usize = 100;
 
 /// The first bytes of the two kinds of types that declare other types: component types and instance types.
 const TYPES_WITH_DECLARATIONS: [u8; 2] = [0x41, 0x42];

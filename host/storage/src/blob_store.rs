@@ -165,6 +165,27 @@ impl BlobStore {
         }
     }
 
+    /// Notes that a member of the group of JobManagers has run with this store. Returns whether it is its first run.
+    /// The note outlives the member's own disk.
+    ///
+    /// # Errors
+    /// [`StorageError::Read`] or [`StorageError::Write`].
+    pub async fn note_member(&self, member: u64) -> Result<bool, StorageError> {
+        // No tenant's name begins with '_'.
+        let name = format!("_members/{member}");
+        let path: object_store::path::Path =
+            self.prefix.parts().chain(object_store::path::Path::from(name.as_str()).parts()).collect();
+        let blob = self.location.join(&name).to_string();
+        match self.store.head(&path).await {
+            Ok(_) => Ok(false),
+            Err(object_store::Error::NotFound { .. }) => {
+                let written = self.store.put(&path, PutPayload::from_static(b"\n")).await;
+                written.map(|_| true).map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
+            }
+            Err(cause) => Err(StorageError::Read { blob, cause: Box::new(cause) }),
+        }
+    }
+
     /// Deletes a blob. A missing blob is not an error.
     ///
     /// # Errors

@@ -4,6 +4,7 @@ mod check;
 mod error;
 mod graph;
 mod quantity;
+mod toml_depth;
 mod toml_text;
 
 use std::collections::BTreeMap;

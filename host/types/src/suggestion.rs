@@ -3,9 +3,15 @@
 /// Minimum similarity of two names, from 0 to 1. clap uses the same threshold for flags.
 const SIMILARITY_MIN: f64 = 0.7;
 
+/// Maximum length of an unknown name that is compared, in bytes. Time and memory grow with the product of the lengths.
+const UNKNOWN_BYTES_MAX: usize = 256;
+
 /// Returns the known name that is most similar to an unknown one, if any is similar enough. Recognizes typing errors,
 /// and dotted names that lack a prefix.
 pub fn suggestion<'a>(unknown: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    if unknown.len() > UNKNOWN_BYTES_MAX {
+        return None;
+    }
     let unknown = unknown.to_ascii_lowercase();
     let similarity = |known: &str| {
         let known = known.to_ascii_lowercase();

@@ -3,8 +3,10 @@
 use anyhow::Result;
 use millrace_client::api::Errors;
 use millrace_tests::cluster::{Cluster, Run};
+use millrace_tests::native_bundle::write_bundle;
 use millrace_tests::repository;
 use reqwest::Method;
+use serde_json::{Value, json};
 
 async fn errors(cluster: &Cluster, method: Method, path: &str, body: Option<&str>) -> Result<(u16, String)> {
     let (status, text) = cluster.client.raw(method, path, body.map(str::to_owned)).await?;
@@ -129,5 +131,52 @@ async fn a_missing_file_and_a_bad_record_fail_the_job_by_name() -> Result<()> {
         }
     }
     assert!(!output.exists() || millrace_tests::rows::sorted_rows(&output)?.is_empty(), "half results are visible");
+    Ok(())
+}
+
+#[tokio::test]
+async fn requests_that_nest_or_multiply_beyond_the_limits_are_refused() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Cluster::start(folder.path(), &[])?;
+    let upload = async |source: &str| -> Result<String> {
+        let graph = format!(
+            "[graph.nodes.from]\nmax-parallelism = 32768\nnative-source = {source}\n\
+             [graph.nodes.to]\nmax-parallelism = 32768\nnative-sink = {{ connector = \"discard\" }}\n\
+             [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"rebalance\"\nformat = \"raw\"\n"
+        );
+        Ok(cluster.client.upload(&write_bundle(folder.path(), &graph)?).await?)
+    };
+    let is_refused = async |method: Method, path: String, body: String, expected: &str| -> Result<()> {
+        let (status, text) = errors(&cluster, method, &path, Some(&body)).await?;
+        anyhow::ensure!(status == 400 && text.contains(expected), "{path}: {status}: {text:.500}");
+        Ok(())
+    };
+    let plan_of_braces = async |depth: usize| -> Result<String> {
+        let pattern = format!("/none/{}a{}", "{a,".repeat(depth), "}".repeat(depth));
+        let id = upload(&format!("{{ connector = \"file\", options = {{ paths = [{pattern:?}] }} }}")).await?;
+        Ok(format!("/jars/{id}/plan"))
+    };
+    assert_eq!(cluster.client.raw(Method::POST, &plan_of_braces(64).await?, None).await?.0, 200);
+    for depth in [65, 60_000] {
+        is_refused(Method::POST, plan_of_braces(depth).await?, String::new(), "a pattern has at most").await?;
+    }
+    let id = upload("{ connector = \"datagen\", options = { kind = \"sequence\", rows-per-second = 1 } }").await?;
+    let run = || format!("/jars/{id}/run");
+    let nested = format!("{{\"flinkConfiguration\": {{\"a\": {}", "[".repeat(500_000));
+    is_refused(Method::POST, run(), nested, "expected format").await?;
+    let long_name = json!({ "flinkConfiguration": { "a".repeat(1_000_000): "1" } });
+    is_refused(Method::POST, run(), long_name.to_string(), "is not an option of a run").await?;
+
+    let adaptive = Run { options: vec![("jobmanager.scheduler", "adaptive")], ..Run::default() };
+    let job = cluster.client.run(&id, &adaptive.request()).await?.jobid;
+    let vertices = cluster.wait_running(&job).await?.vertices;
+    let overrides: Vec<String> = vertices.iter().map(|vertex| format!("{}:4096", vertex.id)).collect();
+    let overrides =
+        json!({ "flinkConfiguration": { "pipeline.jobvertex-parallelism-overrides": overrides.join(",") } });
+    is_refused(Method::POST, run(), overrides.to_string(), "channels").await?;
+    let bounds = json!({ "parallelism": { "lowerBound": 1, "upperBound": 4096 } });
+    let wanted: Value = vertices.iter().map(|vertex| (vertex.id.clone(), bounds.clone())).collect();
+    is_refused(Method::PUT, format!("/jobs/{job}/resource-requirements"), wanted.to_string(), "channels").await?;
+    assert!(cluster.is_alive());
     Ok(())
 }

@@ -167,6 +167,34 @@ async fn a_group_of_one_grows_to_three_and_a_dead_member_is_replaced() -> Result
     query.is_exact(&cluster).await
 }
 
+/// A StatefulSet starts a member that has lost its disk with the same command line.
+#[tokio::test]
+async fn a_member_on_an_empty_disk_waits_for_the_data_and_then_votes_again() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Processes::start_group(folder.path(), 3, 0, 1, &OPTIONS).await?;
+    cluster.job_managers[2].terminate()?;
+    cluster.leader().await?;
+    cluster.client.add_tenant("acme").await?;
+    for which in [0, 1] {
+        cluster.job_managers[which].terminate()?;
+    }
+    std::fs::remove_dir_all(folder.path().join("job-manager-2"))?;
+    for which in [1, 2] {
+        cluster.start_job_manager(which, &[])?;
+    }
+    wait::until("the empty member to find the group", async || {
+        Ok(cluster.job_managers[1].log()?.contains("no data, but member 3 has").then_some(()))
+    })
+    .await?;
+    cluster.start_job_manager(0, &[])?;
+    cluster.agree().await?;
+    cluster.job_managers[0].kill()?;
+    cluster.leader_after(0).await?;
+    let tenants = wait::until("the tenants", async || Ok(cluster.client.tenants().await.ok())).await?.tenants;
+    assert!(tenants.iter().any(|tenant| tenant.name == "acme"), "{tenants:?}");
+    Ok(())
+}
+
 /// `millrace standalone` is a group of one JobManager, so a larger group's first member can start on its data folder.
 #[tokio::test]
 async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()> {

@@ -311,7 +311,7 @@ fn probes(container: &Container) -> Result<Vec<&Probe>> {
 }
 
 #[tokio::test]
-async fn probes_ask_what_is_there() -> Result<()> {
+async fn a_process_starts_among_services_and_answers_the_probes() -> Result<()> {
     let manifests = Manifests::read()?;
     let mut paths = BTreeSet::new();
     for pod in manifests.pods()? {
@@ -331,7 +331,11 @@ async fn probes_ask_what_is_there() -> Result<()> {
     }
     assert_eq!(paths, BTreeSet::from(["/config".to_owned()]));
     let folder = tempfile::tempdir()?;
-    let cluster = Cluster::start(folder.path(), &[])?;
+    // Other manifests may leave the variables of Services on, and may have a Service for every port.
+    let services = ["MILLRACE_REST", "MILLRACE_JOBMANAGER", "MILLRACE_JOBMANAGER_RPC", "MILLRACE_TASKMANAGER_DATA"];
+    let links = [("PORT", "tcp://127.0.0.1:1"), ("SERVICE_HOST", "127.0.0.1"), ("SERVICE_PORT", "1")];
+    let variables = services.map(|service| links.map(|(name, value)| (format!("{service}_{name}"), value.to_owned())));
+    let cluster = Cluster::start_in(folder.path(), &[], variables.concat())?;
     for path in paths {
         let answer = reqwest::get(format!("http://{}{path}", cluster.address())).await?;
         assert!(answer.status().is_success(), "{path}: {}", answer.status());
@@ -346,6 +350,7 @@ fn pods_may_do_little_and_write_where_they_are_let() -> Result<()> {
     for pod in manifests.pods()? {
         let spec = pod.spec.as_ref().context("spec")?;
         assert_eq!(spec.automount_service_account_token, Some(false));
+        assert_eq!(spec.enable_service_links, Some(false));
         let of_pod = spec.security_context.as_ref().context("a security context")?;
         assert_eq!(of_pod.run_as_non_root, Some(true));
         assert_eq!(of_pod.seccomp_profile.as_ref().map(|profile| profile.type_.as_str()), Some("RuntimeDefault"));

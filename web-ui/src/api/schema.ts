@@ -760,6 +760,7 @@ export type components = {
             /** @enum {string} */
             role: "viewer" | "operator" | "developer" | "admin";
             tenant: string;
+            "tokens-waived"?: boolean;
         };
         SignIn: {
             token: string;

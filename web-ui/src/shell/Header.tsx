@@ -43,6 +43,7 @@ export function Header({ current }: { current: string }) {
         <Connection />
         <SchemeToggle />
       </header>
+      {session?.["tokens-waived"] === true && <OpenBar />}
       <LostBar />
     </>
   );
@@ -79,6 +80,16 @@ function Connection() {
     <span className="connection" data-testid="connection" data-state={label.toLowerCase()} title={meaning} role="status">
       <span className={`dot ${tone}`} aria-hidden="true" /> {label}
     </span>
+  );
+}
+
+function OpenBar() {
+  return (
+    <div className="openbar" role="status" data-testid="tokens-waived">
+      <strong>This cluster requires no tokens.</strong> Its data is from a release without them, so everybody who reaches
+      it is an admin. <code>millrace token create --role admin</code> creates the first token, and from then on all
+      clients need one.
+    </div>
   );
 }
 

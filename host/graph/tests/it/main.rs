@@ -9,5 +9,6 @@ mod layout;
 mod naming;
 mod properties;
 mod scaling;
+mod sizes;
 mod slots;
 mod validation;

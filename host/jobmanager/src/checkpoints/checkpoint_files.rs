@@ -7,7 +7,7 @@
 //!   states.
 //! - This module never decides what to delete: its callers do.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -16,40 +16,10 @@ use millrace_job_core::{CompletedCheckpoint, StoredCheckpoint};
 use millrace_metadata_core::CheckpointPointer;
 use millrace_protocol::SHARED_FOLDER;
 use millrace_storage::{CheckpointStore, CheckpointStoreError, StorageAccess, StorageLocation};
-use millrace_types::{CheckpointId, Failure, FailureKind, JobId, SnapshotKind, TenantId};
-use serde::{Deserialize, Serialize};
+use millrace_types::{CheckpointId, Failure, FailureKind, JobId, SnapshotKind};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The content of a `_metadata` file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Description {
-    /// The tenant that wrote it.
-    pub(crate) tenant: TenantId,
-    pub(crate) job: JobId,
-    pub(crate) checkpoint: CompletedCheckpoint,
-}
-
-/// The inputs that growing sources have listed, by operator uid. The description's format has no field for these
-/// inputs, so they follow it in the file. Files of earlier releases end after the description.
-type SeenInput = BTreeMap<String, Bytes>;
-
-impl Description {
-    fn encode(&self) -> Result<Vec<u8>, postcard::Error> {
-        let operators = self.checkpoint.operators.iter();
-        let seen = operators.filter_map(|(uid, state)| Some((uid.clone(), state.source.as_ref()?.seen.clone()?)));
-        postcard::to_extend(&seen.collect::<SeenInput>(), postcard::to_stdvec(self)?)
-    }
-
-    fn decode(payload: &[u8]) -> Result<Self, postcard::Error> {
-        let (mut description, rest) = postcard::take_from_bytes::<Self>(payload)?;
-        let seen = if rest.is_empty() { SeenInput::new() } else { postcard::from_bytes(rest)? };
-        for (uid, seen) in seen {
-            let state = description.checkpoint.operators.get_mut(&uid).and_then(|state| state.source.as_mut());
-            state.ok_or(postcard::Error::SerdeDeCustom)?.seen = Some(seen);
-        }
-        Ok(description)
-    }
-}
+use crate::checkpoints::description::Description;
 
 /// A description that was stored durably.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -299,11 +269,12 @@ fn unreadable(message: String) -> Failure {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::collections::BTreeMap;
     use std::path::Path;
 
     use millrace_job_core::{OperatorState, SourceState};
     use millrace_protocol::{OperatorSnapshot, StateBlob};
-    use millrace_types::Timestamp;
+    use millrace_types::{TenantId, Timestamp};
 
     use super::*;
 

@@ -5,14 +5,22 @@
 //! - A folder that a client names lies within the roots of file connectors if it is local, and within those of S3
 //!   otherwise. A folder from the cluster's configuration may lie elsewhere: then only the tenant that wrote its files
 //!   may restore them.
+//! - Of the cluster's own folders, a client can name only its tenant's part of those for checkpoints and savepoints.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use millrace_connectors::{Contents, FileRoots};
 use millrace_storage::{METADATA_FILE, StorageLocation};
 use millrace_types::{JobId, SAVEPOINT_FOLDER_BYTES_MAX, TenantId};
 
 use crate::error::{DispatcherError, lost_task};
 use crate::options::JobManagerOptions;
+
+/// The folders of the cluster in which a client may place state.
+const WRITABLE: &[Contents] = &[Contents::Checkpoints, Contents::Savepoints];
+
+/// The folders of the cluster from which a client may restore what another tenant wrote: savepoints can be moved there.
+const READABLE: &[Contents] = &[Contents::Savepoints];
 
 /// A folder that state is restored from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,15 +36,23 @@ pub(crate) async fn within_roots(
     tenant: &TenantId,
     path: &str,
 ) -> Result<StorageLocation, DispatcherError> {
+    resolve(options, tenant, options.reach.files.for_state_of(tenant, WRITABLE), path).await
+}
+
+async fn resolve(
+    options: &JobManagerOptions,
+    tenant: &TenantId,
+    roots: FileRoots,
+    path: &str,
+) -> Result<StorageLocation, DispatcherError> {
     if StorageLocation::is_s3_text(path) {
         let location = s3(path)?;
-        return if options.s3_roots.of_tenant(tenant).cover(&location) {
-            check_length(location)
-        } else {
-            Err(outside(&location))
-        };
+        if !options.s3_roots.of_tenant(tenant).cover(&location) {
+            return Err(outside(&location));
+        }
+        let is_reserved = roots.is_reserved(Path::new(&location.to_string()));
+        return if is_reserved { Err(reserved(&location)) } else { check_length(location) };
     }
-    let roots = options.reach.files.of_tenant(tenant);
     let path = local(path).to_owned();
     let resolved =
         tokio::task::spawn_blocking(move || roots.resolve(&path)).await.map_err(|error| lost_task(&error))?;
@@ -52,6 +68,10 @@ fn outside(location: &StorageLocation) -> DispatcherError {
     DispatcherError::Invalid(format!(
         "{location} is outside the allowed locations: add it, or a prefix of it, to the cluster's option file.roots"
     ))
+}
+
+fn reserved(location: &StorageLocation) -> DispatcherError {
+    DispatcherError::Invalid(format!("the cluster keeps its own files in {location}: name another folder"))
 }
 
 /// Returns a tenant's part of a folder of the cluster. The default tenant has the folder itself, as in Flink.
@@ -91,35 +111,35 @@ pub(crate) async fn restore_folder(
 ) -> Result<RestoreFolder, DispatcherError> {
     let path = local(path);
     let folder = path.strip_suffix(METADATA_FILE).filter(|rest| rest.ends_with('/')).unwrap_or(path);
-    let ours = [Some(&options.checkpoint_dir), options.savepoint_dir.as_ref()];
-    if StorageLocation::is_s3_text(folder) {
-        let location = check_length(s3(folder)?)?;
-        let own_only = !options.s3_roots.of_tenant(tenant).cover(&location);
-        let known = ours.into_iter().flatten().any(|known| location.is_within(known));
-        return if own_only && !known { Err(outside(&location)) } else { Ok(RestoreFolder { location, own_only }) };
-    }
-    let canonical = match Path::new(folder).is_absolute() {
-        true => tokio::fs::canonicalize(folder).await.ok(),
-        false => None,
-    };
-    if let Some(canonical) = canonical {
-        for known in ours.into_iter().flatten() {
-            let StorageLocation::Local(known) = known else { continue };
-            let known = tokio::fs::canonicalize(known).await;
-            if known.is_ok_and(|known| {
-                canonical.starts_with(known) && within_roots_now(options, tenant, &canonical).is_err()
-            }) {
-                let location = check_length(StorageLocation::Local(canonical))?;
-                return Ok(RestoreFolder { location, own_only: true });
-            }
+    let roots = options.reach.files.for_state_of(tenant, READABLE);
+    let found = match resolve(options, tenant, roots.clone(), folder).await {
+        Ok(location) => RestoreFolder { location, own_only: false },
+        Err(refused) => {
+            let location = within_own_folders(options, folder).await.ok_or(refused)?;
+            RestoreFolder { location: check_length(location)?, own_only: true }
         }
-    }
-    Ok(RestoreFolder { location: within_roots(options, tenant, folder).await?, own_only: false })
+    };
+    // A disposal deletes the folder with everything in it.
+    let encloses = roots.encloses_reserved(Path::new(&found.location.to_string()));
+    if encloses { Err(reserved(&found.location)) } else { Ok(found) }
 }
 
-fn within_roots_now(options: &JobManagerOptions, tenant: &TenantId, path: &Path) -> Result<PathBuf, DispatcherError> {
-    let resolved = options.reach.files.of_tenant(tenant).resolve(&path.to_string_lossy());
-    resolved.map_err(|error| DispatcherError::Invalid(error.to_string()))
+/// Resolves a folder that lies in the cluster's folder for checkpoints or savepoints.
+async fn within_own_folders(options: &JobManagerOptions, folder: &str) -> Option<StorageLocation> {
+    let location = canonical(StorageLocation::parse(folder).ok()?).await?;
+    for known in [Some(&options.checkpoint_dir), options.savepoint_dir.as_ref()].into_iter().flatten() {
+        if canonical(known.clone()).await.is_some_and(|known| location.is_within(&known)) {
+            return Some(location);
+        }
+    }
+    None
+}
+
+async fn canonical(location: StorageLocation) -> Option<StorageLocation> {
+    match location {
+        StorageLocation::Local(path) => tokio::fs::canonicalize(path).await.ok().map(StorageLocation::Local),
+        StorageLocation::S3 { .. } => Some(location),
+    }
 }
 
 /// Strips the scheme of a local path as Flink writes it: `file:/a` is `/a`.
@@ -145,7 +165,7 @@ fn check_length(location: StorageLocation) -> Result<StorageLocation, Dispatcher
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use millrace_connectors::{FileRoots, Reach};
+    use millrace_connectors::{Reach, Reserved};
     use millrace_storage::S3Roots;
 
     use super::*;
@@ -225,6 +245,40 @@ mod tests {
             assert_eq!(found, RestoreFolder { location: at(text.trim_end_matches("/_metadata")), own_only });
         }
         assert!(restore_folder(&options, &tenant(), "s3://elsewhere/s").await.is_err());
+    }
+
+    #[tokio::test]
+    async fn inside_a_root_a_tenant_names_only_its_own_part_of_the_clusters_folders() {
+        let temp = tempfile::tempdir().unwrap();
+        let root = temp.path().canonicalize().unwrap();
+        std::fs::create_dir_all(root.join("ha/checkpoints/acme/job/chk-1")).unwrap();
+        for root in [StorageLocation::Local(root), StorageLocation::parse("s3://bucket").unwrap()] {
+            let at = |below: &str| root.join(below).to_string();
+            let checkpoints = Reserved { contents: Contents::Checkpoints, ..Reserved::whole(at("ha/checkpoints")) };
+            let roots = if let StorageLocation::Local(root) = &root {
+                FileRoots::only([root]).unwrap()
+            } else {
+                FileRoots::none()
+            };
+            let mut options = options(roots.without([Reserved::whole(at("ha/blob")), checkpoints]));
+            options.s3_roots = S3Roots::Only(vec![root.clone()]);
+            options.checkpoint_dir = root.join("ha/checkpoints");
+            let named_like_it = TenantId::new("ha").unwrap();
+            for (tenant, below, is_allowed) in [
+                (&tenant(), "ha/checkpoints", true),
+                (&tenant(), "ha/blob/acme", false),
+                (&named_like_it, "ha/mine", true),
+                (&named_like_it, "ha/checkpoints/acme", false),
+            ] {
+                assert_eq!(within_roots(&options, tenant, &at(below)).await.is_ok(), is_allowed, "{}", at(below));
+            }
+            for tenant in [&tenant(), &named_like_it] {
+                assert!(restore_folder(&options, tenant, &at("ha/checkpoints/acme/job/chk-1")).await.unwrap().own_only);
+                for below in ["ha", "ha/blob/acme"] {
+                    assert!(restore_folder(&options, tenant, &at(below)).await.is_err(), "{}", at(below));
+                }
+            }
+        }
     }
 
     #[tokio::test]

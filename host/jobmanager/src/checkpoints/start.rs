@@ -8,8 +8,9 @@ use millrace_metadata_core::JobRecord;
 use millrace_storage::{StorageAccess, StorageLocation};
 use millrace_types::{Failure, FailureKind, JobId, TenantId};
 
-use crate::checkpoints::checkpoint_files::{self, Description};
+use crate::checkpoints::checkpoint_files;
 use crate::checkpoints::checkpoint_folders::{self, RestoreFolder};
+use crate::checkpoints::description::Description;
 use crate::error::DispatcherError;
 use crate::job::run_settings::{ClaimMode, RunSettings};
 use crate::options::JobManagerOptions;

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use millrace_metadata_core::{Command, TenantRecord, TokenRecord};
+use millrace_metadata_core::{Command, TenantRecord, TokenRecord, TokenRule};
 use millrace_storage::digest_of;
 use millrace_types::{BrokerAddress, Digest, Grants, Quota, Role, TenantId, Timestamp, TokenId};
 
@@ -69,6 +69,17 @@ impl Dispatcher {
             subject: None,
             expires_at: known.expires_at,
         })
+    }
+
+    /// Returns whether the cluster is from a release without tokens, and has never had one.
+    pub fn waives_tokens(&self) -> bool {
+        self.services.records.state().token_rule() == TokenRule::Waived
+    }
+
+    /// Waits until the cluster no longer waives tokens.
+    pub async fn ends_waiver(&self) {
+        let mut states = self.services.records.watch();
+        while self.waives_tokens() && states.changed().await.is_some() {}
     }
 
     /// Waits until a token is no longer valid.

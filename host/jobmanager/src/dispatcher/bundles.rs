@@ -30,7 +30,7 @@ impl TenantDispatcher {
         let id = BundleId::new(bundle.digest, &file_name);
         let blobs = blobs_of(&self.tenant, &bundle);
         let keys = blobs.iter().map(|(key, _)| key.clone()).collect();
-        let begun = services.records.write(Command::BeginUpload { tenant: self.tenant.clone(), blobs: keys }).await?;
+        let begun = services.records.begin_upload(&self.tenant, keys).await?;
         let Response::Upload(upload) = begun else {
             return Err(DispatcherError::Internal("an upload was not given an id".to_owned()));
         };
@@ -43,6 +43,7 @@ impl TenantDispatcher {
             entry: bundle.manifest.application.entry.clone(),
             components: bundle.components.iter().map(|(name, part)| (name.clone(), part.digest)).collect(),
         };
+        let added = Arc::new(record.clone());
         let entered = async {
             for (key, bytes) in blobs {
                 services.bundles.store(&key, bytes).await?;
@@ -58,7 +59,8 @@ impl TenantDispatcher {
             }
             return Err(error);
         }
-        self.bundle(&id)
+        // An earlier upload's record stays. Another client may also have removed the bundle already.
+        Ok(self.bundle(&id).unwrap_or(added))
     }
 
     pub fn bundle(&self, id: &BundleId) -> Result<Arc<BundleRecord>, DispatcherError> {

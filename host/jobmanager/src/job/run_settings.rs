@@ -271,7 +271,7 @@ impl RunSettings {
     /// does, because the application may have changed.
     ///
     /// # Errors
-    /// If an override exceeds the vertex's max parallelism.
+    /// If an override exceeds the vertex's max parallelism, or the graph becomes too large.
     pub(crate) fn resize(&self, graph: JobGraph) -> Result<JobGraph, DispatcherError> {
         if self.parallelism_overrides.is_empty() {
             return Ok(graph);
@@ -290,7 +290,10 @@ impl RunSettings {
             let vertex = &graph.vertices[position];
             stated(vertex).unwrap_or(vertex.parallelism)
         };
-        Ok(graph.resized(subtasks))
+        let resized = graph.resized(subtasks);
+        let too_large = |error| DispatcherError::Invalid(format!("with the option {PARALLELISM_OVERRIDES}, {error}"));
+        resized.check_size(&millrace_graph::GraphLimits::default()).map_err(too_large)?;
+        Ok(resized)
     }
 
     /// Returns the restart strategy and scheduler of the run's job: the run's own options, else the cluster's.

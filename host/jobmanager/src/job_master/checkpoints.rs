@@ -13,7 +13,8 @@ use millrace_types::{CheckpointId, CrashPoint, CrashPoints, Failure, FailureKind
 
 use super::JobMaster;
 use super::inbox::{Described, MasterInput};
-use crate::checkpoints::checkpoint_files::{self, Description, Written};
+use crate::checkpoints::checkpoint_files::{self, Written};
+use crate::checkpoints::description::Description;
 use crate::checkpoints::users::FolderUsers;
 use crate::job::operations::{Kind, OperationKey, Outcome};
 use crate::options::JobManagerOptions;

@@ -30,6 +30,7 @@ use crate::job_master::launcher::Launcher;
 use crate::job_master::splits::SplitLister;
 use crate::leadership::lead::{Lead, Member};
 use crate::leadership::recovery::{self, Resumer};
+use crate::leadership::token_rule;
 use crate::monitoring::figures::FigureStore;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::metering::Meters;
@@ -178,6 +179,7 @@ async fn services(
     let warming = Warming::default();
     warming.spawn(epoch, &resources, gateways.clone());
     let records = Records::new(epoch, metadata, blobs.clone(), registry.clone(), options.retention);
+    token_rule::decide(options, &records).await?;
     let meters = Meters::new(records.clone(), registry.clone());
     let monitoring = Monitoring {
         figures: FigureStore::new(gateways.clone()),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use millrace_types::{BrokerAddress, Digest, Grants, Quota, TenantId, Timestamp, TokenId};
 
-use crate::access::{TenantRecord, TokenRecord};
+use crate::access::{TenantRecord, TokenRecord, TokenRule};
 use crate::command::Applied;
 use crate::limits::{GRANTS_MAX, NAME_BYTES_MAX, TENANTS_MAX, TOKENS_PER_TENANT_MAX};
 use crate::rejection::{Rejection, check_at_most, check_count, check_size};
@@ -99,7 +99,14 @@ impl MetadataState {
         check_count("tokens", valid, TOKENS_PER_TENANT_MAX, "revoke unused ones")?;
         self.access.tokens.retain(|_, other| !other.has_expired(token.created_at));
         self.access.tokens.insert(digest, Arc::new(token));
+        self.token_rule = TokenRule::Required;
         Ok(Applied::done())
+    }
+
+    pub(super) fn decide_tokens(&mut self, may_waive: bool) -> Applied {
+        let waives = may_waive && self.token_rule != TokenRule::Required && self.access.tokens.is_empty();
+        let rule = if waives { TokenRule::Waived } else { TokenRule::Required };
+        if std::mem::replace(&mut self.token_rule, rule) == rule { Applied::nothing() } else { Applied::done() }
     }
 
     pub(super) fn revoke_token(&mut self, tenant: &TenantId, id: TokenId) -> Result<Applied, Rejection> {

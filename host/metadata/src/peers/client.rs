@@ -15,12 +15,14 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest,
     VoteResponse,
 };
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use super::messages::{Answer, Request, decode, encode_request};
 use super::{CallError, Transport};
 use crate::acks::Acks;
-use crate::types::{LogId, MemberAddresses, MemberId, RaftTypes, Vote};
+use crate::admission::{Standing, Ticket};
+use crate::types::{LogId, MemberAddresses, MemberId, Members, RaftTypes, Vote};
 
 /// Time limit for a call in the background.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,6 +38,56 @@ type CallResult<T, E = openraft::error::Infallible> =
 pub(crate) struct Peers {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) acks: Arc<Acks>,
+    /// Receives the members that answer Raft's calls as blank ones.
+    pub(crate) blank: mpsc::Sender<(MemberId, MemberAddresses)>,
+}
+
+impl Peers {
+    /// Sends a request to a member, with [`CALL_TIMEOUT`] as the time limit.
+    async fn ask(&self, target: MemberId, addresses: &MemberAddresses, request: &Request) -> Result<Answer, CallError> {
+        let bytes = encode_request(target, request).map_err(|reason| CallError::new(target, addresses, reason))?;
+        call(Arc::clone(&self.transport), target, addresses.clone(), bytes.into()).await
+    }
+
+    /// Asks a member what it knows of its group. `initial` is empty unless the caller wants to found a group.
+    pub(crate) async fn standing(
+        &self,
+        target: MemberId,
+        addresses: &MemberAddresses,
+        initial: &Members,
+    ) -> Result<Standing, CallError> {
+        match self.ask(target, addresses, &Request::Standing(initial.clone())).await? {
+            Answer::Standing(standing) => Ok(standing),
+            other => Err(CallError::new(target, addresses, refusal(&other))),
+        }
+    }
+
+    /// Sends a blank member a piece of its first snapshot.
+    pub(crate) async fn seed(
+        &self,
+        target: MemberId,
+        addresses: &MemberAddresses,
+        ticket: Ticket,
+        piece: InstallSnapshotRequest<RaftTypes>,
+    ) -> Result<(), CallError> {
+        let vote = piece.vote;
+        let failed = |reason: String| Err(CallError::new(target, addresses, reason));
+        match self.ask(target, addresses, &Request::Seed(ticket, piece)).await? {
+            Answer::Install(Ok(answer)) if answer.vote <= vote => Ok(()),
+            Answer::Install(Ok(_)) => failed("it knows a later leader".to_owned()),
+            Answer::Install(Err(error)) => failed(error.to_string()),
+            other => failed(refusal(&other)),
+        }
+    }
+}
+
+/// Returns why an answer is not the expected one.
+fn refusal(answer: &Answer) -> String {
+    match answer {
+        Answer::Refused(reason) => reason.clone(),
+        Answer::Standing(Standing::Blank(_)) => "it has no data yet".to_owned(),
+        other => format!("it sent a response of the wrong type: {other:?}"),
+    }
 }
 
 impl RaftNetworkFactory<RaftTypes> for Peers {
@@ -67,10 +119,8 @@ impl Drop for Peer {
 }
 
 impl Peer {
-    /// Sends a request to the member, with [`CALL_TIMEOUT`] as the time limit.
     async fn ask(&self, request: &Request) -> Result<Answer, CallError> {
-        let bytes = encode_request(self.target, request).map_err(|reason| self.failed(reason))?;
-        call(Arc::clone(&self.peers.transport), self.target, self.addresses.clone(), bytes.into()).await
+        self.peers.ask(self.target, &self.addresses, request).await
     }
 
     fn failed(&self, reason: impl Into<String>) -> CallError {
@@ -81,17 +131,19 @@ impl Peer {
         answer.map_err(|source| RPCError::RemoteError(RemoteError::new(self.target, source)))
     }
 
-    /// Returns the error for a refusal or a response of the wrong kind: the member has another version or belongs to
-    /// another group.
+    /// Returns the error for a refusal or a response of the wrong kind: the member is blank, has another version or
+    /// belongs to another group.
     fn unexpected<E: std::error::Error>(
         &self,
         answer: &Answer,
     ) -> RPCError<MemberId, MemberAddresses, RaftError<MemberId, E>> {
-        let reason = match answer {
-            Answer::Refused(reason) => reason.clone(),
-            other => format!("it sent a response of the wrong type: {other:?}"),
-        };
-        tracing::warn!(member = self.target, address = %self.addresses, %reason, "a member refused the request");
+        let reason = refusal(answer);
+        if matches!(answer, Answer::Standing(Standing::Blank(_))) {
+            // If the queue is full, the member's next answer is reported instead.
+            let _ = self.peers.blank.try_send((self.target, self.addresses.clone()));
+        } else {
+            tracing::warn!(member = self.target, address = %self.addresses, %reason, "a member refused the request");
+        }
         RPCError::Unreachable(Unreachable::new(&self.failed(reason)))
     }
 

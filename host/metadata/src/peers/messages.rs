@@ -8,10 +8,11 @@ use openraft::raft::{
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::types::{MemberId, RaftTypes};
+use crate::admission::{Standing, Ticket};
+use crate::types::{MemberId, Members, RaftTypes};
 
 /// Version of these messages. A member answers any other version with an error.
-pub(super) const PEER_VERSION: u32 = 2;
+pub(super) const PEER_VERSION: u32 = 3;
 
 /// The beginning of every request. It is read first, as another version may have changed the rest.
 #[derive(Debug, Serialize, Deserialize)]
@@ -26,6 +27,10 @@ pub(super) enum Request {
     Append(AppendEntriesRequest<RaftTypes>),
     Vote(VoteRequest<MemberId>),
     Install(InstallSnapshotRequest<RaftTypes>),
+    /// Asks what the member knows of its group. A member that wants to found one names the initial members.
+    Standing(Members),
+    /// A piece of the first snapshot of the blank member with this ticket.
+    Seed(Ticket, InstallSnapshotRequest<RaftTypes>),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -35,6 +40,8 @@ pub(super) enum Answer {
     Install(Result<InstallSnapshotResponse<MemberId>, RaftError<MemberId, InstallSnapshotError>>),
     /// The request was meant for another member, or could not be read.
     Refused(String),
+    /// Also a blank member's answer to each of Raft's calls.
+    Standing(Standing),
 }
 
 pub(super) fn encode_request(target: MemberId, request: &Request) -> Result<Vec<u8>, String> {

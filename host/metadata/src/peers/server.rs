@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use openraft::raft::{VoteRequest, VoteResponse};
+use openraft::raft::{InstallSnapshotRequest, VoteRequest, VoteResponse};
 
 use super::messages::{Answer, PEER_VERSION, Request, decode, decode_head};
 use crate::acks::Acks;
+use crate::admission::{Admission, Standing};
 use crate::options::SNAPSHOT_BYTES_MAX;
-use crate::types::{MemberId, Raft};
+use crate::types::{MemberId, Raft, RaftTypes};
 
 /// Answers the calls of other members. Clones answer for the same member.
 #[derive(Clone)]
@@ -16,6 +17,7 @@ pub(crate) struct PeerServer {
     pub(crate) member: MemberId,
     pub(crate) raft: Raft,
     pub(crate) acks: Arc<Acks>,
+    pub(crate) admission: Arc<Admission>,
 }
 
 impl PeerServer {
@@ -39,17 +41,32 @@ impl PeerServer {
         if head.target != self.member {
             return Err(format!("it is member {}, not {}", self.member, head.target));
         }
-        match decode(rest)? {
-            Request::Append(request) => Ok(Answer::Append(self.raft.append_entries(request).await)),
-            Request::Vote(request) => self.vote(request).await,
-            Request::Install(request) => {
-                let end = request.offset.saturating_add(request.data.len() as u64);
-                if end > SNAPSHOT_BYTES_MAX {
-                    return Err(format!("a snapshot may have at most {SNAPSHOT_BYTES_MAX} bytes"));
+        match (decode(rest)?, self.admission.blank()) {
+            (Request::Standing(initial), _) => {
+                if initial.contains_key(&self.member) {
+                    self.admission.propose_initial(initial);
                 }
-                Ok(Answer::Install(self.raft.install_snapshot(request).await))
+                self.admission.standing(&self.raft).await.map(Answer::Standing)
             }
+            (Request::Seed(ticket, request), Some(own)) if ticket == own => self.install(request).await,
+            (Request::Seed(..), _) => Err("it has restarted, or has data already".to_owned()),
+            (_, Some(ticket)) => Ok(Answer::Standing(Standing::Blank(ticket))),
+            // Nobody else can lead while this member is the only voter. The two logs may even have equal entry ids.
+            (Request::Append(_) | Request::Install(_), None) if self.acks.is_alone() => {
+                Err("it leads a group of its own: stop it, remove its data folder, and start it with --join".to_owned())
+            }
+            (Request::Append(request), None) => Ok(Answer::Append(self.raft.append_entries(request).await)),
+            (Request::Vote(request), None) => self.vote(request).await,
+            (Request::Install(request), None) => self.install(request).await,
         }
+    }
+
+    async fn install(&self, request: InstallSnapshotRequest<RaftTypes>) -> Result<Answer, String> {
+        let end = request.offset.saturating_add(request.data.len() as u64);
+        if end > SNAPSHOT_BYTES_MAX {
+            return Err(format!("a snapshot may have at most {SNAPSHOT_BYTES_MAX} bytes"));
+        }
+        Ok(Answer::Install(self.raft.install_snapshot(request).await))
     }
 
     /// While its lease is valid, a leader votes for nobody else, just as its followers do. Otherwise it could help

@@ -97,13 +97,25 @@ impl Cluster {
     pub(super) fn of(members: &[MemberId], timing: Timing) -> Self {
         let mut cluster = Self::empty(timing);
         let formation = Formation::Bootstrap(members.iter().map(|member| (*member, addresses(*member))).collect());
-        // Only one member bootstraps the group. In the socket tests all members do, but then they compete, and the
-        // first leader may be replaced at once.
-        for member in &members[1..] {
-            cluster.start(*member, &Formation::Join).unwrap();
+        for member in members {
+            cluster.start(*member, &formation).unwrap();
         }
-        cluster.start(members[0], &formation).unwrap();
+        cluster.settle();
         cluster
+    }
+
+    /// Waits until all members follow one leader. The founders of a group compete, so its first leader may be replaced
+    /// at once.
+    pub(super) fn settle(&self) {
+        for _ in 0..6_000 {
+            let views = self.running.values().map(|running| running.handle.status());
+            let views: BTreeSet<_> = views.map(|status| (status.leader, status.term, status.applied_index)).collect();
+            if matches!(Vec::from_iter(views)[..], [(Some(_), _, Some(_))]) {
+                return;
+            }
+            std::thread::park_timeout(Duration::from_millis(5));
+        }
+        panic!("the members do not agree on a leader within 30 s");
     }
 
     pub(super) fn options(&self, member: MemberId, formation: &Formation) -> MetadataOptions {
@@ -114,15 +126,19 @@ impl Cluster {
 
     /// Starts a member on its existing disk.
     pub(super) fn start(&mut self, member: MemberId, formation: &Formation) -> Result<(), MetadataError> {
-        let options = self.options(member, formation);
+        self.start_with(&self.options(member, formation))
+    }
+
+    pub(super) fn start_with(&mut self, options: &MetadataOptions) -> Result<(), MetadataError> {
+        let member = options.member;
         let disk = self.disks.entry(member).or_insert_with(|| {
             let disk = Disk::with_image(Vec::new(), Fault::Never);
-            drop(create_on(disk.clone(), &options).unwrap());
+            drop(create_on(disk.clone(), options).unwrap());
             Disk::with_image(disk.image(), Fault::Never)
         });
         let wire = Arc::new(Wire { from: member, net: self.net.clone() });
         let disk = disk.clone();
-        let (service, handle) = MetadataService::start(&options, wire, || Store::open_on(disk, &options))?;
+        let (service, handle) = MetadataService::start(options, wire, || Store::open_on(disk, options))?;
         self.net.inner.lock().unwrap().members.insert(member, service.endpoint().server);
         self.running.insert(member, Running { service, handle });
         Ok(())
@@ -150,6 +166,12 @@ impl Cluster {
         if let Some(disk) = self.disks.get_mut(&member) {
             *disk = Disk::with_image(disk.image_after_power_loss(seed), Fault::Never);
         }
+    }
+
+    /// Stops a member, and gives it an empty disk.
+    pub(super) fn wipe(&mut self, member: MemberId) {
+        self.stop(member);
+        self.disks.remove(&member);
     }
 
     /// Makes the disk of a member fail from now on.

@@ -23,7 +23,7 @@ use crate::types::Entry;
 use crate::{MetadataError, MetadataHandle, MetadataOptions, SKIPPED_ENTRIES_OPTION, record};
 
 /// Number of `Command` variants. Add each new variant to [`story`].
-const KINDS: usize = 25;
+const KINDS: usize = 26;
 
 fn kind(command: &Command) -> usize {
     match command {
@@ -52,6 +52,7 @@ fn kind(command: &Command) -> usize {
         Command::RecordUsage { .. } => 22,
         Command::SetGrants { .. } => 23,
         Command::SetBrokers { .. } => 24,
+        Command::DecideTokens { .. } => 25,
     }
 }
 
@@ -198,6 +199,7 @@ fn story_of_access(wild: &Wild) -> Vec<Command> {
             grants: Grants { http: ["https://a".parse().unwrap()].into(), env: [wild.text(12)].into() },
         },
         Command::SetBrokers { tenant: tenant(), brokers: ["a:1".parse().unwrap()].into() },
+        Command::DecideTokens { may_waive: true },
         Command::RecordUsage {
             at: Timestamp(wild.number),
             used: vec![(tenant(), JobId::from_bytes([1; 16]), Usage { processor_us: wild.number, ..Usage::default() })],
@@ -239,12 +241,13 @@ async fn propose(handle: &MetadataHandle, command: &Command) {
     }
 }
 
-/// Record version 7 added tenants and tokens, version 8 usage and grants, and version 9 brokers.
+/// Record version 7 added tenants and tokens, version 8 usage and grants, version 9 brokers, and version 10 the rule
+/// for tokens.
 #[test]
 fn states_of_earlier_versions_are_read() {
     let state = state_of(&history());
     let written = postcard::to_stdvec(&state).unwrap();
-    for version in [6, 7, 8] {
+    for version in [6, 7, 8, 9] {
         let missing_fields = record::missing_fields(&[version]);
         let before = written.strip_suffix(missing_fields).unwrap();
         assert!(record::decode_payload::<MetadataState>(before).is_err());

@@ -11,6 +11,11 @@ pub(crate) fn origins(text: &str) -> Result<Vec<Origin>> {
     stated.map(|text| text.parse().map_err(Into::into)).collect()
 }
 
+/// Splits a list of folders. Flink accepts both ',' and ':' as separators.
+pub(crate) fn split_folders(text: &str) -> impl Iterator<Item = &str> {
+    text.split([',', ':']).map(str::trim).filter(|text| !text.is_empty())
+}
+
 /// Splits `file.roots` into local folders and S3 locations.
 pub(crate) fn split_roots(text: &str) -> (Vec<String>, Vec<String>) {
     let (mut local, mut s3): (Vec<String>, Vec<String>) = Default::default();

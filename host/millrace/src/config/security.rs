@@ -54,7 +54,7 @@ pub(super) const OPTIONS: [OptionSpec; 8] = [
         OIDC_ROLES,
         Kind::Text,
         "",
-        "maps other values of the role claim to roles, such as data-team=developer,sre=admin",
+        "maps values of the role claim to roles, such as data-team=developer,sre=admin; others then give no role",
     ),
 ];
 
@@ -77,6 +77,12 @@ impl Configuration {
             Some(stated) => Ok(stated),
             None => Ok(!is_loopback(listen)?),
         }
+    }
+
+    /// Returns whether the options ask for tokens, or name any that clients may use.
+    pub(crate) fn has_credentials(&self) -> Result<bool> {
+        let names_some = [ADMIN_TOKEN, OIDC_ISSUER].into_iter().any(|key| !self.text(key).is_empty());
+        Ok(names_some || self.flag(AUTHENTICATION)? == Some(true))
     }
 
     /// Returns the admin token that the user has chosen.

@@ -6,7 +6,7 @@ use super::*;
 
 #[test]
 fn every_default_is_a_value_of_its_kind() {
-    let mut configuration = Configuration { values: BTreeMap::new() };
+    let mut configuration = Configuration { values: BTreeMap::new(), file: None };
     for spec in OPTIONS.iter() {
         configuration.set(spec.key, spec.default.to_owned(), "default").unwrap();
     }

@@ -25,6 +25,9 @@ const INTERNAL: Keys = Keys {
     truststore: "security.ssl.internal.truststore",
 };
 
+/// The options that name private keys.
+pub(super) const KEYSTORES: [&str; 2] = [REST.keystore, INTERNAL.keystore];
+
 pub(super) const OPTIONS: [OptionSpec; 6] = [
     option(REST.enabled, Kind::Flag, "false", "whether the REST API and the dashboard are served over HTTPS"),
     option(

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use millrace_connectors::Reach;
 use millrace_jobmanager::{Dispatcher, JobManager, Lead, MemberNote, MemberSupervisor, ProcessDriver};
-use millrace_metadata::MetadataService;
+use millrace_metadata::{MetadataHandle, MetadataService};
 use millrace_rest::{RestOptions, RestServer};
 use millrace_sandbox::Sandbox;
 use millrace_storage::BlobStore;
@@ -17,7 +17,7 @@ use millrace_types::{CrashPoint, CrashPoints};
 use crate::cli::{self, JobManagerArgs};
 use crate::config::{self, Configuration};
 use crate::progress::println_stdout;
-use crate::roles::{block_on, folder, machine, members, native, setup, stop_signal};
+use crate::roles::{block_on, folder, machine, members, native, setup, stop_signal, tokens};
 
 pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
     let mut plan = Plan::new(&options.common)?;
@@ -118,6 +118,8 @@ pub(crate) struct Core {
     pub(crate) blobs: BlobStore,
     pub(crate) sandbox: Sandbox,
     metadata: MetadataService,
+    metadata_handle: MetadataHandle,
+    has_credentials: bool,
 }
 
 impl Core {
@@ -129,8 +131,10 @@ impl Core {
         start: Start,
     ) -> Result<Self> {
         folder::create_private(data_dir)?;
-        let (metadata, handle) = MetadataService::open(&members::metadata_options(configuration, data_dir)?)?;
+        let mut of_metadata = members::metadata_options(configuration, data_dir)?;
         let storage = setup::storage(configuration, data_dir.to_owned())?;
+        of_metadata.is_first_run = members::note_run(configuration, &storage, of_metadata.member).await?;
+        let (metadata, handle) = MetadataService::open(&of_metadata)?;
         let blobs = setup::blobs(configuration, data_dir, &storage).await?;
         let sandbox = setup::sandbox(configuration, data_dir)?;
         let mut options = setup::job_manager_options(configuration, data_dir, storage, reach)?;
@@ -143,8 +147,9 @@ impl Core {
             // The only TaskManager runs in this process. A busy machine may delay its heartbeats, but it is never lost.
             options.resources.heartbeat_timeout_ms = NEVER_MS;
         }
-        let job_manager = JobManager::start(options, handle, blobs.clone(), sandbox.clone());
-        Ok(Self { job_manager, blobs, sandbox, metadata })
+        let has_credentials = options.has_credentials;
+        let job_manager = JobManager::start(options, handle.clone(), blobs.clone(), sandbox.clone());
+        Ok(Self { job_manager, blobs, sandbox, metadata, metadata_handle: handle, has_credentials })
     }
 
     /// Waits until this process leads. Returns `None` if it was told to stop, and an error if the metadata service
@@ -166,23 +171,14 @@ impl Core {
         let asks_for_tokens = server.asks_for_tokens();
         tokio::select! {
             served = server.run(stop) => served.context("the REST server failed"),
-            never = self.print_first_token(asks_for_tokens) => match never {},
+            never = self.announce_tokens(asks_for_tokens) => match never {},
             cause = self.metadata.fatal() => Err(cause.into()),
         }
     }
 
-    /// Prints the token of the first admin, if clients need tokens and none exists. The first leader creates it.
-    async fn print_first_token(&self, asks_for_tokens: bool) -> Infallible {
-        if asks_for_tokens && let Ok(dispatcher) = self.job_manager.leads().await {
-            match dispatcher.first_token().await {
-                Ok(Some(token)) => {
-                    println_stdout(&format!("Clients need a token. This admin token is not shown again: {token}"))
-                }
-                Ok(None) => (),
-                Err(error) => {
-                    tracing::error!(%error, "the first admin's token could not be made: start the process again")
-                }
-            }
+    async fn announce_tokens(&self, asks_for_tokens: bool) -> Infallible {
+        if asks_for_tokens {
+            tokens::announce(&self.job_manager, &self.metadata_handle, self.has_credentials).await;
         }
         std::future::pending().await
     }

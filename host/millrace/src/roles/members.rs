@@ -2,12 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use millrace_metadata::{Formation, MemberAddresses, MemberId, MetadataOptions};
+use millrace_storage::StorageAccess;
 
 use crate::config::{self, Configuration};
 use crate::roles::machine;
+
+/// How long a starting member waits for the shared storage to note its run.
+const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the options of the metadata service, whose data is below the data folder.
 pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -> Result<MetadataOptions> {
@@ -47,6 +52,18 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
         options.formation = Formation::Bootstrap(BTreeMap::from([(options.member, addresses)]));
     }
     Ok(options)
+}
+
+/// Notes in the shared storage that a member of a group runs. Returns whether it is certain that it never has before.
+pub(crate) async fn note_run(configuration: &Configuration, storage: &StorageAccess, member: MemberId) -> Result<bool> {
+    let shared = configuration.location(config::HA_STORAGE_DIR)?;
+    let (Some(shared), true) = (shared, is_in_group(configuration)?) else { return Ok(false) };
+    let blobs = storage.blobs(&shared.join("blob"))?;
+    let noted = tokio::time::timeout(NOTE_TIMEOUT, blobs.note_member(member)).await;
+    let noted = noted.context("it did not answer in time").and_then(|noted| Ok(noted?));
+    Ok(noted
+        .inspect_err(|error| tracing::warn!(%error, "the shared storage has not noted this member"))
+        .unwrap_or(false))
 }
 
 /// Parses a comma-separated list of log entry indexes.

@@ -17,7 +17,7 @@ use millrace_types::{CrashAt, CrashPoint, CrashPoints, TaskManagerId};
 use crate::cli::ReachArgs;
 use crate::config::{self, Configuration};
 use crate::roles::machine::{address, cores, slots};
-use crate::roles::{PROCESS_LOG, members, native};
+use crate::roles::{PROCESS_LOG, members, native, reserved};
 
 /// Returns the folders named by `--file-root` and the configuration, if any.
 fn named_roots(configuration: &Configuration, flags: &[PathBuf]) -> Result<Option<FileRoots>> {
@@ -39,8 +39,9 @@ pub(crate) fn reach(configuration: &Configuration, flags: &ReachArgs, otherwise:
     let origins = [listed(config::HTTP_ORIGINS), flags.http_origin.clone()].concat();
     let brokers = [listed(config::KAFKA_BROKERS), flags.kafka_broker.clone()].concat();
     let secrets = Some(configuration.text(config::SECRETS_DIR)).filter(|folder| !folder.is_empty());
+    let files = named_roots(configuration, &flags.file_root)?.unwrap_or(otherwise.files);
     Ok(Reach {
-        files: named_roots(configuration, &flags.file_root)?.unwrap_or(otherwise.files),
+        files: reserved::exclude(configuration, &files)?,
         http: HttpOrigins::only(origins.iter().map(String::as_str)).context("--http-origin")?,
         kafka: if brokers.is_empty() {
             otherwise.kafka
@@ -110,18 +111,6 @@ fn die() {
     std::process::abort();
 }
 
-/// Returns the location that an option names, if it is set. Relative paths begin at the working directory.
-fn location(configuration: &Configuration, key: &'static str) -> Result<Option<StorageLocation>> {
-    let text = configuration.text(key);
-    if text.is_empty() {
-        return Ok(None);
-    }
-    if text.contains(':') {
-        return StorageLocation::parse(text).context(key).map(Some);
-    }
-    Ok(Some(StorageLocation::Local(std::path::absolute(text).context(key)?)))
-}
-
 /// Opens local folders and S3 as configured, with scratch files in a folder.
 pub(crate) fn storage(configuration: &Configuration, scratch: PathBuf) -> Result<StorageAccess> {
     let stated = |key| Some(configuration.text(key).to_owned()).filter(|text| !text.is_empty());
@@ -147,7 +136,7 @@ pub(crate) async fn blobs(
     storage: &StorageAccess,
 ) -> Result<BlobStore> {
     let own = StorageLocation::Local(data_dir.join("blobs"));
-    let Some(shared) = location(configuration, config::HA_STORAGE_DIR)? else { return Ok(storage.blobs(&own)?) };
+    let Some(shared) = configuration.location(config::HA_STORAGE_DIR)? else { return Ok(storage.blobs(&own)?) };
     let blobs = storage.blobs(&shared.join("blob"))?;
     if data_dir.join("blobs").try_exists()? {
         let moved = blobs.take_over(&storage.blobs(&own)?).await?;
@@ -174,20 +163,21 @@ pub(crate) fn job_manager_options(
     storage: StorageAccess,
     reach: Reach,
 ) -> Result<JobManagerOptions> {
-    let shared = location(configuration, config::HA_STORAGE_DIR)?;
+    let shared = configuration.location(config::HA_STORAGE_DIR)?;
     let mut options = JobManagerOptions {
         admin_token: configuration.admin_token()?,
+        has_credentials: configuration.has_credentials()?,
         tls: configuration.peer_tls()?,
         default_parallelism: configuration.count(config::PARALLELISM)?,
         restart: configuration.restart()?,
         scheduler: configuration.scheduler()?,
         checkpoints: configuration.checkpoints()?,
         storage,
-        checkpoint_dir: match location(configuration, config::CHECKPOINT_DIR)? {
+        checkpoint_dir: match configuration.location(config::CHECKPOINT_DIR)? {
             Some(stated) => stated,
             None => shared.unwrap_or_else(|| StorageLocation::Local(data_dir.to_owned())).join("checkpoints"),
         },
-        savepoint_dir: location(configuration, config::SAVEPOINT_DIR)?,
+        savepoint_dir: configuration.location(config::SAVEPOINT_DIR)?,
         inline_bytes_max: inline_bytes(configuration.text(config::INLINE_MAX)).map_err(Error::msg)?,
         state_backend: state_backend(configuration.text(config::STATE_BACKEND)).map_err(Error::msg)?,
         s3_roots: s3_roots(configuration, &reach.files)?,
@@ -208,14 +198,9 @@ pub(crate) fn heartbeat_interval(configuration: &Configuration) -> Result<Durati
     Ok(Duration::from_millis(configuration.duration_ms(config::HEARTBEAT_INTERVAL)?))
 }
 
-/// Splits a list of folders. Flink accepts both ',' and ':' as separators.
-fn split_folders(text: &str) -> impl Iterator<Item = &str> {
-    text.split([',', ':']).map(str::trim).filter(|text| !text.is_empty())
-}
-
 /// Returns where a TaskManager keeps local copies of state. No other process uses `data_dir`.
 fn local_copies(configuration: &Configuration, data_dir: &Path) -> Result<LocalCopies> {
-    let stated = split_folders(configuration.text(config::LOCAL_DIRS));
+    let stated = config::split_folders(configuration.text(config::LOCAL_DIRS));
     // Several processes may share these folders. Each has its own part, named after its data folder.
     let own = digest_of(data_dir.to_string_lossy().as_bytes()).to_string();
     let own = own.get(..16).unwrap_or(&own).to_owned();

@@ -21,7 +21,7 @@ use crate::component::CompiledComponent;
 use crate::engine;
 use crate::error::{ComponentError, SandboxError};
 use crate::files;
-use crate::inspect::{ComponentInfo, inspect_component};
+use crate::inspect::{ComponentInfo, describe_component};
 use crate::options::SandboxOptions;
 use crate::store::StoreData;
 use crate::turns::Turns;
@@ -321,7 +321,7 @@ fn check(
     digest: &Digest,
     limits: &crate::inspect::InspectLimits,
 ) -> Result<ComponentInfo, ComponentError> {
-    let info = inspect_component(bytes, limits)?;
+    let info = describe_component(bytes, limits)?;
     digest_of_code(bytes, bytes.len(), digest)?;
     Ok(info)
 }

@@ -9,6 +9,7 @@ use rustix::process::{Resource, Rlimit, nice, setrlimit};
 use super::request::{Request, VARIABLE};
 use super::rewrite::rewrite;
 use crate::engine::compile_engine;
+use crate::inspect::{InspectLimits, inspect_component};
 
 /// The stack of the thread that compiles: deeply nested code makes the compiler recurse deeply.
 const STACK_BYTES: usize = 64 * 1024 * 1024;
@@ -65,9 +66,8 @@ fn compile(request: &Request) -> Result<(), String> {
     let mut component = Vec::new();
     let mut input = std::io::stdin().lock().take(request.component_bytes_max.saturating_add(1));
     input.read_to_end(&mut component).map_err(|error| format!("the component cannot be read: {error}"))?;
-    if component.len() as u64 > request.component_bytes_max {
-        return Err(format!("the component has more than {} bytes", request.component_bytes_max));
-    }
+    let limits = InspectLimits { component_bytes_max: request.component_bytes_max };
+    inspect_component(&component, &limits).map_err(|error| error.to_string())?;
     let engine = compile_engine().map_err(|error| format!("cannot create the Wasm engine: {error:#}"))?;
     let component = rewrite(&component).map_err(|error| format!("it cannot be made interruptible: {error}"))?;
     let artifact = engine.precompile_component(&component).map_err(|error| format!("{error:#}"))?;

@@ -77,6 +77,7 @@ fn damaged_components_never_panic() {
         let mut damaged = component.clone();
         damaged[at] ^= 0x55;
         let _ = inspect(&damaged);
+        millrace_sandbox::fuzzing::component(&damaged);
     }
 }
 

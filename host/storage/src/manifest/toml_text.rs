@@ -4,12 +4,18 @@ use std::borrow::Cow;
 
 use serde::de::DeserializeOwned;
 
+use super::toml_depth::{DEPTH_MAX, too_deep_at};
+
 /// Parses a TOML file in UTF-8, or in UTF-16 with a byte order mark. Accepts the line endings of any system.
 ///
 /// # Errors
 /// If the file is invalid. The error names the problem and its line.
 pub fn parse_toml<T: DeserializeOwned>(file: &[u8]) -> Result<T, String> {
     let text = decode(file)?;
+    if let Some(at) = too_deep_at(&text) {
+        let line = text.bytes().take(at).filter(|byte| *byte == b'\n').count() + 1;
+        return Err(format!("line {line} nests keys and arrays more than {DEPTH_MAX} deep: write flatter tables"));
+    }
     toml::from_str(&text).map_err(|error| {
         let line = error.span().and_then(|span| {
             let begin = text.get(..span.start)?.rfind('\n').map_or(0, |newline| newline + 1);
@@ -86,6 +92,7 @@ mod tests {
             ("a = 1\nb = “c”\n".as_bytes(), "the line has '“' (U+201C): write \""),
             ("a = 1\nb\u{a0}= 2\n".as_bytes(), "(U+00A0): write a plain space"),
             ("# „no“\nb = \n".as_bytes(), "line 2"),
+            (format!("a = 1\nb = {}1{}", "{a.a = ".repeat(32), "}".repeat(32)).as_bytes(), "line 2 nests"),
         ] {
             let error = parse_toml::<toml::Table>(file).unwrap_err();
             assert!(error.contains(named), "{error}");

@@ -22,6 +22,11 @@ const ENTRIES_MAX: u64 = 1_000_000;
 /// Maximum nesting depth of folders.
 const DEPTH_MAX: usize = 64;
 
+/// Limits of a pattern: its length in bytes, and its number of `{`. globset recurses into nested braces, and panics if
+/// its regular expression becomes too large.
+const PATTERN_BYTES_MAX: usize = 16 * 1024;
+const PATTERN_BRACES_MAX: usize = 64;
+
 /// What has to exist for a listing to succeed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Need {
@@ -142,6 +147,7 @@ impl Listing<'_> {
             }
             names.push(entry.map_err(list())?.file_name());
         }
+        names.retain(|name| !self.roots.is_reserved(&folder.join(name)));
         names.sort();
         Ok(names)
     }
@@ -208,7 +214,12 @@ impl Part {
 
 impl Pattern {
     fn parse(path: &str, roots: &FileRoots) -> Result<Self, ConnectorError> {
-        let refuse = |reason: String| ConnectorError::Path { path: path.to_owned(), reason };
+        let refuse = |reason: String| ConnectorError::Path { path: path.chars().take(400).collect(), reason };
+        if path.len() > PATTERN_BYTES_MAX || path.matches('{').count() > PATTERN_BRACES_MAX {
+            return Err(refuse(format!(
+                "a pattern has at most {PATTERN_BYTES_MAX} bytes and {PATTERN_BRACES_MAX} '{{'"
+            )));
+        }
         let mut base = PathBuf::new();
         let mut parts = Vec::new();
         for component in Path::new(without_scheme(path)).components() {
