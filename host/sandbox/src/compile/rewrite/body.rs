@@ -13,18 +13,8 @@ const LOCALS_MAX: u64 = 10_000;
 
 const SCRATCH_LOCALS: u32 = 2;
 
-/// Returns whether a body has no locals, and only an `end` or a `return` and an `end`.
-pub(super) fn is_empty(body: &FunctionBody<'_>) -> bool {
-    matches!(body.as_bytes(), [0, 0x0b] | [0, 0x0f, 0x0b])
-}
-
 /// Returns the new body of a function with this many parameters.
-pub(super) fn rewrite(
-    body: &FunctionBody<'_>,
-    parameters: usize,
-    added: &mut Added,
-    options: &control::Options,
-) -> Parsed<Vec<u8>> {
+pub(super) fn rewrite(body: &FunctionBody<'_>, parameters: usize, added: &mut Added, unrolls: bool) -> Parsed<Vec<u8>> {
     let mut locals = parameters as u64;
     for group in body.get_locals_reader()? {
         locals += u64::from(group?.0);
@@ -43,7 +33,7 @@ pub(super) fn rewrite(
         SCRATCH_LOCALS.encode(&mut rewritten);
         ValType::I32.encode(&mut rewritten);
         if code.len() <= BODY_BYTES_MAX {
-            code = control::rewrite(&code, scratch, options)?;
+            code = control::rewrite(&code, scratch, unrolls)?;
         }
     }
     rewritten.append(&mut code);

@@ -1,14 +1,10 @@
-//! Makes the loops, branch tables and calls of a function cheaper.
+//! Makes the loops and branch tables of a function cheaper.
 //!
 //! wasmtime checks the epoch in each iteration of a loop, and spills registers around that check. This pass unrolls
 //! short innermost loops, so that several iterations share one check. The unrolled loop can still be interrupted.
 //!
 //! LLVM emits a `br_table` even for a `match` with three arms, and Cranelift compiles each table to an indirect jump.
 //! This pass replaces small tables by comparisons.
-//!
-//! Rust calls an empty marker function before each allocation. This pass removes such calls.
-
-use std::collections::BTreeSet;
 
 use wasm_encoder::{BlockType as NewBlockType, InstructionSink};
 use wasmparser::{BlockType, BrTable, Operator};
@@ -26,27 +22,17 @@ const SHORT_LOOP_MAX: usize = 400;
 /// Number of labels that unrolling adds around a loop's body.
 const ADDED_LABELS: u32 = 2;
 
-/// The settings for all functions of a module.
-pub(super) struct Options {
-    pub(super) unrolls: bool,
-    /// The functions that have no parameters and do nothing.
-    pub(super) empty_functions: BTreeSet<u32>,
-}
-
 /// Returns the rewritten code of a function. `scratch` is a spare local.
-pub(super) fn rewrite(original: &[u8], scratch: u32, options: &Options) -> Parsed<Vec<u8>> {
-    let mut all = instructions(original).collect::<Parsed<Vec<_>>>()?;
+pub(super) fn rewrite(original: &[u8], scratch: u32, unrolls: bool) -> Parsed<Vec<u8>> {
+    let all = instructions(original).collect::<Parsed<Vec<_>>>()?;
     if !all.iter().all(is_understood) {
         return Ok(original.to_vec());
     }
-    all.retain(|(operator, _)| {
-        !matches!(operator, Operator::Call { function_index } if options.empty_functions.contains(function_index))
-    });
     let mut writer = Writer { code: Vec::new(), scratch, labels: Vec::new(), unrolled_at: None };
     let mut rest = all.as_slice();
     while let Some((first, after)) = rest.split_first() {
         rest = after;
-        if options.unrolls
+        if unrolls
             && matches!(first.0, Operator::Loop { blockty: BlockType::Empty })
             && let Some((body, after_loop)) = split_short_loop(after)
         {

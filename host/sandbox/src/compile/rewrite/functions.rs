@@ -1,6 +1,6 @@
 //! The functions that are added to a module: one for each bulk memory instruction that it uses, with the same operands.
 //!
-//! A function moves a long range in pieces, between which the guest can be interrupted. Most ranges have a few bytes
+//! A function moves a long range in pieces, between which the guest can be interrupted. Most copies have a few bytes
 //! and cost less than the engine's call to the host, so it moves those by loads and stores.
 //!
 //! Invariant: like the instruction, a function traps before it writes anything. Its first write therefore covers the
@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use wasm_encoder::{BlockType, Function, Instruction, MemArg, ValType};
+use wasm_encoder::{BlockType, Function, Instruction, MemArg};
 use wasmparser::Operator;
 
 /// The encoded type of the functions.
@@ -84,11 +84,9 @@ impl Bulk {
 
     /// Builds the function that replaces the instruction.
     pub(super) fn function(self) -> Function {
-        let mut code = Function::new([(1, ValType::I64)]);
-        match self {
-            Self::Copy(memories) => copy_short(&mut code, memories),
-            Self::Fill { memory } => fill_short(&mut code, memory),
-            Self::Init { .. } => {}
+        let mut code = Function::new([]);
+        if let Self::Copy(memories) = self {
+            copy_short(&mut code, memories);
         }
         if_longer(&mut code, PIECE_BYTES, |code| self.move_pieces(code));
         code.instructions().local_get(TO).local_get(FROM).local_get(LENGTH);
@@ -187,30 +185,6 @@ fn copy_short(code: &mut Function, memories: Memories) {
     if_longer(code, 7, |code| copy(code, &[Start(0), End(8)], I64Load, I64Store));
     if_longer(code, 3, |code| copy(code, &[Start(0), End(4)], I32Load, I32Store));
     if_longer(code, 0, |code| copy(code, &[Start(0), Middle, End(1)], I32Load8U, I32Store8));
-    code.instructions().end();
-}
-
-/// Emits code that fills 1 to 16 bytes and returns. It skips ranges that start above 2 GiB, so that no address overflows.
-fn fill_short(code: &mut Function, memory: u32) {
-    const EIGHT: u32 = 3;
-    code.instructions().block(BlockType::Empty);
-    code.instructions().local_get(LENGTH).i32_const(16).i32_gt_u().br_if(0);
-    code.instructions().local_get(TO).i32_const(0).i32_lt_s().br_if(0);
-    code.instructions().local_get(BYTE).i32_const(0xff).i32_and().i64_extend_i32_u();
-    code.instructions().i64_const(0x0101_0101_0101_0101).i64_mul().local_set(EIGHT);
-    let mut fill_places = |longer, places: &[Place], store: Access| {
-        if_longer(code, longer, |code| {
-            for place in places {
-                place.push(code, TO);
-                code.instructions().local_get(EIGHT);
-                code.instruction(&store(anywhere_in(memory)));
-            }
-            code.instructions().return_();
-        });
-    };
-    fill_places(7, &[Place::End(8), Place::Start(0)], Instruction::I64Store);
-    fill_places(3, &[Place::End(4), Place::Start(0)], Instruction::I64Store32);
-    fill_places(0, &[Place::End(1), Place::Middle, Place::Start(0)], Instruction::I64Store8);
     code.instructions().end();
 }
 

@@ -6,9 +6,9 @@ use wasmparser::{
     TypeSectionReader,
 };
 
+use super::body;
 use super::functions::{self, Added};
 use super::sections::{Parsed, RawSection, encoded, push, read_sections, sections, with_more};
-use super::{body, control};
 
 /// Id of the function names subsection in a module's name section.
 const FUNCTION_NAMES: u8 = 1;
@@ -43,16 +43,11 @@ pub(super) fn rewrite(module: &[u8]) -> Parsed<Vec<u8>> {
 
 fn rewrite_code(section: &[u8], counts: &Counts) -> Parsed<(CodeSection, Added)> {
     let bodies = CodeSectionReader::new(BinaryReader::new(section, 0))?.into_iter().collect::<Parsed<Vec<_>>>()?;
-    let defined = (counts.imported_functions..).zip(&counts.parameters).zip(&bodies);
-    let empty = defined.filter(|((_, parameters), body)| **parameters == 0 && body::is_empty(body));
-    let options = control::Options {
-        unrolls: section.len() <= UNROLLED_CODE_BYTES_MAX,
-        empty_functions: empty.map(|((index, _), _)| index).collect(),
-    };
+    let unrolls = section.len() <= UNROLLED_CODE_BYTES_MAX;
     let mut added = Added::new(counts.imported_functions + bodies.len() as u32);
     let mut code = CodeSection::new();
     for (function, parameters) in bodies.iter().zip(&counts.parameters) {
-        code.raw(&body::rewrite(function, *parameters, &mut added, &options)?);
+        code.raw(&body::rewrite(function, *parameters, &mut added, unrolls)?);
     }
     for (_, bulk) in added.iter() {
         code.function(&bulk.function());

@@ -106,9 +106,8 @@ impl Reencode for Adapter<'_> {
     fn parse_function_body(&mut self, section: &mut CodeSection, body: FunctionBody<'_>) -> Result<(), Error> {
         let mut code = self.new_function_with_parsed_locals(&body)?;
         let mut reader = body.get_operators_reader()?;
-        let is_empty = body.as_bytes() == [0, 0x0b];
         while !reader.eof() {
-            if !is_empty && !self.memories.is_empty() && self.random.random_ratio(1, 20) {
+            if !self.memories.is_empty() && self.random.random_ratio(1, 20) {
                 self.add_bulk(&mut code);
             }
             code.instruction(&self.parse_instruction(&mut reader)?);
