@@ -9,19 +9,28 @@ use wasm_smith::{Config, InstructionKind, InstructionKinds, Module};
 
 /// Number of random bytes that a module is made from.
 const INPUT_BYTES: usize = 16 * 1024;
+/// Number of inputs that are tried for a seed. wasm-smith rejects a few.
+const INPUTS_MAX: usize = 10;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let seeds = std::env::args().skip(1).map(|seed| seed.parse()).collect::<Result<Vec<u64>, _>>()?;
     let [first, end] = seeds[..] else { return Err("usage: millrace-smith FIRST END".into()) };
     let mut output = std::io::stdout().lock();
     for seed in first..end {
-        let mut input = vec![0; INPUT_BYTES];
-        fastrand::Rng::with_seed(seed).fill(&mut input);
-        let module = Module::new(config(seed), &mut Unstructured::new(&input))?.to_bytes();
+        let module = generate(seed).ok_or_else(|| format!("wasm-smith rejects every input of seed {seed}"))?;
         output.write_all(&u32::try_from(module.len())?.to_le_bytes())?;
         output.write_all(&module)?;
     }
     Ok(output.flush()?)
+}
+
+fn generate(seed: u64) -> Option<Vec<u8>> {
+    let mut random = fastrand::Rng::with_seed(seed);
+    let mut input = vec![0; INPUT_BYTES];
+    (0..INPUTS_MAX).find_map(|_| {
+        random.fill(&mut input);
+        Some(Module::new(config(seed), &mut Unstructured::new(&input)).ok()?.to_bytes())
+    })
 }
 
 /// Allows the features that guests may use, in modules that are small enough to compare after every call.
