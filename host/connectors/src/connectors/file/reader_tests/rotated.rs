@@ -204,8 +204,13 @@ proptest! {
         for event in events.iter().chain(&[Event::Pause, Event::Scan, Event::Scan]) {
             happen(&mut job, event);
         }
-        // A reader may wait for a compression in progress, which nobody completes here.
-        let _aborted = fs::remove_file(job.path(&format!("log.{compressed}.gz")));
+        // A reader may wait for a compression in progress.
+        let begun = format!("log.{compressed}.gz");
+        if job.path(&begun).exists() {
+            let content = gzip(&fs::read(job.path(&format!("log.{compressed}"))).unwrap());
+            write_by_halves(&mut job, &begun, &content);
+            job.scan();
+        }
         let read = sorted(job.read());
         prop_assert_eq!(job.case.logged(), NONE);
         prop_assert!(read == sorted(numbered(0..written)), "{} lines of {}", read.len(), written);
