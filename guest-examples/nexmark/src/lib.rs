@@ -25,7 +25,8 @@ use sentences::Sentences;
 use source::{Generate, Generated};
 
 /// Valid values of `--query`.
-const QUERIES: &str = "q0, q0x, q1, q2, q5, q7, q8, wc, wc-twice, keys, chain, copy, copy-bytes";
+const QUERIES: &str =
+    "q0, q0x, q1, q2, q5, q7, q8, wc, wc-twice, keys, chain, copy, copy-bytes, copy-json, copy-records";
 
 /// Maximum drift for watermark alignment. At full speed one second covers a minute of event time, so without alignment
 /// a slightly faster subtask would soon open many windows.
@@ -116,10 +117,9 @@ pub fn build(env: &Environment, args: &Args) -> Result<()> {
             let mapped = source(env, &run, Integers, "integers").map(numbers::first).map(numbers::second);
             run.write(&mapped.map(numbers::third).filter(numbers::passes), |number| (*number,));
         }
-        "copy" | "copy-bytes" => {
+        "copy" | "copy-bytes" | "copy-json" | "copy-records" => {
             let input = run.input.as_ref().ok_or_else(|| Error::msg("argument --input is missing"))?;
-            let copy = if query == "copy" { copy::copy } else { copy::copy_bytes };
-            copy(env, input, &topic("output", &args.require::<String>("output")?)?);
+            copy::copy(env, args, &query, input, &topic("output", &args.require::<String>("output")?)?)?;
         }
         other => {
             return Err(Error::msg(format_args!("argument --query is '{other}'; the queries are {QUERIES}")));

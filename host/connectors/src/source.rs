@@ -1,5 +1,6 @@
 //! The interface between a source and the task that reads it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -69,6 +70,26 @@ pub trait SourceReader: Send {
 
     /// Tells the reader that the job is drained. Its next polls must not wait for the rest of a record.
     fn drain(&mut self) {}
+
+    /// Returns whether the reader can skip rows that the application cannot decode.
+    fn skips_rejected(&self) -> bool {
+        false
+    }
+
+    /// Reports that the task's operators have processed the rows of the last poll. `rejected` has the position and the
+    /// reason of each row that they could not decode; it is empty unless the reader [skips](Self::skips_rejected) them.
+    ///
+    /// # Errors
+    /// If those rows cannot be set aside.
+    async fn delivered(&mut self, _rejected: &BTreeMap<u32, String>) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+
+    /// Returns an error that says where a row of the last poll came from, if the reader knows. The application has
+    /// failed because it cannot decode that row.
+    fn explain_rejected(&mut self, _row: u32, _reason: &str) -> Option<ConnectorError> {
+        None
+    }
 
     /// Appends about `max_bytes` of rows from a split to `out`, a builder of batches with [`flags`](Self::flags).
     ///

@@ -14,6 +14,7 @@ mod orders;
 mod outlet;
 mod overtaken;
 mod poll_size;
+mod rejected;
 mod replay;
 mod restore;
 mod segment;

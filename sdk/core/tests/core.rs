@@ -219,3 +219,19 @@ fn streams_are_joined_by_window_and_by_interval() {
         }
     }
 }
+
+#[test]
+fn a_kafka_source_skips_what_is_not_text_also_before_a_union() {
+    let source = json!({"connector": "kafka", "options": {"undecodable": "skip"}, "records": "text"});
+    let plan = json!({"steps": [
+        {"does": {"source": source}, "name": "one"},
+        {"does": {"source": source}, "name": "other"},
+        {"does": {"union": {"of": [0, 1]}}},
+        {"does": {"flatMap": {"of": 2, "function": 0}}},
+        {"does": {"sink": {"of": 3, "connector": "file", "options": {"path": "out"}, "records": "text"}}, "name": "rows"},
+    ]});
+    for options in options() {
+        let options = options.input("one", [&b"a b"[..], b"\xff", b"c"]).input("other", [&b"\xc3"[..], b"d"]);
+        assert_eq!(run(&plan, &[split], &options).sorted_lines("rows").unwrap(), ["a", "b", "c", "d"]);
+    }
+}

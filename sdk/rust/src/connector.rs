@@ -2,17 +2,20 @@
 
 mod change;
 mod datagen;
+mod decoding;
 mod file;
 mod guest;
 mod http;
 mod kafka;
+mod kafka_record;
 mod native;
 mod sinks;
 
-pub use change::Change;
+pub use change::{Change, ChangeEvent};
 pub use datagen::DatagenSource;
 pub use file::{FileSink, FileSource};
 pub use http::{HttpAnswer, HttpLookup};
-pub use kafka::{KafkaFields, KafkaRecord, KafkaSink, KafkaSource, KafkaTopic};
+pub use kafka::{KafkaSink, KafkaSource, KafkaTopic};
+pub use kafka_record::{ExactKafkaFields, ExactKafkaRecord, KafkaFields, KafkaRecord};
 pub use native::{NativeOperator, NativeSink, NativeSource};
 pub use sinks::{CollectSink, DiscardSink, PrintSink};

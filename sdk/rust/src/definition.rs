@@ -1,7 +1,8 @@
 //! The builder's description so far: the graph, and the code that runs each node.
 //!
-//! Nodes are added after the nodes that they read, so ids are a topological order. Everything depends only on the order
-//! of the builder's calls: the same builder with the same arguments gives the same definition.
+//! Nodes are added after the nodes that they read, so ids are a topological order. Only the decoders of sources come
+//! after their readers (`connector/decoding.rs`). Everything depends only on the order of the builder's calls: the same
+//! builder with the same arguments gives the same definition.
 
 pub(crate) mod finish;
 pub(crate) mod ports;
@@ -14,6 +15,9 @@ pub(crate) use ports::{InputDef, MAIN_OUTPUT, PortDef, PortKind};
 use crate::graph::{Chaining, Edge, Format, GuestCode, NativeConnector, NodeKind, Partitioning, WatermarkAlignment};
 use crate::operator::source::ErasedSource;
 use crate::runtime::assembly::{NodeCode, OperatorFactory, SideDef};
+
+/// Completes the graph around a node, once the builder has returned.
+pub(crate) type Completion = fn(&mut Definition, u32);
 
 /// A node and its code.
 pub(crate) struct NodeDef {
@@ -126,13 +130,23 @@ pub(crate) struct Definition {
     pub parallelism: u32,
     /// Number of `key_by` calls.
     pub selectors: u32,
+    /// What remains to be done for some nodes.
+    pub completions: Vec<(u32, Completion)>,
     /// Deferred errors from builder calls that return no `Result`.
     pub errors: Vec<String>,
 }
 
 impl Definition {
     pub fn new(parallelism: u32) -> Self {
-        Self { name: None, nodes: Vec::new(), edges: Vec::new(), parallelism, selectors: 0, errors: Vec::new() }
+        Self {
+            name: None,
+            nodes: Vec::new(),
+            edges: Vec::new(),
+            parallelism,
+            selectors: 0,
+            completions: Vec::new(),
+            errors: Vec::new(),
+        }
     }
 
     /// Adds a node and returns its id.

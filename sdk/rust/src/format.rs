@@ -1,5 +1,6 @@
 //! Formats of record payloads on edges that leave the component.
 
+mod json;
 #[cfg(feature = "message-pack")]
 pub(crate) mod message_pack;
 
@@ -63,6 +64,8 @@ pub(crate) fn is_raw<F: 'static>() -> bool {
 }
 
 /// The record is one JSON value; `U` is the type that another component sends back.
+///
+/// Floats that are not finite are the strings `"NaN"`, `"Infinity"` and `"-Infinity"`.
 #[derive(Debug, Clone, Copy)]
 pub struct Json<U = ()>(PhantomData<fn() -> U>);
 
@@ -219,7 +222,7 @@ impl<T: Serialize, U: 'static> Encode<T> for Json<U> {
     const FORMAT: Format = Format::Json;
 
     fn encode(value: &T, out: &mut Vec<u8>) -> Result<()> {
-        serde_json::to_writer(out, value).map_err(|error| Error::from(error).context("cannot encode a record as JSON"))
+        json::encode(value, out).map_err(|error| Error::from(error).context("cannot encode a record as JSON"))
     }
 }
 
@@ -227,7 +230,7 @@ impl<U: DeserializeOwned + 'static> Decode<U> for Json<U> {
     const FORMAT: Format = Format::Json;
 
     fn decode(bytes: &[u8]) -> Result<U, DecodeError> {
-        serde_json::from_slice(bytes).map_err(|error| DecodeError::Refused(error.to_string()))
+        json::decode(bytes)
     }
 }
 

@@ -40,6 +40,11 @@ pub struct Addition<'a> {
 pub trait Host {
     /// Emits a batch of output.
     fn emit(&self, node: u32, port: u32, batch: &[u8]);
+    /// Reports that a row of the batch that a node is processing cannot be decoded. Returns whether the row is skipped.
+    /// Otherwise the call must fail.
+    fn reject(&self, _node: u32, _row: u32, _reason: &str) -> bool {
+        false
+    }
     /// Sets the output watermark of a node.
     fn emit_watermark(&self, node: u32, timestamp: i64);
     /// Reads state by keys.

@@ -41,8 +41,9 @@ pub use accumulators::{
 pub use args::Args;
 pub use collector::{Collector, OutputTag};
 pub use connector::{
-    Change, CollectSink, DatagenSource, DiscardSink, FileSink, FileSource, HttpAnswer, HttpLookup, KafkaFields,
-    KafkaRecord, KafkaSink, KafkaSource, KafkaTopic, NativeOperator, NativeSink, NativeSource, PrintSink,
+    Change, ChangeEvent, CollectSink, DatagenSource, DiscardSink, ExactKafkaFields, ExactKafkaRecord, FileSink,
+    FileSource, HttpAnswer, HttpLookup, KafkaFields, KafkaRecord, KafkaSink, KafkaSource, KafkaTopic, NativeOperator,
+    NativeSink, NativeSource, PrintSink,
 };
 pub use data::Data;
 pub use environment::{Environment, IntoSource};

@@ -161,6 +161,10 @@ impl Host for AsNode {
         self.host.emit(self.node, 0, batch);
     }
 
+    fn reject(&self, _node: u32, row: u32, reason: &str) -> bool {
+        self.host.reject(self.node, row, reason)
+    }
+
     fn emit_watermark(&self, _node: u32, timestamp: i64) {
         self.host.emit_watermark(self.node, timestamp);
     }

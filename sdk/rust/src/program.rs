@@ -37,12 +37,15 @@ impl Program {
             args.finish()?;
         }
         // Streams that the builder has stored elsewhere would still hold the definition.
-        let definition = match Rc::try_unwrap(definition) {
+        let mut definition = match Rc::try_unwrap(definition) {
             Ok(definition) => definition.into_inner(),
             Err(_) => return Err(Error::msg("a stream outlives the builder; do not keep streams after it returns")),
         };
         if definition.nodes.is_empty() && offered.is_empty() && definition.errors.is_empty() {
             return Err(Error::msg("the builder has added no source; begin with env.from_source(…)"));
+        }
+        for (node, complete) in std::mem::take(&mut definition.completions) {
+            complete(&mut definition, node);
         }
         let own = finish(&definition)?;
         let graph = if own.nodes.is_empty() { Offered::describe(&offered)? } else { own };

@@ -28,6 +28,7 @@ mod growing_input;
 mod kafka;
 mod kafka_access;
 mod kafka_formats;
+mod kafka_records;
 mod kafka_sink;
 mod kafka_sink_sizes;
 mod kafka_sink_states;

@@ -6,12 +6,14 @@
 //! - Records of a transaction become visible exactly once, when the checkpoint that covers them completes
 //!   (`docs/decisions/051-kafka-transactions.md`).
 
+mod bad_records;
 mod columns;
 mod committable;
 mod credentials;
 mod dead_letters;
 mod group_offsets;
 mod jaas;
+mod last_poll;
 mod losses;
 mod pasted;
 mod plan;
@@ -26,6 +28,7 @@ mod sasl_names;
 mod sink;
 mod sink_options;
 mod sink_remedies;
+mod skip_log;
 mod source;
 mod source_options;
 mod split;

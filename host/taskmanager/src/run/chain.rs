@@ -6,6 +6,7 @@
 //! - Before a split is read, the operators are told which split their records come from ([`Chain::turn`]).
 
 mod answers;
+mod delivery;
 mod periodic;
 mod splits;
 

@@ -16,6 +16,7 @@ use millrace_wire::{BatchError, BatchView, read_timer_changes};
 
 use crate::log::Level;
 use crate::run::outlet::Outlet;
+use crate::run::rejected::{REJECTED_PORT, Rejected};
 use crate::run::shared::{TaskError, TaskShared, wall_clock_ms};
 use crate::run::snapshot::OperatorParts;
 use crate::sampler::GuestSample;
@@ -23,6 +24,7 @@ use crate::sampler::GuestSample;
 pub(crate) struct SegmentHost {
     pub outlet: Outlet,
     pub timers: TimerService,
+    pub rejected: Rejected,
     backend: KeyedBackend,
     states: SegmentStates,
     /// The operator that owns each state, indexed by the guest's state number.
@@ -45,7 +47,7 @@ impl SegmentHost {
         let label = label(&operators);
         let states = SegmentStates::default();
         let state_owners = Vec::new();
-        Self { outlet, timers, backend, states, state_owners, operators, label, shared }
+        Self { outlet, timers, rejected: Rejected::default(), backend, states, state_owners, operators, label, shared }
     }
 
     /// Renames operators.
@@ -152,6 +154,9 @@ impl SegmentHost {
 impl OperatorHost for SegmentHost {
     async fn emit(&mut self, node: NodeId, port: u32, batch: Bytes) -> Result<(), HostError> {
         let batch = self.parse(Some(node), "emit", batch)?;
+        if port == REJECTED_PORT {
+            return self.rejected.add(&batch).map_err(|failure| self.refuse(Some(node), failure));
+        }
         match self.outlet.emit(node, port, batch).await {
             Ok(()) => Ok(()),
             Err(error) => Err(self.fail(Some(node), error)),

@@ -207,7 +207,6 @@ impl NativeSource {
     async fn read(&mut self, split: &Split, bytes: u32) -> Result<(Bytes, ReadStatus), TaskError> {
         let polled = self.reader.poll(&split.bytes, &split.offset, &mut self.rows, bytes as usize).await;
         let polled = polled.map_err(|error| connector_failed(&self.name, error))?;
-        self.outlet.count_errors(self.node, self.reader.take_errors());
         if !self.rows.is_empty() {
             let rows = self.rows.finish_view();
             self.outlet.count_read(self.node, rows.len(), rows.byte_len());

@@ -227,6 +227,11 @@ impl<'a> BatchReader<'a> {
         self.rows_from(Place::FIRST)
     }
 
+    /// Returns the rows after a row.
+    pub(crate) fn rows_after(&self, row: usize) -> Rows<'a> {
+        self.rows_from(Place { row: row + 1, offset: self.start(row + 1) })
+    }
+
     /// Returns the rows from a position on.
     pub(crate) fn rows_from(&self, place: Place) -> Rows<'a> {
         let ends = self.index.as_chunks::<4>().0.get(place.row..).unwrap_or_default();

@@ -2,9 +2,12 @@
 
 use serde::{Deserialize, Deserializer, de};
 
-use crate::data::{Data, DecodeError, Fingerprint, Reader};
+use crate::Data;
+use crate::data::{DecodeError, Fingerprint, Reader};
 
 /// A change of a row in a database.
+///
+/// A truncate or a message is not a change of one row, and counts as undecodable. [`ChangeEvent`] covers both.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change<T> {
     /// The row was inserted, or existed when Debezium started.
@@ -30,6 +33,27 @@ impl<T> Change<T> {
     }
 }
 
+/// Anything that Debezium reports in a table's topic or in its topic for messages.
+#[derive(Debug, Clone, PartialEq, Eq, Data)]
+#[non_exhaustive]
+pub enum ChangeEvent<T> {
+    /// A row was changed.
+    Row(Change<T>),
+    /// All rows of a table were deleted. The event has no key, so Kafka orders it with the changes of rows only if the
+    /// topic has one partition.
+    Truncate {
+        /// The database, the schema and the table, as far as Debezium names them: `shop.public.customers`.
+        table: String,
+    },
+    /// A message was written to PostgreSQL's log, by `pg_logical_emit_message`.
+    Message {
+        /// The prefix that the writer chose.
+        prefix: String,
+        /// The content, in base64 unless Debezium's `binary.handling.mode` says otherwise.
+        content: String,
+    },
+}
+
 #[derive(Deserialize)]
 struct Envelope<T> {
     op: String,
@@ -37,14 +61,62 @@ struct Envelope<T> {
     after: Option<T>,
 }
 
+#[derive(Deserialize)]
+struct EventEnvelope<T> {
+    op: String,
+    before: Option<T>,
+    after: Option<T>,
+    source: Option<Source>,
+    message: Option<Message>,
+}
+
+#[derive(Deserialize, Default)]
+struct Source {
+    db: Option<String>,
+    schema: Option<String>,
+    table: Option<String>,
+}
+
+#[derive(Deserialize, Default)]
+struct Message {
+    prefix: Option<String>,
+    content: Option<String>,
+}
+
+impl<T> Envelope<T> {
+    fn into_change<E: de::Error>(self) -> Result<Change<T>, E> {
+        let other = |what| E::custom(format_args!("{what}, not a change of a row: use KafkaSource::change_events"));
+        match (self.op.as_str(), self.after) {
+            ("c" | "r", Some(row)) => Ok(Change::Insert(row)),
+            ("u", Some(after)) => Ok(Change::Update { before: self.before, after }),
+            ("d", _) => Ok(Change::Delete(self.before)),
+            ("t", _) => Err(other("it is a TRUNCATE of the table")),
+            ("m", _) => Err(other("it is a message")),
+            (op, _) => Err(E::custom(format_args!("the change \"{op}\" has no row"))),
+        }
+    }
+}
+
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Change<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Envelope { op, before, after } = Envelope::<T>::deserialize(deserializer)?;
-        match (op.as_str(), after) {
-            ("c" | "r", Some(row)) => Ok(Self::Insert(row)),
-            ("u", Some(after)) => Ok(Self::Update { before, after }),
-            ("d", _) => Ok(Self::Delete(before)),
-            _ => Err(de::Error::custom(format_args!("the change \"{op}\" has no row"))),
+        Envelope::<T>::deserialize(deserializer)?.into_change()
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for ChangeEvent<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let EventEnvelope { op, before, after, source, message } = EventEnvelope::<T>::deserialize(deserializer)?;
+        match op.as_str() {
+            "t" => {
+                let Source { db, schema, table } = source.unwrap_or_default();
+                let names: Vec<_> = [db, schema, table].into_iter().flatten().filter(|name| !name.is_empty()).collect();
+                Ok(Self::Truncate { table: names.join(".") })
+            }
+            "m" => {
+                let Message { prefix, content } = message.unwrap_or_default();
+                Ok(Self::Message { prefix: prefix.unwrap_or_default(), content: content.unwrap_or_default() })
+            }
+            _ => Envelope { op, before, after }.into_change().map(Self::Row),
         }
     }
 }
@@ -103,8 +175,28 @@ mod tests {
             assert_eq!(read, change, "{text}");
             assert_eq!(Change::<u32>::from_bytes(&read.to_bytes()).unwrap(), change);
         }
-        let error = serde_json::from_str::<Change<u32>>(r#"{"op": "t"}"#).unwrap_err();
-        assert!(error.to_string().contains("\"t\" has no row"), "{error}");
+        let error = serde_json::from_str::<Change<u32>>(r#"{"op": "c"}"#).unwrap_err();
+        assert!(error.to_string().contains("\"c\" has no row"), "{error}");
         assert_eq!((Change::Insert(1).after(), delete(Some(1)).after()), (Some(1), None));
+    }
+
+    #[test]
+    fn a_truncate_and_a_message_are_events_but_not_changes() {
+        let truncate = r#"{"source": {"db": "shop", "schema": "public", "table": "customers", "lsn": 7}, "op": "t"}"#;
+        let without_schema = r#"{"before": null, "after": null, "source": {"db": "shop", "table": "a"}, "op": "t"}"#;
+        let message = r#"{"op": "m", "source": {"table": ""}, "message": {"prefix": "audit", "content": "aGk="}}"#;
+        for (text, event, named) in [
+            (truncate, ChangeEvent::Truncate { table: "shop.public.customers".into() }, "TRUNCATE"),
+            (without_schema, ChangeEvent::Truncate { table: "shop.a".into() }, "TRUNCATE"),
+            (message, ChangeEvent::Message { prefix: "audit".into(), content: "aGk=".into() }, "message"),
+        ] {
+            assert_eq!(serde_json::from_str::<ChangeEvent<u32>>(text).unwrap(), event);
+            assert_eq!(ChangeEvent::<u32>::from_bytes(&event.to_bytes()).unwrap(), event);
+            let error = serde_json::from_str::<Change<u32>>(text).unwrap_err().to_string();
+            assert!(error.contains(named) && error.contains("change_events"), "{error}");
+        }
+        let insert = serde_json::from_str::<ChangeEvent<u32>>(r#"{"op": "c", "after": 1}"#).unwrap();
+        assert_eq!(insert, ChangeEvent::Row(Change::Insert(1)));
+        assert!(serde_json::from_str::<ChangeEvent<u32>>(r#"{"op": "x"}"#).is_err());
     }
 }

@@ -3,19 +3,12 @@
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use super::change::Change;
+use super::change::{Change, ChangeEvent};
+use super::kafka_record::{ExactKafkaFields, ExactKafkaRecord, KafkaFields, KafkaRecord, READ, WRITTEN};
 use super::native::{NativeSink, NativeSource};
-use crate::data::{Data, DecodeError, Fingerprint, Reader};
-use crate::error::Result;
+use crate::data::Data;
 use crate::fields::Fields;
-use crate::format::{CsvFields, CsvLine, Decode, Encode, Json, Raw};
-use crate::graph::Format;
-
-/// The fields of a source's record, in this order.
-const READ: [&str; 8] = ["key", "value", "null", "headers", "topic", "partition", "offset", "timestamp"];
-
-/// The fields of a sink's record.
-const WRITTEN: [&str; 5] = ["key", "value", "null", "headers", "topic"];
+use crate::format::{CsvFields, CsvLine, Decode, Json, Raw};
 
 /// Reads topics, from their first records on. `brokers` lists some of the cluster's brokers as `HOST:PORT`, separated
 /// by commas.
@@ -27,6 +20,16 @@ const WRITTEN: [&str; 5] = ["key", "value", "null", "headers", "topic"];
 /// use millrace::prelude::*;
 ///
 /// let orders = KafkaSource::lines("kafka:9092", ["orders"]).option("start", "committed").property("group.id", "billing");
+/// ```
+///
+/// A record that does not fit its type fails the job, with its topic, partition and offset. The option `undecodable`
+/// skips such records, or writes them to a dead-letter topic:
+///
+/// ```
+/// use millrace::prelude::*;
+///
+/// let prices = KafkaSource::json::<f64>("kafka:9092", ["prices"]).dead_letters("prices-refused");
+/// let lines = KafkaSource::lines("kafka:9092", ["lines"]).option("undecodable", "skip");
 /// ```
 pub struct KafkaSource;
 
@@ -98,7 +101,7 @@ impl KafkaSource {
         Self::of(brokers, topics).option("format", "csv")
     }
 
-    /// Reads each value as a change of a row, as Debezium writes it in JSON.
+    /// Reads each value as a change of a row, as Debezium writes it in JSON. A truncate of the table is undecodable.
     pub fn changes<T: Data + DeserializeOwned>(
         brokers: impl Into<String>,
         topics: impl IntoIterator<Item: Into<String>>,
@@ -106,11 +109,27 @@ impl KafkaSource {
         Self::of(brokers, topics).option("format", "debezium-json")
     }
 
-    /// Reads whole records, with their keys, headers and positions.
+    /// Like [`changes`](Self::changes), with truncates of tables and messages.
+    pub fn change_events<T: Data + DeserializeOwned>(
+        brokers: impl Into<String>,
+        topics: impl IntoIterator<Item: Into<String>>,
+    ) -> NativeSource<ChangeEvent<T>, Json<ChangeEvent<T>>> {
+        Self::of(brokers, topics).option("format", "debezium-json")
+    }
+
+    /// Reads whole records, with their keys, headers and positions. A null header is read as an empty one.
     pub fn records(
         brokers: impl Into<String>,
         topics: impl IntoIterator<Item: Into<String>>,
     ) -> NativeSource<KafkaRecord, KafkaFields> {
+        Self::of(brokers, topics).option("fields", json!(READ))
+    }
+
+    /// Like [`records`](Self::records), but tells null headers from empty ones.
+    pub fn exact_records(
+        brokers: impl Into<String>,
+        topics: impl IntoIterator<Item: Into<String>>,
+    ) -> NativeSource<ExactKafkaRecord, ExactKafkaFields> {
         Self::of(brokers, topics).option("fields", json!(READ))
     }
 
@@ -175,156 +194,13 @@ impl KafkaSink {
         Self::of(brokers).option("fields", json!(WRITTEN))
     }
 
+    /// Like [`records`](Self::records), with headers that may be null.
+    pub fn exact_records(brokers: impl Into<String>) -> NativeSink<ExactKafkaFields> {
+        Self::of(brokers).option("fields", json!(WRITTEN))
+    }
+
     fn of<E>(brokers: impl Into<String>) -> NativeSink<E> {
         NativeSink::new("kafka").property("bootstrap.servers", brokers.into())
-    }
-}
-
-/// A Kafka record.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct KafkaRecord {
-    /// The record's topic.
-    pub topic: String,
-    /// The record's partition. A sink chooses it by the key.
-    pub partition: i32,
-    /// The position in the partition, which Kafka assigns.
-    pub offset: i64,
-    /// The timestamp, in milliseconds since 1970. A sink uses the stream's timestamps.
-    pub timestamp: i64,
-    /// The key, if it has one.
-    pub key: Option<Vec<u8>>,
-    /// The value; `None` deletes the key from a compacted topic.
-    pub value: Option<Vec<u8>>,
-    /// The names and values of the headers.
-    pub headers: Vec<(String, Vec<u8>)>,
-}
-
-impl KafkaRecord {
-    /// Creates a record to write.
-    pub fn new(topic: impl Into<String>, value: impl Into<Vec<u8>>) -> Self {
-        Self { topic: topic.into(), value: Some(value.into()), ..Self::default() }
-    }
-
-    /// Sets the key: records with the same key stay in order.
-    #[must_use]
-    pub fn with_key(self, key: impl Into<Vec<u8>>) -> Self {
-        Self { key: Some(key.into()), ..self }
-    }
-
-    /// Adds a header.
-    #[must_use]
-    pub fn with_header(mut self, name: impl Into<String>, value: impl Into<Vec<u8>>) -> Self {
-        self.headers.push((name.into(), value.into()));
-        self
-    }
-}
-
-impl Data for KafkaRecord {
-    const MIN_BYTES: usize = 24;
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        let Self { topic, partition, offset, timestamp, key, value, headers } = self;
-        topic.encode(out);
-        partition.encode(out);
-        offset.encode(out);
-        timestamp.encode(out);
-        key.encode(out);
-        value.encode(out);
-        headers.encode(out);
-    }
-
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            topic: Data::decode(input)?,
-            partition: Data::decode(input)?,
-            offset: Data::decode(input)?,
-            timestamp: Data::decode(input)?,
-            key: Data::decode(input)?,
-            value: Data::decode(input)?,
-            headers: Data::decode(input)?,
-        })
-    }
-
-    fn describe(fingerprint: &mut Fingerprint) {
-        fingerprint.text("KafkaRecord");
-    }
-}
-
-/// The format of whole records that the `kafka` connector reads and writes.
-#[derive(Debug, Clone, Copy)]
-pub struct KafkaFields;
-
-/// Appends a list of byte strings, in the edge format `fields`.
-fn write(fields: &[&[u8]], out: &mut Vec<u8>) {
-    out.extend((fields.len() as u32).to_le_bytes());
-    let mut end = 0;
-    for field in fields {
-        end += field.len() as u32;
-        out.extend(end.to_le_bytes());
-    }
-    fields.iter().for_each(|field| out.extend_from_slice(field));
-}
-
-fn read(bytes: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
-    let mut input = Reader::new(bytes);
-    let count = u32::from_le_bytes(input.array()?) as usize;
-    let ends = input.take(count.saturating_mul(4))?.as_chunks::<4>().0;
-    let mut start = 0;
-    let mut fields = Vec::with_capacity(count);
-    for end in ends {
-        let end = u32::from_le_bytes(*end);
-        let length = end.checked_sub(start).ok_or_else(|| DecodeError::Refused("the fields overlap".into()))?;
-        fields.push(input.take(length as usize)?);
-        start = end;
-    }
-    input.end()?;
-    Ok(fields)
-}
-
-impl Decode<KafkaRecord> for KafkaFields {
-    const FORMAT: Format = Format::Fields;
-
-    fn decode(bytes: &[u8]) -> Result<KafkaRecord, DecodeError> {
-        let [key, value, missing, headers, topic, partition, offset, timestamp] = read(bytes)?[..] else {
-            return Err(DecodeError::Refused("it is not a record of the kafka source".into()));
-        };
-        let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).map_err(|_| DecodeError::BadUtf8);
-        let number = |bytes| text(bytes)?.parse::<i64>().map_err(|error| DecodeError::Refused(error.to_string()));
-        let missing = text(missing)?;
-        let part = |name: &str, part: &[u8]| (!missing.split(',').any(|other| other == name)).then(|| part.to_vec());
-        let headers = read(headers)?;
-        let headers = headers.as_chunks::<2>().0.iter().map(|[name, value]| Ok((text(name)?, value.to_vec())));
-        Ok(KafkaRecord {
-            topic: text(topic)?,
-            partition: number(partition)? as i32,
-            offset: number(offset)?,
-            timestamp: number(timestamp)?,
-            key: part("key", key),
-            value: part("value", value),
-            headers: headers.collect::<Result<_, DecodeError>>()?,
-        })
-    }
-}
-
-impl Encode<KafkaRecord> for KafkaFields {
-    const FORMAT: Format = Format::Fields;
-
-    fn encode(record: &KafkaRecord, out: &mut Vec<u8>) -> Result<()> {
-        let missing = match (&record.key, &record.value) {
-            (None, None) => "key,value",
-            (None, Some(_)) => "key",
-            (Some(_), None) => "value",
-            (Some(_), Some(_)) => "",
-        };
-        let pairs: Vec<&[u8]> =
-            record.headers.iter().flat_map(|(name, value)| [name.as_bytes(), value.as_slice()]).collect();
-        let mut headers = Vec::new();
-        write(&pairs, &mut headers);
-        let part = |part: &'_ Option<Vec<u8>>| part.clone().unwrap_or_default();
-        let key = part(&record.key);
-        let value = part(&record.value);
-        write(&[&key, &value, missing.as_bytes(), &headers, record.topic.as_bytes()], out);
-        Ok(())
     }
 }
 
@@ -349,23 +225,6 @@ impl KafkaTopic {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_record_is_read_as_the_host_writes_it() {
-        let mut headers = Vec::new();
-        write(&[b"trace", b"\xff"], &mut headers);
-        let mut bytes = Vec::new();
-        write(&[b"", b"v", b"key", &headers, b"orders", b"3", b"17", b"-5"], &mut bytes);
-        let record = KafkaFields::decode(&bytes).unwrap();
-        let expected = KafkaRecord { partition: 3, offset: 17, timestamp: -5, ..KafkaRecord::new("orders", "v") };
-        assert_eq!(record, expected.with_header("trace", b"\xff"));
-        assert_eq!(KafkaRecord::from_bytes(&record.to_bytes()).unwrap(), record);
-        let mut written = Vec::new();
-        KafkaFields::encode(&record.with_key("k"), &mut written).unwrap();
-        let expected: [&[u8]; 5] = [b"k", b"v", b"", &headers, b"orders"];
-        assert_eq!(read(&written).unwrap(), expected);
-        assert!(KafkaFields::decode(&written).is_err());
-    }
 
     #[test]
     fn topics_are_told_from_paths() {

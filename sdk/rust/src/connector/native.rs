@@ -1,15 +1,17 @@
 //! Connectors of the host, by their names and options.
 
+use std::any::TypeId;
 use std::borrow::Cow;
 use std::marker::PhantomData;
 use std::rc::Rc;
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
+use super::decoding::decode_at_source;
 use crate::data::Data;
 use crate::definition::NodeDef;
 use crate::environment::{Environment, IntoSource};
-use crate::format::{Decode, Encode};
+use crate::format::{Decode, Encode, is_raw};
 use crate::graph::NativeConnector;
 use crate::runtime::input::plain_input;
 use crate::stream::{IntoSink, SinkHandle, Stream};
@@ -69,6 +71,12 @@ impl<T: Data, D: Decode<T>> NativeSource<T, D> {
         set_property(&mut self.options, name, value.into());
         self
     }
+
+    /// Makes a Kafka source write records that cannot be decoded to this topic, and go on.
+    #[must_use]
+    pub fn dead_letters(self, topic: impl Into<String>) -> Self {
+        self.option("undecodable", json!({ "topic": topic.into() }))
+    }
 }
 
 impl<T: Data, D: Decode<T>> IntoSource for NativeSource<T, D> {
@@ -77,6 +85,11 @@ impl<T: Data, D: Decode<T>> IntoSource for NativeSource<T, D> {
     fn add_to(self, env: &Environment, name: &str) -> Stream<T> {
         let node = NodeDef::native_source(connector(&self.connector, self.options), name);
         let node = env.definition.borrow_mut().add_node(node);
+        let takes_any_record = is_raw::<D>() && TypeId::of::<T>() == TypeId::of::<Vec<u8>>();
+        // Other sources cannot tell where a row came from.
+        if self.connector == "kafka" && !takes_any_record {
+            env.definition.borrow_mut().completions.push((node, decode_at_source::<T, D>));
+        }
         Stream::of_outside(&env.definition, node, D::FORMAT, plain_input::<T, D>)
     }
 }

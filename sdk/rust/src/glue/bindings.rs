@@ -1,5 +1,5 @@
 //! What `wit-bindgen` makes of `sdk/wit`; `scripts/bindings` writes it.
-//! Made from: d62e6e6f553aaf406a8b34f0bde45eb28ab36deb20ce9a2bd42db1a16b3cfff7
+//! Made from: ae30d56aefbfaabeb5598849e2868c66c1da4bc20e716548e66ace16c433ed20
 #[allow(dead_code, clippy::all)]
 pub mod millrace {
     pub mod app {

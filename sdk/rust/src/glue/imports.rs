@@ -2,8 +2,12 @@
 
 use super::bindings::millrace::app::host;
 use super::convert;
+use crate::batch::{BatchWriter, NO_TIMESTAMP};
 use crate::host::{Addition, Clock, Host, Level};
 use crate::runtime::operator_name;
+
+/// The port for rows that cannot be decoded.
+const REJECTED_PORT: u32 = u32::MAX;
 
 /// The host that runs this component.
 pub(super) struct Imports;
@@ -11,6 +15,14 @@ pub(super) struct Imports;
 impl Host for Imports {
     fn emit(&self, node: u32, port: u32, batch: &[u8]) {
         host::emit(node, port, batch);
+    }
+
+    fn reject(&self, node: u32, row: u32, reason: &str) -> bool {
+        let mut batch = BatchWriter::new(false, false);
+        batch.row(NO_TIMESTAMP, &[], &[&row.to_le_bytes(), reason.as_bytes()].concat());
+        // This traps unless the host skips the row.
+        host::emit(node, REJECTED_PORT, batch.finish());
+        true
     }
 
     fn emit_watermark(&self, node: u32, timestamp: i64) {

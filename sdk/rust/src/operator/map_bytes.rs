@@ -135,7 +135,8 @@ mod tests {
             out.extend(record.as_ptr().addr().to_le_bytes());
             Ok(())
         };
-        let mut input = plain_input::<Vec<u8>, Raw>(Box::new(MapBytes::new(write_address, output)), label);
+        let mut input =
+            plain_input::<Vec<u8>, Raw>(Box::new(MapBytes::new(write_address, output)), label, Rc::clone(&host) as _);
 
         let mut expected = Vec::new();
         for at in [5, NO_TIMESTAMP, 6] {

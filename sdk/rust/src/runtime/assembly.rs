@@ -125,8 +125,10 @@ impl<'a> Assembly<'a> {
             states: Vec::new(),
             accumulators: InstanceAccumulators::default(),
         };
-        // Ids are a topological order, so every downstream exists before its upstream.
-        for node in segment.iter().rev() {
+        // Every downstream must exist before its upstream. Ids are a topological order, except for those of decoders.
+        let is_decoder = |node: &&u32| edges.iter().any(|edge| edge.source == **node && edge.target < **node);
+        let (decoders, others): (Vec<&u32>, Vec<&u32>) = segment.iter().rev().partition(is_decoder);
+        for node in others.into_iter().chain(decoders) {
             assembly.node = *node;
             assembly.nodes.insert(*node, NodeRuntime::default());
             let label = assembly.label();
@@ -251,6 +253,10 @@ impl<'a> Assembly<'a> {
                 ports.insert(edge.target_port);
             }
         }
+        // A port whose edge was moved to a decoder may still get records from an unaligned checkpoint.
+        let has_edge = |port| self.edges.iter().any(|edge| edge.target == self.node && edge.target_port == port);
+        let inputs = (0u32..).zip(&self.definition().inputs);
+        ports.extend(inputs.filter(|(port, known)| known.input == input && !has_edge(*port)).map(|(port, _)| port));
         let mut uses: Vec<BoxReceiver<T>> = Vec::new();
         if fused + ports.len() == 1 {
             uses.push(receiver);
@@ -264,7 +270,7 @@ impl<'a> Assembly<'a> {
             let (Some(factory), Some(receiver)) = (factory, uses.pop()) else {
                 return Err(internal("an input's ends differ in type"));
             };
-            let batch_input = factory(receiver, self.label());
+            let batch_input = factory(receiver, self.label(), self.host());
             self.runtime().inputs.insert(port, batch_input);
         }
         let uses = uses.into_iter().map(|receiver| Box::new(receiver) as Box<dyn Any>).collect();

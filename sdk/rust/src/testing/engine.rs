@@ -7,7 +7,7 @@ use super::layout::{Layout, is_own};
 use super::random::Random;
 use super::route::{Turn, connects, spread};
 use super::splits::{SplitWatermarks, generators_behind};
-use super::stand_ins::{Component, StandIns};
+use super::stand_ins::{Component, StandIns, skips_undecodable};
 use super::task::{BuildProgram, Task};
 use crate::accumulators::Accumulated;
 use crate::batch::{BatchReader, BatchWriter};
@@ -340,7 +340,8 @@ impl Engine {
             NodeKind::Operator(code) => match &code.component {
                 None => {
                     self.disturb(place)?;
-                    self.task(place)?.process(edge.target, edge.target_port, bytes)?;
+                    let is_skipping = skips_undecodable(&self.graph.nodes[edge.source as usize].kind);
+                    self.task(place)?.process(edge.target, edge.target_port, bytes, is_skipping)?;
                     self.drain(place)
                 }
                 Some(component) => {

@@ -36,6 +36,8 @@ struct Inner {
     max_parallelism: u64,
     /// Whether a flush is running, during which nothing may be emitted.
     is_flushing: bool,
+    /// The skipped rows of the current batch; `None` if a row that cannot be decoded fails the call.
+    skipped: Option<Vec<u32>>,
     faults: Vec<String>,
     gets: u64,
 }
@@ -108,6 +110,17 @@ impl ToyHost {
     /// Sets the descriptions of the states, by id.
     pub fn set_states(&self, descriptors: &[StateDescriptor]) {
         self.inner.borrow_mut().descriptors = descriptors.to_vec();
+    }
+
+    /// Sets whether rows that cannot be decoded are skipped.
+    pub fn set_skipping(&self, is_skipping: bool) {
+        self.inner.borrow_mut().skipped = is_skipping.then(Vec::new);
+    }
+
+    /// Returns the positions of the skipped rows.
+    #[cfg(test)]
+    pub fn take_skipped(&self) -> Vec<u32> {
+        self.inner.borrow_mut().skipped.take().unwrap_or_default()
     }
 
     pub fn begin_flush(&self) {
@@ -184,6 +197,10 @@ impl Host for ToyHost {
             inner.faults.push("emit during a flush".to_owned());
         }
         inner.outputs.push(Output::Batch { node, port, bytes: batch.to_vec() });
+    }
+
+    fn reject(&self, _: u32, row: u32, _: &str) -> bool {
+        self.inner.borrow_mut().skipped.as_mut().map(|skipped| skipped.push(row)).is_some()
     }
 
     fn emit_watermark(&self, node: u32, timestamp: i64) {

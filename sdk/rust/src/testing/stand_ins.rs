@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::error::{Error, Result};
 use crate::fields::Fields;
 use crate::format::{CsvFields, Decode};
-use crate::graph::Format;
+use crate::graph::{Format, NodeKind};
 
 /// A component, which returns its output rows for a row.
 pub(super) type Component = Rc<dyn Fn(&[u8]) -> Vec<Vec<u8>>>;
@@ -21,6 +21,13 @@ pub(super) type Service = Rc<dyn Fn(&str) -> (u16, String)>;
 pub(super) struct StandIns {
     pub components: BTreeMap<String, Component>,
     pub services: BTreeMap<String, Service>,
+}
+
+/// Returns whether a node is a source that goes on after a record that the application cannot decode.
+pub(super) fn skips_undecodable(kind: &NodeKind) -> bool {
+    let NodeKind::NativeSource(source) = kind else { return false };
+    let options: Value = serde_json::from_str(&source.options).unwrap_or_default();
+    options.get("undecodable").is_some_and(|choice| choice != "fail")
 }
 
 impl StandIns {

@@ -46,7 +46,9 @@ impl Task {
         }
     }
 
-    pub fn process(&mut self, node: u32, port: u32, batch: &[u8]) -> Result<()> {
+    /// Delivers a batch. With `is_skipping`, rows that cannot be decoded are skipped.
+    pub fn process(&mut self, node: u32, port: u32, batch: &[u8], is_skipping: bool) -> Result<()> {
+        self.host.set_skipping(is_skipping);
         self.instance.process(node, port, batch)
     }
 

@@ -1,7 +1,8 @@
 //! Converts between Kafka records and rows whose fields hold the key, value, headers and metadata.
 //!
-//! Headers are a nested list of fields, in which names and values alternate. Kafka distinguishes an empty key or value
-//! from a null one, but a field cannot be null. The column `null` therefore lists the parts that are null.
+//! Kafka distinguishes an empty key or value from a null one, but a field cannot be null. The column `null` therefore
+//! lists the parts that are null. Headers are a nested list of fields, in which names and values alternate. If some of
+//! the values are null, one more field lists their positions. Readers that take the fields in pairs never see it.
 
 use std::borrow::Cow;
 
@@ -17,7 +18,8 @@ pub enum Column {
     Key,
     /// the value
     Value,
-    /// the headers, as a list of fields in which names and values alternate
+    /// the headers, as a list of fields in which names and values alternate; if values are null, a last field lists
+    /// the positions of those headers, such as `0,2`
     Headers,
     /// the topic
     Topic,
@@ -31,13 +33,15 @@ pub enum Column {
     Null,
 }
 
+/// A header's name, and its value unless that is null.
+type Header<'a> = (&'a [u8], Option<&'a [u8]>);
+
 /// A record on its way to or from Kafka.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Parts<'a> {
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
-    /// Names and values.
-    pub headers: Vec<(&'a [u8], Option<&'a [u8]>)>,
+    pub headers: Vec<Header<'a>>,
     pub topic: Option<&'a str>,
     pub partition: Option<i32>,
     pub offset: i64,
@@ -60,13 +64,7 @@ pub fn write(columns: &[Column], parts: &Parts<'_>, out: &mut Vec<u8>) -> Result
                 let missing: Vec<_> = names.iter().filter(|(_, part)| part.is_none()).map(|(name, _)| *name).collect();
                 Cow::Owned(missing.join(",").into_bytes())
             }
-            Column::Headers => {
-                let mut headers = Vec::new();
-                let fields = parts.headers.iter().flat_map(|(name, value)| [*name, value.unwrap_or_default()]);
-                // No record is long enough to fail here.
-                let _ = encode_fields(fields, &mut headers);
-                Cow::Owned(headers)
-            }
+            Column::Headers => Cow::Owned(write_headers(&parts.headers)),
         }
     };
     let fields: Vec<_> = columns.iter().map(field).collect();
@@ -91,15 +89,7 @@ pub fn read<'a>(columns: &[Column], payload: &'a [u8]) -> Result<Parts<'a>, Stri
             Column::Offset => parts.offset = number(text()?)?,
             Column::Timestamp => parts.timestamp = Some(number(text()?)?),
             Column::Null => missing = text()?,
-            Column::Headers => {
-                let headers = Fields::parse(field).map_err(|error| format!("its headers: {error}"))?;
-                let all: Vec<_> = headers.iter().collect();
-                let (pairs, rest) = all.as_chunks::<2>();
-                if !rest.is_empty() {
-                    return Err("its headers have a name without a value".to_owned());
-                }
-                parts.headers = pairs.iter().map(|[name, value]| (*name, Some(*value))).collect();
-            }
+            Column::Headers => parts.headers = read_headers(field)?,
         }
     }
     for name in missing.split(',') {
@@ -111,6 +101,32 @@ pub fn read<'a>(columns: &[Column], payload: &'a [u8]) -> Result<Parts<'a>, Stri
         }
     }
     Ok(parts)
+}
+
+fn write_headers(headers: &[Header<'_>]) -> Vec<u8> {
+    let nulls = headers.iter().enumerate().filter(|(_, (_, value))| value.is_none());
+    let nulls = nulls.map(|(position, _)| position.to_string()).collect::<Vec<_>>().join(",");
+    let pairs = headers.iter().flat_map(|(name, value)| [*name, value.unwrap_or_default()]);
+    let mut field = Vec::new();
+    // No record is long enough to fail here.
+    let _ = encode_fields(pairs.chain((!nulls.is_empty()).then_some(nulls.as_bytes())), &mut field);
+    field
+}
+
+fn read_headers(field: &[u8]) -> Result<Vec<Header<'_>>, String> {
+    let fields = Fields::parse(field).map_err(|error| format!("its headers: {error}"))?;
+    let fields: Vec<_> = fields.iter().collect();
+    let (pairs, nulls) = fields.as_chunks::<2>();
+    let mut headers: Vec<_> = pairs.iter().map(|[name, value]| (*name, Some(*value))).collect();
+    if let [nulls] = nulls {
+        for position in String::from_utf8_lossy(nulls).split(',') {
+            match position.parse().ok().and_then(|position: usize| headers.get_mut(position)) {
+                Some((_, value)) if value.is_none_or(<[u8]>::is_empty) => *value = None,
+                _ => return Err("its headers end with a name without a value, or with wrong positions of nulls".into()),
+            }
+        }
+    }
+    Ok(headers)
 }
 
 fn number<T: std::str::FromStr>(text: &str) -> Result<T, String> {
@@ -132,7 +148,7 @@ mod tests {
             Column::Partition,
             Column::Timestamp,
         ];
-        let headers = vec![(&b"a"[..], Some(&b"1"[..])), (b"b", Some(b""))];
+        let headers = vec![(&b"a"[..], Some(&b"1"[..])), (b"a", None), (b"b", Some(b"")), (b"", None)];
         let parts = Parts {
             key: Some(b""),
             value: None,
@@ -150,5 +166,19 @@ mod tests {
         encode_fields([&b"x"[..]], &mut wrong).unwrap();
         assert!(read(&[Column::Partition], &wrong).unwrap_err().contains("\"x\""));
         assert!(read(&[Column::Null], &wrong).unwrap_err().contains("key and value"));
+    }
+
+    #[test]
+    fn only_null_headers_add_a_field_and_it_never_removes_a_value() {
+        let field = |fields: &[&[u8]]| {
+            let mut field = Vec::new();
+            encode_fields(fields.iter().copied(), &mut field).unwrap();
+            field
+        };
+        assert_eq!(write_headers(&[(b"a", Some(b""))]), field(&[b"a", b""]));
+        assert_eq!(write_headers(&[(b"a", Some(b"1")), (b"b", None)]), field(&[b"a", b"1", b"b", b"", b"1"]));
+        for last in [&b"0"[..], b"2", b"name", b""] {
+            assert!(read_headers(&field(&[b"a", b"1", b"b", b"", last])).is_err(), "{last:?}");
+        }
     }
 }

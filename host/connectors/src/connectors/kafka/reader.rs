@@ -7,11 +7,11 @@ use bytes::Bytes;
 use millrace_kafka::{Client, Fetched, Fetcher, Record, TopicPartition};
 use millrace_wire::{BatchBuilder, BatchFlags};
 
+use super::bad_records::{BadRecords, unreadable};
 use super::columns::{self, Parts};
-use super::dead_letters::DeadLetters;
 use super::group_offsets::GroupOffsets;
 use super::progress::Progress;
-use super::source_options::{SourceOptions, Undecodable};
+use super::source_options::SourceOptions;
 use super::split::Split;
 use crate::connector::Arrived;
 use crate::formats::{DELIMITER, Decoder, delimiter};
@@ -33,22 +33,19 @@ pub struct KafkaReader {
     arrived: Arrived,
     /// Buffer for the payload of a row with several fields.
     payload: Vec<u8>,
-    /// Number of unreadable records. `counted` of them have been reported.
-    undecodable: u64,
-    counted: u64,
+    bad_records: BadRecords,
 }
 
 struct Connected {
     client: Client,
     fetcher: Fetcher,
     decoder: Decoder,
-    /// Created for the first unreadable record.
-    dead_letters: Option<DeadLetters>,
 }
 
 impl KafkaReader {
     pub fn new(options: SourceOptions, context: SourceContext) -> Self {
         Self {
+            bad_records: BadRecords::new(options.undecodable.clone(), context.log.clone()),
             options,
             context,
             connected: None,
@@ -56,8 +53,6 @@ impl KafkaReader {
             group_offsets: None,
             arrived: Arrived::default(),
             payload: Vec::new(),
-            undecodable: 0,
-            counted: 0,
         }
     }
 
@@ -70,7 +65,7 @@ impl KafkaReader {
             let decoder =
                 Decoder::open(self.options.format, self.options.reading(), delimiter, registry, &self.context.reach)
                     .await?;
-            self.connected = Some(Connected { client, fetcher, decoder, dead_letters: None });
+            self.connected = Some(Connected { client, fetcher, decoder });
         }
         Ok(())
     }
@@ -82,40 +77,6 @@ impl KafkaReader {
             progress.refill(fetcher, self.options.missing, &*self.context.log)?;
         }
         Ok(progress)
-    }
-
-    /// Handles an unreadable record as the user has chosen.
-    async fn skip_undecodable(
-        &mut self,
-        of: &TopicPartition,
-        record: &Record<'_>,
-        reason: &str,
-    ) -> Result<(), ConnectorError> {
-        let message = format!(
-            "the record at offset {} of partition {} of \"{}\" cannot be read: {reason}",
-            record.offset, of.partition, of.topic
-        );
-        match &self.options.undecodable {
-            Undecodable::Fail => {
-                let remedy = "skip such records with \"undecodable\", or start from a later offset";
-                return Err(ConnectorError::Service { message, remedy });
-            }
-            Undecodable::Skip => {}
-            Undecodable::Topic(topic) => {
-                if let Some(Connected { client, dead_letters, .. }) = &mut self.connected {
-                    let letters = match dead_letters {
-                        Some(letters) => letters,
-                        none => none.insert(DeadLetters::open(client, topic).await?),
-                    };
-                    letters.add(of, record, reason);
-                }
-            }
-        }
-        if self.undecodable == 0 {
-            self.context.log.line(&format!("{message}; skipping it and any later undecodable records"));
-        }
-        self.undecodable += 1;
-        Ok(())
     }
 
     /// Reads until the batch is full, the split ends, no fetched record is left, or a record needs special handling.
@@ -190,7 +151,7 @@ impl KafkaReader {
     ) -> Result<(), ConnectorError> {
         let Some(record) = records.next_record()? else { return Ok(()) };
         let Some(value) = record.value else { return Ok(()) };
-        let Some(Connected { decoder, .. }) = &mut self.connected else { return Ok(()) };
+        let Some(Connected { client, decoder, .. }) = &mut self.connected else { return Ok(()) };
         if let Some(id) = decoder.missing_schema(&split.of.topic, value) {
             decoder.fetch(&split.of.topic, id).await?;
         }
@@ -199,7 +160,7 @@ impl KafkaReader {
                 out.push(Some(record.timestamp), None, value);
                 Ok(())
             }
-            Err(reason) => self.skip_undecodable(&split.of, &record, &reason).await,
+            Err(reason) => self.bad_records.skip(client, &split.of, &record, &reason).await,
         }
     }
 
@@ -221,13 +182,8 @@ impl KafkaReader {
             timestamp,
         };
         payload.clear();
-        columns::write(columns, &parts, payload).map_err(|reason| ConnectorError::Service {
-            message: format!(
-                "the record at offset {} of partition {} of \"{}\" cannot be read: {reason}",
-                record.offset, of.partition, of.topic
-            ),
-            remedy: "set \"start\" to a later offset",
-        })?;
+        let written = columns::write(columns, &parts, payload);
+        written.map_err(|reason| unreadable(of, record, &reason, "set \"start\" to a later offset"))?;
         out.push(timestamp, None, payload);
         Ok(())
     }
@@ -244,7 +200,20 @@ impl SourceReader for KafkaReader {
     }
 
     fn take_errors(&mut self) -> u64 {
-        self.undecodable - std::mem::replace(&mut self.counted, self.undecodable)
+        self.bad_records.take_count()
+    }
+
+    fn skips_rejected(&self) -> bool {
+        self.bad_records.are_skipped()
+    }
+
+    async fn delivered(&mut self, rejected: &BTreeMap<u32, String>) -> Result<(), ConnectorError> {
+        let Some(Connected { client, .. }) = &self.connected else { return Ok(()) };
+        self.bad_records.end_poll(client, rejected).await
+    }
+
+    fn explain_rejected(&mut self, row: u32, reason: &str) -> Option<ConnectorError> {
+        self.bad_records.explain(row, reason)
     }
 
     fn wants_checkpoints(&self) -> bool {
@@ -271,7 +240,7 @@ impl SourceReader for KafkaReader {
         let Progress { split: known, position, fetched, .. } = &mut progress;
         let mut offset = position.offset;
         let had_records = fetched.is_some();
-        let undecodable = self.undecodable;
+        self.bad_records.begin_poll(&known.of, fetched.as_ref(), !self.options.fields.is_empty());
         loop {
             let (next, is_special) = self.read_plain(known, fetched, offset, out, max_bytes)?;
             offset = next;
@@ -279,11 +248,7 @@ impl SourceReader for KafkaReader {
             self.read_special(known, records, out).await?;
             offset = records.next_offset();
         }
-        if self.undecodable > undecodable
-            && let Some(Connected { dead_letters: Some(letters), .. }) = &self.connected
-        {
-            letters.flush().await?;
-        }
+        self.bad_records.flush().await?;
         let offset = progress.advance(offset)?;
         if progress.is_over() {
             if let Some(Connected { fetcher, .. }) = &self.connected {

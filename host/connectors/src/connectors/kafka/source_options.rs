@@ -59,7 +59,7 @@ pub enum Undecodable {
     Fail,
     /// the record is skipped and counted in `numRecordsInErrors`
     Skip,
-    /// the record is counted and written to this topic, with the headers `millrace.{reason,topic,partition,offset}`
+    /// the record is counted and written to this topic, with the headers `millrace.*` for its origin and the reason
     Topic(String),
 }
 
@@ -134,7 +134,7 @@ pub struct SourceOptions {
     /// Whether Debezium's `VariableScaleDecimal` and Protobuf's `confluent.type.Decimal` become strings such as `12.30`.
     #[serde(default)]
     pub decimal_strings: bool,
-    /// Handling of records that cannot be decoded.
+    /// Handling of records that cannot be decoded, or that do not fit the application's type.
     #[serde(default)]
     pub undecodable: Undecodable,
     /// Parts of a Kafka record to read; by default only the value. If set, the stream's format is `fields`.

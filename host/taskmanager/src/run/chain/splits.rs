@@ -25,7 +25,7 @@ impl Chain {
         }
         self.generators.read_begins(Instant::now());
         let polled = self.segment(node)?.read(node, split, bytes).await?;
-        self.settle().await?;
+        self.deliver(node).await?;
         // If the split has ended, report its last watermark now, while it is still the current split.
         self.note_watermarks(polled.1 == ReadStatus::Finished)?;
         match polled.1 {

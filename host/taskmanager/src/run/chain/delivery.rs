@@ -1,0 +1,55 @@
+//! Passes the rows of a native source to the operators that are chained to it, and tells the source which of them the
+//! application cannot decode.
+//!
+//! Invariant: the source has dealt with the rejected rows before its read returns, and so before the next snapshot.
+
+use std::collections::BTreeMap;
+
+use millrace_types::NodeId;
+
+use super::Chain;
+use crate::run::rejected::stopped_at;
+use crate::run::segment::Segment;
+use crate::run::shared::{TaskError, connector_failed};
+
+impl Chain {
+    /// Passes the output of a source's read down the whole chain.
+    pub(super) async fn deliver(&mut self, node: NodeId) -> Result<(), TaskError> {
+        let Segment::Source(source) = self.segment(node)? else { return self.settle().await };
+        let is_skipping = source.reader.skips_rejected();
+        let deliveries: Vec<_> = std::iter::from_fn(|| source.outlet.pop_chained()).collect();
+        // All operators get the same batch, so a row that several of them reject counts once.
+        let mut rejected = BTreeMap::new();
+        for (target, batch) in deliveries {
+            self.metrics.operator_in(target.node, batch.len(), batch.byte_len());
+            let segment = &mut self.segments[target.segment];
+            if is_skipping && let Segment::Guest(guest) = segment {
+                guest.host().rejected.allow(batch.len());
+            }
+            if let Err(error) = segment.process(target.node, target.port, &batch).await {
+                return Err(self.with_origin(node, error));
+            }
+            if let Segment::Guest(guest) = segment {
+                rejected.append(&mut guest.host().rejected.take());
+            }
+            self.settle().await?;
+        }
+        if let Segment::Source(source) = self.segment(node)? {
+            source.reader.delivered(&rejected).await.map_err(|error| connector_failed(&source.name, error))?;
+            source.outlet.count_errors(node, source.reader.take_errors());
+        }
+        Ok(())
+    }
+
+    /// Replaces the failure of a guest that has stopped at a row by one that names the row's record.
+    fn with_origin(&mut self, node: NodeId, error: TaskError) -> TaskError {
+        if let TaskError::Failed(failure) = &error
+            && let Some((row, reason)) = stopped_at(failure)
+            && let Ok(Segment::Source(source)) = self.segment(node)
+            && let Some(named) = source.reader.explain_rejected(row, reason)
+        {
+            return connector_failed(&source.name, named);
+        }
+        error
+    }
+}

@@ -1,0 +1,91 @@
+//! The rows that a guest cannot decode, which it reports on a port of their own (`sdk/wit/millrace.wit`).
+
+use std::collections::BTreeMap;
+
+use millrace_types::{Failure, FailureKind};
+use millrace_wire::BatchView;
+
+/// The port for reports of rows that cannot be decoded.
+pub(crate) const REJECTED_PORT: u32 = u32::MAX;
+
+/// The text between a row's number and the reason, in the failure of a guest that stops at a row.
+const OF_A_BATCH: &str = " of a batch: ";
+
+/// Collects the rejected rows of one call.
+#[derive(Debug, Default)]
+pub(crate) struct Rejected {
+    /// The number of rows in the call's batch, if they come from a source that skips rejected rows.
+    skippable: Option<usize>,
+    /// The reason for each row. The output limit of a call bounds their size.
+    reasons: BTreeMap<u32, String>,
+}
+
+impl Rejected {
+    /// Lets the guest go on after it has rejected rows of the next batch, which has this many.
+    pub(crate) fn allow(&mut self, rows: usize) {
+        self.skippable = Some(rows);
+    }
+
+    /// Returns the rows that the guest has rejected since [`Self::allow`], and allows no further ones.
+    pub(crate) fn take(&mut self) -> BTreeMap<u32, String> {
+        std::mem::take(self).reasons
+    }
+
+    /// Adds a guest's reports. Fails at the first one unless rejected rows are allowed.
+    pub(crate) fn add(&mut self, reports: &BatchView) -> Result<(), Failure> {
+        let broken = |what: &str| Failure::new(FailureKind::Contract, format!("a report of a rejected row {what}"));
+        for report in reports {
+            let (row, reason) = report.payload.split_first_chunk().ok_or_else(|| broken("is too short"))?;
+            let row = u32::from_le_bytes(*row);
+            let reason = String::from_utf8_lossy(reason);
+            match self.skippable {
+                Some(rows) if row as usize >= rows => return Err(broken(&format!("names row {row} of {rows}"))),
+                Some(_) => self.reasons.insert(row, reason.into_owned()),
+                None => return Err(Failure::new(FailureKind::GuestError, format!("record {row}{OF_A_BATCH}{reason}"))),
+            };
+        }
+        Ok(())
+    }
+}
+
+/// Returns the row at which a guest has stopped, and the reason. Components that do not report rejected rows, but were
+/// built with the Rust SDK or its core, return an error with the same words as [`Rejected::add`].
+pub(crate) fn stopped_at(failure: &Failure) -> Option<(u32, &str)> {
+    let (before, reason) = failure.message.split_once(OF_A_BATCH)?;
+    let (_, row) = before.rsplit_once("record ")?;
+    row.parse().ok().filter(|_| failure.kind == FailureKind::GuestError).map(|row| (row, reason))
+}
+
+#[cfg(test)]
+mod tests {
+    use millrace_wire::{BatchBuilder, BatchFlags};
+
+    use super::*;
+
+    fn reports(payloads: &[&[u8]]) -> BatchView {
+        let mut batch = BatchBuilder::new(BatchFlags::default());
+        payloads.iter().for_each(|payload| batch.push(None, None, payload));
+        batch.finish_view()
+    }
+
+    #[test]
+    fn a_guest_goes_on_only_in_a_batch_whose_rows_may_be_skipped() {
+        let mut rejected = Rejected::default();
+        rejected.allow(8);
+        rejected.add(&reports(&[b"\x07\0\0\0odd", b"\x02\0\0\0even"])).unwrap();
+        for wrong in [&b"\x08\0\0\0beyond the end"[..], b"\x01"] {
+            assert_eq!(rejected.add(&reports(&[wrong])).unwrap_err().kind, FailureKind::Contract);
+        }
+        assert_eq!(rejected.take(), BTreeMap::from([(2, "even".to_owned()), (7, "odd".to_owned())]));
+        let failure = rejected.add(&reports(&[b"\x03\0\0\0record 9 of a batch: quoted"])).unwrap_err();
+        assert_eq!(stopped_at(&failure), Some((3, "record 9 of a batch: quoted")));
+    }
+
+    #[test]
+    fn the_row_is_found_in_the_error_of_a_released_sdk() {
+        let message = "`process`: operator 'record keeper': record 12 of a batch: a string is not UTF-8";
+        assert_eq!(stopped_at(&Failure::new(FailureKind::GuestError, message)), Some((12, "a string is not UTF-8")));
+        assert_eq!(stopped_at(&Failure::new(FailureKind::Trap, message)), None);
+        assert_eq!(stopped_at(&Failure::new(FailureKind::GuestError, "record 17 is not to my liking")), None);
+    }
+}
