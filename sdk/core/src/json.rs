@@ -140,4 +140,11 @@ mod tests {
         }
         assert!(canonical("nope").is_err());
     }
+
+    #[test]
+    fn a_key_keeps_every_digit_of_a_double() {
+        for double in (1..1_000).map(|number| f64::from(number).sqrt() + 0.5_f64.sqrt()) {
+            assert_eq!(canonical(&double.to_string()).unwrap().parse::<f64>().unwrap(), double);
+        }
+    }
 }

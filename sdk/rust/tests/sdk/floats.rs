@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use millrace::{Decode, Encode, Json};
+use proptest::prelude::*;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +15,25 @@ fn written<T: Serialize>(value: &T) -> String {
 
 fn read<T: DeserializeOwned + 'static>(text: &str) -> Result<T, String> {
     <Json<T> as Decode<T>>::decode(text.as_bytes()).map_err(|error| error.to_string())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(5_000))]
+
+    /// The standard library writes and parses the texts. A NaN beside the numbers selects the second reader.
+    #[test]
+    fn every_finite_float_is_read_and_written_exactly(wide: u64, narrow: u32) {
+        let (double, single) = (f64::from_bits(wide), f32::from_bits(narrow));
+        if double.is_finite() && single.is_finite() {
+            for last in ["0", "\"NaN\""] {
+                let text = format!("[{double:e}, {double:.25e}, {single:e}, {last}]");
+                let (short, long, single, _) = read::<(f64, f64, f32, f64)>(&text).unwrap();
+                prop_assert_eq!((short.to_bits(), long.to_bits(), single.to_bits()), (wide, wide, narrow), "{}", text);
+            }
+            prop_assert_eq!(written(&double).parse::<f64>().unwrap().to_bits(), wide);
+            prop_assert_eq!(written(&single).parse::<f32>().unwrap().to_bits(), narrow);
+        }
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -84,7 +104,7 @@ fn a_single_is_rounded_once() {
 
 #[test]
 fn what_is_not_a_float_is_refused_with_the_text_before_it() {
-    for wrong in ["\"nan\"", "\"1.5\"", "null", "[1]"] {
+    for wrong in ["\"nan\"", "\"1.5\"", "null", "1e39", "[1]"] {
         for first in ["1", "\"NaN\""] {
             let error = read::<BTreeMap<String, f32>>(&format!(r#"{{"a": {first}, "rate": {wrong}}}"#)).unwrap_err();
             assert!(error.contains("\"rate\":"), "{error}");
