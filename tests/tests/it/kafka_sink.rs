@@ -173,6 +173,38 @@ async fn records_of_a_savepoint_that_a_crash_has_aborted_are_named_and_can_be_wr
 }
 
 #[tokio::test]
+async fn an_outcome_that_nothing_proves_is_reported_as_unknown_with_the_option_that_goes_on() -> Result<()> {
+    let mut stage = Stage::new(1).await?;
+    let sink = format!("transactional-id-prefix = {:?},", stage.source);
+    let job = stage.run(Job { sink: &sink, ..Job::default() }).await?;
+    stage.feed(0..10, 10)?;
+    let savepoint = stage.savepoint(&job).await?;
+    stage.cancel(&job).await?;
+    let open = stage.broker.open_transactions().await?;
+    let id = open.iter().find(|id| id.starts_with(&stage.source)).context("the savepoint's transaction")?;
+    stage.other.run(&format!(
+        "Producer({{**SETTINGS, 'transactional.id': {id:?}}}).init_transactions(120)\n\
+         assert settle(target)\ndelete_records(target, 0, 5)"
+    ))?;
+    let restored = |sink| Job { sink, from: Some(&savepoint), ..Job::default() };
+    let failure = stage.failure(restored("lost = \"rewrite\",")).await?;
+    assert!(failure.contains("dropped its 10 records") && failure.contains("cannot be written again"), "{failure}");
+
+    stage.other.run("delete_records(target, 0, -1)")?;
+    for sink in ["", "lost = \"rewrite\","] {
+        let failure = stage.failure(restored(sink)).await?;
+        let words = ["is unknown", "Its 10 records", "offsets 0 to 9", "\"log-unknown\""];
+        assert!(words.iter().all(|words| failure.contains(words)), "{failure}");
+    }
+    let job = stage.run(restored("lost = \"log-unknown\",")).await?;
+    stage.feed(10..15, 5)?;
+    stage.checkpoint(&job).await?;
+    let log = stage.cluster.client.log(&job, None, None).await?.log;
+    assert!(log.contains("is unknown"), "{log}");
+    stage.expect(10..15)
+}
+
+#[tokio::test]
 async fn records_of_a_savepoint_survive_a_cancel_and_a_rescale_however_often_it_is_restored() -> Result<()> {
     let mut stage = Stage::new(3).await?;
     let job = stage.run(Job { parallelism: 3, ..Job::default() }).await?;

@@ -17,6 +17,11 @@ pub struct Loss {
 }
 
 impl Loss {
+    /// Returns whether the records are known to be aborted, and it is known where they are.
+    pub fn can_be_rewritten(&self) -> bool {
+        self.doubt.is_none() && !self.written.prepared.spans.is_empty()
+    }
+
     /// Says what is missing. `topic` is named if the checkpoint does not say where the records are.
     pub fn describe(&self, topic: Option<&str>) -> String {
         let Written { prepared, records } = &self.written;
@@ -63,6 +68,8 @@ pub fn failure(losses: &[Loss], topic: Option<&str>, parallelism: u32) -> Connec
     let remedy = if losses.iter().all(|loss| loss.doubt.is_some()) {
         "if the job that took the snapshot was stopped with it, or completed a later checkpoint, the records were \
          committed: set \"lost\" to \"log-unknown\" to continue"
+    } else if !losses.iter().all(Loss::can_be_rewritten) {
+        "restore an earlier checkpoint or savepoint, or set \"lost\" to \"log\" to continue without these records"
     } else {
         "set \"lost\" to \"rewrite\" to write these records again from Kafka's log, or to \"log\" to continue without \
          them; or restore an earlier checkpoint. A transaction is aborted when a job goes back to an earlier \

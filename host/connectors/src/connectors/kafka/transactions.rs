@@ -62,9 +62,8 @@ impl Transactions {
             losses.extend(transactions.publish(written).await?);
         }
         let rewrites = transactions.options.lost == Lost::Rewrite;
-        let (again, losses): (Vec<_>, Vec<_>) = losses
-            .into_iter()
-            .partition(|loss| rewrites && loss.doubt.is_none() && !loss.written.prepared.spans.is_empty());
+        let (again, losses): (Vec<_>, Vec<_>) =
+            losses.into_iter().partition(|loss| rewrites && loss.can_be_rewritten());
         transactions.report(losses)?;
         transactions.abort_leftovers().await?;
         Ok((transactions, again))
