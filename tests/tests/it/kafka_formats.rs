@@ -104,6 +104,14 @@ const PROTOBUF: &str = r#"syntax = "proto3"; import "google/protobuf/any.proto";
 const PROTOBUF_VALUE: &str =
     r#"{"m": {"1": {"e": "B"}}, "d": [0.5], "v": {"k": [null, 1]}, "a": {"@type": "x/M", "n": {"true": "AA=="}}}"#;
 
+/// A serialized descriptor from protoc, with a map, a packed list, a oneof, a group and an extension.
+const DESCRIPTOR: &str = "\
+    CgdtLnByb3RvIr4BCgFNEhcKAW0YASADKAsyCS5NLk1FbnRyeVIBbRIQCgFkGAIgAygRQgIQAVIBZBISCgFlGAMgASgOMgIuRUgA\
+    UgFlEg4KAXMYBCABKAlIAFIBcxISCgFnGAUgASgKMgQuTS5HUgFnGjgKBk1FbnRyeRIQCgNrZXkYASABKAVSA2tleRIYCgV2YWx1\
+    ZRgCIAEoCzICLk1SBXZhbHVlOgI4ARoRCgFHEgwKAWIYASACKAhSAWIqBAgJEApCAwoBbyoKCgFFEgUKAUEQADoUCgF4EgIuTRgJ\
+    IAEoDjICLkVSAXg=";
+const DESCRIPTOR_VALUE: &str = r#"{"m": {"1": {"e": "A"}}, "d": [-1], "s": "x", "g": {"b": true}, "[x]": "A"}"#;
+
 const JSON_SCHEMA: &str = r##"{"properties": {"a": {"items": {"$ref": "#"}}}, "patternProperties": {"^\\d+": {"enum": [1]}},
     "oneOf": [{"required": ["a"]}, {"type": "number", "multipleOf": 0.5, "minimum": -1e3}], "uniqueItems": true}"##;
 const JSON_VALUE: &str = r#"{"a": [1.5, {"a": [], "12": 1.0}]}"#;
@@ -133,6 +141,7 @@ fn damaged_schemas_and_values_are_refused_or_survive_a_copy() -> Result<()> {
     for (target, language, schema, json) in [
         (fuzz_formats::avro as fn(&[u8]), Language::Avro, AVRO, AVRO_VALUE),
         (fuzz_formats::protobuf, Language::Protobuf, PROTOBUF, PROTOBUF_VALUE),
+        (fuzz_formats::protobuf, Language::Protobuf, DESCRIPTOR, DESCRIPTOR_VALUE),
         (fuzz_formats::json_schema, Language::Json, JSON_SCHEMA, JSON_VALUE),
     ] {
         let mut value = Vec::new();

@@ -31,6 +31,10 @@ impl Schema {
         Ok(Self { types, root })
     }
 
+    pub fn has_records(&self) -> bool {
+        self.types.records().next().is_some()
+    }
+
     /// Gives the records that are read the fields that a newer schema has added or renamed.
     pub fn add_fields_of(&mut self, newer: &Self, form: Form) -> Result<(), String> {
         evolve::add_fields(&mut self.types, &newer.types, form)

@@ -135,6 +135,8 @@ impl Decoder {
         let Some(registry) = &self.registry else { return Ok(()) };
         let mut schema = registry.schema(id).await?.map(|schema| schema.read_in(self.options.form));
         if let Ok(older) = &mut schema
+            && self.options.defaults != Some(false)
+            && older.can_gain_fields()
             && let Some(newest) = self.newest(registry, topic, id).await?
             && let Err(reason) = older.add_fields_of(&newest)
         {
@@ -152,13 +154,9 @@ impl Decoder {
 
     /// Returns the schema whose added fields the values of schema `id` get, if any.
     async fn newest(&self, registry: &Registry, topic: &str, id: u32) -> Result<Option<Schema>, ConnectorError> {
-        if self.options.defaults == Some(false) || !self.format.is_binary() {
-            return Ok(None);
-        }
         let Some(subject) = &self.options.subject else {
             // Producers may name their subjects otherwise, so it is no error if this one is not there.
-            let (newest, schema) = registry.newest(&format!("{topic}-value")).await?;
-            return Ok(schema.ok().filter(|_| newest != id));
+            return registry.newest_other_than(id, &format!("{topic}-value")).await;
         };
         registry.newest(subject).await?.1.map(Some).map_err(|reason| ConnectorError::Service {
             message: format!("values cannot be read with the defaults of \"{subject}\": {reason}"),
@@ -215,8 +213,11 @@ fn not_json(value: &[u8], reason: String) -> String {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use serde_json::json;
+
     use super::*;
     use crate::formats::csv::DELIMITER;
+    use crate::http_tests::{Server, response};
 
     async fn decoder(format: ValueFormat) -> Decoder {
         Decoder::open(format, ReadOptions::default(), DELIMITER, None, &Reach::none()).await.unwrap()
@@ -243,5 +244,34 @@ mod tests {
         assert_eq!(avro.missing_schema(&Arc::from("other"), &value), Some(258));
         avro.schemas.insert((258, Arc::clone(&topic)), Err("it is gone".to_owned()));
         assert_eq!(avro.decode(&topic, &value).unwrap_err(), "it is gone");
+    }
+
+    /// Reads a record of schema 1, while the registry gives this answer about the newest schema.
+    async fn read_older(options: ReadOptions, newest: String) -> Result<String, String> {
+        let older = json!({"type": "record", "name": "C", "fields": [{"name": "id", "type": "long"}]});
+        let older = response("200 OK", &json!({ "schema": older.to_string() }).to_string());
+        let server = Server::answering([older, newest]).await;
+        let registry = serde_json::from_value(json!({"url": server.origin, "retry-timeout": "20 ms"})).unwrap();
+        let (format, reach, topic) = (ValueFormat::AvroConfluent, server.reach(), Arc::from("t"));
+        let mut decoder = Decoder::open(format, options, DELIMITER, Some(&registry), &reach).await.unwrap();
+        decoder.fetch(&topic, 1).await.map_err(|error| error.to_string())?;
+        Ok(String::from_utf8(decoder.decode(&topic, b"\0\0\0\0\x01\x02").unwrap().to_vec()).unwrap())
+    }
+
+    #[tokio::test]
+    async fn older_records_get_defaults_unless_the_registry_says_that_it_has_none_for_the_job() {
+        let fields = json!([{"name": "id", "type": "long"}, {"name": "name", "type": "string", "default": "unknown"}]);
+        let newest = json!({"type": "record", "name": "C", "fields": fields}).to_string();
+        let newest = response("200 OK", &json!({"id": 2, "schema": newest}).to_string());
+        let usual = ReadOptions::default;
+        assert_eq!(read_older(usual(), newest.clone()).await.unwrap(), r#"{"id":1,"name":"unknown"}"#);
+        assert_eq!(read_older(ReadOptions { defaults: Some(false), ..usual() }, newest).await.unwrap(), r#"{"id":1}"#);
+        for (status, code) in [("404 Not Found", 40401), ("403 Forbidden", 40301)] {
+            let refusal = response(status, &json!({ "error_code": code }).to_string());
+            assert_eq!(read_older(usual(), refusal.clone()).await.unwrap(), r#"{"id":1}"#);
+            assert!(read_older(ReadOptions { subject: Some("s".to_owned()), ..usual() }, refusal).await.is_err());
+        }
+        let outage = read_older(usual(), response("503 Service Unavailable", "")).await;
+        assert!(outage.unwrap_err().contains("was unavailable"));
     }
 }

@@ -60,6 +60,15 @@ impl Registry {
         }
     }
 
+    /// Returns the newest schema of a subject if it is not schema `id`, and if it exists, may be read and is usable.
+    pub async fn newest_other_than(&self, id: u32, subject: &str) -> Result<Option<Schema>, ConnectorError> {
+        let path = format!("/subjects/{}/versions/latest", escaped(subject));
+        match self.client.get_if_allowed::<Registered>(&path).await? {
+            Some(found) if found.id != id => Ok(self.complete(found.id, found).await?.ok()),
+            _ => Ok(None),
+        }
+    }
+
     /// Parses a schema together with those that it refers to.
     async fn complete(&self, id: u32, root: Registered) -> Result<Result<Schema, String>, ConnectorError> {
         if root.language != self.language {

@@ -58,6 +58,8 @@ enum Failed {
     ForNow(String, Option<Duration>),
     /// The credentials were refused.
     Unauthorized(String),
+    /// The registry itself says that this user may not read the document.
+    Forbidden(String),
     ForGood(ConnectorError),
 }
 
@@ -87,6 +89,15 @@ impl RegistryClient {
 
     /// Requests a document. Returns `None` if the registry says that it does not exist.
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, ConnectorError> {
+        self.request(path, false).await
+    }
+
+    /// Like [`get`](Self::get), but also returns `None` if the user may not read the document.
+    pub async fn get_if_allowed<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, ConnectorError> {
+        self.request(path, true).await
+    }
+
+    async fn request<T: DeserializeOwned>(&self, path: &str, is_optional: bool) -> Result<Option<T>, ConnectorError> {
         let limit = self.options.retry_timeout.0;
         let deadline = Instant::now() + limit;
         let urls: Vec<&str> = self.options.urls().collect();
@@ -97,6 +108,8 @@ impl RegistryClient {
             let (reason, wanted) = match self.attempt(url, path).await {
                 Ok(found) => return Ok(found),
                 Err(Failed::ForGood(error)) => return Err(error),
+                Err(Failed::Forbidden(_)) if is_optional => return Ok(None),
+                Err(Failed::Forbidden(reason)) => return Err(refused(url, &reason)),
                 Err(Failed::Unauthorized(reason)) if was_refused => return Err(refused(url, &reason)),
                 // The token may have been revoked, or the secret replaced just now.
                 Err(Failed::Unauthorized(_)) => {
@@ -182,9 +195,8 @@ fn judge<T: DeserializeOwned>(url: &str, response: &Response<Bytes>) -> Result<O
     match (status, refusal) {
         (StatusCode::NOT_FOUND, Some(refusal)) if NOT_FOUND.contains(&refusal.error_code) => Ok(None),
         (StatusCode::UNAUTHORIZED, _) => Err(Failed::Unauthorized(reason)),
-        (StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN | StatusCode::UNPROCESSABLE_ENTITY, Some(_)) => {
-            Err(refused(url, &reason).into())
-        }
+        (StatusCode::FORBIDDEN, Some(_)) => Err(Failed::Forbidden(reason)),
+        (StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY, Some(_)) => Err(refused(url, &reason).into()),
         _ => Err(Failed::ForNow(reason, retry_after(response))),
     }
 }

@@ -86,6 +86,15 @@ impl Schema {
         Self { form, ..self }
     }
 
+    /// Returns whether a newer schema could add fields to the values.
+    pub fn can_gain_fields(&self) -> bool {
+        match &self.codec {
+            Codec::Avro(schema) => schema.has_records(),
+            Codec::Protobuf(_) => true,
+            Codec::Json(_) => false,
+        }
+    }
+
     /// Gives the values that are read the fields that a newer schema has added, with their defaults.
     pub fn add_fields_of(&mut self, newer: &Self) -> Result<(), String> {
         self.text_bytes += newer.text_bytes;

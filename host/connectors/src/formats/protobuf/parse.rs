@@ -22,6 +22,9 @@ use crate::formats::limits::{check_depth, qualified};
 /// Maximum nesting depth of declarations. `protox-parse` has the same limit as `protoc`, which is just below it.
 pub const NESTING_MAX: usize = 32;
 
+/// Maximum length of a library's error, which may quote a token of any length.
+const REASON_CHARS_MAX: usize = 500;
+
 /// A message, and its index among its siblings on each level. Values name their message by these.
 #[derive(Debug, Clone)]
 pub struct Declared {
@@ -34,7 +37,8 @@ pub fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<
     let mut parser = Parser { pool: DescriptorPool::global(), generated: HashSet::new(), public: HashMap::new() };
     let mut last = None;
     for (name, text) in files {
-        parser.add(name, text).map_err(|error| format!("the file \"{}\": {error}", shortened(name)))?;
+        let added = parser.add(name, text);
+        added.map_err(|error| format!("the file \"{}\": {error:.REASON_CHARS_MAX$}", shortened(name)))?;
         last = Some(name);
     }
     let last = last.and_then(|name| parser.pool.get_file_by_name(name)).ok_or("it has no file")?;
