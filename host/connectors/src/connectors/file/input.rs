@@ -34,6 +34,8 @@ pub struct Opened {
     pub is_plain: bool,
     /// Whether the file may be incomplete, and a monitor plans what is appended to it.
     pub is_monitored: bool,
+    /// See [`Located::is_short_copy`].
+    pub is_short_copy: bool,
     /// The positions in the text at which the split's records begin.
     pub range: Range<u64>,
     /// Whether compressed data or a character was incomplete at the start of the range.
@@ -54,7 +56,7 @@ pub struct Input {
 impl Input {
     /// Prepares to read a split from the beginning of its file.
     pub fn open(split: &FileSplit, located: Located, options: &FileSourceOptions) -> Result<Self, ConnectorError> {
-        let Located { found, content, guard, is_compressed_copy } = located;
+        let Located { found, content, guard, is_compressed_copy, is_short_copy } = located;
         let is_monitored = split.origin.is_monitored || options.monitor_interval.is_some();
         let head = content.bytes_at(0, HEAD_BYTES).map_err(ConnectorError::io("read", &found.path))?;
         check_is_text(&found.path, &head)?;
@@ -66,7 +68,8 @@ impl Input {
             (false, true) => content.with_length(u64::MAX),
             (false, false) => content.with_length(split.stamp.length),
         };
-        let opened = Opened { found, form, is_plain, is_monitored, range: 0..0, begins_truncated: false };
+        let opened =
+            Opened { found, form, is_plain, is_monitored, is_short_copy, range: 0..0, begins_truncated: false };
         let text = Box::new(io::empty());
         let mut input = Self { opened, is_truncated: false, planned: split.stamp, content, guard, text };
         let found = input.find_form(&head, options.format == FileFormat::Csv);

@@ -194,6 +194,11 @@ impl Unmatched {
         self.among(self.by_name.get(&name).into_iter().flatten().copied(), condition)
     }
 
+    /// Returns whether the last scan knew a file of this name, matched by now or not.
+    pub fn knew_name(&self, name: u64) -> bool {
+        self.by_name.contains_key(&name)
+    }
+
     pub fn all(&self, condition: impl Fn(&Known) -> bool) -> Vec<usize> {
         self.among(0..self.files.len(), condition)
     }

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use super::compression::Codec;
 use super::content::Content;
+use super::known::{name_of, names_extended_by};
 use super::listing::{Need, is_hidden, is_missing, list_files};
 use super::mark::Fingerprint;
 use super::options::FileSourceOptions;
@@ -33,6 +34,8 @@ pub struct Located {
     pub guard: Fingerprint,
     /// Whether the file was compressed after the split was planned. The split's bounds then count decompressed bytes.
     pub is_compressed_copy: bool,
+    /// Whether the file lacks the end of the split, which was written between the copy and the truncation.
+    pub is_short_copy: bool,
 }
 
 /// Opens the file that has the bytes of a split.
@@ -54,9 +57,11 @@ pub fn locate(split: &FileSplit, options: &FileSourceOptions, roots: &FileRoots)
         }
         None => split.path().metadata().ok().map(|now| FoundFile::new(split.path().into(), split.path(), &now)),
     };
+    let was_emptied = named.as_ref().is_some_and(|now| now.stamp.inode == split.stamp.inode);
     for _ in 0..SEARCHES_MAX {
         let before = folder_changed();
-        if let Some(found) = search.first_of(search.beside()).or_else(|| search.first_of(search.listed())) {
+        let found = search.first_of(search.beside()).or_else(|| search.first_of(search.listed()));
+        if let Some(found) = found.or_else(|| search.short_copy().filter(|_| was_emptied)) {
             return Ok(found);
         }
         if folder_changed() == before {
@@ -143,6 +148,22 @@ impl Search<'_> {
         files.into_iter().filter(may_be).find_map(|file| self.try_file(&file.path).ok()?)
     }
 
+    /// Opens the newest rotated copy that has the split's start, and ends before its end.
+    fn short_copy(&self) -> Option<Located> {
+        let split = self.split;
+        let marks = split.origin.marks.filter(|_| split.origin.is_monitored && split.codec == Codec::None)?;
+        let is_rotated = |file: &FoundFile| names_extended_by(&file.path).any(|name| name == name_of(split.path()));
+        self.beside().into_iter().filter(is_rotated).find_map(|file| {
+            let (own, found) = Content::open(&file.path, self.roots).ok()?;
+            let guard = own.fingerprint(own.length).ok()??;
+            let content = own.with_codec(self.options.codec(found.named_codec));
+            let has_start = content.has(&Fingerprint { end: marks.start, ..marks.fingerprint }).ok()?;
+            let is_short_copy = has_start && content.mark(split.end).ok()?.is_none();
+            let is_compressed_copy = content.codec != Codec::None;
+            is_short_copy.then_some(Located { found, content, guard, is_compressed_copy, is_short_copy })
+        })
+    }
+
     /// Opens a file if it has the bytes of the split.
     fn try_file(&self, path: &Path) -> Result<Option<Located>, ConnectorError> {
         match Content::open(path, self.roots) {
@@ -160,15 +181,21 @@ impl Search<'_> {
             let is_same = split.stamp.difference(&found.stamp).is_none()
                 && split.origin.marks.map_or(Ok(true), |marks| own.has(&marks.fingerprint))?;
             let content = own.with_codec(split.codec);
-            return Ok(is_same.then_some(Located { found, content, guard, is_compressed_copy: false }));
+            return Ok(is_same.then_some(Located {
+                found,
+                content,
+                guard,
+                is_compressed_copy: false,
+                is_short_copy: false,
+            }));
         };
         // An upload may get the extension of its compression only when it is complete.
         let codec = if split.codec == Codec::None { self.options.codec(found.named_codec) } else { split.codec };
         let content = own.with_codec(codec);
         if own.has(&fingerprint)? {
-            return Ok(Some(Located { found, content, guard, is_compressed_copy: false }));
+            return Ok(Some(Located { found, content, guard, is_compressed_copy: false, is_short_copy: false }));
         }
         let is_copy = codec != split.codec && content.has(&fingerprint)?;
-        Ok(is_copy.then_some(Located { found, content, guard, is_compressed_copy: true }))
+        Ok(is_copy.then_some(Located { found, content, guard, is_compressed_copy: true, is_short_copy: false }))
     }
 }

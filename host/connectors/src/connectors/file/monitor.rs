@@ -218,7 +218,7 @@ impl Scan<'_> {
     /// Plans the files that are not known under any name, and returns them.
     fn add_new(&mut self, files: &[FoundFile]) -> Result<Vec<Known>, ConnectorError> {
         let mut added = Vec::new();
-        let originals = Originals::new(if files.is_empty() { &[] } else { &self.matched });
+        let mut originals = Originals::new(if files.is_empty() { &[] } else { &self.matched });
         for found in files {
             let is_fresh = age_ms(found.changed_ns, self.now_ms).unsigned_abs() < FRESH_MS;
             let file = match Candidate::open(found, self.options, self.roots) {
@@ -238,14 +238,21 @@ impl Scan<'_> {
                     continue;
                 }
             };
-            match originals.judge(&file, is_fresh, self.roots) {
-                Verdict::New => {
-                    added.push(self.known(&file));
-                    self.pieces.push(file.piece(Mark::bare(0), self.options));
-                }
-                Verdict::Copy => added.push(Known { is_copy: true, ..self.known(&file) }),
-                Verdict::Undecided => {}
+            let is_copy = match originals.judge(&file, is_fresh, self.roots) {
+                Verdict::New => false,
+                Verdict::Copy => true,
+                Verdict::Undecided => continue,
+            };
+            if !is_copy {
+                self.pieces.push(file.piece(Mark::bare(0), self.options));
             }
+            let known = Known { is_copy, ..self.known(&file) };
+            // A file and its copy that arrive together are two deliveries, unless they belong to a known log.
+            let mut names = names_extended_by(&found.path).chain([known.name]);
+            if known.may_be_copied() && names.any(|name| self.unmatched.knew_name(name)) {
+                originals.add(file.found, known.clone());
+            }
+            added.push(known);
         }
         Ok(added)
     }

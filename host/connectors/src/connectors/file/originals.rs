@@ -3,6 +3,7 @@
 //! Equal content alone does not make a copy, since two deliveries may be equal. A copy also has a name that extends
 //! the original's. With another name, it counts as a copy only if the original is emptied while the file is held back.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 
 use super::candidate::Candidate;
@@ -27,7 +28,7 @@ pub enum Verdict {
 
 /// The uncompressed files that are planned and still there.
 pub struct Originals<'a> {
-    by_name: HashMap<u64, &'a (FoundFile, Known)>,
+    by_name: HashMap<u64, Cow<'a, (FoundFile, Known)>>,
     /// By the checksum of the first bytes, the last modified first.
     by_head: HashMap<u64, Vec<&'a (FoundFile, Known)>>,
 }
@@ -36,7 +37,7 @@ impl<'a> Originals<'a> {
     pub fn new(files: &'a [(FoundFile, Known)]) -> Self {
         let mut originals = Self { by_name: HashMap::new(), by_head: HashMap::new() };
         for file in files.iter().filter(|(_, known)| known.codec == Codec::None) {
-            originals.by_name.insert(file.1.name, file);
+            originals.by_name.insert(file.1.name, Cow::Borrowed(file));
             originals.by_head.entry(file.1.fingerprint.head.checksum).or_default().push(file);
         }
         for alike in originals.by_head.values_mut() {
@@ -44,6 +45,11 @@ impl<'a> Originals<'a> {
             alike.truncate(COMPARED_MAX);
         }
         originals
+    }
+
+    /// Adds a file that this scan has found first.
+    pub fn add(&mut self, found: FoundFile, known: Known) {
+        self.by_name.insert(known.name, Cow::Owned((found, known)));
     }
 
     /// Decides what a file is. `is_fresh` says whether it may still be being written.

@@ -104,6 +104,11 @@ impl FileReader {
                 self.current = Some(Current { split: split.to_vec(), offset: offset.clone(), reader });
                 PollStatus::More
             }
+            Stopped::End if reader.opened().is_short_copy => {
+                let path = reader.opened().found.path.display();
+                self.give_up(&format!("\"{path}\" lacks lines that were written between the copy and the truncation"));
+                PollStatus::Finished
+            }
             Stopped::End => PollStatus::Finished,
             Stopped::Waits(wait) if self.is_ending => {
                 self.give_up(&format!("\"{}\" is truncated: only its complete records were read", wait.path.display()));

@@ -120,6 +120,10 @@ impl SplitReader {
         Ok(())
     }
 
+    pub fn opened(&self) -> &Opened {
+        &self.lines.opened
+    }
+
     /// Returns where the next record begins, or `None` if that is not known yet.
     pub fn mark(&self) -> Option<Mark> {
         self.records.as_ref().map(|_| self.lines.mark(self.position))

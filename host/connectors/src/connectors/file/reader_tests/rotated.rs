@@ -54,6 +54,31 @@ fn a_copy_that_lacks_the_last_lines_is_not_read_again() {
 }
 
 #[test]
+fn a_reader_reads_what_a_short_copy_has_of_its_split() {
+    let copy = joined(&numbered(0..299));
+    for (name, copy) in [("log.1", copy.clone().into_bytes()), ("log.1.gz", gzip(copy.as_bytes()))] {
+        let mut job = Monitored::new("log*", "");
+        job.append("log", joined(&numbered(0..300)));
+        job.scan();
+        fs::write(job.path("log"), "").unwrap();
+        job.append(name, copy);
+        assert_eq!(job.scan_and_read(), numbered(0..299));
+        assert!(job.case.logged()[0].contains("between the copy and the truncation"));
+    }
+}
+
+#[test]
+fn a_log_that_was_filled_and_copied_between_two_scans_is_read_once() {
+    let mut job = Monitored::new("log*", "");
+    job.append("log", "1\n");
+    assert_eq!(job.scan_and_read(), ["1"]);
+    job.rename("log", "log.2");
+    job.append("log.1", "2\n");
+    job.append("log", "2\n3\n");
+    assert_eq!(job.scan_and_read(), ["2", "3"]);
+}
+
+#[test]
 fn a_writer_that_keeps_its_position_after_the_truncation_leaves_no_zeros_in_the_rows() {
     let mut job = Monitored::new("log*", "");
     job.append("log", "1\n");
