@@ -12,6 +12,8 @@ mod credentials;
 mod error;
 mod fetcher;
 mod frame;
+#[doc(hidden)]
+pub mod fuzzing;
 mod offsets;
 mod partitioner;
 mod position;

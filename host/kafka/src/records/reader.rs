@@ -225,7 +225,7 @@ impl Fetched {
     pub fn next_record(&mut self) -> Result<Option<Record<'_>>, KafkaError> {
         let Some((batch, next_offset)) = self.open_batch()? else { return Ok(None) };
         let record = batch.next_record()?;
-        *next_offset = record.offset + 1;
+        *next_offset = record.offset.wrapping_add(1);
         Ok(Some(record))
     }
 
@@ -270,7 +270,7 @@ impl Fetched {
                 }
                 rest = rest.get(length..).unwrap_or_default();
                 left -= 1;
-                next = offset + 1;
+                next = offset.wrapping_add(1);
             }
             batch.at = batch.records.len() - rest.len();
             batch.left = left;
