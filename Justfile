@@ -137,6 +137,8 @@ _lint-others:
     cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
 
 _lint-peers:
+    cd tests/smith && cargo fmt --check
+    cd tests/fuzz && cargo fmt --check
     cd tests/bench/peers/rust && cargo fmt --check
     cargo clippy --quiet --locked --manifest-path tests/bench/peers/rust/Cargo.toml --target-dir target/peers -- --deny warnings
 
@@ -149,9 +151,9 @@ _dependencies:
 ui-bench: guests
     node --test web-ui/e2e/bench/*.js
 
-# Fuzz a parser: batch, frame, bundle or manifest. Needs cargo-fuzz.
+# Fuzz a parser; SECURITY.md lists the targets. Needs cargo-fuzz.
 fuzz TARGET SECONDS="60":
-    cargo fuzz run --fuzz-dir tests/fuzz --sanitizer none {{TARGET}} -- -max_total_time={{SECONDS}}
+    cargo fuzz run --fuzz-dir tests/fuzz --features servers --sanitizer none {{TARGET}} -- -max_total_time={{SECONDS}}
 
 # Kill, stop and starve processes while jobs run, and check the committed output. `--rounds N --seed S`.
 chaos *ARGS: guests

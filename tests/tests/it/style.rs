@@ -1,5 +1,4 @@
-//! Style rules that can be checked automatically: the lengths of files and functions, module comments, and no
-//! unfinished code.
+//! Style rules that can be checked automatically: the lengths of files, module comments, and no unfinished code.
 
 use std::path::{Path, PathBuf};
 
