@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use millrace_kafka::{
-    Client, Fetcher, Isolation, Place, Producer, ProducerSettings, Settings, TopicPartition, Transaction,
+    Client, Fetcher, Isolation, Outcome, Place, Position, Producer, ProducerSettings, Settings, TopicPartition,
+    Transaction,
 };
 use millrace_tests::jobs::Run;
 use millrace_tests::kafka_broker::KafkaBroker;
@@ -170,13 +171,13 @@ async fn native(broker: &KafkaBroker, output: Option<&str>) -> Result<()> {
         Some(topic) => Some(Copying::begin(&client, topic).await?),
         None => None,
     };
-    let mut at: BTreeMap<&TopicPartition, i64> = partitions.iter().map(|partition| (partition, 0)).collect();
+    let mut at: BTreeMap<_, _> = partitions.iter().map(|partition| (partition, Position::at(0))).collect();
     let mut bytes = 0;
     let mut large = Vec::new();
-    while at.iter().any(|(partition, at)| *at < ends[partition]) {
+    while at.iter().any(|(partition, at)| at.offset < ends[partition]) {
         let mut is_idle = true;
         for (partition, at) in &mut at {
-            let Some(mut records) = fetcher.take(partition, *at)? else { continue };
+            let Some(mut records) = fetcher.take(partition, at)? else { continue };
             is_idle = false;
             if let Some(Copying { producer, .. }) = &writing {
                 producer.ready().await?;
@@ -192,7 +193,7 @@ async fn native(broker: &KafkaBroker, output: Option<&str>) -> Result<()> {
                     writer.append(*number, record.timestamp, None, Some(&large), std::iter::empty());
                 }
             }
-            *at = records.next_offset();
+            at.offset = records.next_offset();
         }
         if is_idle {
             arrived.notified().await;
@@ -201,7 +202,8 @@ async fn native(broker: &KafkaBroker, output: Option<&str>) -> Result<()> {
     ensure!(bytes == RECORDS as usize * VALUE_BYTES, "{bytes} bytes were read");
     if let Some(Copying { producer, transaction, .. }) = writing {
         producer.flush().await?;
-        client.commit_transaction(&transaction).await?;
+        let prepared = client.prepare_transaction(transaction, producer.spans()).await?;
+        ensure!(client.commit_transaction(&prepared).await? == Outcome::Committed, "the copies are not committed");
     }
     Ok(())
 }
