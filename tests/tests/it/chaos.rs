@@ -3,11 +3,12 @@
 use anyhow::{Context, Result};
 use millrace_tests::chaos::{self, Fault, Harm, JobPlan, Moment, Plan, Size};
 use millrace_tests::kafka_broker::KafkaBroker;
-use millrace_tests::stories::{self, Story};
+use millrace_tests::stories::{self, OwnerStep, Step, Story};
 use millrace_types::{CrashAt, CrashPoint};
 
 /// Number of stories.
 const STORIES: u64 = 20;
+const KAFKA_STORIES: usize = 4;
 
 /// Number of seeds that `seeds` searches.
 const SEEDS_MAX: u64 = 400;
@@ -102,6 +103,18 @@ async fn tell(story: &Story, broker: Option<&KafkaBroker>) -> Result<()> {
 async fn what_people_do_in_any_order_leaves_every_record_once() -> Result<()> {
     for seed in 0..STORIES {
         tell(&Story::new(seed), None).await?;
+    }
+    Ok(())
+}
+
+/// The same on topics, whose owner acts too: `just acceptance kafka` runs more.
+#[tokio::test]
+async fn stories_with_kafka_leave_every_record_once_or_report_it() -> Result<()> {
+    let broker = KafkaBroker::shared().await?;
+    // Other tests use this broker too.
+    let spares_broker = |story: &Story| !story.steps.contains(&Step::Owner(OwnerStep::RestartBroker));
+    for story in (0..).map(Story::with_kafka).filter(spares_broker).take(KAFKA_STORIES) {
+        tell(&story, Some(broker)).await?;
     }
     Ok(())
 }
