@@ -67,6 +67,8 @@ struct Known {
     brokers: BTreeMap<i32, String>,
     leaders: BTreeMap<TopicPartition, i32>,
     coordinators: BTreeMap<Coordinated, String>,
+    /// Selects the broker that gets the next request that any broker can answer.
+    turn: usize,
 }
 
 /// The time limit and backoff of an action that is retried.
@@ -294,10 +296,18 @@ impl Client {
     }
 
     /// Sends a request to the first broker that can be reached: the known brokers first, then those in the settings.
+    /// They take turns, since a broker that is cut off from its cluster keeps answering with stale metadata.
     pub(crate) async fn call_any<C: Call>(&self, request: &C) -> Result<C::Response, KafkaError> {
         let mut tried = BTreeSet::new();
         let mut last = None;
-        for address in self.brokers().into_iter().chain(self.0.settings.bootstrap.iter().cloned()) {
+        let mut brokers = self.brokers();
+        let turn = {
+            let mut known = self.known();
+            known.turn = (known.turn + 1) % brokers.len().max(1);
+            known.turn
+        };
+        brokers.rotate_left(turn);
+        for address in brokers.into_iter().chain(self.0.settings.bootstrap.iter().cloned()) {
             if !tried.insert(address.clone()) {
                 continue;
             }

@@ -248,7 +248,10 @@ impl Shared {
                 continue;
             };
             match answer {
-                Answer::Confirmed => reading.confirm(route.epoch),
+                Answer::Confirmed => {
+                    reading.confirm(route.epoch);
+                    reading.doubt_silent_leader(now);
+                }
                 Answer::TooLarge => {
                     reading.confirm(route.epoch);
                     reading.needed_bytes = (2 * bytes).min(FETCH_BYTES);

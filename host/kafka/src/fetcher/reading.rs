@@ -22,11 +22,20 @@ const REPLACED_AFTER: Duration = Duration::from_secs(3);
 /// topics yet.
 const DELETED_AFTER: Duration = Duration::from_secs(10);
 
+/// How long brokers have to name a leader from before the position's epoch until that leader is asked. It would call
+/// the position truncated, which is true only if the whole cluster has gone back in time.
+const OLDER_LEADER_AFTER: Duration = Duration::from_secs(30);
+
+/// How long a leader may have no records before it is looked up again. A leader that is cut off from its cluster keeps
+/// answering, and never says that it has been replaced.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
 pub(super) struct Reading {
     /// Where the next fetch begins.
     pub position: Position,
     /// `None` until the leader is looked up.
     pub route: Option<Route>,
+    routed_at: Option<Instant>,
     /// The epoch of the last leader that confirmed the position.
     confirmed_in: Option<i32>,
     waiting: VecDeque<Fetched>,
@@ -47,6 +56,7 @@ impl Reading {
         Self {
             position,
             route: None,
+            routed_at: None,
             confirmed_in: None,
             waiting: VecDeque::new(),
             waiting_bytes: 0,
@@ -91,10 +101,11 @@ impl Reading {
         }
         // Metadata from before the position's epoch is probably stale. If it stays, the leader has to decide.
         let is_stale = route.epoch.zip(self.position.epoch).is_some_and(|(leader, read)| leader < read);
-        if !is_stale || doubted_for >= REPLACED_AFTER {
+        if !is_stale || doubted_for >= OLDER_LEADER_AFTER {
             self.doubted_since = None;
             self.position.log.complete(&route.log);
             self.route = Some(route);
+            self.routed_at = Some(now);
         }
         None
     }
@@ -109,6 +120,13 @@ impl Reading {
     pub fn confirm(&mut self, epoch: Option<i32>) {
         self.confirmed_in = epoch;
         self.failing_since = None;
+    }
+
+    /// Forgets a leader that has had no records for long.
+    pub fn doubt_silent_leader(&mut self, now: Instant) {
+        if self.routed_at.max(self.served_at).is_some_and(|heard_at| now - heard_at >= SILENCE_MAX) {
+            self.route = None;
+        }
     }
 
     pub fn arrive(&mut self, fetched: Fetched, now: Instant) {
@@ -177,6 +195,17 @@ mod tests {
                 assert!(reading.route.is_some());
             }
         }
+    }
+
+    #[test]
+    fn a_leader_without_records_is_looked_up_again() {
+        let now = Instant::now();
+        let mut reading = reading();
+        reading.locate(led(1, 4), now);
+        reading.doubt_silent_leader(now + SILENCE_MAX / 2);
+        assert!(reading.route.is_some());
+        reading.doubt_silent_leader(now + SILENCE_MAX);
+        assert!(reading.route.is_none() && !reading.is_troubled());
     }
 
     #[test]

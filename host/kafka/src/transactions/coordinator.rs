@@ -62,8 +62,13 @@ impl Description {
             // An abort and a new registration would have raised the epoch at least twice.
             (State::Empty, _) => (is_same_producer && raised_by == 1).then_some(Outcome::Committed),
             (State::Aborted, Some(true)) => Some(Outcome::Aborted),
-            (State::Committed, Some(true)) | (_, Some(false)) => Some(Outcome::Committed),
-            (State::Open | State::Committed, None) => (is_same_producer && raised_by > 0).then_some(Outcome::Committed),
+            (State::Committed, Some(true)) => Some(Outcome::Committed),
+            // A coordinator raises the epoch before it has stored an abort, and calls the transaction open meanwhile.
+            (State::Open, None) => (is_same_producer && raised_by > 1).then_some(Outcome::Committed),
+            // A deposed coordinator may still describe an earlier transaction.
+            (_, Some(false)) | (State::Committed, None) => {
+                (is_same_producer && raised_by > 0).then_some(Outcome::Committed)
+            }
             (State::Aborted, None) => None,
         }
     }
@@ -235,7 +240,10 @@ mod tests {
             ("aborted by 3.9 or 4.1", State::Aborted, 6, Some(100), &aborted, &None),
             ("aborted by 4.0", State::Aborted, 7, Some(100), &aborted, &None),
             ("the next one was aborted", State::Aborted, 7, Some(200), &committed, &None),
-            ("the next one is open", State::Open, 6, Some(200), &committed, &committed),
+            ("the next one is open", State::Open, 6, Some(200), &committed, &None),
+            ("a later one is open", State::Open, 7, Some(200), &committed, &committed),
+            ("the abort is not stored yet", State::Open, 6, Some(100), &None, &None),
+            ("a stale record of the one before", State::Committed, 4, Some(50), &None, &None),
             ("a later one was committed", State::Committed, 9, Some(200), &committed, &committed),
             ("the next one has no records yet", State::Empty, 6, None, &committed, &committed),
             ("another client has registered", State::Empty, 7, None, &None, &None),
