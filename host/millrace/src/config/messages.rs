@@ -47,7 +47,7 @@ impl Known {
             // Arguments after a bare `--` belong to the application.
             let ours = line.split(" -- ").next().unwrap_or_default();
             for word in words.filter(|word| !word.is_empty()) {
-                let is_flag = word.starts_with("--") && ours.contains(word);
+                let is_flag = word.starts_with("--") && !word.starts_with("-----") && ours.contains(word);
                 let is_known = if is_flag { self.flags.contains(word) } else { self.has_key(word) };
                 if is_flag || self.looks_like_key(word) {
                     seen += 1;
@@ -97,6 +97,8 @@ fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
         } else if path.extension().is_some_and(|end| end == "rs")
             && !is_test
             && path.file_name() != Some("messages.rs".as_ref())
+            // This file lists the properties of Kafka's clients, some of which begin like our options.
+            && !path.ends_with("kafka/pasted/known.rs")
         {
             found.push(path);
         }
