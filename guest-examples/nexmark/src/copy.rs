@@ -57,6 +57,7 @@ fn read<T: Data, D: Decode<T>>(
         Some(choice) if choice == "skip" => source.option("undecodable", choice),
         Some(topic) => source.dead_letters(topic),
     };
-    let records = env.from_source(source.option("stop", "latest"), name);
+    let source = if args.has("follow")? { source } else { source.option("stop", "latest") };
+    let records = env.from_source(source, name);
     Ok(if args.has("rebalance")? { records.rebalance() } else { records })
 }

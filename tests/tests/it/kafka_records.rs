@@ -114,24 +114,30 @@ send(topic, half[0], {{"batch.num.messages": 70}})
 send(topic, half[1], {{"compression.type": "lz4"}})"#
         ))?;
         let dead = [self.broker.topic("dead"), self.broker.topic("dead")];
+        let mut bad = json!(null);
         for (more, dead) in [
             (&["--undecodable", &dead[0]][..], dead[0].as_str()),
             (&["--undecodable", &dead[1], "--rebalance"], &dead[1]),
             (&["--undecodable", "skip"], ""),
         ] {
             let (job, copies) = self.copy("copy-json", &topic, more).await?;
-            let source = self.cluster.wait_finished(&job).await?.vertices.remove(0).id;
-            let bad = self.broker.python(&format!("{model}copies, dead = {copies:?}, {dead:?}\n{COMPARE}"))?;
-            let metrics = "0.prices.numRecordsInErrors,1.prices.numRecordsInErrors";
-            let path = format!("/jobs/{job}/vertices/{source}/metrics?get={metrics}");
-            let counted = async || {
-                let (_, text) = self.cluster.client.raw(reqwest::Method::GET, &path, None).await?;
-                let metrics: Vec<serde_json::Value> = serde_json::from_str(&text)?;
-                let counts = metrics.iter().filter_map(|metric| metric["value"].as_str()?.parse::<u64>().ok());
-                Ok((Some(counts.sum::<u64>()) == bad.as_u64()).then_some(()))
-            };
-            wait::until("the bad records to be counted", counted).await?;
+            self.cluster.wait_finished(&job).await?;
+            bad = self.broker.python(&format!("{model}copies, dead = {copies:?}, {dead:?}\n{COMPARE}"))?;
         }
+
+        // Only a running job has metrics of operators.
+        let (job, _) = self.copy("copy-json", &topic, &["--undecodable", "skip", "--follow"]).await?;
+        let source = self.cluster.wait_running(&job).await?.vertices.remove(0).id;
+        let metrics = "0.prices.numRecordsInErrors,1.prices.numRecordsInErrors";
+        let path = format!("/jobs/{job}/vertices/{source}/metrics?get={metrics}");
+        let counted = async || {
+            let (_, text) = self.cluster.client.raw(reqwest::Method::GET, &path, None).await?;
+            let metrics: Vec<serde_json::Value> = serde_json::from_str(&text)?;
+            let counts = metrics.iter().filter_map(|metric| metric["value"].as_str()?.parse::<u64>().ok());
+            Ok((Some(counts.sum::<u64>()) == bad.as_u64()).then_some(()))
+        };
+        wait::until("the bad records to be counted", counted).await?;
+        self.cluster.client.cancel(&job).await?;
         Ok(())
     }
 
