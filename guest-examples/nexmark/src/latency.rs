@@ -13,7 +13,7 @@ pub fn sampled<T: Data>() -> impl Fn(T, &mut ProcessContext<(i64, i64)>) -> Resu
     let passed = Cell::new(0u32);
     move |_, ctx| {
         passed.set(passed.get().wrapping_add(1));
-        if passed.get() % SAMPLE_ONE_IN == 0
+        if passed.get().is_multiple_of(SAMPLE_ONE_IN)
             && let Some(due_ms) = ctx.timestamp()
         {
             ctx.collect((due_ms, ctx.processing_time() - due_ms));

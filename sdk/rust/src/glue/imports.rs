@@ -62,7 +62,8 @@ impl Host for Imports {
 /// Reports the reason of a panic to the host, because a trap alone has no message.
 pub(super) fn report_panics() {
     std::panic::set_hook(Box::new(|info| {
-        let reason = info.payload_as_str().unwrap_or("without a message");
+        let formatted = info.payload().downcast_ref::<String>().map(String::as_str);
+        let reason = formatted.or(info.payload().downcast_ref::<&str>().copied()).unwrap_or("without a message");
         let place = info.location().map(|place| format!(" at {place}")).unwrap_or_default();
         let operator = operator_name().map(|name| format!("operator '{name}' ")).unwrap_or_default();
         host::report_panic(&format!("{operator}panicked{place}: {reason}"));
