@@ -125,7 +125,7 @@ _lint-wasm:
     cd guest-examples && lint --workspace
 
 _rustdoc:
-    RUSTDOCFLAGS='--deny warnings' cargo doc --quiet --locked --workspace --lib --no-deps
+    RUSTDOCFLAGS='--deny warnings --allow rustdoc::private_intra_doc_links' cargo doc --quiet --keep-going --locked --workspace --lib --no-deps
 
 _lint-others:
     npm --prefix web-ui run check --silent

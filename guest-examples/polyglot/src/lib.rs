@@ -19,7 +19,7 @@ struct Counted {
 }
 
 #[millrace::application]
-fn build(env: &Environment, args: &Args) -> Result<()> {
+pub fn build(env: &Environment, args: &Args) -> Result<()> {
     env.name("polyglot");
     env.from_source(FileSource::lines(args.inputs()?), "lines")
         .via(Component::named("split"), Raw)
