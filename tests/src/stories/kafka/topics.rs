@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
@@ -101,6 +102,11 @@ impl<'a> Topics<'a> {
         arguments.extend(is_bounded.then(|| ("stop", "latest".to_owned())));
         arguments.extend(self.plan.has_short_timeout.then(|| ("transaction-timeout-ms", SHORT_TIMEOUT_MS.to_string())));
         Ok(arguments)
+    }
+
+    /// Returns the timeout of transactions, if the story can outlast it.
+    pub fn short_timeout(&self) -> Option<Duration> {
+        self.plan.has_short_timeout.then_some(Duration::from_millis(SHORT_TIMEOUT_MS))
     }
 
     /// Calls a method of `Input` in `tests/kafka/story.py`.

@@ -1,7 +1,10 @@
 //! The steps that only stories with Kafka have, and their end.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, bail};
 use millrace_types::JobStatus;
+use tokio::time::timeout;
 
 use super::{Length, Medium, Stage};
 use crate::stories::kafka::OwnerStep;
@@ -21,7 +24,9 @@ impl<'a> Stage<'a> {
     pub(super) async fn feed(&mut self) -> Result<()> {
         self.topics()?.feed()?;
         if self.is_running().await? {
-            self.until_rows("read_uncommitted").await?;
+            // A sink learns of a timeout only at its next write or checkpoint, and writes its rows again after that.
+            let limit = self.topics()?.short_timeout().unwrap_or(Duration::MAX);
+            timeout(limit, self.until_rows("read_uncommitted")).await.unwrap_or(Ok(()))?;
         }
         self.read_logs().await
     }
