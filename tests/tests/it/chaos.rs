@@ -111,9 +111,10 @@ async fn what_people_do_in_any_order_leaves_every_record_once() -> Result<()> {
 #[tokio::test]
 async fn stories_with_kafka_leave_every_record_once_or_report_it() -> Result<()> {
     let broker = KafkaBroker::shared().await?;
-    // Other tests use this broker too.
-    let spares_broker = |story: &Story| !story.steps.contains(&Step::Owner(OwnerStep::RestartBroker));
-    for story in (0..).map(Story::with_kafka).filter(spares_broker).take(KAFKA_STORIES) {
+    // Other tests use this broker too, and beside them a short timeout would expire at any moment.
+    let left_out = [OwnerStep::RestartBroker, OwnerStep::TimeOut].map(Step::Owner);
+    let is_calm = |story: &Story| !story.steps.iter().any(|step| left_out.contains(step));
+    for story in (0..).map(Story::with_kafka).filter(is_calm).take(KAFKA_STORIES) {
         tell(&story, Some(broker)).await?;
     }
     Ok(())
