@@ -243,7 +243,7 @@ impl SplitAssigner {
         self.finished -= forgotten;
         self.assigned -= forgotten;
         for reader in self.readers.values_mut() {
-            // Later snapshots count all of these as received, even those behind a split that is still held.
+            // Later snapshots count all of these as received, even those after a split that is still held.
             let given = reader.given.len();
             reader.given.retain(|id| self.splits.contains_key(id));
             let over = given - reader.given.len();

@@ -1,4 +1,4 @@
-//! Tells whoever starts a JobManager how clients get in: prints the first token, or warns that none is needed.
+//! Tells the operator how clients get in: prints the first token, or warns that none is needed.
 
 use millrace_jobmanager::JobManager;
 use millrace_metadata::MetadataHandle;

@@ -83,7 +83,7 @@ impl FileReader {
         Ok(reader)
     }
 
-    /// Appends rows. Moves `offset` behind them, even if it fails.
+    /// Appends rows. Moves `offset` past them, even if it fails.
     async fn read(
         &mut self,
         split: &[u8],
