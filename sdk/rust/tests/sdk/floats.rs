@@ -95,6 +95,29 @@ fn floats_in_a_tagged_enum_are_read_by_name_and_strings_never_become_floats() {
     assert!(read::<Payment>(r#"{"@type":"Paid","rate":"NaN","note":"NaN"}"#).is_err());
 }
 
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(tag = "@type")]
+enum Reading {
+    Taken { before: serde_json::Value, rate: f64, after: serde_json::Value },
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct WithOthers {
+    rate: f64,
+    #[serde(flatten)]
+    others: BTreeMap<String, serde_json::Value>,
+}
+
+#[test]
+fn a_name_in_a_value_of_any_type_stays_a_string() {
+    let tagged = r#"{"@type":"Taken","before":"NaN","rate":"NaN","after":{"a":["Infinity"]}}"#;
+    assert_eq!(written(&read::<Reading>(tagged).unwrap()), tagged);
+    let flattened = r#"{"rate":"Infinity","name":"NaN"}"#;
+    assert_eq!(written(&read::<WithOthers>(flattened).unwrap()), flattened);
+    let many = format!(r#"{{"@type":"Refunded","rates":[{}1]}}"#, "\"NaN\",".repeat(1_001));
+    assert!(read::<Payment>(&many).unwrap_err().contains("more than 1000"));
+}
+
 #[test]
 fn a_single_is_rounded_once() {
     // By way of a double, this becomes the next single.

@@ -1,22 +1,70 @@
 //! Reads the names of NaN and infinity wherever a type asks for a float. Where it asks for a string, they stay strings.
 //!
-//! For `tag`, `untagged` and `flatten`, serde reads values before it knows their types. There the names are taken for
-//! floats. That is safe because this reader only gets values that could not be read with the names as strings.
+//! For `tag`, `untagged` and `flatten`, serde reads values before it knows their types. There a name is taken for a
+//! float only if the type refuses it as a string. A `serde_json::Value` would accept the float, and make a null of it.
 
-use std::any::type_name;
+use std::cell::RefCell;
 use std::fmt;
 
 use serde::de::{
     self, Deserialize, DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, Unexpected,
     VariantAccess, Visitor,
 };
-use serde_json::value::{RawValue, Value};
+use serde_json::value::RawValue;
+
+/// Maximum number of names in one value whose types serde does not tell. Each costs another pass over the value.
+const UNTYPED_NAMES_MAX: usize = 1_000;
+
+/// What one pass makes of the names whose types serde does not tell.
+#[derive(Default)]
+struct Guesses {
+    /// Whether a name is a float, in the order of the text.
+    known: Vec<bool>,
+    /// Whether the names after these are floats.
+    others: bool,
+    /// Number of names so far.
+    met: usize,
+}
+
+thread_local! {
+    static GUESSES: RefCell<Guesses> = RefCell::default();
+}
 
 /// Reads a value whose floats may be given by name.
 pub(super) fn from_slice<T: DeserializeOwned>(bytes: &[u8]) -> serde_json::Result<T> {
+    if let Ok(value) = read_guessing(bytes, &[], false) {
+        return Ok(value);
+    }
+    let mut value = read_guessing(bytes, &[], true)?;
+    let names = GUESSES.with_borrow(|guesses| guesses.met);
+    if names > UNTYPED_NAMES_MAX {
+        let limit =
+            format_args!("more than {UNTYPED_NAMES_MAX} NaNs and infinities below `tag`, `untagged` or `flatten`");
+        return Err(de::Error::custom(limit));
+    }
+    let mut are_floats = Vec::new();
+    for at in 0..names {
+        are_floats.push(false);
+        match read_guessing(bytes, &are_floats, true) {
+            Ok(with_string) => value = with_string,
+            Err(_) => are_floats[at] = true,
+        }
+    }
+    Ok(value)
+}
+
+fn read_guessing<T: DeserializeOwned>(bytes: &[u8], known: &[bool], others: bool) -> serde_json::Result<T> {
+    GUESSES.set(Guesses { known: known.to_vec(), others, met: 0 });
     let mut reader = serde_json::Deserializer::from_slice(bytes);
     let value = T::deserialize(NamedFloats(&mut reader))?;
     reader.end().map(|()| value)
+}
+
+fn is_next_a_float() -> bool {
+    GUESSES.with_borrow_mut(|guesses| {
+        guesses.met += 1;
+        guesses.known.get(guesses.met - 1).copied().unwrap_or(guesses.others)
+    })
 }
 
 /// Wraps a part of `serde_json`'s deserializer or of a type's visitor, and passes everything on except requests for
@@ -70,10 +118,6 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for NamedFloats<D> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        // A `Value` would make a null of such a float.
-        if type_name::<V::Value>() == type_name::<Value>() {
-            return self.0.deserialize_any(visitor);
-        }
         self.0.deserialize_any(Untyped(visitor))
     }
 
@@ -139,7 +183,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Untyped<V> {
     }
 
     fn visit_borrowed_str<E: de::Error>(self, text: &'de str) -> Result<V::Value, E> {
-        match named(text) {
+        match named(text).filter(|_| is_next_a_float()) {
             Some(number) => self.0.visit_f64(number.into()),
             None => self.0.visit_borrowed_str(text),
         }
