@@ -45,10 +45,11 @@ impl CompletedCheckpoint {
         }
     }
 
-    /// Returns whether a subtask of a vertex with this parallelism has nothing left to do.
+    /// Returns whether a subtask of a vertex with this parallelism has nothing left to do. A new operator behind a
+    /// finished head gets no records, so it is no reason to run the others to their end a second time.
     pub(crate) fn was_finished(&self, vertex: &JobVertex, parallelism: u32, subtask: u32) -> bool {
-        vertex.nodes.iter().all(|(_, node)| {
-            self.operators.get(&node.uid).is_some_and(|state| {
+        vertex.nodes.iter().enumerate().all(|(position, (_, node))| {
+            self.operators.get(&node.uid).map_or(position > 0, |state| {
                 let same = state.parallelism == parallelism;
                 state.is_finished() || (same && state.finished.contains(&subtask))
             })

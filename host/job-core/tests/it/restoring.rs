@@ -293,6 +293,14 @@ fn a_subtask_that_had_finished_does_nothing_again() {
     assert_eq!([finished(0, 0), finished(0, 1), finished(1, 0), finished(1, 1)], [false, true, true, true]);
 }
 
+#[test]
+fn a_new_operator_runs_a_finished_chain_again_only_if_it_is_the_head() {
+    let mut finished = state(2, &[]);
+    finished.finished = [0, 1].into();
+    let is_finished = |known| saved(vec![(known, finished.clone())]).restore(&word_count(), 0, 0).finished;
+    assert!(is_finished("lines") && !is_finished("split"));
+}
+
 proptest! {
     /// Readers take splits, snapshot, take more splits and fail. Splits that are unfinished in the checkpoint are read
     /// again.
