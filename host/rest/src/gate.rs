@@ -43,6 +43,9 @@ use crate::{openapi, page, routes};
 /// Marks a request that another member has forwarded.
 const FORWARDED: HeaderName = HeaderName::from_static("x-millrace-forwarded");
 
+/// Marks a forwarded request that the leader must not serve unless it checks tokens.
+const NEEDS_TOKEN: HeaderName = HeaderName::from_static("x-millrace-needs-token");
+
 /// Time limit for connecting to the leader.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -134,6 +137,12 @@ impl Gate {
     }
 
     async fn lead(&self, dispatcher: &Dispatcher, request: Request) -> Response {
+        let checks_tokens = self.options.authentication && !dispatcher.waives_tokens();
+        if request.headers().contains_key(NEEDS_TOKEN) && !checks_tokens {
+            let text =
+                "this JobManager requires tokens, but its leader does not: give all members the same security options";
+            return RestError::new(StatusCode::SERVICE_UNAVAILABLE, text.to_owned()).into_response();
+        }
         let router = self.routes_of(dispatcher);
         let reads = matches!(*request.method(), Method::GET | Method::HEAD);
         let work = dispatcher.spawn(router.oneshot(request));
@@ -179,6 +188,9 @@ impl Gate {
         }
         parts.headers.remove(header::HOST);
         parts.headers.insert(FORWARDED, HeaderValue::from_static("1"));
+        if self.options.authentication && self.options.has_credentials {
+            parts.headers.insert(NEEDS_TOKEN, HeaderValue::from_static("1"));
+        }
         let mut lead = self.lead.clone();
         let authority = leader.to_owned();
         let leads_still =

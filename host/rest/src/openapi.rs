@@ -175,6 +175,7 @@ mod tests {
         let options = RestOptions {
             listen: String::new(),
             authentication: true,
+            has_credentials: false,
             oidc: None,
             tls: RestTls::default(),
             audit: None,

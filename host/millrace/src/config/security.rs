@@ -113,18 +113,12 @@ impl Configuration {
             issuer.starts_with("https://") || is_local,
             "{OIDC_ISSUER} has to begin with https://: without encryption anybody on the network path could forge tokens"
         );
-        let stated = self.text(OIDC_ROLES).split(',').map(str::trim).filter(|pair| !pair.is_empty());
-        let role = |pair: &str| {
-            let (value, role) =
-                pair.rsplit_once('=').with_context(|| format!("{OIDC_ROLES}: \"{pair}\" is not VALUE=ROLE"))?;
-            Ok((value.trim().to_owned(), role.trim().parse::<Role>().context(OIDC_ROLES)?))
-        };
         let options = OidcOptions {
             issuer,
             audience: self.text(OIDC_AUDIENCE).to_owned(),
             tenant_claim: self.text(OIDC_TENANT).to_owned(),
             role_claim: self.text(OIDC_ROLE).to_owned(),
-            roles: stated.map(role).collect::<Result<_>>()?,
+            roles: role_mapping(self.text(OIDC_ROLES)).context(OIDC_ROLES)?.into_iter().collect(),
         };
         Oidc::new(options).context("cannot set up TLS for the identity provider").map(Some)
     }
@@ -133,6 +127,23 @@ impl Configuration {
     pub(crate) fn audit_file(&self) -> Option<PathBuf> {
         Some(self.text(AUDIT_FILE)).filter(|path| !path.is_empty()).map(PathBuf::from)
     }
+}
+
+/// Parses `VALUE=ROLE,…`. A value in double quotes may have commas, as the names of LDAP groups do.
+fn role_mapping(text: &str) -> Result<Vec<(String, Role)>> {
+    let mut is_quoted = false;
+    let pairs = text.split(|letter| {
+        is_quoted ^= letter == '"';
+        letter == ',' && !is_quoted
+    });
+    let read = |pair: &str| {
+        let wrong = || format!("\"{pair}\" is not VALUE=ROLE; a value with commas needs double quotes");
+        let (value, role) = pair.rsplit_once('=').with_context(wrong)?;
+        let value = value.trim();
+        let unquoted = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        Ok((unquoted.unwrap_or(value).to_owned(), role.trim().parse::<Role>().with_context(wrong)?))
+    };
+    pairs.map(str::trim).filter(|pair| !pair.is_empty()).map(read).collect()
 }
 
 #[cfg(test)]
@@ -162,6 +173,13 @@ mod tests {
         assert!(error(&["security.oidc.issuer=http://192.0.2.1"]).contains("https://"));
         let roles = ["security.oidc.issuer=http://localhost", "security.oidc.roles=team=develper"];
         assert!(error(&roles).contains("did you mean \"developer\""), "{}", error(&roles));
+    }
+
+    #[test]
+    fn the_name_of_an_ldap_group_is_mapped_whole() {
+        let mapping = role_mapping(r#"data team=developer, "cn=admin,ou=groups"=viewer"#).unwrap();
+        assert_eq!(mapping, [("data team".into(), Role::Developer), ("cn=admin,ou=groups".into(), Role::Viewer)]);
+        assert!(role_mapping("cn=ops,ou=groups=viewer").unwrap_err().to_string().contains("double quotes"));
     }
 
     #[test]

@@ -76,6 +76,7 @@ pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions>
     }
     Ok(RestOptions {
         authentication: configuration.asks_for_tokens(&listen)?,
+        has_credentials: configuration.has_credentials()?,
         audit: configuration.audit_file().map(AuditLog::new),
         oidc: configuration.oidc()?,
         tls,
