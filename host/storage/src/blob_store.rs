@@ -16,6 +16,9 @@ use crate::{StorageLocation, digest_of};
 /// An unfinished file of this age counts as abandoned. Writing a blob takes only seconds.
 const UNFINISHED_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// The folder with a note for each JobManager of a group. No tenant's name begins with '_'.
+const MEMBERS: &str = "_members";
+
 /// An error of the blob store.
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
@@ -165,25 +168,43 @@ impl BlobStore {
         }
     }
 
-    /// Notes that a member of the group of JobManagers has run with this store. Returns whether it is its first run.
-    /// The note outlives the member's own disk.
+    /// Notes that a member of the group of JobManagers has run with this store. Returns whether it is certain that it
+    /// never has before. The note outlives the member's own disk.
     ///
     /// # Errors
-    /// [`StorageError::Read`] or [`StorageError::Write`].
+    /// [`StorageError::List`] or [`StorageError::Write`].
     pub async fn note_member(&self, member: u64) -> Result<bool, StorageError> {
-        // No tenant's name begins with '_'.
-        let name = format!("_members/{member}");
-        let path: object_store::path::Path =
-            self.prefix.parts().chain(object_store::path::Path::from(name.as_str()).parts()).collect();
-        let blob = self.location.join(&name).to_string();
-        match self.store.head(&path).await {
-            Ok(_) => Ok(false),
-            Err(object_store::Error::NotFound { .. }) => {
-                let written = self.store.put(&path, PutPayload::from_static(b"\n")).await;
-                written.map(|_| true).map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
-            }
-            Err(cause) => Err(StorageError::Read { blob, cause: Box::new(cause) }),
+        if self.members().await?.contains(&member) {
+            return Ok(false);
         }
+        // Earlier releases stored blobs, but wrote no notes.
+        let is_unused = self.tenants().await?.is_empty();
+        let written =
+            self.store.put(&self.members_folder().join(member.to_string()), PutPayload::from_static(b"\n")).await;
+        let blob = self.location.join(&format!("{MEMBERS}/{member}")).to_string();
+        written.map(|_| is_unused).map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
+    }
+
+    /// Returns the members that [`Self::note_member`] has noted.
+    ///
+    /// # Errors
+    /// [`StorageError::List`].
+    pub async fn members(&self) -> Result<Vec<u64>, StorageError> {
+        let notes = self.store.list(Some(&self.members_folder())).try_collect::<Vec<_>>().await;
+        let prefix = self.location.join(MEMBERS).to_string();
+        let notes = notes.map_err(|cause| StorageError::List { prefix, cause: Box::new(cause) })?;
+        Ok(notes.iter().filter_map(|note| note.location.filename()?.parse().ok()).collect())
+    }
+
+    fn members_folder(&self) -> object_store::path::Path {
+        self.prefix.clone().join(MEMBERS)
+    }
+
+    /// Returns the tenants that have a folder in this store.
+    async fn tenants(&self) -> Result<Vec<TenantId>, StorageError> {
+        let failed = |cause| StorageError::List { prefix: self.location.to_string(), cause: Box::new(cause) };
+        let folders = self.store.list_with_delimiter(Some(&self.prefix)).await.map_err(failed)?.common_prefixes;
+        Ok(folders.iter().filter_map(|folder| TenantId::new(folder.filename()?).ok()).collect())
     }
 
     /// Deletes a blob. A missing blob is not an error.
@@ -233,9 +254,7 @@ impl BlobStore {
     /// [`StorageError::List`], [`StorageError::Read`], [`StorageError::Write`] or [`StorageError::Delete`]: the
     /// remaining blobs stay where they were, and another call continues with them.
     pub async fn take_over(&self, other: &Self) -> Result<usize, StorageError> {
-        let failed = |cause| StorageError::List { prefix: other.location.to_string(), cause: Box::new(cause) };
-        let folders = other.store.list_with_delimiter(Some(&other.prefix)).await.map_err(failed)?.common_prefixes;
-        let tenants = folders.iter().filter_map(|folder| TenantId::new(folder.filename()?).ok());
+        let tenants = other.tenants().await?.into_iter();
         let mut moved = 0;
         for (tenant, kind) in tenants.flat_map(|tenant| BlobKind::ALL.map(|kind| (tenant.clone(), kind))) {
             for key in other.list(&tenant, kind).await? {

@@ -195,6 +195,25 @@ async fn a_member_on_an_empty_disk_waits_for_the_data_and_then_votes_again() -> 
     Ok(())
 }
 
+#[tokio::test]
+async fn a_member_that_requires_tokens_forwards_nothing_to_a_leader_that_does_not() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Processes::start_group(folder.path(), 3, 0, 1, &OPTIONS).await?;
+    let follower = (cluster.leader().await? + 1) % 3;
+    cluster.job_managers[follower].kill()?;
+    cluster.start_job_manager(follower, &["-D", "security.authentication.enabled=true"])?;
+    let url = format!("http://{}/overview", cluster.job_managers[follower].rest);
+    let client = reqwest::Client::new();
+    wait::until("the follower to reach a leader", async || {
+        let answer = client.get(&url).send().await?;
+        let status = answer.status();
+        assert!(!status.is_success());
+        // A busy machine may have made it the leader.
+        Ok((status == 401 || answer.text().await?.contains("same security options")).then_some(()))
+    })
+    .await
+}
+
 /// `millrace standalone` is a group of one JobManager, so a larger group's first member can start on its data folder.
 #[tokio::test]
 async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()> {
@@ -227,6 +246,8 @@ async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()>
     query.still_runs(&cluster).await?;
     cluster.job_managers[0].kill()?;
     std::fs::remove_dir_all(&data)?;
+    let refused = cluster.start_job_manager(0, &[]).expect_err("it would found a second group");
+    assert!(format!("{refused:#}").contains("--join"), "{refused:#}");
     // Killing a TaskManager discards the job's state in memory.
     let victim = cluster.running(&query.job).await?;
     cluster.kill_task_manager(victim)?;

@@ -133,7 +133,7 @@ impl Core {
         folder::create_private(data_dir)?;
         let mut of_metadata = members::metadata_options(configuration, data_dir)?;
         let storage = setup::storage(configuration, data_dir.to_owned())?;
-        of_metadata.is_first_run = members::note_run(configuration, &storage, of_metadata.member).await?;
+        of_metadata.is_first_run = members::note_run(configuration, &storage, &of_metadata).await?;
         let (metadata, handle) = MetadataService::open(&of_metadata)?;
         let blobs = setup::blobs(configuration, data_dir, &storage).await?;
         let sandbox = setup::sandbox(configuration, data_dir)?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use millrace_metadata::{Formation, MemberAddresses, MemberId, MetadataOptions};
-use millrace_storage::StorageAccess;
+use millrace_storage::{StorageAccess, StorageError};
 
 use crate::config::{self, Configuration};
 use crate::roles::machine;
@@ -55,15 +55,39 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
 }
 
 /// Notes in the shared storage that a member of a group runs. Returns whether it is certain that it never has before.
-pub(crate) async fn note_run(configuration: &Configuration, storage: &StorageAccess, member: MemberId) -> Result<bool> {
-    let shared = configuration.location(config::HA_STORAGE_DIR)?;
-    let (Some(shared), true) = (shared, is_in_group(configuration)?) else { return Ok(false) };
+///
+/// # Errors
+/// If a JobManager would found a group of one on the storage of a larger group: both would write the same jobs' files.
+pub(crate) async fn note_run(
+    configuration: &Configuration,
+    storage: &StorageAccess,
+    options: &MetadataOptions,
+) -> Result<bool> {
+    let Some(shared) = configuration.location(config::HA_STORAGE_DIR)? else { return Ok(false) };
     let blobs = storage.blobs(&shared.join("blob"))?;
-    let noted = tokio::time::timeout(NOTE_TIMEOUT, blobs.note_member(member)).await;
-    let noted = noted.context("it did not answer in time").and_then(|noted| Ok(noted?));
-    Ok(noted
-        .inspect_err(|error| tracing::warn!(%error, "the shared storage has not noted this member"))
-        .unwrap_or(false))
+    if is_in_group(configuration)? {
+        return Ok(if_answered(blobs.note_member(options.member)).await);
+    }
+    if !options.path.try_exists()? {
+        let mut others = if_answered(blobs.members()).await;
+        others.retain(|member| *member != options.member);
+        ensure!(
+            others.is_empty(),
+            "the data folder is empty, but {shared} belongs to a group with the members {others:?}: start with --id and \
+             --join to get the data from them, or set {} to an empty folder for a new cluster",
+            config::HA_STORAGE_DIR
+        );
+    }
+    Ok(false)
+}
+
+/// A JobManager starts even while the shared storage is down.
+async fn if_answered<T: Default>(request: impl Future<Output = Result<T, StorageError>>) -> T {
+    let answer = tokio::time::timeout(NOTE_TIMEOUT, request).await.context("it did not answer in time");
+    let answer = answer.and_then(|answer| Ok(answer?));
+    answer
+        .inspect_err(|error| tracing::warn!(%error, "the shared storage cannot tell which members have run"))
+        .unwrap_or_default()
 }
 
 /// Parses a comma-separated list of log entry indexes.

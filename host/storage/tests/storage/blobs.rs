@@ -27,6 +27,17 @@ async fn a_blob_is_kept_under_its_digest_until_it_is_deleted() {
 }
 
 #[tokio::test]
+async fn a_member_is_new_only_to_a_store_without_its_note_and_without_blobs() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = BlobStore::open_local(folder.path()).unwrap();
+    assert!(store.note_member(1).await.unwrap() && store.note_member(2).await.unwrap());
+    assert!(!store.note_member(1).await.unwrap());
+    store.put(&tenant("a"), BlobKind::Bundle, Bytes::from_static(b"1")).await.unwrap();
+    assert!(!store.note_member(3).await.unwrap());
+    assert_eq!(store.members().await.unwrap().len(), 3);
+}
+
+#[tokio::test]
 async fn tenants_and_kinds_are_apart() {
     let folder = tempfile::tempdir().unwrap();
     let store = BlobStore::open_local(folder.path()).unwrap();
