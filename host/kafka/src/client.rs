@@ -187,6 +187,10 @@ impl Client {
         });
         let request = MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(create);
         let answer = self.call_any(&request).await?;
+        // A broker that has just started knows neither brokers nor topics. That does not mean that there are none.
+        if answer.brokers.is_empty() {
+            return Err(KafkaError::refused("describe the cluster", ResponseError::LeaderNotAvailable));
+        }
         let mut known = self.known();
         known.brokers =
             answer.brokers.iter().map(|broker| (*broker.node_id, address(&broker.host, broker.port))).collect();

@@ -49,8 +49,7 @@ pub(crate) fn locate(
     let refused = |code| KafkaError::refused(format!("find the leader of partition {partition} of \"{name}\""), code);
     let leaderless = || refused(ResponseError::LeaderNotAvailable);
     let topic = answer.topics.iter().find(|topic| topic.name.as_ref().is_some_and(|other| other.as_str() == name));
-    // A broker that knows no brokers has not received the cluster's metadata yet.
-    let topic = topic.filter(|_| !answer.brokers.is_empty()).ok_or_else(leaderless)?;
+    let topic = topic.ok_or_else(leaderless)?;
     let log = log_id(answer, topic);
     match ResponseError::try_from_code(topic.error_code) {
         Some(ResponseError::UnknownTopicOrPartition) => return Ok(Located::Absent(log)),

@@ -137,6 +137,26 @@ impl Stage {
     }
 }
 
+/// librdkafka plays a TaskManager that counts as lost, and still writes after its successor has started.
+#[tokio::test]
+async fn a_transaction_that_an_earlier_attempt_opens_late_is_aborted() -> Result<()> {
+    let mut stage = Stage::new(1).await?;
+    let job = stage.run(Job::default()).await?;
+    stage.feed(0..10, 10)?;
+    let open = stage.broker.open_transactions().await?;
+    let earlier = format!("{}0", open.iter().find(|id| id.contains(&job)).context("the job's transaction")?);
+    stage.cluster.kill_and_restart()?;
+    stage.feed(0..0, 20)?;
+    stage.other.run(&format!(
+        "late = Producer({{'bootstrap.servers': {:?}, 'transactional.id': {earlier:?}}})\n\
+         late.init_transactions()\nlate.begin_transaction()\nlate.produce(target, '99')\nlate.flush()",
+        stage.broker.address()
+    ))?;
+    stage.checkpoint(&job).await?;
+    stage.expect(0..10)?;
+    stage.cancel(&job).await
+}
+
 #[tokio::test]
 async fn records_of_a_savepoint_that_a_crash_has_aborted_are_named_and_can_be_written_again() -> Result<()> {
     let mut stage = Stage::new(1).await?;

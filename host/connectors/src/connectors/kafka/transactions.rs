@@ -8,9 +8,11 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_kafka::{Client, Outcome, Span, Transaction};
+use tokio::time::Instant;
 
 use super::columns::Column;
 use super::committable::Written;
@@ -18,6 +20,14 @@ use super::losses::{self, Loss};
 use super::sink_options::{Lost, SinkOptions};
 use super::transactional_ids::{Leftover, TransactionalIds};
 use crate::{ConnectorError, SinkContext, TaskLog};
+
+/// When a restarted subtask looks again for transactions of its earlier attempts, counted from its start. A TaskManager
+/// that counts as lost may go on writing for a while, and a coordinator that has just moved lists nothing.
+const SWEEPS_AFTER: [Duration; 4] =
+    [Duration::ZERO, Duration::from_secs(5), Duration::from_secs(30), Duration::from_secs(120)];
+
+/// Time limit for such a search, which delays a checkpoint.
+const SWEEP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The transactions of a subtask.
 pub struct Transactions {
@@ -30,6 +40,8 @@ pub struct Transactions {
     current: Option<Transaction>,
     /// Transactions that are prepared but not committed.
     prepared: Vec<Written>,
+    /// The searches for leftovers that are still to come.
+    sweeps_at: Vec<Instant>,
     log: Arc<dyn TaskLog>,
 }
 
@@ -54,6 +66,11 @@ impl Transactions {
             free: VecDeque::new(),
             current: None,
             prepared: Vec::new(),
+            sweeps_at: SWEEPS_AFTER
+                .iter()
+                .filter(|_| context.attempt > 0)
+                .map(|after| Instant::now() + *after)
+                .collect(),
             log: Arc::clone(&context.log),
         };
         // One loss must not keep the other transactions open until they are lost, too.
@@ -65,14 +82,14 @@ impl Transactions {
         let (again, losses): (Vec<_>, Vec<_>) =
             losses.into_iter().partition(|loss| rewrites && loss.can_be_rewritten());
         transactions.report(losses)?;
-        transactions.abort_leftovers().await?;
+        transactions.abort_leftovers(&[Leftover::Own, Leftover::Relative]).await?;
         Ok((transactions, again))
     }
 
-    async fn abort_leftovers(&self) -> Result<(), ConnectorError> {
+    async fn abort_leftovers(&self, kinds: &[Leftover]) -> Result<(), ConnectorError> {
         let only_topic = self.options.topic.as_ref().filter(|_| !self.options.fields.contains(&Column::Topic));
         for id in self.client.ongoing_transactions("").await? {
-            let Some(leftover) = self.ids.leftover(&id) else { continue };
+            let Some(leftover) = self.ids.leftover(&id).filter(|leftover| kinds.contains(leftover)) else { continue };
             let Some(open) = self.client.open_transaction(&id).await? else { continue };
             // A job that writes elsewhere is a copy, as for a test, and the original may well be alive.
             if leftover == Leftover::Own || only_topic.is_none_or(|topic| open.topics.contains(topic)) {
@@ -81,6 +98,19 @@ impl Transactions {
             }
         }
         Ok(())
+    }
+
+    /// Aborts what earlier attempts have left open since the last search, if another one is due or the input has ended.
+    /// Relatives are spared, since they may have started after this job.
+    pub async fn sweep(&mut self, is_last: bool) {
+        let now = Instant::now();
+        if !self.sweeps_at.iter().any(|at| is_last || *at <= now) {
+            return;
+        }
+        // After a failure the search stays due.
+        if let Ok(Ok(())) = tokio::time::timeout(SWEEP_TIMEOUT, self.abort_leftovers(&[Leftover::Own])).await {
+            self.sweeps_at.retain(|at| *at > now);
+        }
     }
 
     /// Returns what snapshots keep, so that successors recognize the transactions of this sink.

@@ -35,7 +35,10 @@ pub struct KafkaWriter {
     transactions: Option<Transactions>,
     checkpointed: bool,
     subtask: u32,
-    topics: BTreeMap<String, Topic>,
+    /// The partitions of each topic, by their numbers in the producer.
+    topics: BTreeMap<String, Vec<usize>>,
+    /// When `topics` was last emptied.
+    topics_since: Instant,
     /// Selects the partition of records without keys.
     turn: usize,
     /// `None` if the application's values are written unchanged.
@@ -43,12 +46,6 @@ pub struct KafkaWriter {
     /// Buffer for the encoded value.
     value: Vec<u8>,
     log: Arc<dyn TaskLog>,
-}
-
-/// The partitions of a topic, by their numbers in the producer.
-struct Topic {
-    numbers: Vec<usize>,
-    known_since: Instant,
 }
 
 impl KafkaWriter {
@@ -81,6 +78,7 @@ impl KafkaWriter {
             checkpointed: context.checkpointed,
             subtask: context.subtask,
             topics: BTreeMap::new(),
+            topics_since: Instant::now(),
             // Subtasks start with different partitions.
             turn: context.subtask as usize,
             encoder,
@@ -130,8 +128,7 @@ impl KafkaWriter {
 
     /// Fetches the partitions of a topic, unless they are cached.
     async fn learn(&mut self, name: &str) -> Result<(), ConnectorError> {
-        let is_known = |topic: &Topic| topic.known_since.elapsed() < PARTITIONS_KNOWN_FOR;
-        if self.topics.get(name).is_some_and(is_known) {
+        if self.topics.contains_key(name) {
             return Ok(());
         }
         if self.topics.len() >= TOPICS_MAX {
@@ -143,17 +140,17 @@ impl KafkaWriter {
         let number = |partition| writer.number(&TopicPartition { topic: Arc::clone(&topic), partition });
         let numbers = found.into_iter().flat_map(|topic| topic.partitions).map(number).collect();
         drop(writer);
-        self.topics.insert(name.to_owned(), Topic { numbers, known_since: Instant::now() });
+        self.topics.insert(name.to_owned(), numbers);
         Ok(())
     }
 
     /// Returns the partition for a record without a key, or whose key is ignored.
-    fn partition_without_key(&self, topic: &Topic) -> usize {
+    fn partition_without_key(&self, partitions: &[usize]) -> usize {
         let chosen = match self.options.partitioner {
             Partitioner::Fixed => self.subtask as usize,
             Partitioner::Key => self.turn,
         };
-        chosen % topic.numbers.len().max(1)
+        chosen % partitions.len().max(1)
     }
 
     /// Writes rows up to the first one whose topic is not cached. Returns the number of rows written, and that topic.
@@ -169,7 +166,7 @@ impl KafkaWriter {
         let usual = self.options.topic.as_deref().and_then(|topic| self.topics.get(topic));
         if self.encoder.is_none()
             && self.options.fields.is_empty()
-            && let Some(number) = usual.and_then(|topic| topic.numbers.get(self.partition_without_key(topic)))
+            && let Some(number) = usual.and_then(|topic| topic.get(self.partition_without_key(topic)))
         {
             // The most common case: each row is a value.
             let values = rows.map(|row| (time_of(&row).unwrap_or(now), row.payload)).inspect(|_| written += 1);
@@ -191,13 +188,13 @@ impl KafkaWriter {
             let Some(known) = known else { return Ok((written, Some(topic.to_owned()))) };
             let number = match (parts.partition, parts.key, self.options.partitioner) {
                 (Some(partition), _, _) => usize::try_from(partition).unwrap_or(usize::MAX),
-                (None, Some(key), Partitioner::Key) => partition_of_key(key, known.numbers.len()),
+                (None, Some(key), Partitioner::Key) => partition_of_key(key, known.len()),
                 (None, _, _) => self.partition_without_key(known),
             };
-            let number = known.numbers.get(number).ok_or_else(|| {
+            let number = known.get(number).ok_or_else(|| {
                 bad_record(&format!(
                     "topic \"{topic}\" has {} partitions, but the record specifies partition {number}",
-                    known.numbers.len()
+                    known.len()
                 ))
             })?;
             let timestamp = parts.timestamp.or_else(|| time_of(&row)).unwrap_or(now);
@@ -231,6 +228,10 @@ impl Sink for KafkaWriter {
             return Ok(());
         }
         self.begin().await?;
+        if self.topics_since.elapsed() >= PARTITIONS_KNOWN_FOR {
+            self.topics.clear();
+            self.topics_since = Instant::now();
+        }
         if let Some(topic) = self.options.topic.clone() {
             self.learn(&topic).await?;
         }
@@ -265,7 +266,10 @@ impl Sink for KafkaWriter {
     async fn prepare(&mut self, _checkpoint: CheckpointId, _kind: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
         self.flush().await?;
         match &mut self.transactions {
-            Some(transactions) => transactions.prepare(self.producer.spans()).await,
+            Some(transactions) => {
+                transactions.sweep(false).await;
+                transactions.prepare(self.producer.spans()).await
+            }
             None => Ok(Vec::new()),
         }
     }
@@ -279,6 +283,9 @@ impl Sink for KafkaWriter {
 
     async fn finish(&mut self) -> Result<(), ConnectorError> {
         self.flush().await?;
+        if let Some(transactions) = &mut self.transactions {
+            transactions.sweep(true).await;
+        }
         match &mut self.transactions {
             Some(transactions) if !self.checkpointed => {
                 let committables = transactions.prepare(self.producer.spans()).await?;
