@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::connect::{change, check_change};
 use super::csv::CsvTexts;
@@ -18,6 +20,9 @@ use crate::{ConnectorError, Reach};
 /// Maximum number of schemas that a reader caches, and the maximum length of their texts, in bytes.
 const SCHEMAS_MAX: usize = 10_000;
 const SCHEMAS_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// How long a reader remembers that the registry has no schema of an id.
+const UNKNOWN_FOR: Duration = Duration::from_millis(500);
 
 /// Format of the values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
@@ -101,6 +106,8 @@ pub struct Decoder {
     /// For each schema id and topic: the schema, or the reason why it is unusable. Each topic has its own newest schema.
     schemas: BTreeMap<(u32, Arc<str>), Result<Schema, String>>,
     schemas_bytes: usize,
+    /// When the registry last said that it has no schema of an id.
+    unknown: BTreeMap<u32, Instant>,
     csv: CsvTexts,
     text: Vec<u8>,
 }
@@ -118,7 +125,16 @@ impl Decoder {
             _ => None,
         };
         let (schemas, csv) = (BTreeMap::new(), CsvTexts::new(delimiter));
-        Ok(Self { format, options, registry, schemas, schemas_bytes: 0, csv, text: Vec::new() })
+        Ok(Self {
+            format,
+            options,
+            registry,
+            schemas,
+            schemas_bytes: 0,
+            unknown: BTreeMap::new(),
+            csv,
+            text: Vec::new(),
+        })
     }
 
     /// Returns the id of the value's schema if it is not cached. The caller must then [`fetch`](Self::fetch) it.
@@ -127,14 +143,23 @@ impl Decoder {
         if !self.format.has_schemas() {
             return None;
         }
-        split_schema_id(value).map(|(id, _)| id).filter(|id| !self.schemas.contains_key(&(*id, Arc::clone(topic))))
+        let (id, _) = split_schema_id(value)?;
+        let is_answered = self.schemas.contains_key(&(id, Arc::clone(topic)))
+            || self.unknown.get(&id).is_some_and(|at| at.elapsed() < UNKNOWN_FOR);
+        (!is_answered).then_some(id)
     }
 
     /// Fetches a schema.
     pub async fn fetch(&mut self, topic: &Arc<str>, id: u32) -> Result<(), ConnectorError> {
-        let Some(registry) = &self.registry else { return Ok(()) };
-        let mut schema = registry.schema(id).await?.map(|schema| schema.read_in(self.options.form));
+        let Some(registry) = &mut self.registry else { return Ok(()) };
+        let Some(schema) = registry.schema(id).await? else {
+            self.unknown.retain(|_, at| at.elapsed() < UNKNOWN_FOR);
+            self.unknown.insert(id, Instant::now());
+            return Ok(());
+        };
+        let mut schema = schema.map(|schema| schema.read_in(self.options.form));
         if let Ok(older) = &mut schema
+            && let Some(registry) = &self.registry
             && self.options.defaults != Some(false)
             && older.can_gain_fields()
             && let Some(newest) = self.newest(registry, topic, id).await?
@@ -192,7 +217,8 @@ impl Decoder {
             | ValueFormat::DebeziumAvroConfluent
             | ValueFormat::JsonConfluent => {
                 let (id, value) = split_schema_id(value).ok_or("it does not begin with a schema id")?;
-                let schema = self.schemas.get(&(id, Arc::clone(topic))).ok_or("its schema is not known")?.as_ref()?;
+                let schema = self.schemas.get(&(id, Arc::clone(topic)));
+                let schema = schema.ok_or_else(|| format!("the schema registry has no schema {id}"))?.as_ref()?;
                 schema.read(value, &mut self.text)?;
                 if self.format == ValueFormat::DebeziumAvroConfluent {
                     check_change(&self.text)?;
@@ -244,6 +270,26 @@ mod tests {
         assert_eq!(avro.missing_schema(&Arc::from("other"), &value), Some(258));
         avro.schemas.insert((258, Arc::clone(&topic)), Err("it is gone".to_owned()));
         assert_eq!(avro.decode(&topic, &value).unwrap_err(), "it is gone");
+    }
+
+    #[tokio::test]
+    async fn a_schema_that_comes_late_is_waited_for_once_and_then_asked_for_again() {
+        let none = response("404 Not Found", r#"{"error_code": 40403}"#);
+        let int = response("200 OK", r#"{"schema": "int"}"#);
+        let server = Server::answering([&none, &int, &none, &none, &none, &none, &none, &int].map(String::clone)).await;
+        let registry = serde_json::from_value(json!({"url": server.origin})).unwrap();
+        let (format, reach, topic) = (ValueFormat::AvroConfluent, server.reach(), Arc::from("t"));
+        let mut decoder =
+            Decoder::open(format, ReadOptions::default(), DELIMITER, Some(&registry), &reach).await.unwrap();
+        for (id, is_found) in [(1_u32, true), (2, false), (3, false), (u32::MAX, false), (2, true)] {
+            let value = [&[0][..], &id.to_be_bytes(), &[6]].concat();
+            tokio::time::sleep(if is_found { UNKNOWN_FOR } else { Duration::ZERO }).await;
+            assert_eq!(decoder.missing_schema(&topic, &value), Some(id));
+            decoder.fetch(&topic, id).await.unwrap();
+            let expected =
+                if is_found { Ok(&b"3"[..]) } else { Err(format!("the schema registry has no schema {id}")) };
+            assert_eq!(decoder.decode(&topic, &value), expected);
+        }
     }
 
     /// Reads a record of schema 1, while the registry gives this answer about the newest schema.

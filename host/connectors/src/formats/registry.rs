@@ -1,6 +1,10 @@
 //! Fetches schemas by id from a Confluent-compatible schema registry.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use serde::Deserialize;
+use tokio::time::Instant;
 
 use super::registry_client::RegistryClient;
 pub use super::registry_options::RegistryOptions;
@@ -11,8 +15,18 @@ use crate::{ConnectorError, Reach};
 /// Maximum number of schemas that a schema may refer to.
 const REFERENCES_MAX: usize = 100;
 
+/// Maximum number of references that are followed. Many may lead to the same schema, or run in a circle.
+const STEPS_MAX: usize = 10_000;
+
+/// The pauses before an unknown id is asked for again. A record can arrive before its schema has reached every node.
+const LAG_PAUSES: [Duration; 3] =
+    [Duration::from_millis(100), Duration::from_millis(400), Duration::from_millis(1_500)];
+
+/// After pausing in vain, a client does not pause for this long: damaged records may each have another id.
+const NO_PAUSES_FOR: Duration = Duration::from_secs(60);
+
 /// A schema as returned by the registry.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 struct Registered {
     /// Only set in responses about a subject.
     #[serde(default)]
@@ -24,7 +38,7 @@ struct Registered {
     references: Vec<Reference>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 struct Reference {
     /// The file name that a Protobuf schema imports.
     #[serde(default)]
@@ -37,19 +51,33 @@ struct Reference {
 pub struct Registry {
     language: Language,
     client: RegistryClient,
+    paused_in_vain_at: Option<Instant>,
 }
 
 impl Registry {
     pub async fn open(options: &RegistryOptions, language: Language, reach: &Reach) -> Result<Self, ConnectorError> {
-        Ok(Self { language, client: RegistryClient::open(options, reach).await? })
+        Ok(Self { language, client: RegistryClient::open(options, reach).await?, paused_in_vain_at: None })
     }
 
-    /// Returns the schema with this id. The inner error says why the schema is unusable.
-    pub async fn schema(&self, id: u32) -> Result<Result<Schema, String>, ConnectorError> {
-        match self.get(&format!("/schemas/ids/{id}")).await? {
-            Some(found) => self.complete(id, found).await,
-            None => Ok(Err(format!("the schema registry has no schema {id}"))),
+    /// Returns the schema with this id, or `None` if there is none. The inner error says why the schema is unusable.
+    pub async fn schema(&mut self, id: u32) -> Result<Option<Result<Schema, String>>, ConnectorError> {
+        // Ids are signed. The registry answers others like a wrong path, which would count as an outage.
+        if i32::try_from(id).is_err() {
+            return Ok(None);
         }
+        let may_pause = self.paused_in_vain_at.is_none_or(|at| at.elapsed() >= NO_PAUSES_FOR);
+        let mut pauses = LAG_PAUSES.iter().filter(|_| may_pause);
+        loop {
+            if let Some(found) = self.get(&format!("/schemas/ids/{id}")).await? {
+                return self.complete(id, found).await.map(Some);
+            }
+            let Some(pause) = pauses.next() else { break };
+            tokio::time::sleep(*pause).await;
+        }
+        if may_pause {
+            self.paused_in_vain_at = Some(Instant::now());
+        }
+        Ok(None)
     }
 
     /// Returns the newest schema of a subject, with its id. The inner error says why the schema is unusable.
@@ -80,14 +108,19 @@ impl Registry {
         // Each schema comes before those that it refers to. The order is reversed for parsing.
         let mut schemas = vec![(format!("schema-{id}"), root.schema)];
         let mut open = root.references;
-        // Counts every reference followed, so that a cycle cannot loop forever.
-        let mut followed = 0;
+        let mut fetched = BTreeMap::new();
+        let mut steps = 0;
         while let Some(Reference { name, subject, version }) = open.pop() {
-            followed += 1;
-            if followed > REFERENCES_MAX {
-                return Ok(Err(format!("schema {id} refers to more than {REFERENCES_MAX} others")));
+            steps += 1;
+            let reference = (subject, version);
+            if !fetched.contains_key(&reference) {
+                fetched.insert(reference.clone(), self.version(&reference.0, version).await?);
             }
-            let Some(referred) = self.version(&subject, version).await? else {
+            if steps > STEPS_MAX || fetched.len() > REFERENCES_MAX {
+                return Ok(Err(format!("schema {id} refers to more than {REFERENCES_MAX} others, or in a circle")));
+            }
+            let Some(referred) = fetched.get(&reference).cloned().flatten() else {
+                let subject = reference.0;
                 return Ok(Err(format!("schema {id} refers to version {version} of \"{subject}\", which is gone")));
             };
             // A schema that several others refer to moves to the end, so that it is parsed before all of them.

@@ -27,7 +27,10 @@ async fn a_schema_comes_with_those_that_it_refers_to() {
     let list = r#"{"schema": "{\"type\": \"array\", \"items\": \"Item\"}",
         "references": [{"name": "Item", "subject": "shop/items", "version": 2}]}"#;
     let circle = r#"{"schema": "\"int\"", "references": [{"name": "x", "subject": "circle", "version": 1}]}"#;
+    let reference = r#"{"name": "Item", "subject": "shop/items", "version": 2}"#;
+    let often = format!(r#"{{"schema": "\"Item\"", "references": [{}]}}"#, [reference; 200].join(","));
     let server = serve(&[
+        ("/schemas/ids/5", &often),
         ("/schemas/ids/1", r#"{"schema": "\"string\""}"#),
         ("/schemas/ids/2", list),
         ("/subjects/shop%2Fitems/versions/2", item),
@@ -37,16 +40,16 @@ async fn a_schema_comes_with_those_that_it_refers_to() {
         ("/subjects/circle/versions/1", circle),
     ])
     .await;
-    let registry = registry(&server, Language::Avro).await;
-    let read = async |id, value: &[u8]| {
+    let mut registry = registry(&server, Language::Avro).await;
+    let mut read = async |id, value: &[u8]| {
         let mut text = Vec::new();
-        registry.schema(id).await.unwrap()?.read(value, &mut text)?;
+        registry.schema(id).await.unwrap().unwrap()?.read(value, &mut text)?;
         Ok::<_, String>(String::from_utf8(text).unwrap())
     };
     assert_eq!(read(1, b"\x02x").await.unwrap(), "\"x\"");
     assert_eq!(read(2, &[4, 0]).await.unwrap(), "[{},{}]");
-    for (id, wrong) in [(3, "has the type Protobuf"), (4, "no type \"Item\""), (5, "no schema 5"), (6, "more than 100")]
-    {
+    assert_eq!(read(5, b"").await.unwrap(), "{}");
+    for (id, wrong) in [(3, "has the type Protobuf"), (4, "no type \"Item\""), (6, "in a circle")] {
         let error = read(id, b"").await.unwrap_err();
         assert!(error.contains(wrong), "{error}");
     }
