@@ -80,15 +80,17 @@ pub async fn take(jobs: &Jobs, job: &str) -> Result<u64> {
 pub async fn wait_for(jobs: &Jobs, job: &str, condition: impl Fn(&Figures) -> bool) -> Result<Figures> {
     let deadline = Instant::now() + PATIENCE;
     loop {
-        let found = figures(&jobs.client, job).await?;
-        if condition(&found) {
-            return Ok(found);
+        // On a busy machine a group may elect another leader at any time, and answers nothing meanwhile.
+        let found = match figures(&jobs.client, job).await {
+            Ok(found) if condition(&found) => return Ok(found),
+            found => found,
+        };
+        if let Ok(status) = jobs.client.status(job).await.map(|answer| answer.status) {
+            ensure!(
+                !status.is_terminal(),
+                "job {job} is {status} before its checkpoints were as they should be: {found:?}"
+            );
         }
-        let status = jobs.client.status(job).await?.status;
-        ensure!(
-            !status.is_terminal(),
-            "job {job} is {status} before its checkpoints were as they should be: {found:?}"
-        );
         ensure!(Instant::now() < deadline, "job {job} has these checkpoints after {PATIENCE:?}: {found:?}");
         tokio::time::sleep(POLL).await;
     }
@@ -126,6 +128,10 @@ async fn stop_until_finished(jobs: &Jobs, job: &str, folder: &Path, drain: bool)
     let mut outcome = None;
     for number in 0..STOPS_MAX {
         let state = jobs.wait_running(job).await?.state;
+        if state == JobStatus::Finished && number > 0 {
+            // The last request has succeeded after its answer was lost.
+            return savepoint_in(&folder.join((number - 1).to_string()));
+        }
         ensure!(!state.is_terminal(), "job {job} is {state} already: it was to last until it is stopped");
         let folder = folder.join(number.to_string());
         outcome = Some(match stop_with(&jobs.client, job, &folder.to_string_lossy(), drain).await {

@@ -156,19 +156,24 @@ async fn each_record_counts_once_whatever_dies() -> Result<()> {
                     Ok(savepoint) => savepoint,
                     Err(error) => bail!("{error}; it failed before: {:?}", cluster.failure(&reading).await),
                 };
+                // A job is refused while its broker is still starting.
+                broker.is_readable("bids").await?;
                 let run = Run { from: Some(&savepoint), parallelism: *parallelism, ..query.clone() };
                 reading = cluster.run(&nexmark, run).await?;
             }
         }
     }
     cluster.wait_finished(&writing).await?;
-    let caught_up = async || Ok((broker.lag("bids", "nexmark").await? == 0).then_some(()));
+    // The lag counts only records whose commit markers have arrived.
+    let caught_up =
+        async || Ok((broker.is_readable("bids").await? && broker.lag("bids", "nexmark").await? == 0).then_some(()));
     wait::until("the query to read all", caught_up).await?;
     // The job may still be recovering from the last fault.
     checkpoints::drain_at_last(&cluster, &reading, &folder.path().join("last")).await?;
-    expected.compare(broker.committed("rows")?)?;
-    assert!(broker.open_transactions().await?.is_empty(), "nothing holds readers up");
-    Ok(())
+    let rows = broker.committed("rows")?;
+    let open = broker.open_transactions().await?;
+    assert!(open.is_empty(), "{open:?} hold readers up");
+    expected.compare(rows).map(drop)
 }
 
 /// Returns the graph of a bundle that copies one topic to another.
