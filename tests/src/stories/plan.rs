@@ -17,6 +17,9 @@ pub const SLOTS: u32 = 4;
 /// Number of steps after the first run.
 const STEPS: std::ops::RangeInclusive<usize> = 3..=6;
 
+/// One in this many stories with Kafka lets the transaction of a savepoint time out. By chance, hardly any would.
+const RISKY_EVERY: u64 = 8;
+
 /// Releases of `tally` that can restore each other's state (see its README).
 const RELEASES: std::ops::RangeInclusive<u32> = 1..=3;
 
@@ -162,6 +165,11 @@ fn takes_over(before: u32, release: u32) -> bool {
     before == release || before == 1
 }
 
+/// Returns whether three steps cancel a job right after a savepoint, and start another one from a savepoint.
+fn leaves_a_transaction_open(steps: &[Step]) -> bool {
+    matches!(steps, [Step::Savepoint, Step::Cancel, Step::Run(Run { begin: Begin::Savepoint(_), .. })])
+}
+
 impl Story {
     /// Returns the story of a seed, with files.
     pub fn new(seed: u64) -> Self {
@@ -172,11 +180,20 @@ impl Story {
     pub fn with_kafka(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let mut story = Self::draw(seed, &mut random);
+        let risks_a_loss = seed % RISKY_EVERY == RISKY_EVERY - 1;
+        while risks_a_loss && !story.steps.windows(3).any(leaves_a_transaction_open) {
+            story = Self::draw(seed, &mut random);
+        }
         let mut steps = Vec::new();
         for step in story.steps {
             let is_cancel = step == Step::Cancel;
+            let is_quiet = risks_a_loss && step == Step::Savepoint;
             steps.push(step);
-            steps.extend(OwnerStep::draw(&mut random, is_cancel).map(Step::Owner));
+            if risks_a_loss && is_cancel {
+                steps.push(Step::Owner(OwnerStep::TimeOut));
+            } else if !is_quiet {
+                steps.extend(OwnerStep::draw(&mut random, is_cancel).map(Step::Owner));
+            }
         }
         story.kafka = Some(KafkaPlan::draw(&mut random, steps.contains(&Step::Owner(OwnerStep::TimeOut))));
         story.steps = steps;
