@@ -63,7 +63,7 @@ test: compile
 
 # Check formatting, lints, types, dependencies and the API's documentation.
 verify: compile
-    @scripts/steps _lint-rust,_lint-wasm,_rustdoc _lint-others,_lint-peers,_dependencies
+    @scripts/steps _lint-rust,_lint-wasm,_rustdoc,_fuzz-targets _lint-others,_lint-peers,_dependencies
 
 # Run the long suites, or the named ones. `just acceptance --help` lists them.
 acceptance *SUITES:
@@ -127,6 +127,10 @@ _lint-wasm:
 _rustdoc:
     RUSTDOCFLAGS='--deny warnings --allow rustdoc::private_intra_doc_links' cargo doc --quiet --keep-going --locked --workspace --lib --no-deps
 
+# Reuses what rustdoc has checked.
+_fuzz-targets:
+    cargo check --quiet --locked --workspace --bins --features millrace-fuzz/targets
+
 _lint-others:
     npm --prefix web-ui run check --silent
     web-ui/node_modules/.bin/oxlint --deny-warnings --ignore-pattern "**/assemblyscript" web-ui sdk/javascript guest-examples tests
@@ -138,7 +142,6 @@ _lint-others:
 
 _lint-peers:
     cd tests/smith && cargo fmt --check
-    cd tests/fuzz && cargo fmt --check
     cd tests/bench/peers/rust && cargo fmt --check
     cargo clippy --quiet --locked --manifest-path tests/bench/peers/rust/Cargo.toml --target-dir target/peers -- --deny warnings
 
@@ -153,7 +156,7 @@ ui-bench: guests
 
 # Fuzz a parser; SECURITY.md lists the targets. Needs cargo-fuzz.
 fuzz TARGET SECONDS="60":
-    cargo fuzz run --fuzz-dir tests/fuzz --features servers --sanitizer none {{TARGET}} -- -max_total_time={{SECONDS}}
+    cargo fuzz run --fuzz-dir tests/fuzz --features libfuzzer --sanitizer none {{TARGET}} -- -max_total_time={{SECONDS}}
 
 # Kill, stop and starve processes while jobs run, and check the committed output. `--rounds N --seed S`.
 chaos *ARGS: guests
