@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
-use flate2::bufread::MultiGzDecoder;
+use flate2::bufread::GzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ impl Codec {
     pub fn decompress(self, file: impl Read + Send + Sync + 'static) -> Bytes {
         match self {
             Self::None => Box::new(file),
-            Self::Gzip => Box::new(MultiGzDecoder::new(buffered(file))),
+            Self::Gzip => Box::new(GzipReader(Some(GzDecoder::new(buffered(file))))),
             Self::Zstd => Box::new(ZstdReader {
                 source: buffered(Watched { file, has_ended: false }),
                 decoder: FrameDecoder::new(),
@@ -51,6 +51,34 @@ impl Codec {
 
 fn buffered<R: Read>(file: R) -> BufReader<R> {
     BufReader::with_capacity(COMPRESSED_CHUNK_BYTES, file)
+}
+
+/// Reads all members of a gzip file in sequence. Like `gzip`, it skips the zeros with which tapes and archivers pad one.
+struct GzipReader<R>(Option<GzDecoder<BufReader<R>>>);
+
+impl<R: Read> Read for GzipReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(member) = &mut self.0 {
+            let count = member.read(buffer)?;
+            if count > 0 || buffer.is_empty() {
+                return Ok(count);
+            }
+            let has_next = skip_zeros(member.get_mut())?;
+            self.0 = self.0.take().filter(|_| has_next).map(|ended| GzDecoder::new(ended.into_inner()));
+        }
+        Ok(0)
+    }
+}
+
+/// Returns whether another byte follows the zeros.
+fn skip_zeros(source: &mut impl BufRead) -> io::Result<bool> {
+    loop {
+        let bytes = source.fill_buf()?;
+        match bytes.iter().take_while(|byte| **byte == 0).count() {
+            0 => return Ok(!bytes.is_empty()),
+            zeros => source.consume(zeros),
+        }
+    }
 }
 
 /// Notes that a decoder has asked for more than a file has.

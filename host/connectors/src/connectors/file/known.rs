@@ -158,8 +158,13 @@ pub fn name_of(path: &Path) -> u64 {
 pub fn names_extended_by(path: &Path) -> impl Iterator<Item = u64> {
     let bytes = path.as_os_str().as_bytes();
     let name_start = bytes.len() - path.file_name().map_or(0, |name| name.len());
-    let ends = (name_start + 1..bytes.len()).rev().filter(move |&end| matches!(bytes[end], b'.' | b'-' | b'_' | b'~'));
+    let ends = (name_start + 1..bytes.len()).rev().filter(move |&end| is_name_separator(&bytes[end]));
     ends.map(move |end| xxh3_64(&bytes[..end]))
+}
+
+/// Returns whether rotation puts this character before a number or a date.
+pub fn is_name_separator(byte: &u8) -> bool {
+    b".-_~".contains(byte)
 }
 
 /// The known files that a scan has not found yet.

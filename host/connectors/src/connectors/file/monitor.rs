@@ -59,6 +59,7 @@ pub fn scan(
     let mut scan = Scan { options, roots, now_ms, unmatched, matched: Vec::new(), pieces: Vec::new() };
     let files = scan.sift(files, |scan, found| Ok(scan.keep_unchanged(found)))?;
     let files = scan.sift(files, Scan::match_inode)?;
+    let files = scan.without_matched(files)?;
     let files = scan.sift(files, Scan::match_name)?;
     scan.note_missed(&files);
     let gone = scan.unmatched.all(Known::may_be_copied);
@@ -122,6 +123,21 @@ impl Scan<'_> {
             self.plan_appended(&file, &known);
         }
         Ok(is_settled)
+    }
+
+    /// Leaves out the second name of a matched file: a hard link, or the new name of one that was renamed while the
+    /// folder was listed.
+    fn without_matched(&mut self, files: Vec<FoundFile>) -> Result<Vec<FoundFile>, ConnectorError> {
+        if files.is_empty() {
+            return Ok(files);
+        }
+        let places: HashMap<u64, usize> = self.matched.iter().map(|(_, known)| known.inode).zip(0..).collect();
+        self.sift(files, |scan, found| {
+            let known = places.get(&found.inode()).map(|&at| &scan.matched[at].1);
+            let Some(known) = known.filter(|known| known.is_file(found)) else { return Ok(false) };
+            // Files on two file systems may have the same inode.
+            scan.open(found)?.map_or(Ok(false), |file| file.continues(known))
+        })
     }
 
     fn match_name(&mut self, found: &FoundFile) -> Result<bool, ConnectorError> {

@@ -1,15 +1,18 @@
 //! Recognises a new file as a copy of one that is still there: the first half of `copytruncate` or of a compression.
 //!
 //! Equal content alone does not make a copy, since two deliveries may be equal. A copy also has a name that extends
-//! the original's. With another name, it counts as a copy only if the original is emptied while the file is held back.
+//! the original's. If it only extends the original's stem, as `app.1.log` does, or lies in another folder, it counts as
+//! a copy only if the original is emptied while the file is held back.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 
 use super::candidate::Candidate;
 use super::compression::Codec;
 use super::content::Content;
-use super::known::{Known, names_extended_by};
+use super::known::{Known, is_name_separator, names_extended_by};
 use super::mark::{MARK_BYTES, Mark};
 use super::stamp::FoundFile;
 use crate::FileRoots;
@@ -62,9 +65,17 @@ impl<'a> Originals<'a> {
         }
         let head = Mark::after(&file.head, 0).checksum;
         let mut alike = self.by_head.get(&head).filter(|_| is_fresh && file.codec == Codec::None).into_iter().flatten();
-        let may_be_copy = alike.any(|original| compare(file, original, is_fresh, roots) != Verdict::New);
+        let may_be_copy = alike.any(|original| {
+            extends_stem(&file.found.path, &original.0.path) && compare(file, original, is_fresh, roots) != Verdict::New
+        });
         if may_be_copy { Verdict::Undecided } else { Verdict::New }
     }
+}
+
+/// Returns whether a file is named as rotation would name a copy of the original.
+fn extends_stem(file: &Path, original: &Path) -> bool {
+    let (Some(name), Some(stem)) = (file.file_name(), original.file_stem()) else { return false };
+    name.as_bytes().strip_prefix(stem.as_bytes()).is_some_and(|rest| rest.first().is_none_or(is_name_separator))
 }
 
 /// Decides whether a file has only bytes that were planned as the original's.

@@ -68,7 +68,9 @@ pub fn revise(
         pieces.extend(listed.iter().filter(|file| !old.contains(&file.path)).map(|file| Piece::of_file(file, options)));
         revised.seen = Some(Seen::Paths(options.paths.clone()).encode()?);
     }
-    if replaced.is_empty() && revised.seen == saved.seen {
+    let missing = list_files(&options.paths, roots, Need::Paths).err().filter(|_| is_monitored);
+    let missing = missing.map(|error| format!("{error}: the job waits for it"));
+    if replaced.is_empty() && revised.seen == saved.seen && missing.is_none() {
         return Ok(None);
     }
     for (split, offset) in &saved.splits {
@@ -79,7 +81,7 @@ pub fn revise(
     for split in cut(pieces, options, 1, roots)? {
         revised.splits.push((split.encode()?, Vec::new()));
     }
-    Ok(Some(Revision { saved: revised, notes: note(&dropped).into_iter().collect() }))
+    Ok(Some(Revision { saved: revised, notes: note(&dropped).into_iter().chain(missing).collect() }))
 }
 
 /// Returns the unread parts of a file that readers would not recognise, if the places of these parts are found.

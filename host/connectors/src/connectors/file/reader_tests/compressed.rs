@@ -14,7 +14,7 @@ type Compress = fn(&[u8]) -> Vec<u8>;
 
 #[test]
 fn all_members_are_read_and_every_offset_can_be_gone_on_from() {
-    let gzipped = [gzip(b"one\ntw"), gzip(b""), gzip(b"o\r\n\nfour")].concat();
+    let gzipped = [gzip(b"one\ntw"), gzip(b""), gzip(b"o\r\n\nfour"), vec![0; 70_000]].concat();
     let zstandard = [&zstd(b"one\ntw")[..], SKIPPED_FRAME, &zstd(b""), &zstd(b"o\r\n\nfour"), SKIPPED_FRAME].concat();
     let expected = [&b"one"[..], b"two", b"", b"four"].map(<[u8]>::to_vec);
     for (name, content, options) in [

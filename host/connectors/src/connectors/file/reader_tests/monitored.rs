@@ -165,9 +165,11 @@ fn equal_files_are_all_read() {
     job.deliver("batch-2.txt", "ok\n");
     assert_eq!(job.scan_and_read(), ["ok", "ok"]);
     job.deliver("batch-3.txt", "ok\n");
-    job.scan();
-    job.ahead_ms = 60_000;
     assert_eq!(job.scan_and_read(), ["ok"], "the others are still there");
+    job.deliver("batch-3.1.txt", "ok\n");
+    assert_eq!(job.scan_and_read(), NONE, "it may be the first half of a rotation");
+    job.ahead_ms = 60_000;
+    assert_eq!(job.scan_and_read(), ["ok"]);
     let born = |job: &Monitored, name| job.path(name).metadata().unwrap().created().ok();
     let first = born(&job, "batch-1.txt");
     job.remove("batch-1.txt");

@@ -66,3 +66,12 @@ fn a_state_without_known_files_is_refused_for_a_monitor() {
     let error = revise(&save(&case, 0).1, &options, &FileRoots::unrestricted()).unwrap_err();
     assert!(error.remedy().unwrap().contains("without \"monitor-interval\""), "{error}");
 }
+
+#[test]
+fn a_monitored_path_that_does_not_exist_is_named() {
+    let mut case = Case::new("typed.txt", b"1\n", r#", "monitor-interval": "1 s""#);
+    let (_, saved) = save(&case, 0);
+    case.options = case.options.replace("typed.txt", "mistyped.txt");
+    let (_, notes) = resume(&case, &saved);
+    assert!(notes.iter().any(|note| note.contains("no file or folder") && note.contains("mistyped.txt")), "{notes:?}");
+}

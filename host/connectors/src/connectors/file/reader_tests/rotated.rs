@@ -29,6 +29,21 @@ fn a_renamed_log_is_read_to_its_end() {
     assert_eq!(job.scan_and_read(), NONE);
 }
 
+/// A listing that a rename overtakes has both names, as if they were hard links.
+#[test]
+fn a_file_that_is_listed_under_two_names_is_read_once() {
+    for (name, next, content) in [("log.1.gz", "log.2.gz", gzip(b"1\n")), ("log.1", "log.2", b"1\n".to_vec())] {
+        let mut job = Monitored::new("log*", "");
+        job.ahead_ms = 60_000;
+        job.append(name, content);
+        assert_eq!(job.scan_and_read(), ["1"]);
+        fs::hard_link(job.path(name), job.path(next)).unwrap();
+        assert_eq!(job.scan_and_read(), NONE);
+        job.remove(name);
+        assert_eq!(job.scan_and_read(), NONE);
+    }
+}
+
 #[test]
 fn a_reader_goes_on_in_the_copy_when_its_log_is_emptied() {
     let lines = numbered(0..1_000);
