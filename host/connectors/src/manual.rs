@@ -6,11 +6,28 @@ const BEGIN: &str = "\
 # Connectors
 
 The sources, operators and sinks that Millrace includes, with all their options. In an application, set an option by its name,
-`FileSource::csv(paths, columns).option(\"delimiter\", \";\")`; in `millrace.toml`, use a table:
+`FileSource::csv(paths, columns).option(\"delimiter\", \";\")`. A job of connectors alone needs no code. This is its whole
+`millrace.toml`:
 
 ```toml
-[graph.nodes.flights]
-native-source = { connector = \"file\", options = { paths = [\"/data/flights.csv\"], format = \"csv\" } }
+[application]
+name = \"archive\"
+version = \"1.0.0\"
+
+[graph]
+name = \"archive\"
+
+[graph.nodes.events]
+native-source = { connector = \"file\", options = { paths = [\"/data/in\"], format = \"json-lines\" } }
+
+[graph.nodes.parts]
+native-sink = { connector = \"file\", options = { path = \"/data/out\" } }
+
+[[graph.edges]]
+from = \"events\"
+to = \"parts\"
+partitioning = \"forward\"
+format = \"json\"  # the source's: raw, json or fields
 ```
 
 Millrace checks options when the application is submitted, and also whether services can be reached. Files and folders have to be

@@ -44,6 +44,8 @@ pub struct SinkContext {
     pub other_jobs: Vec<JobId>,
     /// The sink's node in the graph.
     pub node: NodeId,
+    /// Whether all of the sink's input is JSON.
+    pub takes_json: bool,
     /// The subtask, from 0.
     pub subtask: u32,
     /// The number of the sink's subtasks.

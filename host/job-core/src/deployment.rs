@@ -93,6 +93,7 @@ impl Placement<'_> {
                 target: edge.target,
                 target_port: edge.target_port,
                 partitioning: edge.partitioning,
+                format: edge.format,
                 channels: graph
                     .sources_of(position, subtask)
                     .map(|source| InputChannel {

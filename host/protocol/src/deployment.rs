@@ -51,6 +51,7 @@ pub struct InputGate {
     pub target_port: u32,
     /// How records are distributed over the subtasks.
     pub partitioning: Partitioning,
+    pub format: Format,
     /// Channels by producing subtask.
     pub channels: Vec<InputChannel>,
 }

@@ -321,3 +321,55 @@ async fn a_truncated_log_and_another_cluster_are_noticed() -> Result<()> {
     ensure!(is_done, "{text}");
     moving.expect("a b x y z").await
 }
+
+#[tokio::test]
+async fn bounded_jobs_of_one_group_go_on_where_the_last_one_ended() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let broker = KafkaBroker::shared().await?;
+    let cluster = Cluster::start(folder.path(), &["--slots", "2"])?;
+    let (topic, output) = (broker.topic("batches"), folder.path().join("out"));
+    broker.python(&format!(r#"create({topic:?}); send({topic:?}, ['{{\r\n "a": 1\r\n}}\n'])"#))?;
+    // The sink is a task of its own, so the source's task has no transaction to wait for.
+    let graph = format!(
+        "[graph.nodes.from]\nnative-source = {{ connector = \"kafka\", options = {{ topics = [{topic:?}], \
+         format = \"json\", stop = \"latest\", \
+         properties = \"bootstrap.servers={}\\ngroup.id={topic}\\nauto.offset.reset=earliest\" }} }}\n\n\
+         [graph.nodes.to]\nnative-sink = {{ connector = \"file\", options = {{ path = {output:?} }} }}\n\n\
+         [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"rebalance\"\nformat = \"json\"\n",
+        broker.address()
+    );
+    let bundle = write_bundle(folder.path(), &graph)?;
+    let client = Client::connect(Settings::new(vec![broker.address()])).await?;
+    let partitions = [TopicPartition { topic: topic.as_str().into(), partition: 0 }];
+    for end in [1, 2] {
+        let job = cluster.run(&bundle, Run { options: vec![CHECKPOINTS], ..Run::default() }).await?;
+        cluster.wait_finished(&job).await?;
+        let committed =
+            async || Ok(client.committed_offsets(&topic, &partitions).await?.into_values().find(|at| *at == end));
+        wait::until("the group's offset", committed).await?;
+        broker.python(&format!("send({topic:?}, ['2'])"))?;
+    }
+    assert_eq!(sorted_rows(&output)?, ["2", "{ \"a\": 1}"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn offsets_of_partitions_that_the_source_does_not_read_are_refused() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let broker = KafkaBroker::shared().await?;
+    let cluster = Cluster::start(folder.path(), &["--slots", "1"])?;
+    let topic = broker.topic("stated");
+    broker.python(&format!("create({topic:?}); send({topic:?}, ['a', 'b'])"))?;
+    let copying = Copying::new(folder.path(), "job", broker)?;
+    let stating =
+        |option: &str, offsets: &str| topics(&topic, &format!(", {option} = {{ offsets = {{ {offsets} }} }}"));
+    for (options, named) in [
+        (stating("stop", "\"typo:0\" = 1"), "partition 0 of \"typo\""),
+        (stating("start", &format!("\"{topic}:0\" = 1, \"{topic}:7\" = 1")), "partition 7"),
+    ] {
+        let refusal = copying.run(&cluster, &options, None).await.err().context("the job was accepted")?;
+        mentions(&refusal.to_string(), &[named])?;
+    }
+    copying.run(&cluster, &stating("start", &format!("\"{topic}:0\" = 1, \"of-another-source:0\" = 1")), None).await?;
+    copying.expect("b").await
+}

@@ -32,6 +32,7 @@ mod skip_log;
 mod source;
 mod source_options;
 mod split;
+mod topic_name;
 mod transactional_ids;
 mod transactions;
 mod writer;

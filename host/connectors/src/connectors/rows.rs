@@ -212,6 +212,7 @@ mod tests {
         SinkContext {
             job: JobId::from_bytes([1; 16]),
             node: NodeId(2),
+            takes_json: false,
             subtask,
             parallelism,
             attempt: 0,

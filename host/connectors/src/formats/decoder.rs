@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use schemars::JsonSchema;
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -13,6 +12,7 @@ use super::connect::{change, check_change};
 use super::csv::CsvTexts;
 use super::form::Form;
 use super::input::split_schema_id;
+use super::json::checked;
 use super::registry::{Registry, RegistryOptions};
 use super::schema::{Language, Schema};
 use crate::{ConnectorError, Reach};
@@ -201,10 +201,7 @@ impl Decoder {
         self.text.clear();
         match self.format {
             ValueFormat::Raw => Ok(value),
-            ValueFormat::Json => match serde_json::from_slice::<IgnoredAny>(value) {
-                Ok(_) => Ok(value),
-                Err(error) => Err(not_json(value, error.to_string())),
-            },
+            ValueFormat::Json => checked(value).map(str::as_bytes).map_err(|reason| not_json(value, reason)),
             ValueFormat::Csv => {
                 self.csv.read(value, &mut self.text)?;
                 Ok(&self.text)
@@ -254,6 +251,7 @@ mod tests {
         let (mut json, topic) = (decoder(ValueFormat::Json).await, Arc::from("t"));
         assert_eq!(json.decode(&topic, b" {\"a\": 1}").unwrap(), b" {\"a\": 1}");
         assert!(json.decode(&topic, b"{\"a\"").unwrap_err().contains("EOF"));
+        assert!(json.decode(&topic, b"\"caf\xe9\"").unwrap_err().contains("not JSON"));
         assert!(json.decode(&topic, b"\0\0\0\0\x07{}").unwrap_err().contains("\"json-confluent\""));
         assert_eq!(decoder(ValueFormat::Raw).await.decode(&topic, b"{\"a\"").unwrap(), b"{\"a\"");
     }

@@ -323,9 +323,13 @@ impl Chain {
         Ok(())
     }
 
-    /// Returns whether there are sinks whose output waits for checkpoints.
+    /// Returns whether there are sinks whose output waits for checkpoints, or sources that commit their offsets.
     pub(crate) fn ends_by_checkpoint(&self) -> bool {
-        self.segments.iter().any(|segment| matches!(segment, Segment::Sink(sink) if sink.sink.transactional()))
+        self.segments.iter().any(|segment| match segment {
+            Segment::Sink(sink) => sink.sink.transactional(),
+            Segment::Source(source) => source.ends_by_checkpoint,
+            Segment::Guest(_) | Segment::Async(_) => false,
+        })
     }
 
     /// Finishes the sinks that stayed open after the end of their input.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use millrace_connectors::{
     AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, TaskLog, operator, sink, source,
 };
-use millrace_graph::{NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
+use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
 use millrace_protocol::{OperatorCounter, OutputChannel, OutputEdge, Rerouting, TaskDeployment, ToJobManager};
 use millrace_sandbox::{OpenSpec, OperatorSpec, Sandbox};
@@ -276,6 +276,7 @@ impl Opener<'_> {
                         node: id,
                         name: node.name.clone(),
                         rows: BatchBuilder::new(reader.flags()),
+                        ends_by_checkpoint: reader.wants_checkpoints() && self.task.settings.checkpoints.periodic,
                         reader,
                         outlet,
                         progress: SourceProgress::default(),
@@ -326,7 +327,10 @@ impl Opener<'_> {
         // Without acknowledgements the link stops when its window is full.
         let acknowledged = self.acknowledged.get(&id).cloned().unwrap_or_else(|| watch::channel(0).1);
         let outbound = self.environment.outbound.clone();
+        let chained = self.task.vertex.chained_edges.iter().map(|edge| (edge.target, edge.format));
+        let mut inputs = chained.chain(self.task.inputs.iter().map(|input| (input.target, input.format)));
         let context = SinkContext {
+            takes_json: inputs.all(|(target, format)| target != id || format == Format::Json),
             job: self.task.attempt.job,
             submitted_at: self.task.submitted_at,
             other_jobs: self.task.other_jobs.clone(),

@@ -26,6 +26,8 @@ pub(crate) struct NativeSource {
     pub rows: BatchBuilder,
     pub outlet: Outlet,
     pub progress: SourceProgress,
+    /// Whether the reader has to learn that a checkpoint covers its last offsets.
+    pub ends_by_checkpoint: bool,
 }
 
 /// Offsets of a reader at the barriers of incomplete checkpoints, for readers that request them.

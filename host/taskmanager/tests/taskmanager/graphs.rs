@@ -131,6 +131,7 @@ fn inputs(graph: &JobGraph, job: JobId, here: &TaskManagerId, vertex: usize, sub
         target: edge.target,
         target_port: edge.target_port,
         partitioning: edge.partitioning,
+        format: edge.format,
         channels: graph
             .sources_of(position, subtask)
             .map(|source| InputChannel { id: channel(job, position, source, subtask), task_manager: here.clone() })

@@ -38,7 +38,7 @@ impl FileSinkPlan {
 
     pub async fn open_files(self, context: SinkContext) -> Result<FileSink, ConnectorError> {
         let FileSinkOptions { path, format, header, prefix, suffix, roll_size } = self.options;
-        let SinkContext { job, node, subtask, parallelism, attempt, checkpointed, .. } = context;
+        let SinkContext { job, node, subtask, parallelism, attempt, checkpointed, takes_json, .. } = context;
         let SinkContext { restored, reach, crash_points, log, .. } = context;
         let names = PartNames::new(&prefix, &suffix, job, node, subtask, attempt);
         let header = header.map(|line| format!("{line}\n").into_bytes()).unwrap_or_default();
@@ -53,7 +53,7 @@ impl FileSinkPlan {
         }
         let chunk_bytes = CHUNK_BYTES.min(usize::try_from(roll_size.0).unwrap_or(CHUNK_BYTES));
         let writer = Arc::new(Mutex::new(writer));
-        Ok(FileSink { format, checkpointed, writer, buffer: Vec::new(), chunk_bytes })
+        Ok(FileSink { format, takes_json, checkpointed, writer, buffer: Vec::new(), chunk_bytes })
     }
 }
 
@@ -81,6 +81,7 @@ impl SinkConnector for FileSinkPlan {
 /// Writes rows to part files.
 pub struct FileSink {
     format: SinkFormat,
+    takes_json: bool,
     checkpointed: bool,
     /// Shared with the blocking thread that writes. Later calls wait for that thread, even if its future was dropped.
     writer: Arc<Mutex<PartWriter>>,
@@ -117,7 +118,12 @@ impl Sink for FileSink {
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         let SinkFormat::Lines = self.format;
         for row in batch.rows() {
-            self.buffer.extend_from_slice(row.payload);
+            if self.takes_json && row.payload.contains(&b'\n') {
+                // In JSON, a line end can only stand between tokens.
+                self.buffer.extend(row.payload.iter().filter(|byte| !b"\r\n".contains(byte)));
+            } else {
+                self.buffer.extend_from_slice(row.payload);
+            }
             self.buffer.push(b'\n');
         }
         if self.buffer.len() >= self.chunk_bytes { self.flush().await } else { Ok(()) }

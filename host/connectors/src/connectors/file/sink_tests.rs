@@ -39,6 +39,7 @@ fn context() -> SinkContext {
     SinkContext {
         job: JobId::from_bytes([7; 16]),
         node: NodeId(3),
+        takes_json: false,
         subtask: 0,
         parallelism: 2,
         attempt: 0,

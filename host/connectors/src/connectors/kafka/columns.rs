@@ -29,7 +29,7 @@ pub enum Column {
     Offset,
     /// the timestamp, in milliseconds since 1970
     Timestamp,
-    /// which parts of the record are null: `key`, `value`, `key,value`, or empty if neither is
+    /// which parts are null: `key`, `value`, `key,value`, or empty. Without this field, null and empty look the same
     Null,
 }
 

@@ -62,6 +62,8 @@ fn translate(side: Side, mut options: Table) -> Result<(Table, Vec<String>), Str
     }
     let stated = options.clone();
     let has_schemas = has_schemas(side, &stated);
+    let has_group =
+        properties.iter().any(|(name, value)| name.trim_start_matches("properties.") == "group.id" && !value.is_null());
     let mut translation = Translation { options, notes: Vec::new(), mistakes: Vec::new(), defaults: Vec::new() };
     for (table, entries) in [("properties", properties), ("schema-registry", of_registry)] {
         for (written, value) in entries {
@@ -75,7 +77,7 @@ fn translate(side: Side, mut options: Table) -> Result<(Table, Vec<String>), Str
                 Value::Bool(_) | Value::Number(_) => Value::from(value.to_string()),
                 other => other,
             };
-            let given = Given { side, name: &name, value: &value, options: &stated, has_schemas };
+            let given = Given { side, name: &name, value: &value, options: &stated, has_schemas, has_group };
             let written: String = written.chars().take(NAME_CHARS_MAX).collect();
             for effect in effects(&given) {
                 translation.apply(&format!("{table}.{written}"), effect);

@@ -194,6 +194,10 @@ fn properties_set_the_options_that_mean_the_same() {
             SinkOptions::parse(&options.to_string()).unwrap();
         }
     }
+    for (reset, start) in [("earliest", "committed"), ("latest", "committed-or-latest")] {
+        let properties = format!("auto.offset.reset={reset}\ngroup.id=g");
+        assert_eq!(translated(Side::Source, &json!({ "properties": properties })).unwrap().0["start"], start);
+    }
     let stated = json!({ "start": "earliest", "missing": "fail", "properties": { "auto.offset.reset": "latest" } });
     let (options, _) = translated(Side::Source, &stated).unwrap();
     assert_eq!(options, json!({ "start": "earliest", "missing": "fail", "properties": {} }));

@@ -118,17 +118,12 @@ impl KafkaReader {
                 if !admits(&record, out) {
                     return false;
                 }
-                if !columns.is_empty() {
-                    failed = Self::push(columns, &split.of, &record, payload, out).err();
-                    return failed.is_none();
-                }
-                let Some(value) = record.value else { return true };
-                if let Ok(decoded) = decoder.decode(&split.of.topic, value) {
-                    out.push(Some(record.timestamp), None, decoded);
-                } else {
+                let Ok(value) = record.value.map(|value| decoder.decode(&split.of.topic, value)).transpose() else {
                     is_special = true;
-                }
-                !is_special
+                    return false;
+                };
+                failed = Self::push(columns, &split.of, &record, value, payload, out).err();
+                failed.is_none()
             })?
         };
         if let Some(error) = failed {
@@ -156,25 +151,28 @@ impl KafkaReader {
             decoder.fetch(&split.of.topic, id).await?;
         }
         match decoder.decode(&split.of.topic, value) {
-            Ok(value) => {
-                out.push(Some(record.timestamp), None, value);
-                Ok(())
-            }
+            Ok(value) => Self::push(&self.options.fields, &split.of, &record, Some(value), &mut self.payload, out),
             Err(reason) => self.bad_records.skip(client, &split.of, &record, &reason).await,
         }
     }
 
+    /// Adds the row of a record whose value is decoded.
     fn push(
         columns: &[columns::Column],
         of: &TopicPartition,
         record: &Record<'_>,
+        value: Option<&[u8]>,
         payload: &mut Vec<u8>,
         out: &mut BatchBuilder,
     ) -> Result<(), ConnectorError> {
         let timestamp = Some(record.timestamp);
+        if columns.is_empty() {
+            value.iter().for_each(|value| out.push(timestamp, None, value));
+            return Ok(());
+        }
         let parts = Parts {
             key: record.key,
-            value: record.value,
+            value,
             headers: record.headers.clone().collect(),
             topic: Some(&of.topic),
             partition: Some(of.partition),

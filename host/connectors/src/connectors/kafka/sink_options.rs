@@ -8,6 +8,7 @@ use super::columns::Column;
 use super::pasted::{self, Side};
 use super::properties::Properties;
 use super::registry_option::check_registry;
+use super::topic_name::check_topic_name;
 use crate::formats::{Encoder, RegistryOptions, WriteOptions, WrittenFormat};
 use crate::{ConnectorError, Reach};
 
@@ -141,8 +142,9 @@ impl SinkOptions {
         if self.topic.is_none() && !self.fields.contains(&Column::Topic) {
             return Err("option \"topic\" is missing".to_owned());
         }
-        if self.format != WrittenFormat::Raw && !self.fields.is_empty() {
-            return Err("option \"format\": it must be \"raw\" when \"fields\" is set".to_owned());
+        self.topic.iter().filter(|topic| !topic.is_empty()).try_for_each(|topic| check_topic_name("topic", topic))?;
+        if self.format != WrittenFormat::Raw && !self.fields.is_empty() && !self.fields.contains(&Column::Value) {
+            return Err("option \"format\": it applies to the value, which \"fields\" does not name".to_owned());
         }
         check_registry(self.format != WrittenFormat::Raw, self.schema_registry.as_ref())?;
         if self.format == WrittenFormat::Raw && self.subject.is_some() {

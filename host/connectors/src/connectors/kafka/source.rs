@@ -1,6 +1,6 @@
 //! Finds the partitions of the `kafka` source, and the first and last offset to read of each.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,6 +45,20 @@ impl KafkaSource {
         if topics.is_empty() { Err(KafkaError::NoTopic { topic: pattern.clone() }.into()) } else { Ok(topics) }
     }
 
+    /// Refuses stated offsets that would have no effect. Several sources may share a table, each with its own topics.
+    fn check_offsets(&self, existing: &Existing) -> Result<(), ConnectorError> {
+        let topics: BTreeSet<_> = existing.keys().map(|of| &of.topic).collect();
+        for (option, offsets) in self.options.stated_offsets() {
+            let is_used = stated(offsets).any(|(of, _)| existing.contains_key(&of));
+            let is_wrong = |of: &TopicPartition| !existing.contains_key(of) && (!is_used || topics.contains(&of.topic));
+            if let Some((TopicPartition { topic, partition }, _)) = stated(offsets).find(|(of, _)| is_wrong(of)) {
+                let reason = format!("option \"{option}\": the source reads no partition {partition} of \"{topic}\"");
+                return Err(ConnectorError::Options { kind: "source", connector: "kafka", reason });
+            }
+        }
+        Ok(())
+    }
+
     /// Returns where the new splits of a plan begin, and whether that is the first available record.
     async fn starts(
         &self,
@@ -56,7 +70,7 @@ impl KafkaSource {
         };
         let initial = with(Begin::Start);
         let initial_place = match &self.options.start {
-            Start::Latest => Place::Latest,
+            Start::Latest | Start::CommittedOrLatest => Place::Latest,
             Start::Timestamp(timestamp) => Place::Timestamp(*timestamp),
             Start::Earliest | Start::Committed | Start::Offsets(_) => Place::Earliest,
         };
@@ -71,7 +85,9 @@ impl KafkaSource {
             starts.extend(found.into_iter().map(|(of, position)| (of, (position, place == Place::Earliest))));
         }
         let offsets = match (&self.options.start, &self.options.properties.group_id) {
-            (Start::Committed, Some(group)) if !initial.is_empty() => client.committed_offsets(group, &initial).await?,
+            (start, Some(group)) if start.is_committed() && !initial.is_empty() => {
+                client.committed_offsets(group, &initial).await?
+            }
             (Start::Offsets(offsets), _) => stated(offsets).collect(),
             _ => BTreeMap::new(),
         };
@@ -168,7 +184,7 @@ impl SourceConnector for KafkaSource {
 
     async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
         let client = self.options.properties.probe(reach).await?;
-        self.required_topics(&client).await.map(drop)
+        self.check_offsets(&partitions_of(self.required_topics(&client).await?))
     }
 
     fn discovery_interval(&self) -> Option<Duration> {

@@ -11,6 +11,7 @@ use super::columns::Column;
 use super::pasted::{self, Side};
 use super::properties::Properties;
 use super::registry_option::check_registry;
+use super::topic_name::check_topic_name;
 use crate::ConnectorError;
 use crate::formats::{Form, ReadOptions, RegistryOptions, ValueFormat, delimiter};
 use crate::options::Span;
@@ -32,10 +33,18 @@ pub enum Start {
     Latest,
     /// at the offsets committed by the group `properties.group.id`; partitions without one use `earliest`
     Committed,
+    /// like `committed`, but partitions without an offset use `latest`
+    CommittedOrLatest,
     /// at the first record of this time or later, in milliseconds since 1970
     Timestamp(i64),
     /// at these offsets, by `TOPIC:PARTITION`, and at the first available record of other partitions
     Offsets(Offsets),
+}
+
+impl Start {
+    pub fn is_committed(&self) -> bool {
+        matches!(self, Self::Committed | Self::CommittedOrLatest)
+    }
 }
 
 /// Where reading ends.
@@ -202,6 +211,13 @@ impl SourceOptions {
         self.stop.as_ref().map(|stop| serde_json::json!(stop).to_string())
     }
 
+    /// Returns the offsets that `start` and `stop` state, each with the option's name.
+    pub fn stated_offsets(&self) -> impl Iterator<Item = (&'static str, &Offsets)> {
+        let start = if let Start::Offsets(offsets) = &self.start { Some(("start", offsets)) } else { None };
+        let stop = if let Some(Stop::Offsets(offsets)) = &self.stop { Some(("stop", offsets)) } else { None };
+        start.into_iter().chain(stop)
+    }
+
     fn check(&self) -> Result<(), String> {
         self.properties.check()?;
         match (&self.topic_pattern, self.topics.len()) {
@@ -212,23 +228,25 @@ impl SourceOptions {
             }
             _ => {}
         }
-        if self.start == Start::Committed && self.properties.group_id.is_none() {
+        if self.start.is_committed() && self.properties.group_id.is_none() {
             return Err("option \"start\": \"committed\" needs properties.group.id".to_owned());
         }
-        let offsets = [
-            ("start", if let Start::Offsets(offsets) = &self.start { Some(offsets) } else { None }),
-            ("stop", if let Some(Stop::Offsets(offsets)) = &self.stop { Some(offsets) } else { None }),
-        ];
-        for (option, offsets) in offsets {
-            let wrong = offsets.into_iter().flatten().find(|(key, at)| partition_of(key).is_none() || **at < 0);
+        let letters = if let Undecodable::Topic(topic) = &self.undecodable { Some(topic) } else { None };
+        self.topics.iter().try_for_each(|topic| check_topic_name("topics", topic))?;
+        letters.map_or(Ok(()), |topic| check_topic_name("undecodable", topic))?;
+        if let Some(topic) = letters.filter(|topic| self.topics.contains(topic)) {
+            return Err(format!("option \"undecodable\": the source would read \"{topic}\" again: name another topic"));
+        }
+        for (option, offsets) in self.stated_offsets() {
+            let wrong = offsets.iter().find(|(key, at)| partition_of(key).is_none() || **at < 0);
             if let Some((key, _)) = wrong {
                 return Err(format!(
                     "option \"{option}\": \"{key}\" has to be TOPIC:PARTITION, with an offset of 0 or more"
                 ));
             }
         }
-        if self.format != ValueFormat::Raw && !self.fields.is_empty() {
-            return Err("option \"format\": it must be \"raw\" when \"fields\" is set".to_owned());
+        if self.format == ValueFormat::Csv && !self.fields.is_empty() {
+            return Err("option \"format\": it cannot be \"csv\" when \"fields\" is set".to_owned());
         }
         if self.format != ValueFormat::Csv && self.delimiter.is_some() {
             return Err("option \"delimiter\": it needs \"format\": \"csv\"".to_owned());
@@ -260,11 +278,14 @@ mod tests {
             (r#""topics": ["a"], "start": {"offsets": {"a": 3}}"#, "TOPIC:PARTITION"),
             (r#""topics": ["a"], "stop": {"offsets": {"a:0": -3}}"#, "\"stop\""),
             (r#""topics": ["a"], "stop": "earliest""#, "unknown variant"),
-            (r#""topics": ["a"], "format": "json", "fields": ["key"]"#, "\"format\""),
+            (r#""topics": ["a"], "format": "csv", "fields": ["key"]"#, "\"format\""),
             (r#""topics": ["a"], "format": "avro-confluent""#, "\"schema-registry\""),
             (r#""topics": ["a"], "format": "json", "type-names": true"#, "\"type-names\""),
             (r#""topics": ["a"], "delimiter": ";""#, "\"csv\""),
             (r#""topics": ["a"], "format": "csv", "delimiter": "::""#, "one ASCII character"),
+            (r#""topics": ["a, b"]"#, "\"a, b\" cannot be"),
+            (r#""topics": ["a"], "undecodable": {"topic": "a/dead"}"#, "\"a/dead\" cannot be"),
+            (r#""topics": ["a"], "undecodable": {"topic": "a"}"#, "another topic"),
             (r#""topic": "a""#, "did you mean \"topics\"?"),
         ] {
             let error = SourceOptions::parse(&format!("{{{text}, {SERVER}}}")).unwrap_err().to_string();

@@ -152,6 +152,7 @@ mod tests {
             submitted_at: Timestamp(1_800_000_000_000),
             other_jobs: Vec::new(),
             node: NodeId(1),
+            takes_json: false,
             subtask: 0,
             parallelism: 1,
             attempt: 0,

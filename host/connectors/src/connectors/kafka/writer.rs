@@ -174,15 +174,16 @@ impl KafkaWriter {
             return Ok((written, None));
         }
         for row in rows {
-            let parts = if let Some(encoder) = &self.encoder {
-                value.clear();
-                encoder.encode(row.payload, value).map_err(|reason| bad_record(&reason))?;
-                Parts { value: Some(value), ..Parts::default() }
-            } else if self.options.fields.is_empty() {
+            let mut parts = if self.options.fields.is_empty() {
                 Parts { value: Some(row.payload), ..Parts::default() }
             } else {
                 columns::read(&self.options.fields, row.payload).map_err(|reason| bad_record(&reason))?
             };
+            if let Some((encoder, json)) = self.encoder.as_ref().zip(parts.value) {
+                value.clear();
+                encoder.encode(json, value).map_err(|reason| bad_record(&reason))?;
+                parts.value = Some(value);
+            }
             let topic = parts.topic.or(self.options.topic.as_deref()).unwrap_or_default();
             let known = parts.topic.map_or(usual, |topic| self.topics.get(topic));
             let Some(known) = known else { return Ok((written, Some(topic.to_owned()))) };

@@ -18,6 +18,8 @@ pub struct Given<'a> {
     pub options: &'a Map<String, Value>,
     /// Whether the connector's format needs a registry.
     pub has_schemas: bool,
+    /// Whether the properties name a consumer group.
+    pub has_group: bool,
 }
 
 impl Given<'_> {
