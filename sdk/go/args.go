@@ -1,3 +1,5 @@
+// The arguments of a run.
+
 package millrace
 
 import (

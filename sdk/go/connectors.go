@@ -1,13 +1,22 @@
+// Sources, sinks and look-ups of the host.
+
 package millrace
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+)
 
 // Records is the format of a connector's records, or of records sent between components.
 type Records string
 
-// The record formats: text, JSON, CSV and MessagePack. MessagePack is used only between components.
+// The record formats. MessagePack is used only between components, and CSV and Bytes only by connectors.
 const (
 	Text        Records = "text"
 	JSON        Records = "json"
 	CSV         Records = "csv"
+	Bytes       Records = "bytes"
 	MessagePack Records = "msgpack"
 )
 
@@ -16,13 +25,23 @@ func crossing(records []Records) Records {
 	if len(records) == 0 {
 		return JSON
 	}
-	return records[0]
+	return oneOf(records[0], JSON, Text, MessagePack)
+}
+
+// oneOf returns a value, if it is among those allowed.
+func oneOf[T ~string](given T, allowed ...T) T {
+	if !slices.Contains(allowed, given) {
+		refuse("%q is not possible here: use one of %q", given, allowed)
+	}
+	return given
 }
 
 type connector struct {
 	name    string
 	records Records
 	options map[string]any
+	// key is the format of the keys of whole Kafka records. Then records is that of their values.
+	key Records
 }
 
 func (c connector) plan() map[string]any {
@@ -30,7 +49,11 @@ func (c connector) plan() map[string]any {
 	if options == nil {
 		options = map[string]any{}
 	}
-	return map[string]any{"connector": c.name, "records": c.records, "options": options}
+	var records any = oneOf(c.records, Text, JSON, CSV, Bytes)
+	if c.key != "" {
+		records = map[string]any{"kafka": map[string]any{"key": c.key, "value": c.records}}
+	}
+	return map[string]any{"connector": c.name, "records": records, "options": options}
 }
 
 // Source is a connector that reads records.
@@ -41,12 +64,12 @@ type Sink[T any] struct{ connector }
 
 // NativeSource returns a source of the host by its name. docs/connectors.md lists the options.
 func NativeSource[T any](name string, records Records, options map[string]any) Source[T] {
-	return Source[T]{connector{name, records, options}}
+	return Source[T]{connector{name: name, records: records, options: options}}
 }
 
 // NativeSink returns a sink of the host by its name. docs/connectors.md lists the options.
 func NativeSink[T any](name string, records Records, options map[string]any) Sink[T] {
-	return Sink[T]{connector{name, records, options}}
+	return Sink[T]{connector{name: name, records: records, options: options}}
 }
 
 // ReadLines reads files of the host: each line is a record. Paths may be folders and globs.
@@ -79,4 +102,26 @@ func WriteJSON[T any](folder string) Sink[T] {
 // WriteCSV writes each record, a list of fields, as a row of CSV to files in this folder.
 func WriteCSV(folder string) Sink[[]string] {
 	return NativeSink[[]string]("file", CSV, map[string]any{"path": folder, "suffix": ".csv"})
+}
+
+// Answer is the answer of a service for a record.
+type Answer[T any] struct {
+	// Input is the record, read from the JSON that a sink would write for it.
+	Input T `json:"input"`
+	// Status is the HTTP status. An error status does not fail the application.
+	Status int    `json:"status"`
+	Body   string `json:"body"`
+}
+
+// Lookup looks up each record in an HTTP service, many at a time: Flink's AsyncDataStream. In the URL, {} stands for a
+// record that is a string, and {name} for a field of any other. docs/connectors.md lists the options of http-lookup.
+func Lookup[T any](s Stream[T], url string, options map[string]any) Stream[Answer[T]] {
+	all, records := map[string]any{"url": url}, JSON
+	maps.Copy(all, options)
+	if reflect.TypeFor[T]().Kind() == reflect.String {
+		records = Text
+	}
+	// The answers hold the records, so whoever reads the one reads the other.
+	answers := &outlet{from: []*outlet{s.records()}}
+	return next[Answer[T]](s.plan, "lookup", s.step, nil, answers, map[string]any{"records": records, "options": all})
 }

@@ -1,14 +1,16 @@
+// The context of a function: builds the reply of a call.
+
 package millrace
 
 import (
-	"fmt"
 	"math"
 )
 
 // Context is the context of a function: its outputs, the record's timestamp and accumulators.
 type Context[U any] struct {
 	timestamp []byte
-	write     func([]byte, U) []byte
+	emitter   *emitter[U]
+	states    stateScope
 	// out is the reply so far: for each record handled, a list of the records emitted.
 	out         []byte
 	accumulated map[string]*accumulated
@@ -23,25 +25,23 @@ type accumulated struct {
 
 // Timestamp returns the timestamp of the record being handled, in milliseconds since 1970, if it has one.
 func (c *Context[U]) Timestamp() (int64, bool) {
-	return read[int64](c.timestamp), !isNull(c.timestamp)
+	return readJSON[int64](c.timestamp), !isNull(c.timestamp)
 }
 
-// Emit emits a record with the current record's timestamp.
-func (c *Context[U]) Emit(record U) { c.end(c.write(c.beginRecord(), record), "") }
+// Emit emits a record with the current record's timestamp. Later changes to the record do not affect what was emitted.
+func (c *Context[U]) Emit(record U) { c.out = append(c.emitter.write(c.beginRecord(), record), ']') }
 
 // EmitAt emits a record with the given timestamp, in milliseconds since 1970.
 func (c *Context[U]) EmitAt(record U, timestamp int64) {
-	c.end(c.write(c.beginRecord(), record), fmt.Sprintf(",%d", timestamp))
+	c.out = append(writeInt64(append(c.emitter.write(c.beginRecord(), record), ','), timestamp), ']')
 }
 
 // Output emits a record to a side output.
 func (c *Context[U]) Output(tag string, record any) {
-	c.end(write(c.beginRecord(), record), ",null,"+string(write(nil, tag)))
+	c.out = append(writeJSON(append(c.emitter.sides.write(c.beginRecord(), tag, record), ",null,"...), tag), ']')
 }
 
 func (c *Context[U]) beginRecord() []byte { return append(separate(c.out), '[') }
-
-func (c *Context[U]) end(out []byte, more string) { c.out = append(append(out, more...), ']') }
 
 // Count adds to a counter: an accumulator, which users see in the dashboard and as a metric.
 func (c *Context[U]) Count(name string, by int) { c.add(name, "count", float64(by)) }
@@ -59,6 +59,7 @@ func (c *Context[U]) Maximum(name string, number float64) { c.add(name, "maximum
 func (c *Context[U]) Average(name string, number float64) { c.add(name, "average", number) }
 
 func (c *Context[U]) add(name, kind string, number float64) {
+	checkFinite(name, number)
 	known := c.accumulated[name]
 	if known == nil {
 		if c.accumulated == nil {
@@ -69,7 +70,7 @@ func (c *Context[U]) add(name, kind string, number float64) {
 		return
 	}
 	if known.kind != kind {
-		panic(fmt.Sprintf("accumulator %q is used as two kinds; give each its own name", name))
+		refuse("accumulator %q is used as two kinds; give each its own name", name)
 	}
 	known.count++
 	switch kind {
@@ -79,15 +80,19 @@ func (c *Context[U]) add(name, kind string, number float64) {
 		known.value = math.Max(known.value, number)
 	default:
 		known.value += number
+		checkFinite(name, known.value)
 	}
 }
 
-func newContext[U any]() Context[U] {
-	return Context[U]{out: []byte(`{"outputs":[`), write: writerOf[U]()}
+func checkFinite(name string, number float64) {
+	if math.IsNaN(number) || math.IsInf(number, 0) {
+		refuse("accumulator %q needs a finite number, but got %v", name, number)
+	}
 }
 
-// begin starts the outputs of the next record, timer or window.
-func (c *Context[U]) begin(timestamp []byte) {
+// begin starts the outputs of the next record, timer or window, which a failure would show.
+func (c *Context[U]) begin(what string, text, timestamp []byte) {
+	c.emitter.plan.functions.current = subject{what, text}
 	if len(c.out) > len(`{"outputs":[`) {
 		c.out = append(c.out, "],"...)
 	}
@@ -103,7 +108,7 @@ func (c *Context[U]) reply() []byte {
 	out := append(c.out, `],"accumulated":[`...)
 	for _, name := range c.order {
 		added := c.accumulated[name]
-		out = write(separate(out), []any{name, added.kind, added.value, added.count})
+		out = writeJSON(separate(out), []any{name, added.kind, added.value, added.count})
 	}
 	return append(out, "]}"...)
 }

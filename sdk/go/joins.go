@@ -1,3 +1,5 @@
+// Joins of two keyed streams.
+
 package millrace
 
 import "time"
@@ -16,9 +18,12 @@ func Join[K, A, B, U any](first WindowedStream[K, A], second KeyedStream[K, B], 
 // CoGroup passes the records of both streams that have the same key, in the same window, to a function. Either list may
 // be empty. The window is nil for [EndOfInput].
 func CoGroup[K, A, B, U any](first WindowedStream[K, A], second KeyedStream[K, B], f func(key K, first []A, second []B, window *Window, c *Context[U])) Stream[U] {
+	if first.windows.trigger != nil {
+		refuse("the windows of a join cannot have a trigger or a count")
+	}
 	readFirst, readSecond := readerOf[A](), readerOf[B]()
-	with := map[string]any{"with": second.keyed}
-	return finish(first, "coGroup", with, func(window ended[K], c *Context[U]) {
+	with := map[string]any{"with": second.in(first.keyed.plan)}
+	return finish(first, "coGroup", with, newEmitter[U](first.keyed.plan), func(window ended[K], c *Context[U]) {
 		// The core sends the first stream's records in place of a state.
 		f(window.key, listOf(readFirst, window.state), listOf(readSecond, window.records), window.window, c)
 	})
@@ -35,22 +40,16 @@ type Interval struct {
 // IntervalJoin pairs the records of both streams that have the same key and close timestamps. Maps each pair to one
 // record.
 func IntervalJoin[K, A, B, U any](first KeyedStream[K, A], second KeyedStream[K, B], interval Interval, f func(A, B) U) Stream[U] {
-	readFirst, readSecond, write := readerOf[A](), readerOf[B](), writerOf[U]()
-	call := func(input []byte) []byte {
-		out := append(make([]byte, 0, len(input)), '[')
-		for pairs := itemsOf(input); ; {
-			pair := pairs.next()
-			if pair == nil {
-				return append(out, ']')
-			}
-			records := itemsOf(pair)
-			one := readFirst(records.next())
-			out = write(separate(out), f(one, readSecond(records.next())))
-		}
-	}
-	more := map[string]any{"with": second.keyed, "fromMs": milliseconds(interval.Earliest), "toMs": milliseconds(interval.Latest)}
+	results := newOutlet[U](first.plan, 0)
+	readFirst, readSecond, write := readerOf[A](), readerOf[B](), writerOf[U](results)
+	call := each(first.plan, func(out, pair []byte) []byte {
+		records := itemsOf(pair)
+		one := readFirst(records.next())
+		return write(out, f(one, readSecond(records.next())))
+	})
+	more := map[string]any{"with": second.in(first.plan), "fromMs": milliseconds(interval.Earliest), "toMs": milliseconds(interval.Latest)}
 	if interval.LateTo != "" {
 		more["late"] = interval.LateTo
 	}
-	return next[U](first.plan, "intervalJoin", first.keyed, call, more)
+	return next[U](first.plan, "intervalJoin", first.keyed, call, results, more)
 }

@@ -1,14 +1,11 @@
+// Splits the core's nested lists, because encoding/json would scan a value once for each list around it.
+
 package millrace
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
-	"strconv"
 )
-
-// The core sends nested lists, and encoding/json would scan a value once for each list around it. So this file splits
-// the lists and reads the simplest types. encoding/json reads only the other types of the application.
 
 // items iterates over the values of a list.
 type items struct{ rest []byte }
@@ -80,148 +77,6 @@ func valueLength(text []byte) int {
 var null = []byte("null")
 
 func isNull(text []byte) bool { return text == nil || bytes.Equal(text, null) }
-
-// plain returns the text of a JSON string that has no escapes.
-func plain(text []byte) (string, bool) {
-	if len(text) < 2 || text[0] != '"' || bytes.IndexByte(text, '\\') >= 0 {
-		return "", false
-	}
-	return string(text[1 : len(text)-1]), true
-}
-
-// columns reads an object of strings without escapes, such as a row of CSV.
-func columns(text []byte) (map[string]string, bool) {
-	row := map[string]string{}
-	if len(text) < 2 || text[0] != '{' {
-		return nil, false
-	}
-	for rest := text[1:]; rest[0] != '}'; {
-		if rest[0] == ',' {
-			rest = rest[1:]
-		}
-		key := stringLength(rest)
-		if rest[0] != '"' || key+1 >= len(rest) || rest[key] != ':' || rest[key+1] != '"' {
-			return nil, false
-		}
-		value := stringLength(rest[key+1:])
-		name, isPlain := plain(rest[:key])
-		column, isPlainToo := plain(rest[key+1 : key+1+value])
-		if !isPlain || !isPlainToo {
-			return nil, false
-		}
-		row[name] = column
-		rest = rest[key+1+value:]
-	}
-	return row, true
-}
-
-// readJSON reads a value of the application. It panics if the value has another type.
-func readJSON[T any](text []byte) T {
-	var value T
-	if !isNull(text) {
-		if err := json.Unmarshal(text, &value); err != nil {
-			panic(err)
-		}
-	}
-	return value
-}
-
-func readString(text []byte) string {
-	if value, ok := plain(text); ok {
-		return value
-	}
-	return readJSON[string](text)
-}
-
-func readColumns(text []byte) map[string]string {
-	if value, ok := columns(text); ok {
-		return value
-	}
-	return readJSON[map[string]string](text)
-}
-
-func readInt(text []byte) int {
-	// Numbers with this many digits fit in 64 bits.
-	const digitsMax = 18
-	value := 0
-	for _, digit := range text {
-		if digit < '0' || digit > '9' || len(text) > digitsMax {
-			return readJSON[int](text)
-		}
-		value = 10*value + int(digit-'0')
-	}
-	return value
-}
-
-func readRaw(text []byte) json.RawMessage { return text }
-
-// readerOf returns the decoder for a type. Callers choose the decoder once, because a type check for each record would
-// allocate memory.
-func readerOf[T any]() func([]byte) T {
-	for _, simple := range []any{readString, readColumns, readInt, readRaw} {
-		if reader, ok := simple.(func([]byte) T); ok {
-			return reader
-		}
-	}
-	return readJSON[T]
-}
-
-// read reads a single value.
-func read[T any](text []byte) T { return readerOf[T]()(text) }
-
-func writeString(out []byte, value string) []byte {
-	if isPlainText(value) {
-		return append(append(append(out, '"'), value...), '"')
-	}
-	return writeJSON(out, value)
-}
-
-func writeInt(out []byte, value int) []byte { return strconv.AppendInt(out, int64(value), 10) }
-
-func writeRaw(out []byte, value json.RawMessage) []byte { return append(out, value...) }
-
-// writerOf returns the function that writes values of a type, as readerOf does for reading.
-func writerOf[T any]() func([]byte, T) []byte {
-	for _, simple := range []any{writeString, writeInt, writeRaw} {
-		if writer, ok := simple.(func([]byte, T) []byte); ok {
-			return writer
-		}
-	}
-	return func(out []byte, value T) []byte { return write(out, value) }
-}
-
-// write appends a single value.
-func write(out []byte, value any) []byte {
-	switch value := value.(type) {
-	case string:
-		return writeString(out, value)
-	case int:
-		return writeInt(out, value)
-	case json.RawMessage:
-		return writeRaw(out, value)
-	}
-	return writeJSON(out, value)
-}
-
-// writeJSON appends a value as JSON. It panics if JSON cannot represent the value.
-func writeJSON(out []byte, value any) []byte {
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(value); err != nil {
-		panic(err)
-	}
-	return append(out, bytes.TrimSuffix(text.Bytes(), []byte("\n"))...)
-}
-
-func isPlainText(text string) bool {
-	for at := range len(text) {
-		if c := text[at]; c < ' ' || c == '"' || c == '\\' || c >= 0x80 {
-			return false
-		}
-	}
-	return true
-}
 
 // separate appends a comma unless the list is still empty.
 func separate(out []byte) []byte {

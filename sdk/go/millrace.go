@@ -5,11 +5,9 @@ package millrace
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"runtime"
-	"strings"
 )
 
 // Builder describes an application. It runs once for the graph and again in every instance, with the same arguments.
@@ -33,62 +31,53 @@ func Main(build Builder) {
 // Application runs a builder and the functions that it registers. Its inputs and outputs are JSON.
 type Application struct {
 	build     Builder
-	functions []function
+	functions *registry
 }
 
 // NewApplication returns an application for tests that run it themselves.
-func NewApplication(build Builder) *Application { return &Application{build: build} }
+func NewApplication(build Builder) *Application { return &Application{build, &registry{}} }
+
+// AnswerRequests sets the function that answers requests about named states, for tests that run the application
+// themselves.
+func (a *Application) AnswerRequests(answer func(request []byte) ([]byte, error)) {
+	a.functions.request = answer
+}
 
 // Build runs the builder and returns the application's plan.
 func (a *Application) Build(context []byte) (plan []byte, err error) {
-	defer recovered(&err)
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = failure(cause, nil, &subject{})
+		}
+	}()
 	var told struct {
-		Args        map[string][]*string
-		Parallelism int
+		Args           map[string][]*string
+		Parallelism    int
+		HasExactValues bool
 	}
 	if err := json.Unmarshal(context, &told); err != nil {
 		return nil, err
 	}
-	env, args := newEnvironment(told.Parallelism), &Args{given: told.Args, asked: map[string]bool{}}
+	functions := &registry{isExact: told.HasExactValues, request: a.functions.request}
+	env, args := newEnvironment(told.Parallelism, functions), &Args{given: told.Args, asked: map[string]bool{}}
 	if err := a.build(env, args); err != nil {
 		return nil, err
 	}
-	a.functions = env.plan.functions.all
+	a.functions = functions
 	return json.Marshal(map[string]any{
 		"name": env.name, "args": args.names(), "steps": env.plan.steps, "operators": env.operators,
+		"hasExactValues": told.HasExactValues,
 	})
 }
 
 // Call calls a function of the plan with many records.
 func (a *Application) Call(number int, input []byte) (output []byte, err error) {
-	defer recovered(&err)
-	return a.functions[number](input), nil
-}
-
-// recovered turns a panic into an error with the panic's message and the stack frames of the application.
-func recovered(err *error) {
-	cause := recover()
-	if cause == nil {
-		return
-	}
-	var wrong argumentError
-	if failure, ok := cause.(error); ok && errors.As(failure, &wrong) {
-		*err = wrong
-		return
-	}
-	var text strings.Builder
-	fmt.Fprintf(&text, "panic: %v", cause)
-	// The stack begins with runtime.Callers and this function.
-	callers := make([]uintptr, 64)
-	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers)])
-	for {
-		frame, more := frames.Next()
-		if isOwn := !strings.HasPrefix(frame.Function, "runtime.") && !strings.HasPrefix(frame.Function, "millrace."); isOwn {
-			fmt.Fprintf(&text, "\n    at %s (%s:%d)", frame.Function, frame.File, frame.Line)
+	called := a.functions.all[number]
+	a.functions.current = subject{what: "record"}
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = failure(cause, called.added, &a.functions.current)
 		}
-		if !more {
-			break
-		}
-	}
-	*err = errors.New(text.String())
+	}()
+	return called.call(input), nil
 }

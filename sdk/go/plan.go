@@ -1,38 +1,60 @@
+// The result of a builder: steps for the core (sdk/core/src/plan.rs), and the functions that they refer to.
+
 package millrace
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // function handles many records in one call. sdk/core/src/functions.rs describes its inputs and outputs.
 type function func(input []byte) []byte
 
-type registry struct{ all []function }
+type registered struct {
+	call  function
+	added stack
+}
+
+// registry holds an application's functions, and what they share.
+type registry struct {
+	all     []registered
+	isExact bool
+	// current is what a failure would show.
+	current subject
+	// request replaces the component's services in a test.
+	request func([]byte) ([]byte, error)
+}
 
 type step struct {
 	Does        map[string]any `json:"does"`
 	UID         string         `json:"uid,omitempty"`
 	Name        string         `json:"name,omitempty"`
 	Parallelism int            `json:"parallelism,omitempty"`
+
+	// records is nil for a sink.
+	records *outlet
+	sides   sides
 }
 
-// plan is the result of a builder: steps for the core, which refer to the functions by their numbers.
+// plan is the steps of an application, or of an operator that it offers.
 type plan struct {
 	steps     []*step
 	functions *registry
 }
 
 func (p *plan) register(call function) int {
-	p.functions.all = append(p.functions.all, call)
+	p.functions.all = append(p.functions.all, registered{call, callers()})
 	return len(p.functions.all) - 1
 }
 
-func (p *plan) add(does string, what map[string]any) int {
-	p.steps = append(p.steps, &step{Does: map[string]any{does: what}})
+func (p *plan) add(does string, what map[string]any, records *outlet) int {
+	p.steps = append(p.steps, &step{Does: map[string]any{does: what}, records: records, sides: sides{}})
 	return len(p.steps) - 1
 }
 
-// each wraps a function of one record so that it handles a list of records.
-func each[T, U any](call func(T) U) function {
-	read, write := readerOf[T](), writerOf[U]()
+// each returns a function for a list of records. call appends the result for one of them.
+func each(p *plan, call func(out, record []byte) []byte) function {
+	current := &p.functions.current
 	return func(input []byte) []byte {
 		out := append(make([]byte, 0, len(input)), '[')
 		for records := itemsOf(input); ; {
@@ -40,9 +62,40 @@ func each[T, U any](call func(T) U) function {
 			if record == nil {
 				return append(out, ']')
 			}
-			out = write(separate(out), call(read(record)))
+			current.text = record
+			out = call(separate(out), record)
 		}
 	}
 }
 
+// mapping returns a function for a list of records, which writes the result of f for each.
+func mapping[T, U any](s Stream[T], f func(T) U, write func([]byte, U) []byte) function {
+	read := s.reader()
+	return each(s.plan, func(out, record []byte) []byte { return write(out, f(read(record))) })
+}
+
 func milliseconds(span time.Duration) int64 { return span.Milliseconds() }
+
+// lengthMs converts a span of time that must not be negative.
+func lengthMs(span time.Duration) int64 {
+	if span.Milliseconds() < 0 {
+		refuse("a span of time is negative: %v", span)
+	}
+	return span.Milliseconds()
+}
+
+// ttlMs converts a time to live. It returns nil if there is none.
+func ttlMs(ttl time.Duration) any {
+	if ttl <= 0 {
+		return nil
+	}
+	return milliseconds(ttl)
+}
+
+// positive returns a number of records or subtasks, if it is one.
+func positive(count int) int {
+	if count < 1 || int64(count) > math.MaxUint32 {
+		refuse("a count has to be from 1 to %d, but is %d", uint32(math.MaxUint32), count)
+	}
+	return count
+}

@@ -1,7 +1,11 @@
+// Streams, and the operators that need no keys.
+
 package millrace
 
 import (
-	"encoding/json"
+	"maps"
+	"reflect"
+	"strconv"
 	"time"
 )
 
@@ -14,8 +18,8 @@ type Environment struct {
 	operators   []map[string]any
 }
 
-func newEnvironment(parallelism int) *Environment {
-	return &Environment{Parallelism: parallelism, plan: &plan{steps: []*step{}, functions: &registry{}}, operators: []map[string]any{}}
+func newEnvironment(parallelism int, functions *registry) *Environment {
+	return &Environment{Parallelism: parallelism, plan: &plan{steps: []*step{}, functions: functions}, operators: []map[string]any{}}
 }
 
 // Name sets the name of the application.
@@ -41,94 +45,135 @@ func (s Stream[T]) Name(name string) Stream[T] {
 
 // SetParallelism sets the number of the operator's subtasks.
 func (s Stream[T]) SetParallelism(parallelism int) Stream[T] {
+	if parallelism != 0 {
+		positive(parallelism)
+	}
 	s.plan.steps[s.step].Parallelism = parallelism
 	return s
 }
 
-func next[U any](plan *plan, does string, of any, call function, more map[string]any) Stream[U] {
+// records returns the outlet that the stream's records come from.
+func (s Stream[T]) records() *outlet {
+	if s.plan.steps[s.step].records == nil {
+		refuse("the result of Write has no records: use the stream that was written")
+	}
+	return s.plan.steps[s.step].records
+}
+
+// in returns the stream's step, as the input of a step of this plan.
+func (s Stream[T]) in(p *plan) int {
+	if s.plan != p {
+		refuse("the streams of an offered operator cannot be combined with others")
+	}
+	s.records()
+	return s.step
+}
+
+// reader returns the decoder for a function that gets the stream's records.
+func (s Stream[T]) reader() func([]byte) T {
+	s.records().demand(readAgain)
+	return readerOf[T]()
+}
+
+// next adds a step whose records come from an outlet. The map more holds the step's kind-specific fields.
+func next[U any](plan *plan, does string, of any, call function, records *outlet, more map[string]any) Stream[U] {
 	what := map[string]any{"of": of}
 	if call != nil {
 		what["function"] = plan.register(call)
 	}
-	for name, value := range more {
-		what[name] = value
-	}
-	return Stream[U]{plan, plan.add(does, what)}
+	maps.Copy(what, more)
+	return Stream[U]{plan, plan.add(does, what, records)}
 }
 
 // Read adds a source and returns the stream of its records.
 func Read[T any](env *Environment, source Source[T]) Stream[T] {
-	return Stream[T]{env.plan, env.plan.add("source", source.plan())}
+	return Stream[T]{env.plan, env.plan.add("source", source.plan(), &outlet{})}
 }
 
 // Write writes the records to a sink. The result is only for setting the sink's name, UID and parallelism.
 func (s Stream[T]) Write(sink Sink[T]) Stream[T] {
-	what := sink.plan()
-	what["of"] = s.step
-	return Stream[T]{s.plan, s.plan.add("sink", what)}
+	if sink.records == Bytes && sink.key == "" && formatOf(reflect.TypeFor[T]()) == Bytes {
+		s.records().demand(asBytes)
+	}
+	return next[T](s.plan, "sink", s.in(s.plan), nil, nil, sink.plan())
 }
 
 // Map maps each record to one record.
 func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
-	return next[U](s.plan, "map", s.step, each(f), nil)
+	results := newOutlet[U](s.plan, 0)
+	return next[U](s.plan, "map", s.step, mapping(s, f, writerOf[U](results)), results, nil)
 }
 
 // FlatMap maps each record to any number of records.
 func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
-	write := writerOf[U]()
-	call := func(record T) json.RawMessage {
-		out := []byte{'['}
-		for _, result := range f(record) {
+	results := newOutlet[U](s.plan, 0)
+	write := writerOf[U](results)
+	call := mapping(s, f, func(out []byte, list []U) []byte {
+		out = append(out, '[')
+		for _, result := range list {
 			out = write(separate(out), result)
 		}
 		return append(out, ']')
-	}
-	return next[U](s.plan, "flatMap", s.step, each(call), nil)
+	})
+	return next[U](s.plan, "flatMap", s.step, call, results, nil)
 }
 
 // Filter keeps the records for which the function returns true.
 func (s Stream[T]) Filter(f func(T) bool) Stream[T] {
-	return next[T](s.plan, "filter", s.step, each(f), nil)
+	return next[T](s.plan, "filter", s.step, mapping(s, f, strconv.AppendBool), s.records(), nil)
 }
 
 // Process maps each record to any number of records, with timestamps, side outputs and accumulators.
 func Process[T, U any](s Stream[T], f func(record T, c *Context[U])) Stream[U] {
-	read := readerOf[T]()
+	read, e := s.reader(), newEmitter[U](s.plan)
 	call := func(input []byte) []byte {
-		c := newContext[U]()
+		c := e.context()
 		for records := itemsOf(input); ; {
 			record := records.next()
 			if record == nil {
 				return c.reply()
 			}
 			parts := itemsOf(record)
-			value := read(parts.next())
-			c.begin(parts.next())
-			f(value, &c)
+			value := parts.next()
+			c.begin("record", value, parts.next())
+			f(read(value), &c)
 		}
 	}
-	return next[U](s.plan, "process", s.step, call, nil)
-}
-
-// SideOutput returns a side output: the records emitted with this tag, and the late records sent to this tag.
-func SideOutput[U, T any](s Stream[T], tag string) Stream[U] {
-	return next[U](s.plan, "side", s.step, nil, map[string]any{"tag": tag})
+	return e.add("process", s.step, call, nil)
 }
 
 // Union merges the records of all these streams.
 func (s Stream[T]) Union(others ...Stream[T]) Stream[T] {
-	of := []int{s.step}
+	of, all := []int{s.step}, &outlet{from: []*outlet{s.records()}}
 	for _, other := range others {
-		of = append(of, other.step)
+		of, all.from = append(of, other.in(s.plan)), append(all.from, other.records())
 	}
-	return next[T](s.plan, "union", of, nil, nil)
+	return next[T](s.plan, "union", of, nil, all, nil)
 }
+
+func (s Stream[T]) partition(how string) Stream[T] {
+	return next[T](s.plan, "partition", s.step, nil, s.records(), map[string]any{"how": how})
+}
+
+// Rebalance spreads the records evenly over the subtasks of the next operator.
+func (s Stream[T]) Rebalance() Stream[T] { return s.partition("rebalance") }
+
+// Rescale spreads the records of each subtask over a share of the next operator's subtasks.
+func (s Stream[T]) Rescale() Stream[T] { return s.partition("rescale") }
+
+// Broadcast sends every record to every subtask of the next operator.
+func (s Stream[T]) Broadcast() Stream[T] { return s.partition("broadcast") }
 
 // Timestamps assigns timestamps to the records, and generates watermarks. Timestamps may be up to outOfOrder behind the
 // latest one.
 func (s Stream[T]) Timestamps(f func(T) time.Time, outOfOrder time.Duration) Stream[T] {
-	call := func(record T) int64 { return f(record).UnixMilli() }
-	return next[T](s.plan, "timestamps", s.step, each(call), map[string]any{"delayMs": milliseconds(outOfOrder)})
+	call := mapping(s, f, func(out []byte, at time.Time) []byte { return writeInt64(out, at.UnixMilli()) })
+	return next[T](s.plan, "timestamps", s.step, call, s.records(), map[string]any{"delayMs": milliseconds(outOfOrder)})
+}
+
+// SourceTimestamps is like [Stream.Timestamps], but records keep the timestamps that Kafka has given them.
+func (s Stream[T]) SourceTimestamps(outOfOrder time.Duration) Stream[T] {
+	return next[T](s.plan, "timestamps", s.step, nil, s.records(), map[string]any{"delayMs": milliseconds(outOfOrder)})
 }
 
 // IdleAfter marks a source split as idle after this long without records, so that the watermark does not wait for it.
@@ -136,9 +181,9 @@ func (s Stream[T]) Timestamps(f func(T) time.Time, outOfOrder time.Duration) Str
 func (s Stream[T]) IdleAfter(span time.Duration) Stream[T] {
 	what, ok := s.plan.steps[s.step].Does["timestamps"].(map[string]any)
 	if !ok {
-		panic("IdleAfter has to follow Timestamps")
+		refuse("IdleAfter has to follow Timestamps")
 	}
-	what["idleMs"] = milliseconds(span)
+	what["idleMs"] = lengthMs(span)
 	return s
 }
 
@@ -146,7 +191,7 @@ func (s Stream[T]) IdleAfter(span time.Duration) Stream[T] {
 // defaults to JSON and must match the operator's format.
 func Via[U, T any](s Stream[T], component, operator string, records ...Records) Stream[U] {
 	more := map[string]any{"component": component, "function": operator, "records": crossing(records)}
-	return next[U](s.plan, "via", s.step, nil, more)
+	return next[U](s.plan, "via", s.in(s.plan), nil, &outlet{}, more)
 }
 
 // Operator offers an operator to the other components of a bundle, which send records through it by [Via]. build gets
@@ -154,8 +199,8 @@ func Via[U, T any](s Stream[T], component, operator string, records ...Records) 
 // Records are sent as JSON, unless another format is given.
 func Operator[T, U any](env *Environment, name string, build func(Stream[T]) Stream[U], records ...Records) {
 	// Step 0 stands for the incoming records.
-	inner := &plan{functions: env.plan.functions, steps: []*step{{}}}
-	output := build(Stream[T]{inner, 0}).step
+	inner := &plan{functions: env.plan.functions, steps: []*step{{records: &outlet{}, sides: sides{}}}}
+	output := build(Stream[T]{inner, 0}).in(inner)
 	offered := map[string]any{"name": name, "records": crossing(records), "steps": inner.steps[1:], "output": output}
 	env.operators = append(env.operators, offered)
 }

@@ -1,3 +1,5 @@
+// Describes windows and their triggers.
+
 package millrace
 
 import (
@@ -18,10 +20,11 @@ func (w Window) MarshalJSON() ([]byte, error) { return json.Marshal([]int64{w.St
 
 // Windows describes how the records of a key are grouped in windows.
 type Windows struct {
-	kind     string
-	options  map[string]any
-	lateness time.Duration
-	late     *string
+	kind       string
+	options    map[string]any
+	latenessMs int64
+	late       *string
+	trigger    *Trigger
 }
 
 func (w Windows) with(name string, value any) Windows {
@@ -35,36 +38,47 @@ func (w Windows) with(name string, value any) Windows {
 	return w
 }
 
-// EndOfInput groups all records of a key until the end of the input.
+// EndOfInput groups all records of a key until the end of the input. With a trigger, it is Flink's global window.
 func EndOfInput() Windows { return Windows{kind: "endOfInput", options: map[string]any{}} }
+
+// CountWindows groups the records of a key by their number: Flink's countWindow. An incomplete window emits nothing.
+func CountWindows(size int) Windows { return EndOfInput().Trigger(AfterCount(size).Purging()) }
 
 // Tumbling groups records in windows of equal size that do not overlap.
 func Tumbling(size time.Duration) Windows {
-	return Windows{kind: "tumbling"}.with("sizeMs", milliseconds(size))
+	return Windows{kind: "tumbling"}.with("sizeMs", sizeMs(size))
 }
 
 // Sliding groups records in windows of equal size. A new window starts every slide.
 func Sliding(size, slide time.Duration) Windows {
-	return Windows{kind: "sliding"}.with("sizeMs", milliseconds(size)).with("slideMs", milliseconds(slide))
+	return Windows{kind: "sliding"}.with("sizeMs", sizeMs(size)).with("slideMs", sizeMs(slide))
 }
 
 // Session groups records in windows that end after gap without records.
 func Session(gap time.Duration) Windows {
-	return Windows{kind: "session"}.with("gapMs", milliseconds(gap))
+	return Windows{kind: "session"}.with("gapMs", sizeMs(gap))
 }
 
 // Offset shifts all windows, for example for days that do not start at midnight UTC.
 func (w Windows) Offset(offset time.Duration) Windows {
+	if w.kind != "tumbling" && w.kind != "sliding" {
+		refuse("only tumbling and sliding windows have an offset")
+	}
 	return w.with("offsetMs", milliseconds(offset))
 }
 
 // ByProcessingTime groups records by the wall clock instead of their timestamps.
-func (w Windows) ByProcessingTime() Windows { return w.with("processingTime", true) }
+func (w Windows) ByProcessingTime() Windows {
+	if w.kind == "endOfInput" {
+		refuse("only windows of time have a clock")
+	}
+	return w.with("processingTime", true)
+}
 
 // Lateness keeps an event-time window for this long after its end. During that time, a late record fires the window
 // again.
 func (w Windows) Lateness(span time.Duration) Windows {
-	w.lateness = span
+	w.latenessMs = lengthMs(span)
 	return w
 }
 
@@ -74,84 +88,53 @@ func (w Windows) LateTo(tag string) Windows {
 	return w
 }
 
-// WindowedStream is the records of each key, grouped in windows: Flink's WindowedStream.
-type WindowedStream[K, T any] struct {
-	keyed   KeyedStream[K, T]
-	windows Windows
-}
-
-// Window groups the records of each key in windows.
-func (k KeyedStream[K, T]) Window(windows Windows) WindowedStream[K, T] {
-	return WindowedStream[K, T]{k, windows}
-}
-
-// ended is a window that has ended: its key, bounds and state, and the records that were not folded into the state.
-type ended[K any] struct {
-	key            K
-	window         *Window
-	state, records []byte
-}
-
-// finish adds a step that calls f for each window that has ended. The map more holds the step's kind-specific fields.
-func finish[K, T, U any](w WindowedStream[K, T], does string, more map[string]any, f func(ended[K], *Context[U])) Stream[U] {
-	call := func(input []byte) []byte {
-		c := newContext[U]()
-		for windows := itemsOf(input); ; {
-			window := windows.next()
-			if window == nil {
-				return c.reply()
-			}
-			parts := itemsOf(window)
-			c.begin(nil)
-			f(ended[K]{read[K](parts.next()), read[*Window](parts.next()), parts.next(), parts.next()}, &c)
-		}
+// Trigger makes the windows emit when the trigger says so, instead of at their ends.
+func (w Windows) Trigger(trigger Trigger) Windows {
+	if trigger.fires == nil {
+		refuse("a Trigger has to come from AfterCount or Every")
 	}
-	more["windows"] = map[string]any{w.windows.kind: w.windows.options}
-	more["latenessMs"] = milliseconds(w.windows.lateness)
-	more["late"] = w.windows.late
-	return next[U](w.keyed.plan, does, w.keyed.keyed, call, more)
+	w.trigger = &trigger
+	return w
 }
 
-// listOf reads a list.
-func listOf[T any](read func([]byte) T, text []byte) []T {
-	var records []T
-	for items := itemsOf(text); ; {
-		record := items.next()
-		if record == nil {
-			return records
-		}
-		records = append(records, read(record))
+// plan adds the fields that describe the windows to a step.
+func (w Windows) plan(step map[string]any) {
+	if w.kind == "" {
+		refuse("Windows have to come from a function such as Tumbling")
+	}
+	step["windows"] = map[string]any{w.kind: w.options}
+	step["latenessMs"] = w.latenessMs
+	step["late"] = w.late
+	if w.trigger != nil {
+		step["trigger"] = map[string]any{"fires": w.trigger.fires, "purges": w.trigger.purges}
 	}
 }
 
-// FoldWindow folds the records of each key and window into a state. Emits the key, the state and the window when the
-// window ends. The state starts as its zero value.
-func FoldWindow[K, T, S any](w WindowedStream[K, T], f func(state S, record T) S) Stream[Folded[K, S]] {
-	read := readerOf[T]()
-	fold := func(text, records []byte) S {
-		state := readerOf[S]()(text)
-		for items := itemsOf(records); ; {
-			record := items.next()
-			if record == nil {
-				return state
-			}
-			state = f(state, read(record))
-		}
-	}
-	number := w.keyed.plan.register(func(input []byte) []byte {
-		parts := itemsOf(input)
-		return write(nil, fold(parts.next(), parts.next()))
-	})
-	return finish(w, "window", map[string]any{"fold": number}, func(window ended[K], c *Context[Folded[K, S]]) {
-		c.Emit(Folded[K, S]{window.key, fold(window.state, window.records), window.window})
-	})
+// Trigger describes when a window emits its result.
+type Trigger struct {
+	fires  map[string]any
+	purges bool
 }
 
-// ProcessWindow passes all records of each key and window to a function, in the order of their arrival. The window is
-// nil for [EndOfInput].
-func ProcessWindow[K, T, U any](w WindowedStream[K, T], f func(key K, records []T, window *Window, c *Context[U])) Stream[U] {
-	read := readerOf[T]()
-	return finish(w, "window", map[string]any{}, func(window ended[K], c *Context[U]) {
-		f(window.key, listOf(read, window.records), window.window, c)
-	})
+// AfterCount emits after every so many records, and not at the window's end: Flink's CountTrigger.
+func AfterCount(records int) Trigger {
+	return Trigger{fires: map[string]any{"count": positive(records)}}
+}
+
+// Every emits at every multiple of a span of time: Flink's continuous triggers.
+func Every(span time.Duration, clock Clock) Trigger {
+	return Trigger{fires: map[string]any{string(clock.checked()) + "Time": sizeMs(span)}}
+}
+
+// Purging makes the window drop its contents each time that it emits.
+func (t Trigger) Purging() Trigger {
+	t.purges = true
+	return t
+}
+
+func sizeMs(span time.Duration) int64 {
+	if span < time.Millisecond {
+		refuse("this span of time has to be at least 1ms, but is %v; multiply a number by a unit such as time.Second", span)
+	}
+	return milliseconds(span)
 }

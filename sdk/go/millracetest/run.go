@@ -1,5 +1,7 @@
 // Package millracetest runs applications in tests, without a cluster. Their functions run in the test's own process.
 // The program millrace, which has to be on the path, does everything else.
+//
+// With MILLRACE_TEST_BUILT=1 in the environment, the same tests run the project's built component on a cluster.
 package millracetest
 
 import (
@@ -15,13 +17,6 @@ import (
 	"millrace"
 )
 
-// Input is the records of a source, in one of these formats.
-type Input struct {
-	Text []string   `json:"text,omitempty"`
-	JSON []any      `json:"json,omitempty"`
-	CSV  [][]string `json:"csv,omitempty"`
-}
-
 // Options are the settings of a run.
 type Options struct {
 	// Args are the application's arguments.
@@ -33,9 +28,21 @@ type Options struct {
 	DiscardInstances *int `json:"discardInstances"`
 	// Sinks are the names of the sinks whose rows are returned.
 	Sinks []string `json:"sinks"`
+	// Batch limits the records in one call of a function; 0: no limit. It must not change the results either.
+	Batch int `json:"batch,omitempty"`
+	// Lookups are the responses of each look-up, by its name and the record's text. Other records get the status 404.
+	Lookups map[string]map[string]Response `json:"lookups,omitempty"`
+	// Built runs the built component of the project in the current folder on a cluster, instead of the builder.
+	// DiscardInstances then sends it through a savepoint. If it is nil, MILLRACE_TEST_BUILT decides.
+	Built *bool `json:"built"`
+	// Origins are those that the built component may send requests to, such as the URL of an httptest.Server.
+	Origins []string `json:"origins,omitempty"`
+	// HasExactValues overrides the setting values of millrace.toml.
+	HasExactValues *bool `json:"hasExactValues"`
 }
 
-// Run runs an application until its input ends, and returns the rows of the named sinks as text.
+// Run runs an application until its input ends, and returns the rows of the named sinks as text. Bytes are in
+// base64, and whole Kafka records in JSON.
 func Run(build millrace.Builder, options Options) (rows map[string][]string, err error) {
 	command := strings.Fields("millrace test-harness")
 	if stated := os.Getenv("MILLRACE_HARNESS"); stated != "" {
@@ -73,13 +80,25 @@ func serve(app *millrace.Application, options Options, core *json.Encoder, outpu
 		return nil, err
 	}
 	lines := bufio.NewReader(output)
-	for {
-		line, err := lines.ReadBytes('\n')
-		if err != nil {
-			return nil, fmt.Errorf("millrace exited without a result: %w", err)
+	app.AnswerRequests(func(request []byte) ([]byte, error) {
+		if err := core.Encode(map[string]string{"request": string(request)}); err != nil {
+			return nil, err
 		}
+		var answer struct {
+			OK    string
+			Error *string
+		}
+		if err := receive(lines, &answer); err != nil {
+			return nil, err
+		}
+		if answer.Error != nil {
+			return nil, errors.New(*answer.Error)
+		}
+		return []byte(answer.OK), nil
+	})
+	for {
 		var asked question
-		if err := json.Unmarshal(line, &asked); err != nil {
+		if err := receive(lines, &asked); err != nil {
 			return nil, err
 		}
 		if asked.Done != nil {
@@ -97,6 +116,14 @@ func serve(app *millrace.Application, options Options, core *json.Encoder, outpu
 			return nil, err
 		}
 	}
+}
+
+func receive(lines *bufio.Reader, message any) error {
+	line, err := lines.ReadBytes('\n')
+	if err != nil {
+		return fmt.Errorf("millrace exited without a result: %w", err)
+	}
+	return json.Unmarshal(line, message)
 }
 
 func reply(app *millrace.Application, asked question) ([]byte, error) {

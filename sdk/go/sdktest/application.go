@@ -1,41 +1,15 @@
-package millrace_test
+// The application of sdk/vectors/application.json.
+
+package main
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"millrace"
-	"millrace/millracetest"
 )
-
-// vector is sdk/vectors/application.json.
-type vector struct {
-	Args   []string
-	Inputs map[string]millracetest.Input
-	Runs   []struct {
-		Parallelism      int
-		DiscardInstances *int
-	}
-	Rows map[string][]string
-}
-
-func readVector(t *testing.T) vector {
-	t.Helper()
-	text, err := os.ReadFile("../vectors/application.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var read vector
-	if err := json.Unmarshal(text, &read); err != nil {
-		t.Fatal(err)
-	}
-	return read
-}
 
 type seen struct{ Last string }
 
@@ -103,40 +77,4 @@ func words(env *millrace.Environment, args *millrace.Args) error {
 	keys.Write(millrace.WriteJSON[millrace.Folded[any, int]](args.Output())).Name("keys")
 	keys.Write(millrace.NativeSink[millrace.Folded[any, int]]("discard", millrace.JSON, nil))
 	return nil
-}
-
-func TestRowsAreThoseOfEveryLanguage(t *testing.T) {
-	vector := readVector(t)
-	for _, how := range vector.Runs {
-		options := millracetest.Options{Args: vector.Args, Inputs: vector.Inputs, Parallelism: how.Parallelism, DiscardInstances: how.DiscardInstances}
-		for sink := range vector.Rows {
-			options.Sinks = append(options.Sinks, sink)
-		}
-		rows, err := millracetest.Run(words, options)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for sink, expected := range vector.Rows {
-			if slices.Sort(rows[sink]); !slices.Equal(rows[sink], expected) {
-				t.Errorf("%s: got %q, expected %q", sink, rows[sink], expected)
-			}
-		}
-	}
-}
-
-func TestWhatIsWrongIsSaidAsGoSaysIt(t *testing.T) {
-	inputs := map[string]millracetest.Input{"lines": {Text: []string{"fish"}}}
-	_, err := millracetest.Run(words, millracetest.Options{Args: []string{"--output", "x"}, Inputs: inputs})
-	if err == nil || !strings.Contains(err.Error(), "argument --input is missing") {
-		t.Errorf("got %v", err)
-	}
-	faulty := func(env *millrace.Environment, _ *millrace.Args) error {
-		lines := millrace.Read(env, millrace.ReadLines("in")).Name("lines")
-		millrace.Map(lines, func(line string) byte { return line[len(line)] }).Write(millrace.WriteJSON[byte]("out"))
-		return nil
-	}
-	_, err = millracetest.Run(faulty, millracetest.Options{Inputs: inputs})
-	if err == nil || !strings.Contains(err.Error(), "index out of range [4] with length 4") || !strings.Contains(err.Error(), "pipelines_test.go:") {
-		t.Errorf("got %v", err)
-	}
 }

@@ -1,0 +1,69 @@
+// The outputs of a step whose function has a context.
+
+package millrace
+
+import "reflect"
+
+// emitter holds what the contexts of one step share.
+type emitter[U any] struct {
+	plan    *plan
+	records *outlet
+	write   func([]byte, U) []byte
+	sides   sides
+}
+
+func newEmitter[U any](p *plan) *emitter[U] {
+	records := newOutlet[U](p, 0)
+	return &emitter[U]{plan: p, records: records, write: writerOf[U](records)}
+}
+
+// add adds the emitter's step.
+func (e *emitter[U]) add(does string, of any, call function, more map[string]any) Stream[U] {
+	s := next[U](e.plan, does, of, call, e.records, more)
+	e.sides = e.plan.steps[s.step].sides
+	return s
+}
+
+// context returns the context for one call.
+func (e *emitter[U]) context() Context[U] { return Context[U]{out: []byte(`{"outputs":[`), emitter: e} }
+
+// sides are the side outputs of a step that the application reads, by their tags.
+type sides map[string]side
+
+type side struct {
+	records *outlet
+	write   func(out []byte, record any) []byte
+}
+
+func (s sides) write(out []byte, tag string, record any) []byte {
+	if known, ok := s[tag]; ok {
+		return known.write(out, record)
+	}
+	return append(out, escaped(writeJSON(nil, record))...)
+}
+
+// SideOutput returns a side output: the records emitted with this tag, and the late records sent to this tag.
+func SideOutput[U, T any](s Stream[T], tag string) Stream[U] {
+	known := s.plan.steps[s.in(s.plan)].sides
+	if _, ok := known[tag]; !ok {
+		known[tag] = newSide[U](s.plan, tag)
+	}
+	return next[U](s.plan, "side", s.step, nil, known[tag].records, map[string]any{"tag": tag})
+}
+
+func newSide[U any](p *plan, tag string) side {
+	records := newOutlet[U](p, 0)
+	write := writerOf[U](records)
+	return side{records, func(out []byte, record any) []byte {
+		if typed, ok := record.(U); ok {
+			return write(out, typed)
+		}
+		if record == nil {
+			return append(out, null...)
+		}
+		if records.mustComeBack() || records.has(asBytes) {
+			refuse("the side output %q is read as %v, but got the type %T", tag, records.of, record)
+		}
+		return records.write(out, reflect.ValueOf(record))
+	}}
+}

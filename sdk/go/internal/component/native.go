@@ -1,0 +1,12 @@
+//go:build !wasip1
+
+// What remains of this package in a test's process.
+
+package component
+
+import "errors"
+
+// Request fails, because only a component has services.
+func Request([]byte) ([]byte, error) {
+	return nil, errors.New("named states need the built component, or a test that runs them by millracetest")
+}

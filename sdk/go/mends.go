@@ -1,0 +1,128 @@
+// Restores what encoding/json drops from common values: the zone of a time, and the difference between nil and empty.
+
+package millrace
+
+import (
+	"fmt"
+	"reflect"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// mend is what a value needs besides its JSON. It is stored with states, so its names in JSON must not change.
+type mend struct {
+	// Parts has the mends of fields, elements or entries, by their names in Go, indexes or keys.
+	Parts   map[string]*mend `json:"parts,omitempty"`
+	Zone    *zone            `json:"zone,omitempty"`
+	IsEmpty bool             `json:"empty,omitempty"`
+	IsNil   bool             `json:"nil,omitempty"`
+
+	// refusal says why the part of the value at path cannot be mended.
+	refusal, path string
+}
+
+type zone struct {
+	Name string `json:"name"`
+	// OffsetSeconds is more precise than RFC 3339, which has only minutes.
+	OffsetSeconds int  `json:"offset"`
+	IsFixed       bool `json:"fixed,omitempty"`
+}
+
+// with adds the mend of a part to a mend, which may be nil. A refusal replaces it, and shows the name in this format.
+func (m *mend) with(name, format string, part *mend) *mend {
+	switch {
+	case m != nil && m.refusal != "":
+		return m
+	case part.refusal != "":
+		part.path = fmt.Sprintf(format, name) + part.path
+		return part
+	case m == nil:
+		m = &mend{Parts: map[string]*mend{}}
+	}
+	m.Parts[name] = part
+	return m
+}
+
+func (o *outlet) inspectTime(t time.Time) *mend {
+	location := t.Location()
+	// The component's local time is UTC, so an instant is one key in both.
+	if !o.mustComeBack() || location == time.UTC || location == time.Local && o.has(asKey) {
+		return nil
+	}
+	abbreviation, offset := t.Zone()
+	start, end := t.ZoneBounds()
+	z := &zone{location.String(), offset, abbreviation == location.String() && start.IsZero() && end.IsZero()}
+	if z.IsFixed = z.IsFixed && location != time.Local; z.IsFixed && z.Name == "" && offset%60 == 0 {
+		return nil
+	}
+	if _, err := z.location(); err != nil {
+		return refused("is in a time zone that cannot be loaded again: %v", err)
+	}
+	return &mend{Zone: z}
+}
+
+// locationsMax is the maximum number of time zones that stay loaded.
+const locationsMax = 1024
+
+var locations = struct {
+	sync.Mutex
+	byName map[string]*time.Location
+}{byName: map[string]*time.Location{}}
+
+func (z *zone) location() (*time.Location, error) {
+	if z.IsFixed {
+		return time.FixedZone(z.Name, z.OffsetSeconds), nil
+	}
+	locations.Lock()
+	defer locations.Unlock()
+	if known := locations.byName[z.Name]; known != nil {
+		return known, nil
+	}
+	loaded, err := time.LoadLocation(z.Name)
+	if err == nil && len(locations.byName) < locationsMax {
+		locations.byName[z.Name] = loaded
+	}
+	return loaded, err
+}
+
+// apply mends a value that encoding/json has read. It skips parts that a later version of the type no longer has.
+func (m *mend) apply(v reflect.Value) {
+	if m == nil || !v.IsValid() {
+		return
+	}
+	switch kind := v.Kind(); {
+	case kind == reflect.Pointer:
+		m.apply(v.Elem())
+	case m.Zone != nil && v.Type() == timeType && v.CanSet():
+		location, err := m.Zone.location()
+		if err != nil {
+			panic(err)
+		}
+		dropped := time.Duration(m.Zone.OffsetSeconds%60) * time.Second
+		v.Set(reflect.ValueOf(v.Interface().(time.Time).Add(-dropped).In(location)))
+	case m.IsNil && v.CanSet():
+		v.SetZero()
+	case m.IsEmpty && kind == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
+	case m.IsEmpty && kind == reflect.Map:
+		v.Set(reflect.MakeMap(v.Type()))
+	case kind == reflect.Struct:
+		for _, f := range shapeOf(v.Type()).fields {
+			m.Parts[f.Name].apply(v.Field(f.Index[0]))
+		}
+	case kind == reflect.Slice || kind == reflect.Array:
+		for at := range v.Len() {
+			m.Parts[strconv.Itoa(at)].apply(v.Index(at))
+		}
+	case kind == reflect.Map:
+		for _, key := range v.MapKeys() {
+			if part := m.Parts[nameOf(key)]; part != nil {
+				entry := reflect.New(v.Type().Elem()).Elem()
+				entry.Set(v.MapIndex(key))
+				part.apply(entry)
+				v.SetMapIndex(key, entry)
+			}
+		}
+	}
+}

@@ -1,0 +1,96 @@
+// Tracks what becomes of the values that a function writes. How strictly they are checked depends on it.
+
+package millrace
+
+import (
+	"fmt"
+	"os"
+	"reflect"
+)
+
+// use is a set of things that happen to values. It is empty for those that only leave the component as JSON.
+type use uint8
+
+const (
+	// readAgain: a function of the application gets them.
+	readAgain use = 1 << iota
+	// asKey: their texts are compared.
+	asKey
+	// asBytes: they are slices of bytes, and a sink writes them as they are.
+	asBytes
+	// behindPointer: the function holds a pointer to them.
+	behindPointer
+)
+
+// outlet is a place where values leave Go. Its uses grow while the builder runs, and are final before the first record.
+type outlet struct {
+	// of is the type of the values; nil if no Go function writes them here.
+	of reflect.Type
+	// from lists the outlets whose values are passed on here.
+	from    []*outlet
+	uses    use
+	isExact bool
+}
+
+func newOutlet[T any](p *plan, uses use) *outlet {
+	o := &outlet{of: reflect.TypeFor[T](), isExact: p.functions.isExact}
+	o.demand(uses)
+	return o
+}
+
+func (o *outlet) has(uses use) bool { return o.uses&uses == uses }
+
+// mustComeBack reports whether values have to come back as they went in.
+func (o *outlet) mustComeBack() bool { return o.isExact && o.has(readAgain) }
+
+// isByPointer reports whether encoding/json gets a pointer to each value. A key has the same text with either setting,
+// because state is stored by that text.
+func (o *outlet) isByPointer() bool { return o.has(behindPointer) || o.isExact && !o.has(asKey) }
+
+// demand adds uses, and panics if the type is not fit for them.
+func (o *outlet) demand(uses use) {
+	if o.has(uses) {
+		return
+	}
+	o.uses |= uses
+	for _, earlier := range o.from {
+		earlier.demand(uses)
+	}
+	if o.of == nil || !o.mustComeBack() && !o.has(asKey) {
+		return
+	}
+	flaw := flawOf(o.of, o.isByPointer(), o.mustComeBack())
+	switch {
+	case flaw == "":
+	case o.has(asKey):
+		panic(mistake(fmt.Sprintf("%v cannot be a key: %s", o.of, flaw)))
+	default:
+		panic(mistake(fmt.Sprintf("%v would not come back as it went in: %s", o.of, flaw)))
+	}
+}
+
+// keyWriter returns the writer for keys of a type.
+func keyWriter[K any](p *plan) func([]byte, K) []byte {
+	return writerOf[K](newOutlet[K](p, readAgain|asKey))
+}
+
+// stateCodec reads and writes a state that a function holds for several records in a row.
+type stateCodec[S any] struct {
+	read  func([]byte) S
+	write func([]byte, S) []byte
+	// isLossy is set if storing drops fields, which only values = "json" allows.
+	isLossy bool
+}
+
+func newStateCodec[S any](p *plan, uses use) *stateCodec[S] {
+	o := newOutlet[S](p, uses|readAgain)
+	flaw := flawOf(o.of, o.isByPointer(), false)
+	if flaw != "" {
+		fmt.Fprintf(os.Stderr, "warning: the state %v loses data after each record: %s\n", o.of, flaw)
+	}
+	return &stateCodec[S]{readerOf[S](), writerOf[S](o), flaw != ""}
+}
+
+// settled returns a lossy state as the next record would get it in another call, so that it does not matter where a
+// batch ends.
+func (c *stateCodec[S]) settled(state S) S { return c.read(c.write(nil, state)) }

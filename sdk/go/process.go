@@ -1,0 +1,61 @@
+// Functions with state and timers for each key.
+
+package millrace
+
+import "time"
+
+// Clock is the clock that a timer follows.
+type Clock string
+
+// The clocks of timers: the watermark, and the wall clock.
+const (
+	EventTime      Clock = "event"
+	ProcessingTime Clock = "processing"
+)
+
+func (c Clock) checked() Clock { return oneOf(c, EventTime, ProcessingTime) }
+
+// KeyedContext is the context of a function with state and timers for each key.
+type KeyedContext[K, S, U any] struct {
+	Context[U]
+	// Key is the key of the record or timer being handled.
+	Key K
+	// State is the state of the key; nil if it has none. It may be changed in place or replaced.
+	State *S
+	// Now is the wall clock.
+	Now       time.Time
+	watermark int64
+	place     int
+	timers    []byte
+}
+
+// Watermark returns the operator's watermark, in milliseconds since 1970: records up to this time should have arrived.
+// It is math.MinInt64 before the first watermark, and math.MaxInt64 at the end of all input.
+func (c *KeyedContext[K, S, U]) Watermark() int64 { return c.watermark }
+
+// SetTimer sets a timer for the key, in milliseconds since 1970. A timer that is set twice fires once.
+func (c *KeyedContext[K, S, U]) SetTimer(at int64, clock Clock) {
+	c.timers = writeJSON(separate(c.timers), []any{c.place, clock.checked(), at, true})
+}
+
+// DeleteTimer deletes a timer of the key, if it is set.
+func (c *KeyedContext[K, S, U]) DeleteTimer(at int64, clock Clock) {
+	c.timers = writeJSON(separate(c.timers), []any{c.place, clock.checked(), at, false})
+}
+
+// KeyedFunction is a function with state and timers for each key: Flink's KeyedProcessFunction.
+type KeyedFunction[K, T, S, U any] struct {
+	// Record handles a record.
+	Record func(record T, c *KeyedContext[K, S, U])
+	// Timer handles a timer that has fired.
+	Timer func(c *KeyedContext[K, S, U], clock Clock)
+	// TTL is the time after which a state expires, counted from its last write; 0: never.
+	TTL time.Duration
+	// States lists the named states that the functions use.
+	States []State
+}
+
+// ProcessKeyed runs a function with state and timers for each key.
+func ProcessKeyed[K, T, S, U any](keyed KeyedStream[K, T], f KeyedFunction[K, T, S, U]) Stream[U] {
+	return handlers[K, S, U]{first: reading(readerOf[T](), f.Record), timer: f.Timer}.addKeyed(keyed.plan, keyed.keyed, f.TTL, f.States, map[string]any{})
+}

@@ -1,0 +1,137 @@
+// Declares named states, and sends the requests about them (sdk/services/src/states.rs).
+
+package millrace
+
+import (
+	"encoding/json"
+	"iter"
+	"slices"
+
+	"millrace/internal/component"
+)
+
+// The kinds of named states.
+const (
+	mapKind       = "map"
+	listKind      = "list"
+	broadcastKind = "broadcast"
+)
+
+// declaredState is a named state in a plan.
+type declaredState struct {
+	Name  string `json:"name"`
+	Kind  string `json:"kind"`
+	TTLMs any    `json:"ttlMs"`
+	// codec is a *entryCodec of the state's types.
+	codec any
+}
+
+type declaredStates []declaredState
+
+func declare(p *plan, states []State) declaredStates {
+	all := declaredStates{}
+	for _, state := range states {
+		one := state.declare(p)
+		// The core has given this name to KeyedContext.State.
+		if one.Name == "" || one.Name == "state" || all.find(one.Name) >= 0 {
+			refuse("the state %q needs another name: one that is unique in its operator, and not \"state\"", one.Name)
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+func (d declaredStates) find(name string) int {
+	return slices.IndexFunc(d, func(state declaredState) bool { return state.Name == name })
+}
+
+// stateScope is the named states that a function can reach while it handles an event.
+type stateScope struct {
+	declared    declaredStates
+	handles     []json.RawMessage
+	request     func([]byte) ([]byte, error)
+	key         []byte
+	isBroadcast bool
+}
+
+func (d declaredStates) scope(p *plan, handles []json.RawMessage) stateScope {
+	return stateScope{declared: d, handles: handles, request: p.functions.request}
+}
+
+type entryCodec[K, V any] struct {
+	readKey    func([]byte) K
+	writeKey   func([]byte, K) []byte
+	readValue  func([]byte) V
+	writeValue func([]byte, V) []byte
+}
+
+func newEntryCodec[K, V any](p *plan) *entryCodec[K, V] {
+	return &entryCodec[K, V]{readerOf[K](), keyWriter[K](p), readerOf[V](), writerOf[V](newOutlet[V](p, readAgain))}
+}
+
+// entries is the contents of one named state for the current key.
+type entries[K, V any] struct {
+	*entryCodec[K, V]
+	scope       *stateScope
+	handle, key []byte
+}
+
+func entriesOf[K, V any](scope *stateScope, name, kind string) entries[K, V] {
+	at := scope.declared.find(name)
+	if at < 0 {
+		refuse("the state %q is not among the States of this operator", name)
+	}
+	codec, ok := scope.declared[at].codec.(*entryCodec[K, V])
+	if !ok || scope.declared[at].Kind != kind {
+		refuse("the state %q has another type among the States of this operator", name)
+	}
+	if kind == broadcastKind {
+		return entries[K, V]{codec, scope, scope.handles[at], null}
+	}
+	return entries[K, V]{codec, scope, scope.handles[at], scope.key}
+}
+
+// ask sends a request. Only this method refers to the services, so the linker drops them from programs without named
+// states.
+func (e entries[K, V]) ask(operation string, arguments ...[]byte) []byte {
+	request := slices.Concat([]byte(`{"`+operation+`":[`), e.handle, []byte{','}, e.key)
+	for _, argument := range arguments {
+		request = append(append(request, ','), argument...)
+	}
+	send := e.scope.request
+	if send == nil {
+		send = component.Request
+	}
+	answer, err := send(append(request, "]}"...))
+	if err != nil {
+		panic(err)
+	}
+	return answer
+}
+
+func (e entries[K, V]) get(key K) (value V, ok bool) {
+	found := itemsOf(e.ask("get", e.writeKey(nil, key)))
+	if text := found.next(); text != nil {
+		return e.readValue(text), true
+	}
+	return value, false
+}
+
+func (e entries[K, V]) put(key K, value V) {
+	e.ask("put", e.writeKey(nil, key), e.writeValue(nil, value))
+}
+
+func (e entries[K, V]) remove(key K) { e.ask("remove", e.writeKey(nil, key)) }
+
+func (e entries[K, V]) isEmpty() bool { return string(e.ask("isEmpty")) == "true" }
+
+func (e entries[K, V]) all() iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		pairs := itemsOf(e.ask("entries"))
+		for pair := pairs.next(); pair != nil; pair = pairs.next() {
+			if parts := itemsOf(pair); !yield(e.readKey(parts.next()), e.readValue(parts.next())) {
+				return
+			}
+		}
+	}
+}
