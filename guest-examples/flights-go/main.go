@@ -69,9 +69,9 @@ func row(hour millrace.Folded[string, totals]) string {
 func flights(env *millrace.Environment, args *millrace.Args) error {
 	env.Name("flights by hour")
 	source := millrace.ReadCSV([]string{"origin", "dep_delay", "time_hour"}, args.Inputs()...)
-	departures := millrace.Read(env, source).Name("flights").Timestamps(hour, outOfOrder)
+	departures := millrace.Read(env, source).Name("flights").UID("flights").Timestamps(hour, outOfOrder)
 	hours := millrace.KeyBy(departures, origin).Window(millrace.Tumbling(time.Hour))
 	delays := millrace.FoldWindow(hours, add).UID("delays")
-	millrace.Map(delays, row).Write(millrace.WriteLines(args.Output())).Name("rows")
+	millrace.Map(delays, row).Write(millrace.WriteLines(args.Output())).Name("rows").UID("rows")
 	return nil
 }
