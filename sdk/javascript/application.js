@@ -1,26 +1,30 @@
 // The functions that the core calls: the interface `functions` of sdk/core/wit. All texts are JSON.
 
 import { Args } from "./args.js";
+import { exactValues } from "./exact.js";
+import { described } from "./failures.js";
+import { after, isPromise } from "./promises.js";
 import { Environment } from "./streams.js";
+import { mayHaveTags, thaw } from "./tags.js";
+import { jsonValues } from "./values.js";
 
-/** Stack frames of this SDK, which errors leave out. */
-const OURS = /\/(sdk\/javascript|node_modules\/millrace)\//;
+/** @typedef {import("./promises.js").Host} Host */
 
-/** @param {unknown} error */
-function described(error) {
-  if (!(error instanceof Error)) return `the function threw ${JSON.stringify(error)}`;
-  const isShown = (/** @type {string} */ line) => /^\s*at /.test(line) && !OURS.test(line) && !line.includes("(native)");
-  const frames = (error.stack ?? "").split("\n").filter(isShown);
-  return [`${error.name}: ${error.message}`, ...frames.map((line) => line.trimEnd())].join("\n");
-}
+/** For callers that have no services. @type {Host} */
+const NO_HOST = {
+  request() {
+    throw new Error("named states need a newer `millrace`: build the project with the one that this SDK came from");
+  },
+};
 
 /**
- * Runs a function. If it throws, rethrows the error as the text for the job's failure message.
- * @template T @param {() => T} run
+ * Runs a function. If it fails, throws the text for the job's failure message.
+ * @param {() => any} run @returns {string | Promise<string>}
  */
 function guarded(run) {
   try {
-    return run();
+    const result = run();
+    return isPromise(result) ? result.catch((/** @type {unknown} */ error) => Promise.reject(described(error))) : result;
   } catch (error) {
     throw described(error);
   }
@@ -28,26 +32,35 @@ function guarded(run) {
 
 /**
  * Creates an application, which its component exports: `export const functions = application((env, args) => …)`.
- * @param {(env: Environment, args: Args) => void} describe
+ * @param {(env: Environment, args: Args) => unknown} describe
  */
 export function application(describe) {
   if (typeof describe !== "function") {
     throw new TypeError("application() takes the function that describes the application");
   }
-  /** @type {((input: any) => unknown)[]} */
+  /** @type {import("./calls.js").Wrapped[]} */
   let functions = [];
   return {
-    /** @param {string} context */
-    build: (context) =>
+    /** @param {string} context @param {Host} host */
+    build: (context, host = NO_HOST) =>
       guarded(() => {
-        const { args: given, parallelism } = JSON.parse(context);
-        const [env, args] = [new Environment(parallelism), new Args(given)];
-        describe(env, args);
-        functions = env.plan.functions;
-        return JSON.stringify({ name: env.plan.name, args: [...args.asked], steps: env.plan.steps, operators: env.operators });
+        const { args: given, parallelism, hasExactValues = false } = JSON.parse(context);
+        const [env, args] = [new Environment(parallelism, hasExactValues ? exactValues : jsonValues()), new Args(given)];
+        return after(describe(env, args), host, () => {
+          functions = env.plan.functions;
+          const plan = { name: env.plan.name, args: [...args.asked], steps: env.plan.steps, operators: env.operators };
+          return JSON.stringify({ ...plan, hasExactValues, tagsLongIntegers: hasExactValues });
+        });
       }),
 
-    /** @param {number} number @param {string} input */
-    call: (number, input) => guarded(() => JSON.stringify(functions[number](JSON.parse(input)))),
+    /** @param {number} number @param {string} input @param {Host} host */
+    call: (number, input, host = NO_HOST) =>
+      guarded(() => {
+        const call = { request: host.request, wait: host.wait, thaw: mayHaveTags(input) ? thaw : untagged };
+        return after(functions[number](JSON.parse(input), call), host, JSON.stringify);
+      }),
   };
 }
+
+/** @param {unknown} parsed */
+const untagged = (parsed) => parsed;

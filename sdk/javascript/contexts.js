@@ -1,14 +1,68 @@
-// The contexts of functions.
+// The contexts of functions. Each record has its own, so that a use after its function has ended is noticed.
 
-/** The accumulators of one call, which are returned with its outputs. */
-class Accumulators {
+import { shown } from "./failures.js";
+import { StoredList, StoredMap } from "./states.js";
+import { isProcessingTime, timeMs } from "./windows.js";
+
+/** @typedef {{ key: unknown, state: unknown, text?: string, isUsed?: boolean, isWritten?: boolean }} Keyed */
+
+/** What the records of one call share. */
+export class Batch {
+  /** The context of the function that is running. @type {Context | undefined} */
+  current;
+  /** Of the current record. @type {unknown[][]} */
+  outputs = [];
+  /** The named states that the current record uses. @type {Map<string, StoredList | StoredMap>} */
+  views = new Map();
   /** @type {Map<string, [string, string, number, number]>} */
-  added = new Map();
+  accumulated = new Map();
+  /** @type {Keyed[]} */
+  keys = [];
+  /** Of the named states, by their kinds and names. @type {Map<string, unknown>} */
+  handles = new Map();
+  /** @type {[number, string, number, boolean][]} */
+  timers = [];
+  /** @type {number | null} */
+  watermark = null;
+  now = 0;
 
-  /** @param {string} name @param {string} kind @param {number} number @param {(sum: number, number: number) => number} join */
-  add(name, kind, number, join) {
-    const known = this.added.get(name);
-    if (!known) this.added.set(name, [name, kind, number, 1]);
+  /** @param {import("./values.js").Values} values @param {import("./promises.js").Host} host */
+  constructor(values, host) {
+    this.values = values;
+    this.host = host;
+  }
+
+  /** Returns what the function has emitted. @param {any} result */
+  endRecord = (result) => {
+    if (typeof result === "object" && result?.[Symbol.toStringTag]?.endsWith?.("Generator")) {
+      throw new TypeError("this function cannot be a generator: call context.emit(), or use flatMap");
+    }
+    if (this.views.size > 0) {
+      for (const view of this.views.values()) view.end();
+      this.views.clear();
+    }
+    const outputs = this.outputs;
+    this.outputs = [];
+    this.current = undefined;
+    return outputs;
+  };
+
+  /** @param {unknown} outputs */
+  reply = (outputs) => ({ outputs, accumulated: [...this.accumulated.values()] });
+
+  /** Returns itself, if the context's function has not ended. @param {Context} context */
+  of(context) {
+    if (this.current === context) return this;
+    throw new Error("a context was used after its function had ended: await every promise that uses it");
+  }
+
+  /** @param {string} name @param {string} kind @param {number} number @param {(known: number, number: number) => number} join */
+  accumulate(name, kind, number, join) {
+    if (typeof name !== "string" || !Number.isFinite(number)) {
+      throw new TypeError(`an accumulator needs a name and a finite number, but got ${shown(name)} and ${shown(number)}`);
+    }
+    const known = this.accumulated.get(name);
+    if (!known) this.accumulated.set(name, [name, kind, number, 1]);
     else if (known[1] !== kind) throw new Error(`accumulator '${name}' is used as two kinds; give each its own name`);
     else [known[2], known[3]] = [join(known[2], number), known[3] + 1];
   }
@@ -16,99 +70,120 @@ class Accumulators {
 
 const sum = (/** @type {number} */ a, /** @type {number} */ b) => a + b;
 
-/** The context of a function without a key. One object serves a whole call. */
+/** The context of a function without a key. */
 export class Context {
-  /** @type {unknown[][]} */
-  outputs = [];
-  /** @type {number | null} */
-  timestamp = null;
-  #accumulators = new Accumulators();
+  /** @param {Batch} batch @param {number | null} timestamp */
+  constructor(batch, timestamp) {
+    this.batch = batch;
+    this.timestamp = timestamp;
+    batch.current = this;
+  }
 
-  /** @param {unknown} value @param {number} [timestamp] */
+  /** @param {unknown} value @param {number | Date | null} [timestamp] */
   emit(value, timestamp) {
-    this.outputs.push(timestamp === undefined ? [value] : [value, timestamp]);
+    const batch = this.batch.of(this);
+    const record = batch.values.record(value);
+    batch.outputs.push(timestamp === undefined || timestamp === null ? [record] : [record, timeMs(timestamp)]);
   }
 
   /** @param {string} tag @param {unknown} value */
   output(tag, value) {
-    this.outputs.push([value, null, tag]);
+    if (typeof tag !== "string") throw new TypeError(`the tag of a side output has to be a string, but is ${shown(tag)}`);
+    this.batch.of(this).outputs.push([this.batch.values.record(value), null, tag]);
   }
 
   /** @param {string} name @param {number} [by] */
   count(name, by = 1) {
-    this.#accumulators.add(name, "count", by, sum);
+    this.batch.of(this).accumulate(name, "count", by, sum);
   }
 
   /** @param {string} name @param {number} number */
   sum(name, number) {
-    this.#accumulators.add(name, "sum", number, sum);
+    this.batch.of(this).accumulate(name, "sum", number, sum);
   }
 
   /** @param {string} name @param {number} number */
   minimum(name, number) {
-    this.#accumulators.add(name, "minimum", number, Math.min);
+    this.batch.of(this).accumulate(name, "minimum", number, Math.min);
   }
 
   /** @param {string} name @param {number} number */
   maximum(name, number) {
-    this.#accumulators.add(name, "maximum", number, Math.max);
+    this.batch.of(this).accumulate(name, "maximum", number, Math.max);
   }
 
   /** @param {string} name @param {number} number */
   average(name, number) {
-    this.#accumulators.add(name, "average", number, sum);
-  }
-
-  /** Returns the records emitted since the last call. */
-  takeOutputs() {
-    const outputs = this.outputs;
-    this.outputs = [];
-    return outputs;
-  }
-
-  get accumulated() {
-    return [...this.#accumulators.added.values()];
+    this.batch.of(this).accumulate(name, "average", number, sum);
   }
 }
 
-/** The context of a function with state and timers for each key. */
+/** The context of a function with states and timers. */
 export class KeyedContext extends Context {
-  /** @type {unknown} */
-  key;
-  place = 0;
-  /** @type {[number, string, number, boolean][]} */
-  timers = [];
-  /** @type {unknown[]} */
-  states;
-  /** Maps the index of each used state to whether the state was written. @type {Map<number, boolean>} */
-  used = new Map();
+  /** @param {Batch} batch @param {number | null} timestamp @param {number | null} place Of its key. @param {boolean} isBroadcast */
+  constructor(batch, timestamp, place, isBroadcast) {
+    super(batch, timestamp);
+    this.place = place;
+    this.isBroadcast = isBroadcast;
+  }
 
-  /** @param {unknown[]} states @param {number | null} watermark @param {number} now */
-  constructor(states, watermark, now) {
-    super();
-    this.states = states;
-    this.watermark = watermark;
-    this.now = now;
+  #here() {
+    this.batch.of(this);
+    if (this.place === null) throw new TypeError("this record has no key, so it has no timers and only broadcast state");
+    return this.place;
+  }
+
+  get key() {
+    return this.batch.keys[this.#here()].key;
+  }
+
+  get watermark() {
+    return this.batch.watermark;
+  }
+
+  get now() {
+    return this.batch.now;
   }
 
   get state() {
+    const keyed = this.batch.keys[this.#here()];
     // A state that was read is always returned to the core, because it may have been changed in place.
-    if (!this.used.has(this.place)) this.used.set(this.place, false);
-    return this.states[this.place] ?? undefined;
+    keyed.isUsed = true;
+    return keyed.state;
   }
 
   set state(value) {
-    this.used.set(this.place, true);
-    this.states[this.place] = value ?? null;
+    const keyed = this.batch.keys[this.#here()];
+    keyed.isUsed = keyed.isWritten = true;
+    // Objects are frozen once for each batch, because they may be large.
+    keyed.state = typeof value === "object" && value !== null && !(value instanceof Date) ? value : this.batch.values.kept(value);
   }
 
-  /** @param {number} at @param {"event" | "processing"} [clock] */
+  /** @param {import("./states.js").State} state */
+  use(state) {
+    const batch = this.batch.of(this);
+    const id = `${state?.kind} ${state?.name}`;
+    if (!batch.handles.has(id)) throw new TypeError(`the state ${shown(state?.name)} is not among the \`states\` of this operator`);
+    let view = batch.views.get(id);
+    if (!view) {
+      const isShared = state.kind === "broadcast";
+      const place = JSON.stringify([batch.handles.get(id), isShared ? null : batch.keys[this.#here()].text]).slice(1, -1);
+      /** @type {import("./states.js").Ask} */
+      const ask = (operation, ...texts) => batch.of(this).host.request(`{"${operation}":[${[place, ...texts].join(",")}]}`);
+      const readOnly = isShared && !this.isBroadcast ? state.name : undefined;
+      view = state.kind === "list" ? new StoredList(batch.values, ask) : new StoredMap(batch.values, ask, readOnly);
+      batch.views.set(id, view);
+    }
+    return view;
+  }
+
+  /** @param {number | Date} at @param {import("./index.js").Clock} [clock] */
   setTimer(at, clock = "event") {
-    this.timers.push([this.place, clock, at, true]);
+    this.batch.timers.push([this.#here(), isProcessingTime(clock) ? "processing" : "event", timeMs(at), true]);
   }
 
-  /** @param {number} at @param {"event" | "processing"} [clock] */
+  /** @param {number | Date} at @param {import("./index.js").Clock} [clock] */
   deleteTimer(at, clock = "event") {
-    this.timers.push([this.place, clock, at, false]);
+    this.batch.timers.push([this.#here(), isProcessingTime(clock) ? "processing" : "event", timeMs(at), false]);
   }
 }

@@ -1,9 +1,10 @@
 /** A span of time: milliseconds, or a text such as `"10 s"` (`ms`, `s`, `min`, `h`, `d`). */
 export type Duration = number | string;
 
-/**
- * A JSON value. Records, keys and states are JSON values: `JSON.stringify` converts the results of functions.
- */
+/** A result, or a promise of it. Promises are awaited one after the other, in the order of the records. */
+export type Awaitable<T> = T | PromiseLike<T>;
+
+/** A JSON value. Without `values = "exact"` in `millrace.toml`, `JSON.stringify` converts the results of functions to these. */
 export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
 
 /** Settings of an operator. */
@@ -18,8 +19,8 @@ export interface About {
 
 /** The functions of an application that the core calls. Its module exports them as `functions`. */
 export interface Functions {
-  build(context: string): string;
-  call(number: number, input: string): string;
+  build(context: string): Awaitable<string>;
+  call(number: number, input: string): Awaitable<string>;
 }
 
 /**
@@ -35,7 +36,18 @@ export interface Functions {
  * operators' functions may keep anything in variables: an instance may be discarded at any time. Use state for data
  * that must last.
  */
-export function application(describe: (env: Environment, args: Args) => void): Functions;
+export function application(describe: (env: Environment, args: Args) => unknown): Functions;
+
+/**
+ * Lets the instances of a class be records, keys and states, with `values = "exact"`. Savepoints know the class by `name`.
+ * Its fields are copied, and its constructor is not called. A class with `#private` fields, or one that extends a built-in
+ * class, needs `encode` and `decode`.
+ */
+export function registerClass<T extends object, E>(
+  name: string,
+  type: { prototype: T },
+  form?: { encode(value: T): E; decode(encoded: E): T },
+): void;
 
 /** The format of records sent between components. MessagePack carries the same values as JSON. */
 export type Crossing = "json" | "msgpack" | "text";
@@ -109,14 +121,121 @@ export const files: {
 };
 
 /** Returns a source or sink of the host by its name. `docs/connectors.md` lists the options. */
-export function native(connector: string, options?: Record<string, Json>, records?: "text" | "json" | "csv"): Source<any> & Sink<any>;
+export function native(
+  connector: string,
+  options?: Record<string, Json>,
+  records?: "text" | "json" | "csv" | "bytes" | "fields",
+): Source<any> & Sink<any>;
 
-/** The context of a function: its outputs, the record's timestamp and accumulators. */
+/** The format of a Kafka key: a string, any JSON value, or a `Uint8Array`. */
+export type KeyFormat = "text" | "json" | "bytes";
+
+/** The format of a Kafka value. Those of a registry need the option `"schema-registry"`; functions see their values as JSON. */
+export type ValueFormat =
+  | KeyFormat
+  | "avro-confluent"
+  | "protobuf-confluent"
+  | "json-confluent"
+  | "debezium-json"
+  | "debezium-avro-confluent";
+
+/** The formats, which default to `"text"`, and further options of the connector `kafka` by its names. */
+export interface KafkaOptions {
+  key?: KeyFormat;
+  value?: ValueFormat;
+  properties?: Record<string, string>;
+  [option: string]: Json | undefined;
+}
+
+/** A whole Kafka record, as a source gives it. */
+export interface KafkaRecord<K, V> {
+  key: K | null;
+  value: V | null;
+  headers: [name: string, value: Uint8Array | null][];
+  topic: string;
+  partition: number;
+  offset: number;
+  timestamp: number;
+}
+
+/** A Kafka record, as a sink takes it. The value `null` deletes the key from a compacted topic. */
+export interface NewKafkaRecord<K, V> {
+  key?: K | null;
+  value: V | null;
+  headers?: (string | Uint8Array | null)[][] | Record<string, string | Uint8Array | null>;
+  /** Needed if the sink has no topic of its own. */
+  topic?: string;
+}
+
+/** Topics of Apache Kafka. */
+export const kafka: {
+  /** Reads the values of topics. */
+  values<V = string>(brokers: string, topics: string | string[], options?: KafkaOptions): Source<V>;
+  /** Reads whole records: keys, values, headers and positions. */
+  records<K = string, V = string>(brokers: string, topics: string | string[], options?: KafkaOptions): Source<KafkaRecord<K, V>>;
+  /** Writes each record as a value without a key. */
+  writeValues(brokers: string, topic: string, options?: KafkaOptions): Sink<unknown>;
+  /** Writes whole records. Without a topic, each record names its own. */
+  writeRecords(brokers: string, topic: string | null, options?: KafkaOptions): Sink<NewKafkaRecord<unknown, unknown>>;
+};
+
+/** Describes a named state. An operator lists it in `states`, and its functions get it by `context.use`. */
+export interface State<View> {
+  readonly name: string;
+  readonly [record]: View;
+}
+
+/** Each entry of a state expires `ttl` after it was last written. */
+export interface StateOptions {
+  ttl?: Duration;
+}
+
+/** Named states, whose entries are read and written one by one. Their size does not slow a function down. */
+export const states: {
+  /** A map for each key: Flink's `MapState`. */
+  map<K, V>(name: string, options?: StateOptions): State<StoredMap<K, V>>;
+  /** A list for each key: Flink's `ListState`. */
+  list<V>(name: string, options?: StateOptions): State<StoredList<V>>;
+  /** A map that every subtask has. Only the function of a broadcast stream may change it. */
+  broadcast<K, V>(name: string): State<StoredMap<K, V>>;
+};
+
+/**
+ * Like a `Map`, but keys are compared by value, and entries are in the order of their keys' JSON. A value may be changed in
+ * place until the function ends. `size` and loops read the whole map.
+ */
+export interface StoredMap<K, V> extends Iterable<[K, V]> {
+  readonly size: number;
+  readonly isEmpty: boolean;
+  get(key: K): V | undefined;
+  has(key: K): boolean;
+  set(key: K, value: V): this;
+  delete(key: K): boolean;
+  clear(): void;
+  entries(): IterableIterator<[K, V]>;
+  keys(): IterableIterator<K>;
+  values(): IterableIterator<V>;
+  forEach(see: (value: V, key: K) => void): void;
+}
+
+/** A list whose elements are copies: to change one, `replace` the list. `length` and loops read the whole list. */
+export interface StoredList<V> extends Iterable<V> {
+  readonly length: number;
+  readonly isEmpty: boolean;
+  /** Adds elements, without reading the others. */
+  push(...values: V[]): void;
+  /** Replaces all elements. */
+  replace(values: Iterable<V>): void;
+  clear(): void;
+  toArray(): V[];
+}
+
+/** The context of a function: its outputs, the record's timestamp and accumulators. It is valid until the function ends. */
 export interface Context<U> {
   /** The timestamp of the record being handled, in milliseconds since 1970, or `null` if it has none. */
   readonly timestamp: number | null;
   /** Emits a record with the given timestamp, in milliseconds since 1970, or with that of the record being handled. */
-  emit(value: U, timestamp?: number): void;
+  emit(value: U, timestamp?: number | Date | null): void;
   /** Emits a record to a side output. */
   output(tag: string, value: unknown): void;
   /** Adds to a counter: an accumulator, which users see in the dashboard and as a metric. */
@@ -138,7 +257,7 @@ export type Clock = "event" | "processing";
 export interface KeyedContext<K, U, S> extends Context<U> {
   /** The key of the record or timer being handled. */
   readonly key: K;
-  /** The state of the key; `undefined` if it has none. It may be changed in place or replaced. */
+  /** The state of the key; `undefined` if it has none. It may be changed in place or replaced, and `undefined` clears it. */
   state: S | undefined;
   /**
    * The operator's watermark, in milliseconds since 1970: records up to this time should have arrived. It is `null`
@@ -147,45 +266,99 @@ export interface KeyedContext<K, U, S> extends Context<U> {
   readonly watermark: number | null;
   /** The wall clock, in milliseconds since 1970. */
   readonly now: number;
+  /** Returns a named state, which is valid until the function ends. */
+  use<View>(state: State<View>): View;
   /** Sets a timer for the key, in milliseconds since 1970. A timer that is set twice fires once. */
-  setTimer(at: number, clock?: Clock): void;
+  setTimer(at: number | Date, clock?: Clock): void;
   /** Deletes a timer of the key, if it is set. */
-  deleteTimer(at: number, clock?: Clock): void;
+  deleteTimer(at: number | Date, clock?: Clock): void;
 }
 
 /** A stream of records: Flink's `DataStream`. Its methods do not change it, so it can feed several operators. */
 export interface Stream<T> {
   /** Maps each record to one record. */
-  map<U>(function_: (record: T) => U, about?: About): Stream<U>;
+  map<U>(function_: (record: T) => Awaitable<U>, about?: About): Stream<U>;
   /** Maps each record to any number of records. */
-  flatMap<U>(function_: (record: T) => Iterable<U> | null | undefined, about?: About): Stream<U>;
+  flatMap<U>(function_: (record: T) => Awaitable<Iterable<U> | null | undefined> | AsyncIterable<U>, about?: About): Stream<U>;
   /** Keeps the records for which the function returns a truthy value. */
   filter(function_: (record: T) => unknown, about?: About): Stream<T>;
   /** Maps each record to any number of records, with timestamps, side outputs and accumulators. */
-  process<U>(function_: (record: T, context: Context<U>) => void, about?: About): Stream<U>;
+  process<U>(function_: (record: T, context: Context<U>) => unknown, about?: About): Stream<U>;
   /** Returns a side output: the records emitted with this tag, and the late records sent to this tag. */
   sideOutput<U = unknown>(tag: string): Stream<U>;
   /** Merges the records of all these streams. */
   union(...others: Stream<T>[]): Stream<T>;
+  /** Connects two streams to one operator, which has a function for each. */
+  connect<V>(other: Stream<V>): ConnectedStreams<never, T, V>;
+  /** Connects a stream whose records every subtask gets. Their function may change broadcast state. */
+  connectBroadcast<V>(broadcast: Stream<V>): ConnectedStreams<never, T, V>;
+  /** Spreads the records evenly over the subtasks of the next operator. */
+  rebalance(): Stream<T>;
+  /** Spreads the records of each subtask over a share of the next operator's subtasks. */
+  rescale(): Stream<T>;
+  /** Sends every record to every subtask of the next operator. */
+  broadcast(): Stream<T>;
+  /**
+   * Looks up each record in an HTTP service, many at a time: Flink's `AsyncDataStream`. In the URL, `{}` stands for a text
+   * and `{name}` for a field of a JSON record. Further options are those of the connector `http-lookup`.
+   */
+  lookup(url: string, options?: About & { records?: "text" | "json"; [option: string]: Json | undefined }): Stream<Answer<T>>;
   /**
    * Assigns timestamps to the records, in milliseconds since 1970, and generates watermarks. Timestamps may be up to
    * `outOfOrder` behind the latest one. After `idleAfter` without records, a subtask or a split of the source no longer
    * holds back the watermark.
    */
   timestamps(
-    function_: (record: T) => number | Date,
-    options?: About & { outOfOrder?: Duration; idleAfter?: Duration },
+    function_: (record: T) => Awaitable<number | Date>,
+    options?: TimestampOptions,
   ): Stream<T>;
+  /** Generates watermarks from the timestamps that Kafka has given the records. */
+  timestamps(options?: TimestampOptions): Stream<T>;
   /**
    * Gives each record a key: records with the same key go to the same subtask. Without a function, each record is its
    * own key.
    */
   keyBy(): KeyedStream<T, T>;
-  keyBy<K>(function_: (record: T) => K): KeyedStream<K, T>;
+  keyBy<K>(function_: (record: T) => Awaitable<K>): KeyedStream<K, T>;
   /** Sends the records through an operator of another component of the bundle, perhaps in another language. */
   via<U = any>(component: string, options?: About & { function?: string; config?: string; records?: Crossing }): Stream<U>;
   /** Writes the records to a sink. */
   write(sink: Sink<T>, about?: About): void;
+}
+
+export interface TimestampOptions extends About {
+  outOfOrder?: Duration;
+  idleAfter?: Duration;
+}
+
+/** The answer of a service for a record. An error status does not fail the application. */
+export interface Answer<T> {
+  /** The record, as a sink would write it. */
+  input: T;
+  status: number;
+  body: string;
+}
+
+/** Settings of an operator with states. */
+export interface ProcessOptions<K, U, S> extends About {
+  /** Is called for each timer. */
+  onTimer?: (context: KeyedContext<K, U, S>, clock: Clock) => unknown;
+  /** `context.state` expires this long after it was last written. */
+  ttl?: Duration;
+  /** The named states that the functions use. */
+  states?: State<unknown>[];
+}
+
+/** Two streams that one operator reads: Flink's `ConnectedStreams`. */
+export interface ConnectedStreams<K, T, V> {
+  /** Maps each record of either stream to one record. */
+  map<U>(first: (record: T) => Awaitable<U>, second: (record: V) => Awaitable<U>, about?: About): Stream<U>;
+  /** Runs a function for each stream. They share all states. Only records with keys have keyed state and timers. */
+  process<U, S = Json>(
+    first: (record: T, context: KeyedContext<K, U, S>) => unknown,
+    second: (record: V, context: KeyedContext<K, U, S>) => unknown,
+    options?: ProcessOptions<K, U, S>,
+  ): Stream<U>;
 }
 
 /** A stream whose records have keys. */
@@ -194,18 +367,22 @@ export interface KeyedStream<K, T> {
    * Folds the records of each key into a state, and emits the key and the state after every record. The state starts as
    * `undefined`.
    */
-  fold<S>(function_: (state: S | undefined, record: T) => S, about?: About): Stream<[K, S]>;
-  /** Runs a function with state and timers for each key. A state expires `ttl` after it was last written. */
+  fold<S>(function_: (state: S | undefined, record: T) => Awaitable<S>, about?: About): Stream<[K, S]>;
+  /** Runs a function with state and timers for each key. */
   process<U, S = Json>(
-    function_: (record: T, context: KeyedContext<K, U, S>) => void,
-    options?: About & { onTimer?: (context: KeyedContext<K, U, S>, clock: Clock) => void; ttl?: Duration },
+    function_: (record: T, context: KeyedContext<K, U, S>) => unknown,
+    options?: ProcessOptions<K, U, S>,
   ): Stream<U>;
+  /** Connects two streams with the same keys to one operator, which has a function for each. */
+  connect<V>(other: KeyedStream<K, V>): ConnectedStreams<K, T, V>;
+  /** Connects a stream whose records every subtask gets. Their function has no key, and may change broadcast state. */
+  connectBroadcast<V>(broadcast: Stream<V>): ConnectedStreams<K, T, V>;
   /**
    * Groups the records of each key in windows. An event-time window is kept for `lateness` after its end. During that
    * time, a late record fires the window again. Later records go to the side output `late` if it is set, and are
-   * dropped otherwise.
+   * dropped otherwise. A window emits at its end, unless it has a `trigger`.
    */
-  window(windows: Windows, options?: { lateness?: Duration; late?: string }): WindowedStream<K, T>;
+  window(windows: Windows, options?: { lateness?: Duration; late?: string; trigger?: Trigger }): WindowedStream<K, T>;
   /**
    * Pairs the records of both streams that have the same key and close timestamps. Maps each pair to one record.
    * `between` bounds the second record's timestamp minus the first's. Both bounds are inclusive and may be negative.
@@ -214,7 +391,7 @@ export interface KeyedStream<K, T> {
   intervalJoin<V, U>(
     other: KeyedStream<K, V>,
     between: [Duration, Duration],
-    function_: (one: T, another: V) => U,
+    function_: (one: T, another: V) => Awaitable<U>,
     options?: About & { late?: string },
   ): Stream<U>;
 }
@@ -229,23 +406,27 @@ export interface TimeWindow {
 export interface WindowedStream<K, T> {
   /**
    * Folds the records of each key and window into a state. Emits the key, the state and the window when the window
-   * ends. The state starts as `undefined`.
+   * ends. The state starts as `undefined`. Sliding and session windows keep their records until then, unless `merge` can join
+   * two states.
    */
-  fold<S>(function_: (state: S | undefined, record: T) => S, about?: About): Stream<[K, S, TimeWindow | null]>;
+  fold<S>(
+    function_: (state: S | undefined, record: T) => Awaitable<S>,
+    options?: About & { merge?: (one: S, another: S) => Awaitable<S> },
+  ): Stream<[K, S, TimeWindow | null]>;
   /** Passes all records of each key and window to a function, in the order of their arrival. */
   process<U>(
-    function_: (key: K, records: T[], context: Context<U>, window: TimeWindow | null) => void,
+    function_: (key: K, records: T[], context: Context<U>, window: TimeWindow | null) => unknown,
     about?: About,
   ): Stream<U>;
   /** Pairs the records of both streams that have the same key, in the same window. Maps each pair to one record. */
-  join<V, U>(other: KeyedStream<K, V>, function_: (one: T, another: V) => U, about?: About): Stream<U>;
+  join<V, U>(other: KeyedStream<K, V>, function_: (one: T, another: V) => Awaitable<U>, about?: About): Stream<U>;
   /**
    * Passes the records of both streams that have the same key, in the same window, to a function. Either list may be
    * empty.
    */
   coGroup<V, U>(
     other: KeyedStream<K, V>,
-    function_: (key: K, first: T[], second: V[], context: Context<U>, window: TimeWindow | null) => void,
+    function_: (key: K, first: T[], second: V[], context: Context<U>, window: TimeWindow | null) => unknown,
     about?: About,
   ): Stream<U>;
 }
@@ -265,10 +446,25 @@ export interface WindowOptions {
 export const windows: {
   /** Groups all records of a key until the end of the input. */
   endOfInput(): Windows;
+  /** Groups every so many records of a key. The rest at the end of the input is not emitted. */
+  count(records: number): Windows;
   /** Groups records in windows of equal size that do not overlap. */
   tumbling(size: Duration, options?: WindowOptions): Windows;
   /** Groups records in windows of equal size. A new window starts every `slide`. */
   sliding(size: Duration, slide: Duration, options?: WindowOptions): Windows;
   /** Groups records in windows that end after `gap` without records. */
   session(gap: Duration, options?: { clock?: Clock }): Windows;
+};
+
+/** Describes when a window emits. */
+export interface Trigger {
+  readonly [record]: "trigger";
+}
+
+/** With `purge`, a window drops its contents each time that it emits. */
+export const triggers: {
+  /** Emits after every so many records, and not at the window's end: Flink's `CountTrigger`. */
+  count(records: number, options?: { purge?: boolean }): Trigger;
+  /** Emits at every multiple of a span of time: Flink's continuous triggers. */
+  every(span: Duration, options?: { clock?: Clock; purge?: boolean }): Trigger;
 };

@@ -1,3 +1,6 @@
 export { application } from "./application.js";
+export { registerClass } from "./classes.js";
 export { files, native } from "./connectors.js";
-export { windows } from "./windows.js";
+export { kafka } from "./kafka.js";
+export { states } from "./states.js";
+export { triggers, windows } from "./windows.js";

@@ -1,43 +1,26 @@
 // Streams. The builder's calls add steps to a plan for the core.
 
-import { Context, KeyedContext } from "./contexts.js";
-import { distance, milliseconds } from "./windows.js";
+import * as calls from "./calls.js";
+import { shown } from "./failures.js";
+import { Plan, oneOf } from "./plan.js";
+import { after, inOrder } from "./promises.js";
+import { distance, milliseconds, timeMs } from "./windows.js";
 
-/**
- * Calls a function with each record and nothing else: `map` would pass the record's index, too.
- * @param {any[]} records @param {(record: any) => unknown} function_
- */
-const each = (records, function_) => records.map((record) => function_(record));
+/** @typedef {import("./calls.js").User} User */
+/** @typedef {Record<string, any>} Options */
 
-/** @param {any} found The result of `flatMap`'s function. @returns {unknown[]} */
-function listOf(found) {
-  if (found === null || found === undefined) return [];
-  if (typeof found === "object" && Symbol.iterator in found) return [...found];
-  throw new TypeError(`flatMap's function has to return a list, but returned ${JSON.stringify(found)}`);
+const CROSSINGS = ["json", "msgpack", "text"];
+
+/** @param {Stream} stream */
+function stepOf(stream) {
+  if (stream instanceof Stream) return stream.step;
+  throw new TypeError("this needs a stream without keys");
 }
 
-/** The result of a builder: steps for the core, which refer to the functions by their numbers. */
-class Plan {
-  /** @type {object[]} */
-  steps = [];
-  /** @type {string | undefined} */
-  name;
-
-  /** @param {((input: any) => unknown)[]} functions `sdk/core/src/functions.rs` describes their inputs. */
-  constructor(functions) {
-    this.functions = functions;
-  }
-
-  /** @param {(input: any) => unknown} function_ */
-  register(function_) {
-    return this.functions.push(function_) - 1;
-  }
-
-  /** @param {object} does @param {any} [about] */
-  add(does, { uid, name, parallelism } = /** @type {any} */ ({})) {
-    this.steps.push({ does, uid, name, parallelism });
-    return this.steps.length - 1;
-  }
+/** @param {KeyedStream} stream */
+function keyedOf(stream) {
+  if (stream instanceof KeyedStream) return stream.keyed;
+  throw new TypeError("the other stream needs keys: call keyBy first");
 }
 
 class Stream {
@@ -47,80 +30,132 @@ class Stream {
     this.step = step;
   }
 
-  /** @param {object} does @param {any} about */
+  /** @param {object} does @param {Options} [about] */
   next(does, about) {
     return new Stream(this.plan, this.plan.add(does, about));
   }
 
-  /** @param {(record: any) => unknown} function_ @param {any} [about] */
+  /** @param {string} does @param {calls.Wrapped} call @param {Options} [about] */
+  #calling(does, call, about) {
+    return this.next({ [does]: { of: this.step, function: this.plan.register(call) } }, about);
+  }
+
+  /** @param {User} function_ @param {Options} [about] */
   map(function_, about) {
-    const call = (/** @type {any[]} */ records) => each(records, (record) => function_(record) ?? null);
-    return this.next({ map: { of: this.step, function: this.plan.register(call) } }, about);
+    return this.#calling("map", calls.each(function_, this.plan.values.record), about);
   }
 
-  /** @param {(record: any) => unknown} function_ @param {any} [about] */
+  /** @param {User} function_ @param {Options} [about] */
   flatMap(function_, about) {
-    const call = (/** @type {any[]} */ records) => each(records, (record) => listOf(function_(record)));
-    return this.next({ flatMap: { of: this.step, function: this.plan.register(call) } }, about);
+    return this.#calling("flatMap", calls.many(function_, this.plan.values), about);
   }
 
-  /** @param {(record: any) => unknown} function_ @param {any} [about] */
+  /** @param {User} function_ @param {Options} [about] */
   filter(function_, about) {
-    const call = (/** @type {any[]} */ records) => each(records, (record) => Boolean(function_(record)));
-    return this.next({ filter: { of: this.step, function: this.plan.register(call) } }, about);
+    return this.#calling("filter", calls.each(function_, Boolean), about);
   }
 
-  /** @param {(record: any, context: Context) => void} function_ @param {any} [about] */
+  /** @param {User} function_ @param {Options} [about] */
   process(function_, about) {
-    const call = (/** @type {[any, number | null][]} */ records) => {
-      const context = new Context();
-      const outputs = records.map(([record, timestamp]) => {
-        context.timestamp = timestamp;
-        function_(record, context);
-        return context.takeOutputs();
-      });
-      return { outputs, accumulated: context.accumulated };
-    };
-    return this.next({ process: { of: this.step, function: this.plan.register(call) } }, about);
+    return this.#calling("process", calls.process(function_, this.plan.values), about);
   }
 
   /** @param {string} tag */
   sideOutput(tag) {
-    return this.next({ side: { of: this.step, tag } }, undefined);
+    return this.next({ side: { of: this.step, tag: String(tag) } });
   }
 
   /** @param {Stream[]} others */
   union(...others) {
-    return this.next({ union: { of: [this, ...others].map(({ step }) => step) } }, undefined);
+    return this.next({ union: { of: [this, ...others].map(stepOf) } });
   }
 
-  /** @param {(record: any) => number | Date} function_ @param {any} [options] */
-  timestamps(function_, { outOfOrder = 0, idleAfter, ...about } = /** @type {any} */ ({})) {
-    const time = (/** @type {any} */ record) => {
-      const found = Number(function_(record));
-      if (Number.isSafeInteger(found)) return found;
-      throw new TypeError(`timestamps() needs milliseconds since 1970 or a Date, but got ${found}`);
+  /** @param {Stream} other */
+  connect(other) {
+    return new ConnectedStreams(this, "coProcess", { of: this.step, with: stepOf(other) });
+  }
+
+  /** @param {Stream} other */
+  connectBroadcast(other) {
+    return new ConnectedStreams(this, "coProcess", { of: this.step, with: stepOf(other), isBroadcast: true });
+  }
+
+  rebalance() {
+    return this.next({ partition: { of: this.step, how: "rebalance" } });
+  }
+
+  rescale() {
+    return this.next({ partition: { of: this.step, how: "rescale" } });
+  }
+
+  broadcast() {
+    return this.next({ partition: { of: this.step, how: "broadcast" } });
+  }
+
+  /** @param {string} url @param {Options} [options] */
+  lookup(url, { records = "text", uid, name, parallelism, ...more } = {}) {
+    const lookup = { of: this.step, records: oneOf(records, ["text", "json"]), options: { url, ...more } };
+    return this.next({ lookup }, { uid, name, parallelism });
+  }
+
+  /** @param {User | Options} [function_] @param {Options} [options] */
+  timestamps(function_, options) {
+    const hasFunction = function_ !== undefined && typeof function_ !== "object";
+    const { outOfOrder = 0, idleAfter, ...about } = options ?? (typeof function_ === "object" ? function_ : {});
+    const { isExact } = this.plan.values;
+    const time = (/** @type {unknown} */ found) => {
+      const number = found === null && isExact ? NaN : Number(found);
+      if (Number.isFinite(number)) return Number.isSafeInteger(number) ? number : timeMs(number);
+      throw new TypeError(`timestamps() needs milliseconds since 1970 or a Date, but got ${shown(found)}`);
     };
     const [delayMs, idleMs] = [milliseconds(outOfOrder), idleAfter === undefined ? null : milliseconds(idleAfter)];
-    const call = (/** @type {any[]} */ records) => each(records, time);
-    return this.next({ timestamps: { of: this.step, function: this.plan.register(call), delayMs, idleMs } }, about);
+    const number = hasFunction ? this.plan.register(calls.each(/** @type {User} */ (function_), time)) : null;
+    return this.next({ timestamps: { of: this.step, function: number, delayMs, idleMs } }, about);
   }
 
-  /** @param {(record: any) => unknown} [function_] */
+  /** @param {User} [function_] */
   keyBy(function_) {
-    const call = (/** @type {any[]} */ records) => each(records, (record) => function_?.(record) ?? null);
-    const by = function_ && this.plan.register(call);
-    return new KeyedStream(this, { of: this.step, by });
+    return new KeyedStream(this, { of: this.step, by: function_ && this.plan.register(calls.each(function_, this.plan.values.key)) });
   }
 
-  /** @param {string} component @param {any} [options] */
-  via(component, { function: function_ = "", config = "", records = "json", ...about } = /** @type {any} */ ({})) {
-    return this.next({ via: { of: this.step, component, function: function_, config, records } }, about);
+  /** @param {string} component @param {Options} [options] */
+  via(component, { function: function_ = "", config = "", records = "json", ...about } = {}) {
+    return this.next({ via: { of: this.step, component, function: function_, config, records: oneOf(records, CROSSINGS) } }, about);
   }
 
-  /** @param {any} sink @param {any} [about] */
-  write({ connector: name, records, options }, about) {
-    this.plan.add({ sink: { of: this.step, connector: name, records, options } }, about);
+  /** @param {unknown} sink @param {Options} [about] */
+  write(sink, about) {
+    this.plan.add({ sink: { of: this.step, ...this.plan.connector(sink) } }, about);
+  }
+}
+
+class ConnectedStreams {
+  /** @param {Stream} stream @param {"coProcess" | "processKeyed"} does @param {object} inputs */
+  constructor(stream, does, inputs) {
+    this.stream = stream;
+    this.does = does;
+    this.inputs = inputs;
+  }
+
+  /** @param {User} first @param {User} second @param {Options} [about] */
+  map(first, second, about) {
+    calls.check(first, second);
+    /** @type {(function_: User) => User} */
+    const emitting = (function_) => (record, context) => after(function_(record), context.batch.host, (result) => context.emit(result));
+    return this.process(emitting(first), emitting(second), about);
+  }
+
+  /** @param {User} first @param {User} second @param {Options} [options] */
+  process(first, second, { onTimer, ttl, states = [], ...about } = {}) {
+    const [{ plan }, isKeyed] = [this.stream, this.does === "processKeyed"];
+    calls.check(second);
+    if (!isKeyed && (onTimer || ttl)) throw new TypeError("onTimer and ttl need keys: call keyBy first");
+    if (!Array.isArray(states) || !states.every((state) => state?.kind)) {
+      throw new TypeError("`states` has to be a list of results of states.map, states.list or states.broadcast");
+    }
+    const call = calls.events({ first, second, onTimer: onTimer ?? undefined }, states, plan.values, isKeyed);
+    const ttlMs = ttl === undefined ? undefined : milliseconds(ttl);
+    return this.stream.next({ [this.does]: { ...this.inputs, function: plan.register(call), ttlMs, states } }, about);
   }
 }
 
@@ -131,47 +166,47 @@ class KeyedStream {
     this.keyed = keyed;
   }
 
-  /** @param {(state: any, record: any) => unknown} function_ @param {any} [about] */
+  /** @param {User} function_ @param {Options} [about] */
   fold(function_, about) {
-    const call = (/** @type {[any, any[]][]} */ groups) =>
-      groups.map(([state, records]) => records.map((record) => (state = function_(state ?? undefined, record) ?? null)));
-    return this.stream.next({ fold: { of: this.keyed, function: this.stream.plan.register(call) } }, about);
+    const { plan } = this.stream;
+    return this.stream.next({ fold: { of: this.keyed, function: plan.register(calls.running(function_, plan.values)) } }, about);
   }
 
-  /** @param {(record: any, context: KeyedContext) => void} function_ @param {any} [options] */
-  process(function_, { onTimer, ttl, ...about } = /** @type {any} */ ({})) {
-    const call = (/** @type {any} */ { keys, events, watermark, now }) => {
-      const states = keys.map((/** @type {[any, any]} */ [, state]) => state);
-      const context = new KeyedContext(states, watermark === "end" ? Infinity : watermark, now);
-      const outputs = events.map((/** @type {any[]} */ [place, record, timestamp, clock]) => {
-        [context.place, context.key, context.timestamp] = [place, keys[place][0], timestamp];
-        if (clock) onTimer?.(context, clock);
-        else function_(record, context);
-        return context.takeOutputs();
-      });
-      const used = [...context.used].map(([place, isWritten]) => [place, states[place] ?? null, isWritten]);
-      return { states: used, outputs, timers: context.timers, accumulated: context.accumulated };
-    };
-    const ttlMs = ttl === undefined ? null : milliseconds(ttl);
-    return this.stream.next({ processKeyed: { of: this.keyed, function: this.stream.plan.register(call), ttlMs } }, about);
+  /** @param {User} function_ @param {Options} [options] */
+  process(function_, options) {
+    return new ConnectedStreams(this.stream, "processKeyed", { of: this.keyed }).process(function_, function_, options);
   }
 
-  /** @param {any} grouped @param {any} [options] */
-  window(grouped, { lateness = 0, late } = /** @type {any} */ ({})) {
-    return new WindowedStream(this, { windows: grouped, latenessMs: milliseconds(lateness), late });
+  /** @param {KeyedStream} other */
+  connect(other) {
+    return new ConnectedStreams(this.stream, "processKeyed", { of: this.keyed, with: keyedOf(other) });
   }
 
-  /** @param {KeyedStream} other @param {any[]} between @param {(one: any, another: any) => unknown} function_ @param {any} [options] */
-  intervalJoin(other, [earliest, latest], function_, { late, ...about } = /** @type {any} */ ({})) {
-    const call = (/** @type {[any, any][]} */ pairs) => pairs.map(([one, another]) => function_(one, another) ?? null);
+  /** @param {Stream} other */
+  connectBroadcast(other) {
+    return new ConnectedStreams(this.stream, "processKeyed", { of: this.keyed, broadcast: stepOf(other) });
+  }
+
+  /** @param {Options} given @param {Options} [options] */
+  window(given, { lateness = 0, late, trigger = given?.trigger } = {}) {
+    const kind = ["endOfInput", "tumbling", "sliding", "session"].find((name) => given?.[name]);
+    if (!kind) throw new TypeError(`window() needs windows such as windows.tumbling("1 min"), but got ${shown(given)}`);
+    if (trigger && !trigger.fires) throw new TypeError("a trigger has to come from triggers.count or triggers.every");
+    return new WindowedStream(this, { windows: { [kind]: given[kind] }, latenessMs: milliseconds(lateness), late, trigger });
+  }
+
+  /** @param {KeyedStream} other @param {any[]} between @param {User} function_ @param {Options} [options] */
+  intervalJoin(other, [earliest, latest], function_, { late, ...about } = {}) {
+    calls.check(function_);
+    const { plan } = this.stream;
+    const call = calls.each((pair) => function_(pair[0], pair[1]), plan.values.record);
     const spans = { fromMs: distance(earliest), toMs: distance(latest) };
-    const does = { of: this.keyed, with: other.keyed, ...spans, late, function: this.stream.plan.register(call) };
-    return this.stream.next({ intervalJoin: does }, about);
+    return this.stream.next({ intervalJoin: { of: this.keyed, with: keyedOf(other), ...spans, late, function: plan.register(call) } }, about);
   }
 }
 
 class WindowedStream {
-  /** @param {KeyedStream} keyed @param {any} how */
+  /** @param {KeyedStream} keyed @param {Options} how */
   constructor(keyed, how) {
     this.keyed = keyed;
     this.how = how;
@@ -180,60 +215,61 @@ class WindowedStream {
   /**
    * @param {"window" | "coGroup"} does
    * @param {object} more The fields that only this kind of step has.
-   * @param {(key: any, kept: [any, any[]], window: any, context: Context) => void} finish
-   * @param {any} about
+   * @param {Parameters<typeof calls.ended>[0]} finish
+   * @param {Options} [about]
    */
   #ended(does, more, finish, about) {
-    const call = (/** @type {any[][]} */ ended) => {
-      const context = new Context();
-      const outputs = ended.map(([key, bounds, state, records]) => {
-        finish(key, [state, records], bounds && { start: bounds[0], end: bounds[1] }, context);
-        return context.takeOutputs();
-      });
-      return { outputs, accumulated: context.accumulated };
-    };
     const { keyed, stream } = this.keyed;
+    const call = calls.ended(finish, stream.plan.values);
     return stream.next({ [does]: { of: keyed, ...this.how, ...more, function: stream.plan.register(call) } }, about);
   }
 
-  /** @param {(state: any, record: any) => unknown} function_ @param {any} [about] */
-  fold(function_, about) {
-    const fold = (/** @type {[any, any[]]} */ [state, records]) =>
-      records.reduce((folded, record) => function_(folded ?? undefined, record) ?? null, state);
-    const finish = (/** @type {any} */ key, /** @type {any} */ kept, /** @type {any} */ window, /** @type {Context} */ context) =>
-      context.emit([key, fold(kept), window]);
-    return this.#ended("window", { fold: this.keyed.stream.plan.register(fold) }, finish, about);
+  /** @param {User} function_ @param {Options} [options] */
+  fold(function_, { merge, ...about } = {}) {
+    const { plan } = this.keyed.stream;
+    const fold = calls.folding(function_, plan.values);
+    const more = {
+      fold: plan.register(calls.stored(fold, plan.values)),
+      merge: merge && plan.register(calls.stored(calls.merging(merge, fold), plan.values)),
+    };
+    /** @type {Parameters<typeof calls.ended>[0]} */
+    const finish = (key, kept, context, window, call) =>
+      // A state that JSON would lose is refused even if the window was too small to store it.
+      after(fold(kept, call), call, (state) => context.emit([key, plan.values.kept(state), window]));
+    return this.#ended("window", more, finish, about);
   }
 
-  /** @param {(key: any, records: any[], context: Context, window: any) => void} function_ @param {any} [about] */
+  /** @param {User} function_ @param {Options} [about] */
   process(function_, about) {
-    return this.#ended("window", {}, (key, [, records], window, context) => function_(key, records, context, window), about);
+    calls.check(function_);
+    return this.#ended("window", {}, (key, kept, context, window, call) => function_(key, call.thaw(kept[1]), context, window), about);
   }
 
-  /** @param {KeyedStream} other @param {(one: any, another: any) => unknown} function_ @param {any} [about] */
+  /** @param {KeyedStream} other @param {User} function_ @param {Options} [about] */
   join(other, function_, about) {
-    const pairs = (/** @type {any} */ _, /** @type {any[]} */ first, /** @type {any[]} */ second, /** @type {Context} */ context) => {
-      for (const one of first) for (const another of second) context.emit(function_(one, another));
+    calls.check(function_);
+    /** @type {(key: unknown, first: unknown[], second: unknown[], context: import("./contexts.js").Context) => unknown} */
+    const pairs = (_, first, second, context) => {
+      const all = first.flatMap((one) => second.map((another) => [one, another]));
+      return inOrder(all, context.batch.host, (pair) => function_(pair[0], pair[1]), (result) => context.emit(result), (error) => error);
     };
     return this.coGroup(other, pairs, about);
   }
 
-  /**
-   * @param {KeyedStream} other
-   * @param {(key: any, first: any[], second: any[], context: Context, window: any) => void} function_
-   * @param {any} [about]
-   */
+  /** @param {KeyedStream} other @param {User} function_ @param {Options} [about] */
   coGroup(other, function_, about) {
-    const more = { with: other.keyed };
-    return this.#ended("coGroup", more, (key, [first, second], window, context) => function_(key, first, second, context, window), about);
+    calls.check(function_);
+    if (this.how.trigger) throw new TypeError("the windows of a join cannot have a trigger or a count");
+    const more = { with: keyedOf(other) };
+    return this.#ended("coGroup", more, (key, kept, context, window, call) => function_(key, ...call.thaw(kept), context, window), about);
   }
 }
 
 /** The entry point for building an application. */
 export class Environment {
-  /** @param {number} parallelism */
-  constructor(parallelism) {
-    this.plan = new Plan([]);
+  /** @param {number} parallelism @param {import("./values.js").Values} values */
+  constructor(parallelism, values) {
+    this.plan = new Plan([], values);
     this.parallelism = parallelism;
     /** @type {object[]} */
     this.operators = [];
@@ -241,20 +277,20 @@ export class Environment {
 
   /** @param {string} name */
   name(name) {
-    this.plan.name = name;
+    this.plan.name = String(name);
   }
 
-  /** @param {any} source @param {any} [about] */
+  /** @param {unknown} source @param {Options} [about] */
   read(source, about) {
-    return new Stream(this.plan, this.plan.add({ source }, about));
+    return new Stream(this.plan, this.plan.add({ source: this.plan.connector(source) }, about));
   }
 
-  /** @param {string} name @param {(records: Stream) => Stream} build @param {any} [options] */
+  /** @param {string} name @param {(records: Stream) => Stream} build @param {Options} [options] */
   operator(name, build, { records = "json" } = {}) {
-    const plan = new Plan(this.plan.functions);
+    const plan = new Plan(this.plan.functions, this.plan.values);
     // Step 0 stands for the incoming records.
     plan.steps.push({});
-    const output = build(new Stream(plan, 0)).step;
-    this.operators.push({ name, records, steps: plan.steps.slice(1), output });
+    const output = stepOf(build(new Stream(plan, 0)));
+    this.operators.push({ name, records: oneOf(records, CROSSINGS), steps: plan.steps.slice(1), output });
   }
 }

@@ -1,4 +1,6 @@
-// The windows that group the records of a key.
+// Times, and the windows that group the records of a key.
+
+import { shown } from "./failures.js";
 
 const UNITS = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
@@ -27,20 +29,50 @@ export function milliseconds(span) {
   return found;
 }
 
+/** Converts a time to whole milliseconds since 1970. @param {unknown} time */
+export function timeMs(time) {
+  const found = typeof time === "number" || typeof time === "bigint" || time instanceof Date ? Math.trunc(Number(time)) : NaN;
+  if (Math.abs(found) < 2 ** 63) return found;
+  throw new TypeError(`a time has to be milliseconds since 1970 or a Date, but is ${shown(time)}`);
+}
+
+/** @param {unknown} clock */
+export function isProcessingTime(clock) {
+  if (clock === "event" || clock === "processing") return clock === "processing";
+  throw new TypeError(`there is no clock ${shown(clock)}: use "event" or "processing"`);
+}
+
+/** @typedef {import("./index.js").Duration} Duration */
+
 const of = (/** @type {import("./index.js").WindowOptions} */ { offset = 0, clock = "event" } = {}) => ({
   offsetMs: distance(offset),
-  processingTime: clock === "processing",
+  processingTime: isProcessingTime(clock),
 });
+
+export const triggers = {
+  /** @param {number} records */
+  count(records, { purge = false } = {}) {
+    if (!Number.isInteger(records) || records < 1 || records >= 2 ** 32) {
+      throw new TypeError(`a count of records has to be a whole number from 1 on, but is ${shown(records)}`);
+    }
+    return { fires: { count: records }, purges: Boolean(purge) };
+  },
+  every: (/** @type {Duration} */ span, { clock = "event", purge = false } = {}) => ({
+    fires: { [isProcessingTime(clock) ? "processingTime" : "eventTime"]: milliseconds(span) },
+    purges: Boolean(purge),
+  }),
+};
 
 export const windows = {
   endOfInput: () => ({ endOfInput: {} }),
-  tumbling: (/** @type {any} */ size, /** @type {any} */ options) => ({
+  count: (/** @type {number} */ records) => ({ endOfInput: {}, trigger: triggers.count(records, { purge: true }) }),
+  tumbling: (/** @type {Duration} */ size, /** @type {any} */ options) => ({
     tumbling: { sizeMs: milliseconds(size), ...of(options) },
   }),
-  sliding: (/** @type {any} */ size, /** @type {any} */ slide, /** @type {any} */ options) => ({
+  sliding: (/** @type {Duration} */ size, /** @type {Duration} */ slide, /** @type {any} */ options) => ({
     sliding: { sizeMs: milliseconds(size), slideMs: milliseconds(slide), ...of(options) },
   }),
-  session: (/** @type {any} */ gap, /** @type {any} */ { clock = "event" } = {}) => ({
-    session: { gapMs: milliseconds(gap), processingTime: clock === "processing" },
+  session: (/** @type {Duration} */ gap, { clock = "event" } = {}) => ({
+    session: { gapMs: milliseconds(gap), processingTime: isProcessingTime(clock) },
   }),
 };

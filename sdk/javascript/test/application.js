@@ -1,10 +1,10 @@
 // The application of sdk/vectors/application.json.
 
-import { application, files, windows } from "../index.js";
+import { files, windows } from "../index.js";
 
 const count = (total = 0) => total + 1;
 
-export const functions = application((env, args) => {
+export function describe(env, args) {
   const words = env.read(files.lines(args.inputs), { name: "lines" }).flatMap((line) => line.split(/\s+/), { uid: "split" });
   const atTheEnd = windows.endOfInput();
   words
@@ -55,4 +55,4 @@ export const functions = application((env, args) => {
     .window(atTheEnd)
     .fold(count, { uid: "keys" })
     .write(files.writeJson(args.output), { name: "keys" });
-});
+}

@@ -1,0 +1,54 @@
+// The texts of failures. They have all stack frames: the runtime or the test helper leaves out those that are not the user's.
+
+/** Maximum length of the record that a failure shows. */
+const SHOWN_CHARS_MAX = 500;
+
+/** An error that has its final text. */
+export class Failure {
+  /** @param {string} text */
+  constructor(text) {
+    this.text = text;
+  }
+}
+
+/** @param {string} _ @param {unknown} value */
+function readable(_, value) {
+  if (value instanceof Map || value instanceof Set || value instanceof Uint8Array) return [...value];
+  if (typeof value === "bigint") return `${value}n`;
+  return typeof value === "number" && !Number.isFinite(value) ? String(value) : value;
+}
+
+/** Returns a value as a message shows it. @param {unknown} value */
+export function shown(value) {
+  try {
+    const text = JSON.stringify(value, readable) ?? String(value);
+    return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX).replace(/[\ud800-\udbff]$/, "")}…` : text;
+  } catch {
+    return "(it cannot be shown)";
+  }
+}
+
+/** @param {Error} error */
+const framesOf = (error) => (error.stack ?? "").split("\n").filter((line) => /^\s+at /.test(line));
+
+/** @param {unknown} error */
+export function described(error) {
+  if (error instanceof Failure) return error.text;
+  if (!(error instanceof Error)) return `the function threw ${shown(error)}`;
+  const cause = error.cause instanceof Error ? [`Caused by ${error.cause.name}: ${error.cause.message}`] : [];
+  return [`${error.name}: ${error.message}`, ...framesOf(error), ...cause].join("\n");
+}
+
+/** @typedef {(error: unknown, what: string, value: unknown) => Failure} Blame Adds to an error what has caused it. */
+
+/**
+ * Notes where the builder adds a step: the error about a result that is refused has no frame of the user's.
+ * @returns {Blame}
+ */
+export function blameHere() {
+  const here = new Error();
+  return (error, what, value) => {
+    if (error instanceof Failure) return error;
+    return new Failure([described(error), `The ${what}: ${shown(value)}`, "The step was added", ...framesOf(here)].join("\n"));
+  };
+}

@@ -1,0 +1,51 @@
+// The result of a builder: steps for the core (`sdk/core/src/plan.rs`), which refer to the functions by their numbers.
+
+import { shown } from "./failures.js";
+
+/** Returns a format, if it is among these. @param {string} given @param {string[]} formats */
+export function oneOf(given, formats) {
+  if (formats.includes(given)) return given;
+  throw new TypeError(`there is no format ${shown(given)} here: use one of ${formats.join(", ")}`);
+}
+
+export class Plan {
+  /** @type {object[]} */
+  steps = [];
+  /** @type {string | undefined} */
+  name;
+
+  /** @param {import("./calls.js").Wrapped[]} functions @param {import("./values.js").Values} values */
+  constructor(functions, values) {
+    this.functions = functions;
+    this.values = values;
+  }
+
+  /** @param {import("./calls.js").Wrapped} function_ */
+  register(function_) {
+    return this.functions.push(function_) - 1;
+  }
+
+  /** @param {object} does @param {any} [about] */
+  add(does, { uid, name, parallelism, ...others } = /** @type {any} */ ({})) {
+    if (![uid, name].every((text) => typeof (text ?? "") === "string")) throw new TypeError("a uid and a name have to be strings");
+    if (!Number.isInteger(parallelism ?? 1) || parallelism < 0 || parallelism >= 2 ** 32) {
+      throw new TypeError(`a parallelism has to be a whole number from 1 on, but is ${shown(parallelism)}`);
+    }
+    // Older programs may have such options, which never did anything.
+    const [unknown] = this.values.isExact ? Object.keys(others) : [];
+    if (unknown) throw new TypeError(`this operator has no option '${unknown}'`);
+    this.steps.push({ does, uid, name, parallelism });
+    return this.steps.length - 1;
+  }
+
+  /** Returns the fields of a source or sink. @param {any} given */
+  connector(given) {
+    if (typeof given?.connector !== "string") {
+      throw new TypeError(`${shown(given)} is no source or sink: get one from files, kafka or native`);
+    }
+    const { connector, records, options } = given;
+    if (!records?.kafka) oneOf(records, ["text", "json", "csv", "bytes", "fields"]);
+    if (records === "bytes" || records.kafka) this.values.keepsBytes = true;
+    return { connector, records, options };
+  }
+}

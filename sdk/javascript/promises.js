@@ -1,0 +1,74 @@
+// Awaits the results of functions, in order, at no cost to functions that return none. No `async` here: a bundler may leave
+// it as it is, and then it does not run in the component.
+
+/**
+ * What the runtime or the test helper does for one call.
+ * @typedef {object} Host
+ * @property {(request: string) => string} request Asks the services (`sdk/services`).
+ * @property {(promise: PromiseLike<unknown>) => unknown} [wait] Blocks until a promise settles. Node.js cannot.
+ */
+
+/** @param {any} value */
+export const isPromise = (value) => typeof value === "object" && value !== null && typeof value.then === "function";
+
+/**
+ * Passes on a value at once, or a promise's value when it has one.
+ * @param {any} value @param {Host} host @param {(value: any) => any} next
+ */
+export function after(value, host, next) {
+  if (!isPromise(value)) return next(value);
+  return host.wait ? next(host.wait(value)) : Promise.resolve(value).then(next);
+}
+
+/**
+ * Returns `finish(await start(item))` for each item; a promise of that only if it had to wait in Node.js.
+ * @param {any[]} items @param {Host} host
+ * @param {(item: any) => any} start @param {(result: any) => any} finish
+ * @param {(error: unknown, item: any) => unknown} blamed Returns what to throw.
+ * @param {unknown[]} results Of the items that are done.
+ * @returns {any}
+ */
+export function inOrder(items, host, start, finish, blamed, results = []) {
+  let at = results.length;
+  try {
+    for (; at < items.length; at++) {
+      let result = start(items[at]);
+      if (typeof result === "object" && typeof result?.then === "function") {
+        if (!host.wait) return resumed(result, items, host, start, finish, blamed, results);
+        result = host.wait(result);
+      }
+      results[at] = finish(result);
+    }
+  } catch (error) {
+    throw blamed(error, items[at]);
+  }
+  return results;
+}
+
+/** @param {unknown} promise @param {Required<Parameters<typeof inOrder>>} loop */
+function resumed(promise, ...loop) {
+  const [items, , , finish, blamed, results] = loop;
+  return Promise.resolve(promise)
+    .then((result) => results.push(finish(result)))
+    .then(
+      () => inOrder(...loop),
+      (error) => Promise.reject(blamed(error, items[results.length])),
+    );
+}
+
+/**
+ * Collects the items of an async iterator.
+ * @param {AsyncIterator<unknown>} iterator @param {(item: unknown) => unknown} freeze @returns {Promise<unknown[]>}
+ */
+export function collected(iterator, freeze) {
+  return new Promise((resolve, reject) => {
+    /** @type {unknown[]} */
+    const items = [];
+    const take = (/** @type {IteratorResult<unknown>} */ { done, value }) => {
+      if (done) return resolve(items);
+      items.push(freeze(value));
+      Promise.resolve(iterator.next()).then(take).catch(reject);
+    };
+    Promise.resolve(iterator.next()).then(take).catch(reject);
+  });
+}

@@ -1,0 +1,57 @@
+// Adds to QuickJS what programs and packages expect of every JavaScript runtime.
+
+import { AbortController, AbortSignal } from "./abort.js";
+import { structuredClone } from "./clone.js";
+import { Collator, stringMethods } from "./collator.js";
+import { console } from "./console.js";
+import { DateTimeFormat, dateMethods } from "./date-format.js";
+import { TextDecoder, TextEncoder } from "./encoding.js";
+import { Headers, Response, fetch } from "./fetch.js";
+import { callable } from "./locales.js";
+import { clearTimeout, queueMicrotask, setInterval, setTimeout } from "./loop.js";
+import { NumberFormat, numberMethods } from "./number-format.js";
+import { Promise } from "./promise.js";
+import { crypto, random } from "./random.js";
+// It takes the engine's `Promise` before this module replaces it.
+import "./unlowered.js";
+import { URL, URLSearchParams } from "./url.js";
+
+/** Maximum number of frames of an error. Those of packages count, although they are not shown. */
+const FRAMES_MAX = 50;
+
+/** Adds properties that loops do not see, like those that are built in. @param {object} target @param {object} values */
+function define(target, values) {
+  for (const [name, value] of Object.entries(values)) Object.defineProperty(target, name, { value, writable: true, configurable: true });
+}
+
+/** Without these, packages would fall back to English without a word. */
+const lacking = ["DisplayNames", "ListFormat", "Locale", "PluralRules", "RelativeTimeFormat", "Segmenter"].map((name) => [
+  name,
+  function () {
+    throw new TypeError(`the component has no Intl.${name}: use a package that brings its own data`);
+  },
+]);
+const Intl = {
+  Collator: callable(Collator),
+  DateTimeFormat: callable(DateTimeFormat),
+  NumberFormat: callable(NumberFormat),
+  ...Object.fromEntries(lacking),
+};
+
+define(globalThis, { Promise, queueMicrotask, setTimeout, setInterval, clearTimeout, clearInterval: clearTimeout });
+define(globalThis, { console, crypto, structuredClone, Intl, TextDecoder, TextEncoder, URL, URLSearchParams });
+define(globalThis, { fetch, Headers, Response, AbortController, AbortSignal });
+define(Math, { random });
+define(Date.prototype, dateMethods);
+define(Number.prototype, numberMethods);
+define(BigInt.prototype, numberMethods);
+define(String.prototype, stringMethods);
+define(Array.prototype, {
+  /** @this {any[]} @param {unknown[]} given */
+  toLocaleString(...given) {
+    return Array.from(this, (item) => item?.toLocaleString(...given) ?? "").join(",");
+  },
+});
+// It would return a promise of the engine's. Node.js 20 lacks it too.
+Reflect.deleteProperty(Array, "fromAsync");
+Error.stackTraceLimit = FRAMES_MAX;

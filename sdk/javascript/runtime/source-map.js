@@ -1,0 +1,86 @@
+// Turns positions in the bundled script into positions in the application's source files.
+
+/** The position of evaluated code in QuickJS's stack traces. */
+const PLACE = /\(<(?:eval|evalScript|input)>:(\d+)(?::(\d+))?\)/;
+const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+/** @typedef {{ column: number, source: number, row: number, place: number }} Segment All from 0. */
+
+/**
+ * Decodes the numbers of a segment: base 64 digits of five bits, the lowest first. The lowest bit is the sign.
+ * @param {string} part
+ */
+function numbers(part) {
+  const found = [];
+  for (let at = 0, value = 0, shift = 0; at < part.length; at++) {
+    const bits = DIGITS.indexOf(part[at]);
+    value += (bits & 31) << shift;
+    shift += 5;
+    if (bits & 32) continue;
+    found.push(value & 1 ? -(value >> 1) : value >> 1);
+    value = shift = 0;
+  }
+  return found;
+}
+
+const folderOf = (/** @type {string} */ path) => path.slice(0, path.lastIndexOf("/") + 1);
+
+export class SourceMap {
+  #text;
+  /** @type {{ sources: string[], lines: string[], starts: Segment[], sdk?: string } | undefined} */
+  #parsed;
+
+  /** @param {string} [text] It is parsed only if something fails. */
+  constructor(text) {
+    this.#text = text;
+  }
+
+  get #map() {
+    if (this.#parsed) return this.#parsed;
+    /** @type {{ sources: string[], mappings: string }} */
+    const { sources, mappings } = JSON.parse(this.#text ?? '{"sources":[],"mappings":""}');
+    const has = (/** @type {string} */ folder) => ["contexts.js", "streams.js", "args.js"].every((file) => sources.includes(folder + file));
+    const starts = [{ column: 0, source: 0, row: 0, place: 0 }];
+    return (this.#parsed = { sources, lines: mappings.split(";"), starts, sdk: sources.map(folderOf).find(has) });
+  }
+
+  /** Returns the segments of a line. Each line continues the numbers of the one before. @param {number} line From 0. */
+  #segments(line) {
+    const { lines, starts } = this.#map;
+    for (let at = Math.min(line, starts.length - 1); ; at++) {
+      let last = { ...starts[at], column: 0 };
+      const segments = (lines[at] ?? "").split(",").filter(Boolean).map((part) => {
+        const [columns, sources = 0, rows = 0, places = 0] = numbers(part);
+        return (last = { column: last.column + columns, source: last.source + sources, row: last.row + rows, place: last.place + places });
+      });
+      if (at === line) return segments;
+      starts[at + 1] = last;
+    }
+  }
+
+  /** Returns a position such as `src/app.ts:12:5`, unless it is in the SDK or a package. @param {Segment | undefined} segment */
+  #own(segment) {
+    const source = segment && this.#map.sources[segment.source];
+    if (!source || folderOf(source) === this.#map.sdk || /(^|\/)node_modules\//.test(source)) return undefined;
+    return `${source.replace(/^(\.\.?\/)+/, "")}:${segment.row + 1}:${segment.place + 1}`;
+  }
+
+  /** Returns the position of a token of the application's own code. @param {number} line @param {number} column Both from 0. */
+  ownTokenAt(line, column) {
+    return this.#own(this.#segments(line).find((segment) => segment.column === column));
+  }
+
+  /** Keeps only the application's own stack frames in the text of an error. @param {string} text */
+  translate(text) {
+    const translated = (/** @type {string} */ line) => {
+      if (!/^\s+at /.test(line)) return [line];
+      const [found, row, column = 1] = PLACE.exec(line) ?? [];
+      if (!found) return [];
+      if (!this.#text) return [line.replace(found, `(app.js:${row}:${column})`)];
+      const segments = this.#segments(Number(row) - 1);
+      const place = this.#own(segments.filter((segment) => segment.column < Number(column)).at(-1) ?? segments[0]);
+      return place ? [line.replace(found, () => `(${place})`)] : [];
+    };
+    return text.trimEnd().split("\n").flatMap(translated).join("\n");
+  }
+}

@@ -1,0 +1,48 @@
+// Makes async functions fail if they were bundled as they are, as older projects do. They return the engine's promises,
+// which never settle (`promise.js`), and the SDK of those projects takes a promise for a result.
+
+import { NOT_LOWERED, queueMicrotask } from "./loop.js";
+
+const EnginePromise = Promise;
+
+/** How that SDK calls a filter. */
+const OLDER_FILTER = "Boolean(function_(record))";
+
+/** A comment by which esbuild begins a module of a package or of the SDK, up to the next module. */
+const OF_OTHERS = /^ {2}\/\/ \S*(?:node_modules|sdk\/javascript)\/\S+\.[cm]?js$/;
+const MODULE = /^ {2}\/\/ \S+\.[cm]?[jt]sx?$/;
+
+/** @returns {never} */
+function refuse() {
+  throw new TypeError(NOT_LOWERED);
+}
+
+/** Replaces an `await`. The async function would swallow an exception, so the event loop throws it too. */
+function refuseLater() {
+  const error = new TypeError(NOT_LOWERED);
+  queueMicrotask(() => {
+    throw error;
+  });
+  throw error;
+}
+
+/** @param {any} result */
+const isKept = (result) => (typeof result?.then === "function" ? refuse() : Boolean(result));
+
+for (const name of ["toJSON", "then"]) Object.defineProperty(EnginePromise.prototype, name, { value: refuse });
+Object.defineProperties(globalThis, { $aw: { value: refuseLater }, $isKept: { value: isKept } });
+
+/**
+ * Returns a script in which each such mistake fails when it is reached. Positions stay as they are.
+ * @param {string} script @param {import("./source-map.js").SourceMap} map
+ */
+export function guardOlderScript(script, map) {
+  if (script.split("async ", 2).length === 1 || script.split("var __async = ", 2).length === 2) return script;
+  let isOwn = true;
+  const guarded = (/** @type {string} */ line, /** @type {number} */ number) => {
+    if (MODULE.test(line)) isOwn = !OF_OTHERS.test(line);
+    // The source map tells the keyword from the same word in a string.
+    return isOwn ? line.replace(/(?<!for )\bawait /g, (word, column) => (map.ownTokenAt(number, column) ? "$aw()+" : word)) : line;
+  };
+  return script.replace(OLDER_FILTER, () => "$isKept(function_(record))").split("\n").map(guarded).join("\n");
+}

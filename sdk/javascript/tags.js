@@ -1,0 +1,93 @@
+// Tags: the forms of values that JSON lacks (`sdk/services/src/values.rs`), and how they are read. Savepoints hold them, so
+// a form that was released must stay readable.
+
+import { fromBase64 } from "./base64.js";
+import { byName } from "./classes.js";
+
+export const MARKER = "\ufdd0";
+
+/** @type {Record<string, any>} */
+export const TYPED_ARRAYS = {
+  Int8Array,
+  Uint8ClampedArray,
+  Int16Array,
+  Uint16Array,
+  Int32Array,
+  Uint32Array,
+  Float32Array,
+  Float64Array,
+  BigInt64Array,
+  BigUint64Array,
+};
+
+/** @param {string} kind @param {unknown} plain What a sink gets. @param {unknown[]} more */
+export const tag = (kind, plain, ...more) => ({ [MARKER]: [kind, plain, ...more] });
+
+/** Adds a field, also if its name is `__proto__`. @param {any} object @param {string} name @param {unknown} value */
+export function put(object, name, value) {
+  if (name !== "__proto__") object[name] = value;
+  else Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true });
+}
+
+/** @typedef {Map<number, unknown> | undefined} Shared The objects that a state has in several places, by their numbers. */
+
+/** @type {Record<string, (shared: Shared, plain: any, ...more: any[]) => unknown>} */
+const READERS = {
+  undefined: () => undefined,
+  null: () => null,
+  float: (_, __, text) => Number(text),
+  number: (_, text) => BigInt(text),
+  date: (_, text) => new Date(text ?? NaN),
+  bytes: (_, base64, isBuffer) => (isBuffer ? fromBase64(base64).buffer : fromBase64(base64)),
+  typed: (_, items, name) => TYPED_ARRAYS[name].from(thaw(items)),
+  set: (shared, items) => new Set(thaw(items, shared)),
+  map: (shared, pairs, isMap) => (isMap ? new Map(thaw(pairs, shared)) : Object.fromEntries(thaw(pairs, shared))),
+  array(shared, items, holes, fields) {
+    const array = Object.assign(thaw(items, shared), thaw(fields, shared));
+    for (const hole of holes) delete array[hole];
+    return array;
+  },
+  object(shared, defined, names, hasPrototype) {
+    const [fields, object] = [thaw(defined, shared), hasPrototype ? {} : Object.create(null)];
+    for (const name of names) put(object, name, Object.hasOwn(fields, name) ? fields[name] : undefined);
+    return object;
+  },
+  class(shared, plain, name, encoded = plain) {
+    const registered = byName.get(name);
+    if (!registered) throw new TypeError(`a value needs the class '${name}': keep it registered while state has it`);
+    return registered.decode(thaw(encoded, shared));
+  },
+  scope: (_, value) => thaw(value, new Map()),
+  shared(shared, value, number) {
+    if (!shared?.has(number)) shared?.set(number, thaw(value, shared));
+    return shared?.get(number);
+  },
+};
+
+/**
+ * Replaces the tags in parsed JSON by their values, in place.
+ * @param {any} parsed @param {Shared} [shared] @returns {any}
+ */
+export function thaw(parsed, shared) {
+  if (typeof parsed !== "object" || parsed === null) return parsed;
+  if (Array.isArray(parsed)) {
+    for (let at = 0; at < parsed.length; at++) if (typeof parsed[at] === "object") parsed[at] = thaw(parsed[at], shared);
+    return parsed;
+  }
+  const names = Object.keys(parsed);
+  if (names.length === 1 && names[0] === MARKER) {
+    const [kind, plain, ...more] = parsed[MARKER];
+    if (!Object.hasOwn(READERS, kind)) throw new TypeError(`a value of the kind '${kind}' was stored by another language`);
+    return READERS[kind](shared, plain, ...more);
+  }
+  for (const name of names) if (typeof parsed[name] === "object") put(parsed, name, thaw(parsed[name], shared));
+  return parsed;
+}
+
+/** Returns whether JSON may have tags. In QuickJS, `split` searches much faster than `includes`. @param {string} json */
+export const mayHaveTags = (json) => json.split(MARKER, 1)[0].length < json.length;
+
+/** Returns fields in a form that nobody takes for a tag. @param {Record<string, unknown>} fields */
+export function escaped(fields) {
+  return MARKER in fields && Object.keys(fields).length === 1 ? tag("map", Object.entries(fields)) : fields;
+}

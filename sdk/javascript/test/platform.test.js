@@ -1,0 +1,65 @@
+// Compares the built component with Node.js.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { test } from "node:test";
+
+import { run } from "../testing.js";
+import { functions } from "./app.js";
+import { REFUSALS, USES, outcome } from "./platform.js";
+
+const SEED = Number(process.env.MILLRACE_SEED ?? 1);
+const ROUNDS = process.env.MILLRACE_ACCEPTANCE ? 300 : 30;
+/** The uses with the most combinations get more rounds. */
+const WEIGHTS = { dateFormat: 20, numbers: 5, order: 3, decoding: 5, dateMethods: 3 };
+
+const seedsOf = (name) => Array.from({ length: ROUNDS * (WEIGHTS[name] ?? 1) }, (_, round) => SEED * 1_000_003 + round * 7_919);
+
+async function built(records, { origin = "", ...options }) {
+  const args = ["--case", "platform", "--origin", origin];
+  const { out } = await run(functions, { args, inputs: { in: { json: records } }, sinks: ["out"], built: true, ...options });
+  return (wanted) => out.map((row) => JSON.parse(row)).filter(([name]) => name === wanted).map(([, ...rest]) => rest);
+}
+
+/** Answers with the status that the path names, and with what it has got. */
+async function echo(request, response) {
+  const { method, url, headers } = request;
+  const got = [method, url, headers["x-trace"], headers["content-type"], (await buffer(request)).toString("hex")];
+  response.writeHead(Number(url.slice(1, 4)), { "content-type": "application/json", location: "/201" }).end(JSON.stringify(got));
+}
+
+test(`the component does what Node.js does: seed ${SEED}`, async (context) => {
+  const server = createServer(echo).listen(0, "127.0.0.1");
+  context.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const origin = `http://127.0.0.1:${server.address().port}`;
+  const uses = Object.keys(USES).flatMap((name) => seedsOf(name).map((seed) => [name, seed]));
+  const others = [...Object.keys(REFUSALS).map((name) => ["refusal", name]), ["log", 0], ...Array.from({ length: 8 }, () => ["random", 0])];
+  const rowsOf = await built([...uses, ...others], { origin, origins: [origin], parallelism: 2, discardInstances: 1 });
+
+  for (const name of Object.keys(USES)) {
+    await context.test(name, async () => {
+      const found = new Map(rowsOf(name));
+      const differences = [];
+      for (const seed of seedsOf(name)) {
+        const node = await outcome(name, seed, origin);
+        if (found.get(seed) !== node) differences.push(`seed ${seed}\n  Node.js:   ${node}\n  component: ${found.get(seed)}`);
+      }
+      assert.ok(differences.length === 0, `${differences.length} differ:\n${differences.slice(0, 5).join("\n")}`);
+      assert.ok([...found.values()].filter((text) => !text.startsWith("throws")).length > found.size / 5, "most uses throw");
+    });
+  }
+  await context.test("what it cannot do is refused", () => {
+    const found = new Map(rowsOf("refusal"));
+    for (const [name, [message]] of Object.entries(REFUSALS)) assert.match(found.get(name), message);
+  });
+  await context.test("console.log returns", () => assert.deepEqual(rowsOf("log"), [[0, "undefined"]]));
+  await context.test("subtasks and jobs draw different numbers", () => assert.equal(new Set(rowsOf("random").map(String)).size, 8));
+});
+
+test("localeCompare does not fail a program without exact values", async () => {
+  const rowsOf = await built([["lenient", 0]], { values: "json" });
+  assert.deepEqual(rowsOf("lenient"), [[0, "-1 -1"]]);
+});

@@ -1,0 +1,73 @@
+// Freezes values without `values = "exact"`: each becomes what `JSON.stringify` makes of it, unless that loses its contents.
+
+import { toBase64 } from "./base64.js";
+import { escaped, put, tag, thaw } from "./tags.js";
+
+/**
+ * Turns values into copies that JSON can hold, so that later changes do not reach them.
+ * @typedef {object} Values
+ * @property {boolean} isExact
+ * @property {boolean} [keepsBytes] Set if a connector has bytes, which no program from before such connectors uses.
+ * @property {(value: unknown) => unknown} record
+ * @property {(value: unknown) => unknown} key
+ * @property {(value: unknown) => unknown} state
+ * @property {(state: unknown) => unknown} kept Returns a state as the next batch would get it.
+ */
+
+/** Below this depth, `JSON.stringify` takes over, which also finds cycles. */
+const CHECKED_DEPTH_MAX = 100;
+
+const ADVICE = 'convert it, or set values = "exact" in millrace.toml';
+
+/** @returns {Values} */
+export function jsonValues() {
+  /** @param {any} given @param {string} name @param {string} role @param {number} depth @returns {unknown} */
+  function frozen(given, name, role, depth) {
+    const value = typeof given?.toJSON === "function" && typeof given.then !== "function" ? given.toJSON(name) : given;
+    if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
+    if (typeof value === "number") {
+      if (value - value === 0) return value + 0;
+      if (role === "record") return null;
+      throw new TypeError(`${value} in a ${role} would become null: ${ADVICE}`);
+    }
+    if (typeof value === "bigint") throw new TypeError(`JSON has no BigInt: ${ADVICE}`);
+    if (typeof value !== "object") return undefined;
+    if (depth === CHECKED_DEPTH_MAX) return JSON.parse(JSON.stringify(value));
+    if (Array.isArray(value)) {
+      const items = [];
+      for (let at = 0; at < value.length; at++) {
+        const item = value[at];
+        items.push(typeof item === "string" ? item : (frozen(item, `${at}`, role, depth + 1) ?? null));
+      }
+      return items;
+    }
+    if (Object.getPrototypeOf(value) !== Object.prototype) {
+      if (value instanceof Map || value instanceof Set) {
+        throw new TypeError(`a ${value instanceof Map ? "Map" : "Set"} in a ${role} would become {}: ${ADVICE}`);
+      }
+      if (typeof value.then === "function") throw new TypeError("a promise cannot be part of a value: await it first");
+      if (values.keepsBytes && value instanceof Uint8Array) return tag("bytes", toBase64(value));
+      if (value instanceof Number || value instanceof String || value instanceof Boolean) return value.valueOf();
+    }
+    /** @type {Record<string, unknown>} */
+    const fields = {};
+    for (const field of Object.keys(value)) {
+      const item = value[field];
+      const copy = typeof item === "string" ? item : frozen(item, field, role, depth + 1);
+      if (copy !== undefined) put(fields, field, copy);
+    }
+    return escaped(fields);
+  }
+
+  const as = (/** @type {string} */ role) => (/** @type {unknown} */ value) =>
+    typeof value === "string" || (typeof value === "number" && value - value === 0) ? value : (frozen(value, "", role, 0) ?? null);
+  /** @type {Values} */
+  const values = {
+    isExact: false,
+    record: as("record"),
+    key: as("key"),
+    state: as("state"),
+    kept: (state) => thaw(values.state(state)) ?? undefined,
+  };
+  return values;
+}
