@@ -5,7 +5,15 @@
 #include <string.h>
 
 static char *run(const char *flights, int parallelism, unsigned seed) {
-  mr_test test = {"--input in --output out", "flights", flights, "rows", parallelism, seed, MR_CSV};
+  mr_test test = {
+      .args = "--input in --output out",
+      .source = "flights",
+      .lines = flights,
+      .sink = "rows",
+      .parallelism = parallelism,
+      .discard_instances = seed,
+      .records = MR_CSV,
+  };
   return mr_run_test(&test);
 }
 

@@ -1,4 +1,4 @@
-/* Exports the interface functions of sdk/core/wit in the canonical ABI of the component model. */
+/* Exports `functions` and imports `services` of sdk/core/wit, in the canonical ABI of the component model. */
 #ifdef __wasm__
 #include <stdlib.h>
 
@@ -8,12 +8,16 @@
 #define FUNCTION(name) EXPORT("millrace:functions/functions@0.1.0#" name)
 
 /* A result<string, string>. */
-static struct {
+typedef struct {
   bool is_error;
   const char *text;
   size_t length;
-} outcome;
+} result;
 
+__attribute__((import_module("millrace:functions/services@0.1.0"), import_name("request"))) void mr_imported_request(
+    const char *request, size_t length, result *answer);
+
+static result outcome;
 static mr_buffer out;
 
 /* Allocates an extra byte for a NUL terminator, so that the JSON parser needs no length checks. */
@@ -35,9 +39,20 @@ static void *answer(bool is_good, char *input) {
   return &outcome;
 }
 
+static char *request(mr_str text) {
+  result answered;
+  mr_imported_request(text.data, text.length, &answered);
+  /* mr_reallocate has made room for the text. */
+  char *owned = (char *)answered.text;
+  if (!answered.is_error) return owned;
+  mr_fail("%.*s", (int)answered.length, owned);
+  free(owned);
+  return NULL;
+}
+
 static void begin(void) {
-  free((void *)mr_failure);
-  mr_failure = NULL;
+  mr_services = request;
+  mr_forget_failure();
   out.length = 0;
   mr_release();
 }

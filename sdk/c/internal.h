@@ -18,14 +18,38 @@ void mr_putf(mr_buffer *out, const char *format, ...) MR_FORMAT(2);
 void mr_put_value(mr_buffer *out, mr_value value);
 void mr_put_string(mr_buffer *out, mr_str text);
 
+/* Moves the text of a buffer to memory of this call, and returns it as a value. */
+mr_value mr_kept(mr_buffer *text);
+
+/* Returns what malloc or realloc has returned, and ends the program if that is NULL. */
+void *mr_checked(void *memory);
 /* Frees the memory that the last call allocated. */
 void mr_release(void);
 mr_str mr_str_of(const char *text);
 const char *mr_c_string(mr_str text);
 mr_value mr_value_at(const char *json);
+/* Returns whether mr_as_str would give this text. */
+bool mr_is_text(mr_value value, const char *text);
 
 /* The reason why the call has failed; NULL if it has not. */
 extern const char *mr_failure;
+/* Fails because a value has the wrong type. */
+void mr_refuse(const char *wanted, mr_value value);
+/* Adds a line to the failure, with the value that caused it: "The record: …". */
+void mr_blame(const char *what, mr_value cause);
+void mr_forget_failure(void);
+
+/* Answers a request about a state; the caller frees the answer. Returns NULL after mr_fail. The component and the test
+   helper each set their own. */
+extern char *(*mr_services)(mr_str request);
+
+typedef enum { MR_MAP_STATE, MR_LIST_STATE, MR_BROADCAST_STATE } mr_state_kind;
+
+typedef struct {
+  char *name;
+  mr_state_kind kind;
+  int64_t ttl_ms;
+} mr_named_state;
 
 /* A function of the application. */
 typedef struct {
@@ -41,7 +65,9 @@ typedef struct {
     MR_CALL_JOINED_WINDOW,
     MR_CALL_CO_GROUP,
     MR_CALL_PAIR,
-    MR_CALL_KEYED
+    MR_CALL_KEYED,
+    MR_CALL_CONNECTED,
+    MR_CALL_MERGE
   } kind;
   union {
     mr_map_function map;
@@ -54,10 +80,18 @@ typedef struct {
     mr_co_group_function co_group;
   } is;
   mr_timer_function on_timer;
+  mr_merge_function merge;
+  /* Gets the records of a second stream, which is broadcast if `has_broadcast`. */
+  mr_process_function on_second;
+  bool has_broadcast;
+  mr_named_state *states;
+  int state_count;
 } mr_function;
 
 int mr_register(mr_function function);
 const mr_function *mr_registered(int number);
+/* Returns the position of a function's state, or -1. */
+int mr_find_state(const mr_function *function, const char *name);
 
 /* The functions that the core calls: see sdk/core/wit/functions.wit. They return false if they fail, with the reason in
    mr_failure. */

@@ -18,7 +18,7 @@ extern "C" {
 
 /* ---- Values. A value that a function gets or creates is valid until the function returns. ---- */
 
-/* A UTF-8 string that is not NUL-terminated. */
+/* A UTF-8 string, or bytes. It is not NUL-terminated. */
 typedef struct {
   const char *data;
   size_t length;
@@ -40,6 +40,8 @@ int64_t mr_as_integer(mr_value value);
 double mr_as_number(mr_value value);
 /* Returns a Boolean. null is false; any other value fails the job. */
 bool mr_as_bool(mr_value value);
+/* Returns the bytes of a value that has them: see mr_bytes. null has none; any other value fails the job. */
+mr_str mr_as_bytes(mr_value value);
 /* Returns a member of an object, or null if there is none. */
 mr_value mr_member(mr_value object, const char *name);
 /* Returns an item of a list, or null if there is none. */
@@ -61,17 +63,25 @@ mr_value mr_number(double number);
 mr_value mr_bool(bool is_true);
 /* Returns a text as a value. */
 mr_value mr_string(mr_str text);
+/* Returns a NUL-terminated text as a value. */
+mr_value mr_text(const char *text);
+/* Returns bytes as a value. A sink of text or bytes writes them as they are, and a sink of JSON in base64. */
+mr_value mr_bytes(mr_str bytes);
 /* Returns a string, formatted as printf does. */
 mr_value mr_format(const char *format, ...) MR_FORMAT(1);
 /* Returns a list of `count` values. */
 mr_value mr_list(size_t count, ...);
 /* Returns an object of `count` members: a const char * and an mr_value for each. */
 mr_value mr_object(size_t count, ...);
+/* Returns a copy of a list with one more item at its end. null counts as an empty list. */
+mr_value mr_with_item(mr_value list, mr_value item);
+/* Returns a copy of an object in which a member has this value. null counts as an empty object. */
+mr_value mr_with_member(mr_value object, const char *name, mr_value value);
 
 /* Allocates memory that is valid until the function returns. */
 void *mr_allocate(size_t size);
 
-/* Fails the job's attempt with a message, once the function has returned. */
+/* Fails the job's attempt with a message, once the function has returned. The failure also shows the record. */
 void mr_fail(const char *format, ...) MR_FORMAT(1);
 
 /* ---- Functions. They must not keep anything in variables: an instance may be discarded at any time. Use state for
@@ -116,13 +126,36 @@ int64_t mr_watermark(const mr_context *context);
 /* Returns the wall clock, in milliseconds since 1970. */
 int64_t mr_now(const mr_context *context);
 
+/* Named states, which mr_map_state, mr_list_state and mr_broadcast_state declare. These functions use the current key's
+   map or list, or the subtask's broadcast state, which is a map. */
+
+/* Returns the value of a map's entry, or null if there is none. */
+mr_value mr_entry(mr_context *context, const char *map, mr_value key);
+/* Returns whether a map has an entry, even one whose value is null. */
+bool mr_has_entry(mr_context *context, const char *map, mr_value key);
+/* Adds an entry to a map, or replaces its value. */
+void mr_set_entry(mr_context *context, const char *map, mr_value key, mr_value value);
+/* Removes an entry from a map, if it is there. */
+void mr_remove_entry(mr_context *context, const char *map, mr_value key);
+/* Returns all entries of a map as a list of [key, value], in the order of the keys' JSON. */
+mr_value mr_entries(mr_context *context, const char *map);
+/* Adds a value at the end of a list. */
+void mr_add_element(mr_context *context, const char *list, mr_value value);
+/* Returns all values of a list. */
+mr_value mr_elements(mr_context *context, const char *list);
+/* Returns whether a map or list is empty. */
+bool mr_is_empty(mr_context *context, const char *state);
+/* Empties a map or list. */
+void mr_clear(mr_context *context, const char *state);
+
 typedef mr_value (*mr_map_function)(mr_value record);
 typedef bool (*mr_filter_function)(mr_value record);
 typedef int64_t (*mr_time_function)(mr_value record);
 typedef mr_value (*mr_fold_function)(mr_value state, mr_value record);
+typedef mr_value (*mr_merge_function)(mr_value one, mr_value other);
 typedef void (*mr_process_function)(mr_context *context, mr_value record);
 typedef void (*mr_timer_function)(mr_context *context, mr_clock clock);
-/* `window` is NULL for mr_end_of_input. */
+/* `window` is NULL for mr_end_of_input and mr_count_windows. */
 typedef void (*mr_window_function)(mr_context *context, mr_value key, mr_value records, const mr_window *window);
 typedef mr_value (*mr_join_function)(mr_value first, mr_value second);
 typedef void (*mr_co_group_function)(mr_context *context, mr_value key, mr_value first, mr_value second, const mr_window *window);
@@ -146,13 +179,16 @@ mr_value mr_inputs(const mr_args *args);
 /* Returns the folder given by --output, which is required. */
 const char *mr_output_folder(const mr_args *args);
 
-typedef enum { MR_TEXT, MR_JSON, MR_CSV, MR_MSGPACK } mr_records;
+typedef enum { MR_TEXT, MR_JSON, MR_CSV, MR_MSGPACK, MR_BYTES } mr_records;
 
 /* A source or sink of the host. docs/connectors.md lists the options, which are an object and may be left out. */
 typedef struct {
   const char *name;
   mr_records records;
   mr_value options;
+  /* For Kafka, as in mr_kafka. `records` is then the format of the values. */
+  bool is_whole;
+  mr_records key;
 } mr_connector;
 
 /* Reads files of the host: each line is a record. Paths may be folders and globs. */
@@ -168,6 +204,30 @@ mr_connector mr_write_lines(const char *folder);
 mr_connector mr_write_json(const char *folder);
 /* Writes each record, a list of fields, as a row of CSV to files in this folder. */
 mr_connector mr_write_csv(const char *folder);
+
+/* A topic of Apache Kafka. */
+typedef struct {
+  /* Such as "localhost:9092". */
+  const char *brokers;
+  /* NULL for a source whose options name the topics, or for a sink whose whole records each name their own. */
+  const char *topic;
+  /* MR_TEXT, MR_JSON or MR_BYTES. */
+  mr_records value;
+  /* A format of docs/kafka-formats.md, such as "avro-confluent". It replaces `value`: functions see JSON. */
+  const char *format;
+  /* Whether a record is not just the value, but an object with `key`, `value`, `headers`, `topic`, `partition`, `offset`
+     and `timestamp`. Headers are a list of [name, bytes or null]. A sink needs only `value`. */
+  bool is_whole;
+  /* The format of a whole record's key: MR_TEXT, MR_JSON or MR_BYTES. */
+  mr_records key;
+  /* Further options of the connector `kafka`, as an object. May be left out. */
+  mr_value options;
+} mr_kafka;
+
+/* Reads a topic. */
+mr_connector mr_read_kafka(mr_kafka topic);
+/* Writes to a topic. */
+mr_connector mr_write_kafka(mr_kafka topic);
 
 /* A stream of records: Flink's DataStream. It can feed several operators. */
 typedef struct {
@@ -193,6 +253,14 @@ mr_stream mr_name(mr_stream operator_, const char *name);
 /* Sets the number of the operator's subtasks. */
 mr_stream mr_parallelism(mr_stream operator_, int parallelism);
 
+/* Gives an operator with keys a map for each key. Reading or writing an entry costs the same however large the map is.
+   An entry expires `ttl_ms` after it was last written. 0: it never expires. */
+mr_stream mr_map_state(mr_stream operator_, const char *name, int64_t ttl_ms);
+/* Gives an operator with keys a list for each key. An element expires `ttl_ms` after it was added. 0: it never expires. */
+mr_stream mr_list_state(mr_stream operator_, const char *name, int64_t ttl_ms);
+/* Gives each subtask of an operator the same map. All its functions may read it, and only `on_broadcast` may change it. */
+mr_stream mr_broadcast_state(mr_stream operator_, const char *name);
+
 /* Maps each record to one record. */
 mr_stream mr_map(mr_stream records, mr_map_function function);
 /* Keeps the records for which the function returns true. */
@@ -203,8 +271,23 @@ mr_stream mr_process(mr_stream records, mr_process_function function);
 mr_stream mr_side_output(mr_stream records, const char *tag);
 /* Merges the records of both streams. */
 mr_stream mr_union(mr_stream one, mr_stream other);
+/* Handles the records of two streams in one operator, each with its own function. */
+mr_stream mr_connect(mr_stream first, mr_stream second, mr_process_function on_first, mr_process_function on_second);
+/* Like mr_connect, but every subtask gets all records of `broadcast`. It may keep them in mr_broadcast_state. */
+mr_stream mr_connect_broadcast(mr_stream records, mr_stream broadcast, mr_process_function on_record,
+                               mr_process_function on_broadcast);
+/* Spreads the records evenly over all subtasks of the next operator. */
+mr_stream mr_rebalance(mr_stream records);
+/* Spreads the records of each subtask over its share of the next operator's subtasks. */
+mr_stream mr_rescale(mr_stream records);
+/* Sends each record to all subtasks of the next operator. */
+mr_stream mr_broadcast(mr_stream records);
+/* Looks up each record in an HTTP service, many at a time, and emits objects with `input`, `status` and `body`. In the
+   URL, {} stands for a record of MR_TEXT, and {name} for a member of a record of MR_JSON. `options` are those of the
+   connector `http-lookup`, or null. */
+mr_stream mr_lookup(mr_stream records, const char *url, mr_records format, mr_value options);
 /* Assigns timestamps to the records, in milliseconds since 1970, and generates watermarks. Timestamps may be up to
-   `out_of_order_ms` behind the latest one. */
+   `out_of_order_ms` behind the latest one. If `function` is NULL, records keep the timestamps that Kafka gave them. */
 mr_stream mr_timestamps(mr_stream records, mr_time_function function, int64_t out_of_order_ms);
 /* Sends the records through an operator of another component of the bundle, perhaps in another language. They are
    sent as JSON. */
@@ -220,6 +303,24 @@ mr_stream mr_fold(mr_keyed_stream records, mr_fold_function function);
 /* Runs a function with state and timers for each key. A state expires `ttl_ms` after it was last written. 0: it
    never expires. */
 mr_stream mr_process_keyed(mr_keyed_stream records, mr_process_function function, mr_timer_function on_timer, int64_t ttl_ms);
+/* Like mr_process_keyed, for two streams that share the states and timers of their keys. */
+mr_stream mr_connect_keyed(mr_keyed_stream first, mr_keyed_stream second, mr_process_function on_first,
+                           mr_process_function on_second, mr_timer_function on_timer, int64_t ttl_ms);
+/* Like mr_process_keyed, and every subtask gets all records of `broadcast`. These have no key. */
+mr_stream mr_connect_keyed_broadcast(mr_keyed_stream records, mr_stream broadcast, mr_process_function on_record,
+                                     mr_process_function on_broadcast, mr_timer_function on_timer, int64_t ttl_ms);
+
+/* MR_EVERY_RECORDS does not fire at the window's end, like Flink's CountTrigger. */
+typedef enum { MR_AT_END, MR_EVERY_RECORDS, MR_EVERY_EVENT_MS, MR_EVERY_PROCESSING_MS } mr_fires;
+
+/* Describes when a window emits its result. */
+typedef struct {
+  mr_fires fires;
+  /* The number of records or milliseconds. */
+  int64_t every;
+  /* Whether the window then drops its contents. */
+  bool purges;
+} mr_trigger;
 
 /* Describes how the records of a key are grouped in windows. */
 typedef struct {
@@ -231,6 +332,8 @@ typedef struct {
   int64_t lateness_ms;
   /* The side output for records whose windows have expired; NULL: they are dropped. */
   const char *late;
+  /* Joins take none. */
+  mr_trigger trigger;
 } mr_windows;
 
 /* Groups all records of a key until the end of the input. */
@@ -241,10 +344,15 @@ mr_windows mr_tumbling(int64_t size_ms);
 mr_windows mr_sliding(int64_t size_ms, int64_t slide_ms);
 /* Groups records in windows that end after `gap_ms` without records. */
 mr_windows mr_session(int64_t gap_ms);
+/* Groups every so many records of a key. Fewer records at the end of the input are not emitted. */
+mr_windows mr_count_windows(int64_t records);
 
 /* Folds the records of each key and window into a state. Emits [key, state, [start, end]] when the window ends. The
    state starts as null. */
 mr_stream mr_fold_window(mr_keyed_stream records, mr_windows windows, mr_fold_function function);
+/* Like mr_fold_window. `merge` joins two states, neither of them null, so that sliding and session windows need not keep
+   their records. */
+mr_stream mr_aggregate_window(mr_keyed_stream records, mr_windows windows, mr_fold_function function, mr_merge_function merge);
 /* Passes all records of each key and window to a function, in the order of their arrival. */
 mr_stream mr_process_window(mr_keyed_stream records, mr_windows windows, mr_window_function function);
 

@@ -10,7 +10,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "internal.h"
+#include "streams/plan.h"
+
+/* The pipes to and from the core of the current run. */
+static FILE *to_core, *from_core;
+static mr_buffer last_failure;
 
 /* Splits a text and writes the parts as a list. */
 static void put_parts(mr_buffer *out, const char *text, const char *between) {
@@ -29,8 +33,7 @@ static void put_run(mr_buffer *out, const mr_test *test) {
   put_parts(out, test->args, " ");
   mr_puts(out, ",\"inputs\":{");
   mr_put_string(out, mr_str_of(test->source));
-  static const char *const kinds[] = {":{\"text\":[", ":{\"json\":[", ":{\"csv\":["};
-  mr_puts(out, kinds[test->records]);
+  mr_putf(out, ":{\"%s\":[", mr_records_name(test->records));
   const char *line = test->lines;
   for (const char *comma = ""; *line; comma = ",") {
     mr_str record = {line, strcspn(line, "\n")};
@@ -45,11 +48,16 @@ static void put_run(mr_buffer *out, const mr_test *test) {
   mr_put_string(out, mr_str_of(test->sink));
   mr_putf(out, "],\"parallelism\":%d", test->parallelism ? test->parallelism : 1);
   if (test->discard_instances) mr_putf(out, ",\"discardInstances\":%u", test->discard_instances);
+  if (test->batch) mr_putf(out, ",\"batch\":%d", test->batch);
+  if (test->built) mr_puts(out, ",\"built\":true");
+  if (test->lookups) {
+    mr_puts(out, ",\"lookups\":");
+    mr_puts(out, test->lookups);
+  }
   mr_puts(out, "}");
 }
 
-/* Starts the core, which reads from `input` and writes to `output`. */
-static pid_t start(FILE **input, FILE **output) {
+static pid_t start(void) {
   int to[2], from[2];
   if (pipe(to) || pipe(from)) return -1;
   pid_t core = fork();
@@ -67,25 +75,44 @@ static pid_t start(FILE **input, FILE **output) {
   }
   close(to[0]);
   close(from[1]);
-  *input = fdopen(to[1], "w");
-  *output = fdopen(from[0], "r");
+  to_core = fdopen(to[1], "w");
+  from_core = fdopen(from[0], "r");
   return core;
 }
 
-static void answer(mr_value question, FILE *input) {
+static void say(const char *kind, mr_str text) {
+  mr_buffer json = {0};
+  mr_put_string(&json, text);
+  fprintf(to_core, "{\"%s\":%s}\n", kind, json.data);
+  fflush(to_core);
+  free(json.data);
+}
+
+static char *request(mr_str text) {
+  char *line = NULL, *json = NULL;
+  size_t size = 0;
+  say("request", text);
+  if (getline(&line, &size, from_core) > 0) {
+    mr_value reply = mr_value_at(line), error = mr_member(reply, "error");
+    if (mr_is_null(error)) json = mr_checked(strdup(mr_c_string(mr_as_str(mr_member(reply, "ok")))));
+    else mr_fail("%s", mr_c_string(mr_as_str(error)));
+  } else {
+    mr_fail("millrace exited during a request about a state");
+  }
+  free(line);
+  return json;
+}
+
+static void answer(mr_value question) {
   mr_value context = mr_member(question, "build"), call = mr_member(question, "call");
-  mr_buffer out = {0}, line = {0};
-  mr_failure = NULL;
+  mr_buffer out = {0};
   bool is_good = mr_is_null(context)
                      ? mr_call((int)mr_as_integer(mr_item(call, 0)), mr_value_at(mr_c_string(mr_as_str(mr_item(call, 1)))), &out)
                      : mr_build(mr_c_string(mr_as_str(context)), &out);
-  mr_puts(&line, is_good ? "{\"ok\":" : "{\"error\":");
-  mr_put_string(&line, is_good ? (mr_str){out.data, out.length} : mr_str_of(mr_failure));
-  mr_puts(&line, "}\n");
-  fwrite(line.data, 1, line.length, input);
-  fflush(input);
+  if (is_good) say("ok", (mr_str){out.data, out.length});
+  else say("error", mr_str_of(mr_failure));
+  mr_forget_failure();
   free(out.data);
-  free(line.data);
 }
 
 static int compare(const void *one, const void *other) { return strcmp(*(char *const *)one, *(char *const *)other); }
@@ -106,15 +133,19 @@ static char *sorted(mr_value rows) {
 }
 
 char *mr_run_json(const char *run) {
-  FILE *input, *output;
-  pid_t core = start(&input, &output);
+  last_failure.length = 0;
+  mr_forget_failure();
+  mr_services = request;
+  pid_t core = start();
   if (core < 0) return perror("millrace cannot be started"), NULL;
-  fprintf(input, "%s\n", run);
-  fflush(input);
+  /* The core reads one line. In JSON, a line end can only be white space. */
+  for (; *run; run++) fputc(*run == '\n' ? ' ' : *run, to_core);
+  fputc('\n', to_core);
+  fflush(to_core);
   char *line = NULL, *rows = NULL;
   size_t size = 0;
   bool has_ended = false;
-  while (!has_ended && getline(&line, &size, output) > 0) {
+  while (!has_ended && getline(&line, &size, from_core) > 0) {
     mr_release();
     mr_value question = mr_value_at(line), done = mr_member(question, "done"), failed = mr_member(question, "failed");
     has_ended = !mr_is_null(done) || !mr_is_null(failed);
@@ -124,18 +155,21 @@ char *mr_run_json(const char *run) {
       rows = sinks.data;
     } else if (!mr_is_null(failed)) {
       mr_str why = mr_as_str(failed);
-      fprintf(stderr, "%.*s\n", (int)why.length, why.data);
+      mr_put(&last_failure, why.data, why.length);
     } else {
-      answer(question, input);
+      answer(question);
     }
   }
-  if (!has_ended) fputs("millrace exited without a result: is it on the path?\n", stderr);
+  if (!has_ended) mr_puts(&last_failure, "millrace exited without a result: is it on the path?");
+  if (last_failure.length) fprintf(stderr, "%s\n", last_failure.data);
   free(line);
-  fclose(input);
-  fclose(output);
+  fclose(to_core);
+  fclose(from_core);
   waitpid(core, NULL, 0);
   return rows;
 }
+
+const char *mr_test_failure(void) { return last_failure.length ? last_failure.data : NULL; }
 
 char *mr_run_test(const mr_test *test) {
   mr_buffer run = {0};

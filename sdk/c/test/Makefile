@@ -1,11 +1,10 @@
-SDK := $(wildcard ../*.c)
-CFLAGS := -std=c11 -g -Wall -Wextra -Werror -fsanitize=address,undefined
+CFLAGS := -std=c11 -g -Wall -Wextra -Werror -fsanitize=address,undefined -fno-sanitize-recover
 
-test: ../../../target/sdk-c-test
-	$< ../../vectors/application.json
+test: target/test
+	$< ../../vectors/application.json ../../vectors/operators.json
 
-../../../target/sdk-c-test: test.c $(SDK) $(wildcard ../*.h)
+target/test: $(wildcard ../*.[ch] ../*/*.[ch])
 	mkdir -p $(@D)
-	$(CC) $(CFLAGS) -o $@ test.c $(SDK) -lm
+	$(CC) $(CFLAGS) -o $@ $(wildcard *.c ../*.c) -lm
 
 .PHONY: test

@@ -1,4 +1,4 @@
-/* Runs the application of sdk/vectors/application.json natively. */
+/* Holds the SDK to the vectors of sdk/vectors, and checks the small applications. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,164 +6,172 @@
 #include "../internal.h"
 #include "../millrace_test.h"
 
-static void split(mr_context *context, mr_value line) {
-  mr_str rest = mr_as_str(line), word;
-  while (mr_next_word(&rest, &word)) mr_emit(context, mr_string(word));
+static int failures;
+
+static void check(bool is_right, const char *what, const char *found) {
+  if (is_right) return;
+  fprintf(stderr, "FAILED: %s; found: %s\n", what, found ? found : "nothing");
+  failures++;
 }
 
-static mr_value count(mr_value total, mr_value record) {
-  (void)record;
-  return mr_integer(mr_as_integer(total) + 1);
-}
-
-static mr_value row(mr_value counted) {
-  mr_str word = mr_as_str(mr_item(counted, 0));
-  return mr_format("%.*s,%lld", (int)word.length, word.data, (long long)mr_as_integer(mr_item(counted, 1)));
-}
-
-static mr_value length(mr_value word) { return mr_integer((int64_t)mr_as_str(word).length); }
-
-static void remember(mr_context *context, mr_value word) {
-  const char *text = mr_c_string(mr_as_str(word));
-  mr_accumulate(context, MR_COUNT, "words", 1);
-  if (mr_is_null(mr_state(context)) || strcmp(text, mr_c_string(mr_as_str(mr_state(context)))) > 0) mr_set_state(context, word);
-  if (!strcmp(text, "whale")) mr_output(context, "whales", word);
-  mr_set_timer(context, 1000, MR_EVENT_TIME);
-}
-
-static void at_timer(mr_context *context, mr_clock clock) {
-  (void)clock;
-  mr_emit(context, mr_list(2, mr_key(context), mr_state(context)));
-}
-
-static mr_value append(mr_value lengths, mr_value word) {
-  if (mr_is_null(lengths)) return mr_list(1, length(word));
-  mr_buffer json = {0};
-  mr_put(&json, lengths.json, lengths.length - 1);
-  mr_putf(&json, ",%lld]", (long long)mr_as_integer(length(word)));
-  mr_value all = {mr_c_string((mr_str){json.data, json.length}), json.length};
-  free(json.data);
-  return all;
-}
-
-static bool is_repeated(mr_value folded) { return mr_length(mr_item(folded, 1)) > 1; }
-
-static int64_t time_of(mr_value word) { return mr_as_integer(length(word)); }
-
-static mr_value all(mr_value word) {
-  (void)word;
-  return mr_format("all");
-}
-
-static int compare(const void *one, const void *other) { return strcmp(*(const char *const *)one, *(const char *const *)other); }
-
-static void join(mr_context *context, mr_value key, mr_value words, const mr_window *window) {
-  (void)key;
-  const char *found[16];
-  size_t count = 0;
-  for (mr_value word; mr_next(&words, &word);) found[count++] = mr_c_string(mr_as_str(word));
-  qsort(found, count, sizeof *found, compare);
-  mr_buffer line = {0};
-  mr_putf(&line, "%lld", (long long)window->start);
-  for (size_t at = 0; at < count; at++) {
-    mr_puts(&line, " ");
-    mr_puts(&line, found[at]);
-  }
-  mr_emit(context, mr_string((mr_str){line.data, line.length}));
-  free(line.data);
-}
-
-static bool is_no(mr_value word) { return !strcmp(mr_c_string(mr_as_str(word)), "no"); }
-
-static mr_value both(mr_value one, mr_value other) {
-  return mr_format("%s %s", mr_c_string(mr_as_str(one)), mr_c_string(mr_as_str(other)));
-}
-
-static void sizes(mr_context *context, mr_value key, mr_value words, mr_value noes, const mr_window *window) {
-  (void)key;
-  mr_emit(context, mr_format("%lld %zu %zu", (long long)window->start, mr_length(words), mr_length(noes)));
-}
-
-void mr_application(const mr_args *args) {
-  const char *output = mr_output_folder(args);
-  mr_stream words = mr_uid(mr_process(mr_name(mr_read(mr_read_lines(mr_inputs(args))), "lines"), split), "split");
-  mr_stream counts = mr_uid(mr_fold_window(mr_key_by(words, NULL), mr_end_of_input(), count), "count");
-  mr_name(mr_write(mr_map(counts, row), mr_write_lines(output)), "counts");
-  mr_stream last = mr_uid(mr_process_keyed(mr_key_by(words, length), remember, at_timer, 0), "last");
-  mr_name(mr_write(last, mr_write_csv(output)), "last");
-  mr_name(mr_write(mr_side_output(last, "whales"), mr_write_lines(output)), "whales");
-  mr_stream running = mr_uid(mr_fold(mr_key_by(words, NULL), append), "running");
-  mr_name(mr_write(mr_filter(running, is_repeated), mr_write_json(output)), "running");
-  mr_stream timed = mr_timestamps(words, time_of, 1000);
-  mr_keyed_stream every = mr_key_by(timed, all), noes = mr_key_by(mr_filter(timed, is_no), all);
-  mr_name(mr_write(mr_uid(mr_process_window(every, mr_tumbling(3), join), "windows"), mr_write_lines(output)), "windows");
-  mr_name(mr_write(mr_uid(mr_join(every, noes, mr_tumbling(3), both), "joined"), mr_write_lines(output)), "joined");
-  mr_name(mr_write(mr_uid(mr_co_group(every, noes, mr_tumbling(3), sizes), "groups"), mr_write_lines(output)), "groups");
-  mr_stream near = mr_uid(mr_interval_join(every, noes, (mr_interval){.from_ms = -1}, both), "near");
-  mr_name(mr_write(near, mr_write_lines(output)), "near");
-  mr_stream values = mr_name(mr_read(mr_read_json(mr_list(1, mr_format("values")))), "values");
-  mr_stream keys = mr_uid(mr_fold_window(mr_key_by(values, NULL), mr_end_of_input(), count), "keys");
-  mr_name(mr_write(keys, mr_write_json(output)), "keys");
-  mr_write(keys, (mr_connector){.name = "discard", .records = MR_JSON});
+/* Returns a copy of a value that outlasts the runs. */
+static char *copy_of(mr_value value) {
+  mr_buffer copy = {0};
+  mr_put_value(&copy, value);
+  return copy.data;
 }
 
 static char *read_file(const char *path) {
-  static char text[64 * 1024];
+  mr_buffer text = {0};
+  char part[4096];
   FILE *file = fopen(path, "r");
   if (!file) return perror(path), exit(1), NULL;
-  text[fread(text, 1, sizeof text - 1, file)] = 0;
+  for (size_t length; (length = fread(part, 1, sizeof part, file));) mr_put(&text, part, length);
   fclose(file);
-  return text;
+  return text.data;
 }
 
-/* Returns whether a sink has the expected rows, in any order. */
-static bool is_right(const char *sink, mr_value found, mr_value expected) {
-  mr_value row, other;
-  bool is_right = mr_length(found) == mr_length(expected);
-  while (is_right && mr_next(&expected, &row)) {
-    mr_str text = mr_as_str(row);
-    is_right = false;
-    for (mr_value rest = found; !is_right && mr_next(&rest, &other);) {
-      mr_str there = mr_as_str(other);
-      is_right = there.length == text.length && !memcmp(there.data, text.data, text.length);
-    }
+static size_t occurrences(mr_value rows, mr_value wanted) {
+  size_t count = 0;
+  for (mr_value row; mr_next(&rows, &row);) count += mr_is_text(row, mr_c_string(mr_as_str(wanted)));
+  return count;
+}
+
+static bool are_same_in_any_order(mr_value found, mr_value expected) {
+  for (mr_value rest = expected, row; mr_next(&rest, &row);) {
+    if (occurrences(found, row) != occurrences(expected, row)) return false;
   }
-  if (!is_right) fprintf(stderr, "%s has other rows: %.*s\n", sink, (int)found.length, found.json);
-  return is_right;
+  return mr_length(found) == mr_length(expected);
+}
+
+/* Runs the application with the options in `how`. `rows` has the expected rows of each sink. */
+static void check_run(mr_value how, mr_value args, mr_value inputs, mr_value rows) {
+  mr_value names = mr_list(0), name, expected;
+  for (mr_value rest = rows; mr_next(&rest, &name) && mr_next(&rest, &expected);) names = mr_with_item(names, name);
+  how = mr_with_member(mr_with_member(mr_with_member(how, "args", args), "inputs", inputs), "sinks", names);
+  char *run = copy_of(how), *all = copy_of(rows), *sinks = mr_run_json(run);
+  check(sinks != NULL, run, NULL);
+  for (mr_value rest = mr_value_at(all); sinks && mr_next(&rest, &name) && mr_next(&rest, &expected);) {
+    const char *sink = mr_c_string(mr_as_str(name));
+    mr_value found = mr_member(mr_value_at(sinks), sink);
+    check(are_same_in_any_order(found, expected), sink, mr_c_string(mr_as_str(found)));
+  }
+  free(run);
+  free(all);
+  free(sinks);
+}
+
+static void check_vector(mr_value vector, mr_value args) {
+  mr_value runs = mr_member(vector, "runs");
+  check(!mr_is_null(runs) && mr_length(runs) > 0, "the vector has runs", NULL);
+  for (mr_value how; mr_next(&runs, &how);) check_run(how, args, mr_member(vector, "inputs"), mr_member(vector, "rows"));
+}
+
+static void check_operators(mr_value vector) {
+  mr_value inputs = mr_member(vector, "inputs"), args = mr_value_at("[\"--case\",\"operators\"]");
+  check_vector(vector, args);
+  check_run(mr_object(2, "lookups", mr_member(vector, "lookups"), "built", mr_bool(false)),
+            mr_with_item(args, mr_text("--lookups")), inputs, mr_object(1, "looked", mr_member(vector, "looked")));
+  /* The built component goes through a savepoint, and reads a file of its bundle. */
+  check_run(mr_value_at("{\"built\":true,\"discardInstances\":1,\"batch\":1}"), mr_with_item(args, mr_text("--greet")),
+            mr_with_member(inputs, "guests", mr_value_at("{\"text\":[\"ann\"]}")),
+            mr_with_member(mr_member(vector, "rows"), "greetings", mr_list(1, mr_text("Hello from a file"))));
+}
+
+static char *run_small(mr_test test) {
+  test.source = "in";
+  test.sink = "out";
+  test.records = MR_JSON;
+  return mr_run_test(&test);
+}
+
+static void gives(mr_test test, const char *expected) {
+  char *rows = run_small(test);
+  check(rows && !strcmp(rows, expected), test.args, rows);
+  free(rows);
+}
+
+static void fails(const char *args, const char *lines, const char *message) {
+  char *rows = run_small((mr_test){.args = args, .lines = lines});
+  check(!rows && strstr(mr_test_failure(), message), message, mr_test_failure());
+  free(rows);
+}
+
+static void check_small(void) {
+  const char *toggled = "[1,false,true,null]\n[1,true,false,[[1,null],[2,null]]]\n"
+                        "[2,false,false,[[1,null]]]\n[3,false,true,[]]\n";
+  for (int batch = 0; batch < 2; batch++) {
+    gives((mr_test){.args = "--case toggle", .lines = "1\n2\n1\n3", .batch = batch}, toggled);
+  }
+  gives((mr_test){.args = "--case rescale", .lines = "1\n2", .parallelism = 2}, "1\n2\n");
+  gives((mr_test){.args = "--case broadcast", .lines = "1\n2", .parallelism = 2}, "1\n1\n2\n2\n");
+  gives((mr_test){.args = "--case lookup", .lines = "{\"id\":1}", .lookups = "{\"shop\": {\"{\\\"id\\\":1}\": [200, \"tea\"]}}"},
+        "{\"input\":{\"id\":1},\"status\":200,\"body\":\"tea\"}\n");
+}
+
+static void check_mistakes(void) {
+  const char *wrong_type = "expected a whole number, but got \"two\"\nThe record: \"two\"";
+  fails("--case map", "1\n\"two\"\n3", wrong_type);
+  fails("--case fold", "1\n\"two\"\n3", wrong_type);
+  fails("--case window", "1\n\"two\"\n3", wrong_type);
+  fails("--case timer", "1", "not UTF-8: ?\nThe timer's key: 7");
+  fails("--case no-key", "1", "mr_set_state needs a key");
+  fails("--case undeclared", "1", "or mr_broadcast_state\nThe record: 1");
+  fails("--case list-as-map", "1", "state 'seen' is a list, but is used as a map");
+  fails("--case read-only", "1", "only a broadcast record may change state 'seen'");
+  fails("--case keyless", "1", "state 'seen' belongs to a key");
+  fails("--case stateless", "1", "an operator that cannot have any");
+  fails("--case reserved", "1", "belongs to the state of mr_set_state");
+  fails("--case no-count", "1", "a window cannot fire every 0");
+  fails("--case triggered-join", "1", "neither triggers nor count windows");
+  fails("--case no-timestamps", "1", "no timestamps of their own");
+}
+
+/* The quote is the first of the 500 characters, and each of the others has two bytes. */
+static void check_long_record(void) {
+  mr_buffer record = {0}, shown = {0};
+  mr_puts(&record, "\"");
+  mr_puts(&shown, "The record: \"");
+  for (int at = 0; at < 600; at++) mr_puts(&record, "é");
+  for (int at = 0; at < 499; at++) mr_puts(&shown, "é");
+  mr_puts(&record, "\"");
+  mr_puts(&shown, "...");
+  fails("--case map", record.data, shown.data);
+  free(record.data);
+  free(shown.data);
+}
+
+/* The examples are those of RFC 4648. */
+static void check_bytes(void) {
+  static const char *const encoded[] = {"", "Zg==", "Zm8=", "Zm9v", "Zm9vYg==", "Zm9vYmE=", "Zm9vYmFy"};
+  for (size_t length = 0; length < sizeof encoded / sizeof *encoded; length++) {
+    mr_value value = mr_bytes((mr_str){"foobar", length});
+    mr_str back = mr_as_bytes(value);
+    check(mr_is_text(mr_item(mr_item(value, 1), 1), encoded[length]), encoded[length], value.json);
+    check(back.length == length && !memcmp(back.data, "foobar", length), "bytes come back", mr_c_string(back));
+  }
+}
+
+static void check_kafka_options(void) {
+  mr_value options = mr_object(1, "properties", mr_object(1, "group.id", mr_text("g")));
+  mr_connector source = mr_read_kafka((mr_kafka){.brokers = "b", .topic = "t", .format = "avro-confluent", .options = options});
+  const char *expected = "{\"topics\":[\"t\"],\"properties\":{\"group.id\":\"g\",\"bootstrap.servers\":\"b\"},"
+                         "\"format\":\"avro-confluent\"}";
+  check(source.records == MR_JSON && mr_is_text(source.options, expected), expected, source.options.json);
 }
 
 int main(int count, char **arguments) {
-  if (count != 2) return fputs("usage: test application.json\n", stderr), 2;
-  const char *text = read_file(arguments[1]);
-  mr_value vector = mr_value_at(text), runs = mr_member(vector, "runs"), how;
-  bool are_right = mr_length(runs) > 0;
-  while (are_right && mr_next(&runs, &how)) {
-    mr_buffer run = {0};
-    mr_puts(&run, "{\"sinks\":[");
-    mr_value rows = mr_member(vector, "rows"), name, expected;
-    for (const char *comma = ""; mr_next(&rows, &name) && mr_next(&rows, &expected); comma = ",") {
-      mr_puts(&run, comma);
-      mr_put_value(&run, name);
-    }
-    mr_puts(&run, "],\"args\":");
-    mr_put_value(&run, mr_member(vector, "args"));
-    mr_puts(&run, ",\"inputs\":");
-    /* mr_run_json needs the run on a single line. */
-    mr_value inputs = mr_member(vector, "inputs");
-    for (size_t at = 0; at < inputs.length; at++) {
-      if (inputs.json[at] != '\n') mr_put(&run, inputs.json + at, 1);
-    }
-    if (mr_length(how)) mr_puts(&run, ",");
-    mr_put(&run, how.json + 1, how.length - 1);
-    char *sinks = mr_run_json(run.data);
-    are_right = sinks != NULL;
-    rows = mr_member(vector, "rows");
-    while (sinks && mr_next(&rows, &name) && mr_next(&rows, &expected)) {
-      const char *sink = mr_c_string(mr_as_str(name));
-      are_right = is_right(sink, mr_member(mr_value_at(sinks), sink), expected) && are_right;
-    }
-    free(sinks);
-    free(run.data);
-  }
-  return are_right ? 0 : 1;
+  if (count != 3) return fputs("usage: test application.json operators.json\n", stderr), 2;
+  char *words = read_file(arguments[1]), *operators = read_file(arguments[2]);
+  check_bytes();
+  check_kafka_options();
+  check_small();
+  check_vector(mr_value_at(words), mr_member(mr_value_at(words), "args"));
+  check_operators(mr_value_at(operators));
+  fputs("The remaining runs are meant to fail, and print why.\n", stderr);
+  check_mistakes();
+  check_long_record();
+  free(words);
+  free(operators);
+  return failures > 0;
 }

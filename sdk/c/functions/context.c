@@ -1,0 +1,85 @@
+/* What a function does with its context: emits records, counts, and sets its key's state and timers. */
+#include <string.h>
+
+#include "context.h"
+
+static void emit(mr_context *context, mr_value record, const int64_t *timestamp, const char *tag) {
+  mr_puts(context->out, context->has_emitted ? ",[" : "[");
+  context->has_emitted = true;
+  mr_put_value(context->out, record);
+  if (timestamp) mr_putf(context->out, ",%lld", (long long)*timestamp);
+  if (tag) {
+    mr_puts(context->out, ",null,");
+    mr_put_string(context->out, mr_str_of(tag));
+  }
+  mr_puts(context->out, "]");
+}
+
+void mr_emit(mr_context *context, mr_value record) { emit(context, record, NULL, NULL); }
+void mr_emit_at(mr_context *context, mr_value record, int64_t timestamp) { emit(context, record, &timestamp, NULL); }
+void mr_output(mr_context *context, const char *tag, mr_value record) { emit(context, record, NULL, tag); }
+
+bool mr_timestamp(const mr_context *context, int64_t *timestamp) {
+  if (mr_is_null(context->timestamp)) return false;
+  *timestamp = mr_as_integer(context->timestamp);
+  return true;
+}
+
+void mr_accumulate(mr_context *context, mr_accumulator kind, const char *name, double number) {
+  int at = 0;
+  while (at < context->accumulator_count && strcmp(context->accumulators[at].name, name)) at++;
+  accumulated *known = &context->accumulators[at];
+  if (at == ACCUMULATORS_MAX) {
+    mr_fail("accumulator '%s' exceeds the limit: an operator may have %d", name, ACCUMULATORS_MAX);
+  } else if (at == context->accumulator_count) {
+    *known = (accumulated){mr_c_string(mr_str_of(name)), kind, number, 1};
+    context->accumulator_count++;
+  } else if (known->kind != kind) {
+    mr_fail("accumulator '%s' is used as two kinds; give each its own name", name);
+  } else {
+    bool is_less = number < known->number;
+    if (kind == MR_MINIMUM || kind == MR_MAXIMUM) known->number = is_less == (kind == MR_MINIMUM) ? number : known->number;
+    else known->number += number;
+    known->count++;
+  }
+}
+
+static bool has_key(const mr_context *context, const char *user) {
+  if (!context->key) mr_fail("%s needs a key: only the records and timers of mr_process_keyed and its like have one", user);
+  return context->key != NULL;
+}
+
+mr_value mr_key(const mr_context *context) { return has_key(context, "mr_key") ? context->key->key : mr_null(); }
+mr_value mr_state(const mr_context *context) { return has_key(context, "mr_state") ? context->key->state : mr_null(); }
+
+void mr_set_state(mr_context *context, mr_value state) {
+  if (!has_key(context, "mr_set_state")) return;
+  /* The state may be part of an answer, which is freed before the call ends. */
+  if (context->answers) state.json = mr_c_string((mr_str){state.json, state.length});
+  context->key->state = state;
+  context->key->is_written = true;
+}
+
+static void timer(mr_context *context, int64_t at, mr_clock clock, const char *is_set) {
+  if (!has_key(context, "a timer")) return;
+  const char *name = clock == MR_EVENT_TIME ? "event" : "processing";
+  if (context->timers.length) mr_puts(&context->timers, ",");
+  mr_putf(&context->timers, "[%d,\"%s\",%lld,%s]", context->place, name, (long long)at, is_set);
+}
+
+void mr_set_timer(mr_context *context, int64_t at, mr_clock clock) { timer(context, at, clock, "true"); }
+void mr_delete_timer(mr_context *context, int64_t at, mr_clock clock) { timer(context, at, clock, "false"); }
+int64_t mr_watermark(const mr_context *context) { return context->watermark; }
+int64_t mr_now(const mr_context *context) { return context->now; }
+
+void mr_put_accumulated(mr_context *context) {
+  static const char *const kinds[] = {"count", "sum", "minimum", "maximum", "average"};
+  mr_puts(context->out, ",\"accumulated\":[");
+  for (int at = 0; at < context->accumulator_count; at++) {
+    const accumulated *added = &context->accumulators[at];
+    mr_puts(context->out, at ? ",[" : "[");
+    mr_put_string(context->out, mr_str_of(added->name));
+    mr_putf(context->out, ",\"%s\",%.17g,%ld]", kinds[added->kind], added->number, added->count);
+  }
+  mr_puts(context->out, "]");
+}

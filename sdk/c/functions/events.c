@@ -1,0 +1,77 @@
+/* Calls functions that have keys or two inputs. sdk/core/src/functions/keyed.rs describes their events. */
+#include <stdlib.h>
+
+#include "context.h"
+
+static int64_t watermark_of(mr_value text) {
+  if (mr_is_null(text)) return INT64_MIN;
+  return *text.json == '"' ? INT64_MAX : mr_as_integer(text);
+}
+
+static void handle(mr_context *context, keyed *keys, mr_value event) {
+  const mr_function *function = context->function;
+  mr_value place, record, cause = mr_null();
+  mr_next(&event, &place);
+  mr_next(&event, &record);
+  mr_next(&event, &context->timestamp);
+  mr_next(&event, &cause);
+  context->has_emitted = false;
+  context->place = (int)mr_as_integer(place);
+  context->key = mr_is_null(place) ? NULL : &keys[context->place];
+  context->is_broadcast = mr_is_text(cause, "broadcast");
+  bool is_timer = false;
+  if (mr_is_null(cause)) {
+    function->is.process(context, record);
+  } else if (context->is_broadcast || mr_is_text(cause, "second")) {
+    function->on_second(context, record);
+  } else if (function->on_timer) {
+    is_timer = true;
+    function->on_timer(context, mr_is_text(cause, "event") ? MR_EVENT_TIME : MR_PROCESSING_TIME);
+  }
+  if (mr_failure && is_timer) mr_blame("timer's key", context->key->key);
+  else if (mr_failure) mr_blame("record", record);
+  mr_free_answers(context);
+}
+
+/* Writes the states and timers that have changed. */
+static void put_changes(const mr_context *context, const keyed *keys, int count) {
+  mr_buffer *out = context->out;
+  const char *between = "";
+  mr_puts(out, ",\"states\":[");
+  for (int at = 0; at < count; at++) {
+    if (!keys[at].is_written) continue;
+    mr_putf(out, "%s[%d,", between, at);
+    mr_put_value(out, keys[at].state);
+    mr_puts(out, ",true]");
+    between = ",";
+  }
+  mr_puts(out, "],\"timers\":[");
+  mr_put(out, context->timers.data ? context->timers.data : "", context->timers.length);
+  mr_puts(out, "]");
+}
+
+void mr_call_events(const mr_function *function, mr_value given, mr_buffer *out) {
+  mr_value rows = mr_member(given, "keys"), events = mr_member(given, "events"), item;
+  mr_context context = {.function = function, .out = out, .now = mr_as_integer(mr_member(given, "now"))};
+  context.watermark = watermark_of(mr_member(given, "watermark"));
+  if (function->state_count) context.handles = mr_member(given, "states");
+  int count = (int)mr_length(rows);
+  keyed *keys = mr_allocate((size_t)count * sizeof *keys);
+  for (keyed *key = keys; mr_next(&rows, &item); key++) {
+    *key = (keyed){.is_written = false};
+    mr_next(&item, &key->key);
+    mr_next(&item, &key->state);
+    mr_next(&item, &key->handle);
+  }
+  mr_puts(out, "{\"outputs\":[");
+  for (const char *between = "["; !mr_failure && mr_next(&events, &item); between = ",[") {
+    mr_puts(out, between);
+    handle(&context, keys, item);
+    mr_puts(out, "]");
+  }
+  mr_puts(out, "]");
+  if (function->kind == MR_CALL_KEYED) put_changes(&context, keys, count);
+  mr_put_accumulated(&context);
+  mr_puts(out, "}");
+  free(context.timers.data);
+}

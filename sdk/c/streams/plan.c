@@ -1,0 +1,206 @@
+/* The plan: its steps, their functions and their states. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "plan.h"
+
+typedef struct {
+  /* `{"kind":{` and the members so far. It stays open, because states are declared later. */
+  mr_buffer does;
+  const char *uid, *name;
+  int parallelism;
+  /* -1 if the step has none. */
+  int function;
+} step;
+
+/* Grows a list by one and returns the new item. */
+#define GROW(list, count) ((list) = mr_checked(realloc((list), (size_t)((count) + 1) * sizeof *(list))), &(list)[(count)++])
+
+static step *steps;
+static int step_count;
+static mr_function *functions;
+static int function_count;
+static mr_buffer operators;
+static const char *application_name;
+
+int mr_register(mr_function function) {
+  *GROW(functions, function_count) = function;
+  return function_count - 1;
+}
+
+const mr_function *mr_registered(int number) { return number >= 0 && number < function_count ? &functions[number] : NULL; }
+
+static void free_functions(void) {
+  for (int at = 0; at < function_count; at++) {
+    for (int state = 0; state < functions[at].state_count; state++) free(functions[at].states[state].name);
+    free(functions[at].states);
+  }
+  function_count = 0;
+}
+
+mr_buffer *mr_begin_step(const char *kind) {
+  step *made = GROW(steps, step_count);
+  *made = (step){.function = -1};
+  mr_putf(&made->does, "{\"%s\":{", kind);
+  return &made->does;
+}
+
+mr_buffer *mr_begin_after(const char *kind, mr_stream records) {
+  mr_buffer *out = mr_begin_step(kind);
+  mr_putf(out, "\"of\":%d", records.step);
+  return out;
+}
+
+static void put_keyed(mr_buffer *out, const char *name, mr_keyed_stream records) {
+  mr_putf(out, "\"%s\":{\"of\":%d", name, records.step);
+  if (records.function >= 0) mr_putf(out, ",\"by\":%d", records.function);
+  mr_puts(out, "}");
+}
+
+mr_buffer *mr_begin_keyed(const char *kind, mr_keyed_stream records) {
+  mr_buffer *out = mr_begin_step(kind);
+  put_keyed(out, "of", records);
+  return out;
+}
+
+mr_buffer *mr_begin_both(const char *kind, mr_keyed_stream first, mr_keyed_stream second) {
+  mr_buffer *out = mr_begin_keyed(kind, first);
+  mr_puts(out, ",");
+  put_keyed(out, "with", second);
+  return out;
+}
+
+mr_stream mr_last_step(void) { return (mr_stream){step_count - 1}; }
+
+mr_stream mr_end_with(mr_function function) {
+  step *last = &steps[step_count - 1];
+  last->function = mr_register(function);
+  mr_putf(&last->does, ",\"function\":%d", last->function);
+  return mr_last_step();
+}
+
+void mr_put_member(mr_buffer *out, const char *name, const char *text) {
+  mr_putf(out, ",\"%s\":", name);
+  if (text) mr_put_string(out, mr_str_of(text));
+  else mr_puts(out, "null");
+}
+
+const char *mr_records_name(mr_records records) {
+  static const char *const names[] = {"text", "json", "csv", "msgpack", "bytes"};
+  return names[records];
+}
+
+void mr_application_name(const char *name) { application_name = name; }
+
+mr_stream mr_uid(mr_stream operator_, const char *uid) { return steps[operator_.step].uid = uid, operator_; }
+mr_stream mr_name(mr_stream operator_, const char *name) { return steps[operator_.step].name = name, operator_; }
+mr_stream mr_parallelism(mr_stream operator_, int parallelism) {
+  return steps[operator_.step].parallelism = parallelism, operator_;
+}
+
+static mr_stream declare(mr_stream operator_, const char *name, mr_state_kind kind, int64_t ttl_ms) {
+  int number = steps[operator_.step].function;
+  mr_function *function = number < 0 ? NULL : &functions[number];
+  if (!function || (function->kind != MR_CALL_KEYED && function->kind != MR_CALL_CONNECTED)) {
+    mr_fail("state '%s' is declared for an operator that cannot have any: use mr_process_keyed or a connected stream", name);
+  } else if (kind == MR_BROADCAST_STATE && !function->has_broadcast) {
+    mr_fail("broadcast state '%s' needs mr_connect_broadcast or mr_connect_keyed_broadcast", name);
+  } else if (kind != MR_BROADCAST_STATE && function->kind != MR_CALL_KEYED) {
+    mr_fail("state '%s' needs records with keys: use mr_connect_keyed or mr_connect_keyed_broadcast", name);
+  } else if (function->kind == MR_CALL_KEYED && !strcmp(name, "state")) {
+    mr_fail("the name 'state' belongs to the state of mr_set_state: choose another");
+  } else if (mr_find_state(function, name) >= 0) {
+    mr_fail("state '%s' is declared twice for one operator", name);
+  } else {
+    /* The name is needed after the builder's memory is gone. */
+    char *copy = strcpy(mr_checked(malloc(strlen(name) + 1)), name);
+    *GROW(function->states, function->state_count) = (mr_named_state){copy, kind, ttl_ms};
+  }
+  return operator_;
+}
+
+mr_stream mr_map_state(mr_stream operator_, const char *name, int64_t ttl_ms) {
+  return declare(operator_, name, MR_MAP_STATE, ttl_ms);
+}
+
+mr_stream mr_list_state(mr_stream operator_, const char *name, int64_t ttl_ms) {
+  return declare(operator_, name, MR_LIST_STATE, ttl_ms);
+}
+
+mr_stream mr_broadcast_state(mr_stream operator_, const char *name) { return declare(operator_, name, MR_BROADCAST_STATE, 0); }
+
+static void put_states(mr_buffer *out, const mr_function *function) {
+  static const char *const kinds[] = {"map", "list", "broadcast"};
+  if (!function || !function->state_count) return;
+  for (int at = 0; at < function->state_count; at++) {
+    const mr_named_state *state = &function->states[at];
+    mr_putf(out, "%s{\"kind\":\"%s\"", at ? "," : ",\"states\":[", kinds[state->kind]);
+    mr_put_member(out, "name", state->name);
+    if (state->ttl_ms > 0) mr_putf(out, ",\"ttlMs\":%lld", (long long)state->ttl_ms);
+    mr_puts(out, "}");
+  }
+  mr_puts(out, "]");
+}
+
+static void put_steps(mr_buffer *out, const step *first, int count) {
+  for (int at = 0; at < count; at++) {
+    const step *written = &first[at];
+    mr_puts(out, at ? ",{\"does\":" : "{\"does\":");
+    mr_put(out, written->does.data, written->does.length);
+    put_states(out, mr_registered(written->function));
+    mr_puts(out, "}}");
+    if (written->uid) mr_put_member(out, "uid", written->uid);
+    if (written->name) mr_put_member(out, "name", written->name);
+    if (written->parallelism) mr_putf(out, ",\"parallelism\":%d", written->parallelism);
+    mr_puts(out, "}");
+  }
+}
+
+static void free_steps(void) {
+  for (int at = 0; at < step_count; at++) free(steps[at].does.data);
+  free(steps);
+  steps = NULL;
+  step_count = 0;
+}
+
+void mr_offer_operator(const char *name, mr_build_function build) { mr_offer_operator_as(name, build, MR_JSON); }
+
+void mr_offer_operator_as(const char *name, mr_build_function build, mr_records crossing) {
+  step *outer = steps;
+  int outer_count = step_count;
+  steps = NULL;
+  step_count = 0;
+  /* Step 0 stands for the incoming records. */
+  *GROW(steps, step_count) = (step){.function = -1};
+  int output = build((mr_stream){0}).step;
+  mr_puts(&operators, operators.length ? ",{\"name\":" : "{\"name\":");
+  mr_put_string(&operators, mr_str_of(name));
+  mr_put_member(&operators, "records", mr_records_name(crossing));
+  mr_puts(&operators, ",\"steps\":[");
+  put_steps(&operators, steps + 1, step_count - 1);
+  mr_putf(&operators, "],\"output\":%d}", output);
+  free_steps();
+  steps = outer;
+  step_count = outer_count;
+}
+
+bool mr_build(const char *context, mr_buffer *out) {
+  mr_buffer names = {0};
+  mr_args args = {mr_member(mr_value_at(context), "args"), &names};
+  free_functions();
+  operators.length = 0;
+  application_name = NULL;
+  mr_application(&args);
+  mr_puts(out, "{\"steps\":[");
+  put_steps(out, steps, step_count);
+  mr_puts(out, "],\"operators\":[");
+  mr_put(out, operators.data ? operators.data : "", operators.length);
+  mr_puts(out, "],\"args\":[");
+  mr_put(out, names.data ? names.data : "", names.length);
+  mr_puts(out, "]");
+  mr_put_member(out, "name", application_name);
+  mr_puts(out, "}");
+  free(names.data);
+  free_steps();
+  return !mr_failure;
+}

@@ -1,0 +1,61 @@
+/* Small applications: what the vectors leave out, and mistakes. */
+#include <string.h>
+
+#include "cases.h"
+
+static mr_value same(mr_value record) { return record; }
+static mr_value whole(mr_value record) { return mr_integer(mr_as_integer(record)); }
+static mr_value add(mr_value one, mr_value other) { return mr_integer(mr_as_integer(one) + mr_as_integer(other)); }
+static void pass(mr_context *context, mr_value record) { mr_emit(context, record); }
+static void put(mr_context *context, mr_value record) { mr_set_entry(context, "seen", record, record); }
+static void keep(mr_context *context, mr_value record) { mr_set_state(context, record); }
+static void set_timer(mr_context *context, mr_value record) { mr_set_timer(context, (int64_t)record.length, MR_EVENT_TIME); }
+
+static mr_value one_key(mr_value record) {
+  (void)record;
+  return mr_integer(7);
+}
+
+static void give_up(mr_context *context, mr_clock clock) {
+  (void)context;
+  (void)clock;
+  mr_fail("not UTF-8: \xff");
+}
+
+/* Emits what the map was like before the record, and the key's state, which is taken from the map. */
+static void toggle(mr_context *context, mr_value record) {
+  bool has_entry = mr_has_entry(context, "seen", record);
+  mr_emit(context, mr_list(4, record, mr_bool(has_entry), mr_bool(mr_is_empty(context, "seen")), mr_state(context)));
+  if (has_entry) mr_clear(context, "seen");
+  else mr_set_entry(context, "seen", record, mr_null());
+  mr_set_state(context, mr_entries(context, "seen"));
+}
+
+static mr_stream transformed(const char *name, mr_stream in) {
+  mr_keyed_stream keyed = mr_key_by(in, one_key);
+  if (!strcmp(name, "toggle")) return mr_map_state(mr_process_keyed(keyed, toggle, NULL, 0), "seen", 0);
+  if (!strcmp(name, "rescale")) return mr_map(mr_rescale(in), same);
+  if (!strcmp(name, "broadcast")) return mr_map(mr_broadcast(in), same);
+  if (!strcmp(name, "lookup")) return mr_name(mr_lookup(in, "http://shop.invalid/{id}", MR_JSON, mr_null()), "shop");
+  if (!strcmp(name, "map")) return mr_map(in, whole);
+  if (!strcmp(name, "fold")) return mr_fold(keyed, add);
+  if (!strcmp(name, "window")) return mr_fold_window(keyed, mr_end_of_input(), add);
+  if (!strcmp(name, "timer")) return mr_process_keyed(keyed, set_timer, give_up, 0);
+  if (!strcmp(name, "no-key")) return mr_process(in, keep);
+  if (!strcmp(name, "undeclared")) return mr_process_keyed(keyed, put, NULL, 0);
+  if (!strcmp(name, "list-as-map")) return mr_list_state(mr_process_keyed(keyed, put, NULL, 0), "seen", 0);
+  if (!strcmp(name, "read-only")) return mr_broadcast_state(mr_connect_broadcast(in, in, put, pass), "seen");
+  if (!strcmp(name, "keyless")) return mr_map_state(mr_connect_keyed_broadcast(keyed, in, pass, put, NULL, 0), "seen", 0);
+  if (!strcmp(name, "stateless")) return mr_map_state(mr_map(in, same), "seen", 0);
+  if (!strcmp(name, "reserved")) return mr_map_state(mr_process_keyed(keyed, put, NULL, 0), "state", 0);
+  if (!strcmp(name, "no-count")) return mr_fold_window(keyed, mr_count_windows(0), add);
+  if (!strcmp(name, "triggered-join")) return mr_join(keyed, keyed, mr_count_windows(2), add);
+  if (!strcmp(name, "no-timestamps")) return mr_timestamps(in, NULL, 0);
+  mr_fail("there is no case '%s'", name);
+  return in;
+}
+
+void describe_small(const char *name) {
+  mr_stream in = mr_name(mr_read(mr_read_json(mr_list(1, mr_text("in")))), "in");
+  mr_name(mr_write(transformed(name, in), mr_write_lines("out")), "out");
+}
