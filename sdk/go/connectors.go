@@ -64,6 +64,9 @@ type Sink[T any] struct{ connector }
 
 // NativeSource returns a source of the host by its name. docs/connectors.md lists the options.
 func NativeSource[T any](name string, records Records, options map[string]any) Source[T] {
+	if t := reflect.TypeFor[T](); records == Bytes && formatOf(t) != Bytes {
+		refuse("records of the format Bytes are []byte, not %v", t)
+	}
 	return Source[T]{connector{name: name, records: records, options: options}}
 }
 

@@ -157,7 +157,8 @@ func (*KafkaRecord[K, V]) reader() any {
 func (*KafkaRecord[K, V]) writer(o *outlet) any {
 	writeKey, writeValue, writeHeader := partWriter[K](o), partWriter[V](o), partWriter[[]byte](o)
 	return func(out []byte, r KafkaRecord[K, V]) []byte {
-		c := crossingRecord{Key: writeKey(r.Key, r.NoKey), Value: writeValue(r.Value, r.NoValue), Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp}
+		c := crossingRecord{Key: writeKey(r.Key, r.NoKey), Value: writeValue(r.Value, r.NoValue)}
+		c.Partition, c.Offset, c.Timestamp = r.Partition, r.Offset, r.Timestamp
 		if r.Topic != "" {
 			c.Topic = o.writeString(nil, r.Topic)
 		}

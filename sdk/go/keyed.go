@@ -83,13 +83,13 @@ func Fold[K, T, S any](keyed KeyedStream[K, T], f func(state S, record T) S) Str
 		parts := itemsOf(group)
 		*current = subject{"state", parts.next()}
 		state := states.read(current.text)
-		out = append(out, '[')
+		out, current.what = append(out, '['), "record"
 		for records := itemsOf(parts.next()); ; {
 			record := records.next()
 			if record == nil {
 				return append(out, ']')
 			}
-			*current = subject{"record", record}
+			current.text = record
 			if state = f(state, read(record)); states.isLossy {
 				state = states.settled(state)
 			}

@@ -57,5 +57,6 @@ type KeyedFunction[K, T, S, U any] struct {
 
 // ProcessKeyed runs a function with state and timers for each key.
 func ProcessKeyed[K, T, S, U any](keyed KeyedStream[K, T], f KeyedFunction[K, T, S, U]) Stream[U] {
-	return handlers[K, S, U]{first: reading(readerOf[T](), f.Record), timer: f.Timer}.addKeyed(keyed.plan, keyed.keyed, f.TTL, f.States, map[string]any{})
+	h := handlers[K, S, U]{first: reading(readerOf[T](), f.Record), timer: f.Timer}
+	return h.addKeyed(keyed.plan, keyed.keyed, f.TTL, f.States, map[string]any{})
 }

@@ -30,6 +30,8 @@ var (
 	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
 	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
 
+	kindsWithoutForm = []reflect.Kind{reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer}
+
 	// shapes has at most one entry for each type of the program.
 	shapes sync.Map
 )
@@ -119,7 +121,7 @@ func (c *typeCheck) flaw(t reflect.Type, hasAddress bool) string {
 		return fmt.Sprintf("JSON has no form for the keys of %v; use strings, integers, or a type with MarshalText and UnmarshalText", t)
 	case kind == reflect.Map:
 		return c.flaw(t.Elem(), false)
-	case c.isStrict && slices.Contains([]reflect.Kind{reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer}, kind):
+	case c.isStrict && slices.Contains(kindsWithoutForm, kind):
 		return fmt.Sprintf("JSON has no form for %v", t)
 	}
 	return ""

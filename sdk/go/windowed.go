@@ -80,12 +80,13 @@ func folder[T, S any](p *plan, states *stateCodec[S], add func(S, T) S) func(sta
 	return func(text, records []byte) S {
 		*current = subject{"state", text}
 		state := states.read(text)
+		current.what = "record"
 		for items := itemsOf(records); ; {
 			record := items.next()
 			if record == nil {
 				return state
 			}
-			*current = subject{"record", record}
+			current.text = record
 			if state = add(state, read(record)); states.isLossy {
 				state = states.settled(state)
 			}

@@ -33,6 +33,23 @@ func TestSinksGetWhatEncodingJSONWrites(t *testing.T) {
 	expectLines(t, asKey(time.Unix(0, 0).In(berlin)), millracetest.Options{}, `["1970-01-01T01:00:00+01:00",1]`, `["1970-01-01T01:00:00+01:00",2]`)
 }
 
+func TestALocalTimeComesBackEqualButIsTheSameKeyWithEitherSetting(t *testing.T) {
+	at := time.UnixMilli(1)
+	expectLines(t, func(s lines) {
+		write(millrace.Map(constant(s, at), func(back time.Time) string { return show(back == at) }), "rows")
+	}, millracetest.Options{}, show(true), show(true))
+	for _, context := range []string{`{}`, `{"hasExactValues":true}`} {
+		app := millrace.NewApplication(func(env *millrace.Environment, _ *millrace.Args) error {
+			asKey(at)(millrace.Read(env, millrace.ReadLines("in")))
+			return nil
+		})
+		must(app.Build([]byte(context)))
+		if keys := string(must(app.Call(0, []byte(`["a"]`)))); keys != string(must(json.Marshal([]time.Time{at}))) {
+			t.Errorf("with %s, the keys are %s", context, keys)
+		}
+	}
+}
+
 func TestWithoutExactValuesOnlyExportedFieldsAreKeptWhereverABatchEnds(t *testing.T) {
 	for _, batch := range []int{1, 1024} {
 		expectLines(t, func(s lines) {
