@@ -27,7 +27,8 @@ const stateOf = (state, call) => (state === null ? undefined : call.thaw(state))
 export function each(function_, freeze) {
   check(function_);
   const blame = blameHere();
-  return (records, call) => inOrder(call.thaw(records), call, function_, freeze, (error, record) => blame(error, "record", record));
+  return (records, call) =>
+    inOrder(call.thaw(records), call, function_, freeze, (error, record) => blame(error, "record", record));
 }
 
 /** Wraps a function that returns any number of records. @param {User} function_ @param {Values} values @returns {Wrapped} */
@@ -74,7 +75,11 @@ export function events({ first, second = first, onTimer = same }, states, values
   const isTimer = (/** @type {unknown} */ cause) => cause === "event" || cause === "processing";
   return (given, call) => {
     const batch = new Batch(values, call);
-    batch.keys = given.keys.map((/** @type {any[]} */ [key, state, text]) => ({ key: call.thaw(key), state: stateOf(state, call), text }));
+    batch.keys = given.keys.map((/** @type {any[]} */ [key, state, text]) => ({
+      key: call.thaw(key),
+      state: stateOf(state, call),
+      text,
+    }));
     batch.handles = new Map(states.map(({ name, kind }, at) => [`${kind} ${name}`, given.states[at]]));
     [batch.watermark, batch.now] = [given.watermark === "end" ? Infinity : given.watermark, given.now];
     const start = (/** @type {any[]} */ event) => {
@@ -85,7 +90,10 @@ export function events({ first, second = first, onTimer = same }, states, values
     };
     const blamed = (/** @type {unknown} */ error, /** @type {any[]} */ [place, record, , cause]) =>
       isTimer(cause) ? blame(error, "key of the timer", batch.keys[place].key) : blame(error, "record", record);
-    const stored = (/** @type {import("./contexts.js").Keyed} */ { key, state, isUsed, isWritten = false }, /** @type {number} */ place) => {
+    const stored = (
+      /** @type {import("./contexts.js").Keyed} */ { key, state, isUsed, isWritten = false },
+      /** @type {number} */ place,
+    ) => {
       try {
         return isUsed ? [[place, state === undefined ? null : values.state(state), isWritten]] : [];
       } catch (error) {
@@ -175,27 +183,51 @@ export function merging(merge, fold) {
     const joined = (/** @type {unknown[]} */ states) => {
       // A window that has had no record yet has nothing to merge.
       if (states[0] === undefined) return [states[1]];
-      return inOrder([states], call, ([one, another]) => merge(one, another), same, (error) => blame(error, "states", states));
+      return inOrder(
+        [states],
+        call,
+        ([one, another]) => merge(one, another),
+        same,
+        (error) => blame(error, "states", states),
+      );
     };
     const states = inOrder(parts, call, (kept) => fold(kept, call), same, same);
     return after(after(states, call, joined), call, ([state]) => state);
   };
 }
 
+/** @param {number[] | null} bounds */
+const windowOf = (bounds) => bounds && { start: bounds[0], end: bounds[1] };
+
 /**
- * Wraps a function that turns the key and the contents of a window into records.
- * @param {(key: any, kept: any[], context: Context, window: any, call: Call) => unknown} finish
- * @param {Values} values @returns {Wrapped}
+ * Wraps the end of a fold, which emits the key, the state and the window.
+ * @param {Wrapped} fold @param {Values} values @returns {Wrapped}
+ */
+export function folded(fold, values) {
+  const blame = blameHere();
+  return (windows, call) => {
+    /** @type {any[]} */
+    let row;
+    const start = (/** @type {any[]} */ next) => fold([(row = next)[2], row[3]], call);
+    // A state that JSON would lose is refused even if the window was too small to store it. The key is still frozen.
+    const finish = (/** @type {unknown} */ state) => [[[row[0], values.record(values.kept(state)), windowOf(row[1])]]];
+    const outputs = inOrder(windows, call, start, finish, (error) => blame(error, "key of the window", call.thaw(row[0])));
+    return after(outputs, call, (found) => ({ outputs: found }));
+  };
+}
+
+/**
+ * Wraps a function of a window's key, its two contents, a context and the window.
+ * @param {User} finish @param {Values} values @returns {Wrapped}
  */
 export function ended(finish, values) {
   const blame = blameHere();
   return (windows, call) => {
     const batch = new Batch(values, call);
-    const start = (/** @type {any[]} */ row) => {
-      row[0] = call.thaw(row[0]);
-      return finish(row[0], [row[2], row[3]], new Context(batch, null), row[1] && { start: row[1][0], end: row[1][1] }, call);
-    };
-    const outputs = inOrder(windows, call, start, batch.endRecord, (error, row) => blame(error, "key of the window", row[0]));
+    const start = (/** @type {any[]} */ row) => finish(row[0], row[2], row[3], new Context(batch, null), windowOf(row[1]));
+    const outputs = inOrder(call.thaw(windows), call, start, batch.endRecord, (error, row) =>
+      blame(error, "key of the window", row[0]),
+    );
     return after(outputs, call, batch.reply);
   };
 }

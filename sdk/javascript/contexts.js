@@ -120,7 +120,9 @@ export class Context {
 
 /** The context of a function with states and timers. */
 export class KeyedContext extends Context {
-  /** @param {Batch} batch @param {number | null} timestamp @param {number | null} place Of its key. @param {boolean} isBroadcast */
+  /**
+   * @param {Batch} batch @param {number | null} timestamp @param {number | null} place Of its key. @param {boolean} isBroadcast
+   */
   constructor(batch, timestamp, place, isBroadcast) {
     super(batch, timestamp);
     this.place = place;
@@ -163,7 +165,8 @@ export class KeyedContext extends Context {
   use(state) {
     const batch = this.batch.of(this);
     const id = `${state?.kind} ${state?.name}`;
-    if (!batch.handles.has(id)) throw new TypeError(`the state ${shown(state?.name)} is not among the \`states\` of this operator`);
+    if (!batch.handles.has(id))
+      throw new TypeError(`the state ${shown(state?.name)} is not among the \`states\` of this operator`);
     let view = batch.views.get(id);
     if (!view) {
       const isShared = state.kind === "broadcast";

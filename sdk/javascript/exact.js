@@ -51,7 +51,11 @@ function frozenInstance(value, prototype, how, depth) {
     case Set.prototype:
       return tag("set", Array.from(value, inner));
     case Map.prototype:
-      return tag("map", Array.from(value, (/** @type {unknown[]} */ pair) => pair.map(inner)), true);
+      return tag(
+        "map",
+        Array.from(value, (/** @type {unknown[]} */ pair) => pair.map(inner)),
+        true,
+      );
     case Uint8Array.prototype:
       return tag("bytes", toBase64(value));
     case ArrayBuffer.prototype:

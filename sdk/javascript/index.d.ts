@@ -132,12 +132,7 @@ export type KeyFormat = "text" | "json" | "bytes";
 
 /** The format of a Kafka value. Those of a registry need the option `"schema-registry"`; functions see their values as JSON. */
 export type ValueFormat =
-  | KeyFormat
-  | "avro-confluent"
-  | "protobuf-confluent"
-  | "json-confluent"
-  | "debezium-json"
-  | "debezium-avro-confluent";
+  KeyFormat | "avro-confluent" | "protobuf-confluent" | "json-confluent" | "debezium-json" | "debezium-avro-confluent";
 
 /** The formats, which default to `"text"`, and further options of the connector `kafka` by its names. */
 export interface KafkaOptions {
@@ -308,10 +303,7 @@ export interface Stream<T> {
    * `outOfOrder` behind the latest one. After `idleAfter` without records, a subtask or a split of the source no longer
    * holds back the watermark.
    */
-  timestamps(
-    function_: (record: T) => Awaitable<number | Date>,
-    options?: TimestampOptions,
-  ): Stream<T>;
+  timestamps(function_: (record: T) => Awaitable<number | Date>, options?: TimestampOptions): Stream<T>;
   /** Generates watermarks from the timestamps that Kafka has given the records. */
   timestamps(options?: TimestampOptions): Stream<T>;
   /**

@@ -12,7 +12,12 @@ function connector(brokers, where, { key = "text", value = "text", properties, .
   return {
     connector: "kafka",
     records: isWhole ? { kafka: { key: oneOf(key, PARTS), value: part } } : part,
-    options: { ...where, ...(isRaw ? {} : { format: value }), ...more, properties: { "bootstrap.servers": brokers, ...properties } },
+    options: {
+      ...where,
+      ...(isRaw ? {} : { format: value }),
+      ...more,
+      properties: { "bootstrap.servers": brokers, ...properties },
+    },
   };
 }
 

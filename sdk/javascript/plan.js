@@ -27,7 +27,8 @@ export class Plan {
 
   /** @param {object} does @param {any} [about] */
   add(does, { uid, name, parallelism, ...others } = /** @type {any} */ ({})) {
-    if (![uid, name].every((text) => typeof (text ?? "") === "string")) throw new TypeError("a uid and a name have to be strings");
+    if (![uid, name].every((text) => typeof (text ?? "") === "string"))
+      throw new TypeError("a uid and a name have to be strings");
     if (!Number.isInteger(parallelism ?? 1) || parallelism < 0 || parallelism >= 2 ** 32) {
       throw new TypeError(`a parallelism has to be a whole number from 1 on, but is ${shown(parallelism)}`);
     }

@@ -13,7 +13,9 @@ import { request } from "./runtime/services.js";
 import { SourceMap } from "./runtime/source-map.js";
 import { guardOlderScript } from "./runtime/unlowered.js";
 
-/** @typedef {{ build(context: string, host: object): string, call(number: number, input: string, host: object): string }} Functions */
+/**
+ * @typedef {{ build(context: string, host: object): string, call(number: number, input: string, host: object): string }} Functions
+ */
 
 const HOST = { request, wait };
 

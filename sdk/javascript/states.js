@@ -7,10 +7,12 @@ import { milliseconds } from "./windows.js";
 /** @typedef {(operation: string, ...texts: string[]) => string} Ask Sends a request of `sdk/services/src/states.rs`. */
 
 /** @param {string} kind @returns {(name: string, options?: { ttl?: import("./index.js").Duration }) => State} */
-const described = (kind) => (name, { ttl } = {}) => {
-  if (typeof name !== "string") throw new TypeError(`a state needs a name: states.${kind}("seen")`);
-  return { name, kind, ttlMs: ttl === undefined ? null : milliseconds(ttl) };
-};
+const described =
+  (kind) =>
+  (name, { ttl } = {}) => {
+    if (typeof name !== "string") throw new TypeError(`a state needs a name: states.${kind}("seen")`);
+    return { name, kind, ttlMs: ttl === undefined ? null : milliseconds(ttl) };
+  };
 
 export const states = { map: described("map"), list: described("list"), broadcast: described("broadcast") };
 
@@ -146,11 +148,15 @@ export class StoredMap extends Stored {
   }
 
   entries() {
-    return this.read("entries").map(([key, value]) => [key, this.#lend(this.#keyText(key), value)]).values();
+    return this.read("entries")
+      .map(([key, value]) => [key, this.#lend(this.#keyText(key), value)])
+      .values();
   }
 
   keys() {
-    return this.read("entries").map(([key]) => key).values();
+    return this.read("entries")
+      .map(([key]) => key)
+      .values();
   }
 
   values() {

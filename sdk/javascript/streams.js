@@ -115,12 +115,18 @@ class Stream {
 
   /** @param {User} [function_] */
   keyBy(function_) {
-    return new KeyedStream(this, { of: this.step, by: function_ && this.plan.register(calls.each(function_, this.plan.values.key)) });
+    return new KeyedStream(this, {
+      of: this.step,
+      by: function_ && this.plan.register(calls.each(function_, this.plan.values.key)),
+    });
   }
 
   /** @param {string} component @param {Options} [options] */
   via(component, { function: function_ = "", config = "", records = "json", ...about } = {}) {
-    return this.next({ via: { of: this.step, component, function: function_, config, records: oneOf(records, CROSSINGS) } }, about);
+    return this.next(
+      { via: { of: this.step, component, function: function_, config, records: oneOf(records, CROSSINGS) } },
+      about,
+    );
   }
 
   /** @param {unknown} sink @param {Options} [about] */
@@ -141,7 +147,8 @@ class ConnectedStreams {
   map(first, second, about) {
     calls.check(first, second);
     /** @type {(function_: User) => User} */
-    const emitting = (function_) => (record, context) => after(function_(record), context.batch.host, (result) => context.emit(result));
+    const emitting = (function_) => (record, context) =>
+      after(function_(record), context.batch.host, (result) => context.emit(result));
     return this.process(emitting(first), emitting(second), about);
   }
 
@@ -201,7 +208,10 @@ class KeyedStream {
     const { plan } = this.stream;
     const call = calls.each((pair) => function_(pair[0], pair[1]), plan.values.record);
     const spans = { fromMs: distance(earliest), toMs: distance(latest) };
-    return this.stream.next({ intervalJoin: { of: this.keyed, with: keyedOf(other), ...spans, late, function: plan.register(call) } }, about);
+    return this.stream.next(
+      { intervalJoin: { of: this.keyed, with: keyedOf(other), ...spans, late, function: plan.register(call) } },
+      about,
+    );
   }
 }
 
@@ -215,12 +225,11 @@ class WindowedStream {
   /**
    * @param {"window" | "coGroup"} does
    * @param {object} more The fields that only this kind of step has.
-   * @param {Parameters<typeof calls.ended>[0]} finish
+   * @param {calls.Wrapped} call
    * @param {Options} [about]
    */
-  #ended(does, more, finish, about) {
+  #ended(does, more, call, about) {
     const { keyed, stream } = this.keyed;
-    const call = calls.ended(finish, stream.plan.values);
     return stream.next({ [does]: { of: keyed, ...this.how, ...more, function: stream.plan.register(call) } }, about);
   }
 
@@ -232,17 +241,15 @@ class WindowedStream {
       fold: plan.register(calls.stored(fold, plan.values)),
       merge: merge && plan.register(calls.stored(calls.merging(merge, fold), plan.values)),
     };
-    /** @type {Parameters<typeof calls.ended>[0]} */
-    const finish = (key, kept, context, window, call) =>
-      // A state that JSON would lose is refused even if the window was too small to store it.
-      after(fold(kept, call), call, (state) => context.emit([key, plan.values.kept(state), window]));
-    return this.#ended("window", more, finish, about);
+    return this.#ended("window", more, calls.folded(fold, plan.values), about);
   }
 
   /** @param {User} function_ @param {Options} [about] */
   process(function_, about) {
     calls.check(function_);
-    return this.#ended("window", {}, (key, kept, context, window, call) => function_(key, call.thaw(kept[1]), context, window), about);
+    /** @type {User} */
+    const finish = (key, _, records, context, window) => function_(key, records, context, window);
+    return this.#ended("window", {}, calls.ended(finish, this.keyed.stream.plan.values), about);
   }
 
   /** @param {KeyedStream} other @param {User} function_ @param {Options} [about] */
@@ -251,7 +258,13 @@ class WindowedStream {
     /** @type {(key: unknown, first: unknown[], second: unknown[], context: import("./contexts.js").Context) => unknown} */
     const pairs = (_, first, second, context) => {
       const all = first.flatMap((one) => second.map((another) => [one, another]));
-      return inOrder(all, context.batch.host, (pair) => function_(pair[0], pair[1]), (result) => context.emit(result), (error) => error);
+      return inOrder(
+        all,
+        context.batch.host,
+        (pair) => function_(pair[0], pair[1]),
+        (result) => context.emit(result),
+        (error) => error,
+      );
     };
     return this.coGroup(other, pairs, about);
   }
@@ -260,8 +273,7 @@ class WindowedStream {
   coGroup(other, function_, about) {
     calls.check(function_);
     if (this.how.trigger) throw new TypeError("the windows of a join cannot have a trigger or a count");
-    const more = { with: keyedOf(other) };
-    return this.#ended("coGroup", more, (key, kept, context, window, call) => function_(key, ...call.thaw(kept), context, window), about);
+    return this.#ended("coGroup", { with: keyedOf(other) }, calls.ended(function_, this.keyed.stream.plan.values), about);
   }
 }
 

@@ -15,7 +15,9 @@ function pass(line) {
 }
 
 const core = spawn(program, rest, { stdio: ["pipe", "pipe", "inherit"] });
-core.on("error", (error) => pass(JSON.stringify({ failed: `cannot run ${program}, which has to be on the path: ${error.message}` })));
+core.on("error", (error) =>
+  pass(JSON.stringify({ failed: `cannot run ${program}, which has to be on the path: ${error.message}` })),
+);
 core.on("close", () => pass(JSON.stringify({ failed: `${program} exited without a result` })));
 // If the program has exited, the handler above reports that.
 core.stdin.on("error", () => {});

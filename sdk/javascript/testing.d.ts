@@ -11,7 +11,8 @@ export interface KafkaInput {
 }
 
 /** The records of a source, by their format. A `bigint` in JSON stands for a long integer. */
-export type Input = { text: string[] } | { json: unknown[] } | { csv: string[][] } | { bytes: Uint8Array[] } | { kafka: KafkaInput[] };
+export type Input =
+  { text: string[] } | { json: unknown[] } | { csv: string[][] } | { bytes: Uint8Array[] } | { kafka: KafkaInput[] };
 
 /** The settings of a run. */
 export interface RunOptions {

@@ -11,7 +11,8 @@ const SDK = new URL(".", import.meta.url).href;
 /** Leaves out the stack frames of this SDK, of packages and of Node.js. @param {unknown} failure */
 function told(failure) {
   const isOurs = (/** @type {string} */ line) => line.includes(SDK) && !line.split(SDK)[1].includes("/");
-  const isHidden = (/** @type {string} */ line) => isOurs(line) || /\/node_modules\/|[ (]node:|\((<anonymous>|index \d+)\)$/.test(line);
+  const isHidden = (/** @type {string} */ line) =>
+    isOurs(line) || /\/node_modules\/|[ (]node:|\((<anonymous>|index \d+)\)$/.test(line);
   const lines = String(failure).split("\n");
   // JSON with half a surrogate pair is no text for the core.
   return Buffer.from(lines.filter((line) => !(/^\s+at /.test(line) && isHidden(line))).join("\n")).toString();
@@ -28,7 +29,8 @@ function runOf({ inputs = {}, values, args, parallelism, discardInstances, batch
   const rows = Object.fromEntries(Object.entries(inputs).map(([name, input]) => [name, encoded(input)]));
   const run = { args, inputs: rows, parallelism, discardInstances, batch, lookups, built, origins, sinks };
   // `JSON.stringify` refuses a BigInt, which stands for a long integer in the source's JSON.
-  const marked = (/** @type {string} */ _, /** @type {unknown} */ value) => (typeof value === "bigint" ? `\ufdd1${value}\ufdd1` : value);
+  const marked = (/** @type {string} */ _, /** @type {unknown} */ value) =>
+    typeof value === "bigint" ? `\ufdd1${value}\ufdd1` : value;
   return JSON.stringify({ ...run, hasExactValues: values && values === "exact" }, marked).replace(/"\ufdd1(-?\d+)\ufdd1"/g, "$1");
 }
 
@@ -55,7 +57,7 @@ async function runNow(functions, options) {
     return ok;
   };
   try {
-    for (let line = first; ; ) {
+    for (let line = first; ;) {
       core.postMessage(line);
       const [message] = await once(core, "message");
       const { build, call, done, failed } = JSON.parse(message);

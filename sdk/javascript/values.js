@@ -60,14 +60,16 @@ export function jsonValues() {
   }
 
   const as = (/** @type {string} */ role) => (/** @type {unknown} */ value) =>
-    typeof value === "string" || (typeof value === "number" && value - value === 0) ? value : (frozen(value, "", role, 0) ?? null);
+    typeof value === "string" || (typeof value === "number" && value - value === 0)
+      ? value
+      : (frozen(value, "", role, 0) ?? null);
   /** @type {Values} */
   const values = {
     isExact: false,
     record: as("record"),
     key: as("key"),
     state: as("state"),
-    kept: (state) => thaw(values.state(state)) ?? undefined,
+    kept: (state) => (typeof state === "object" ? thaw(values.state(state)) : values.state(state)) ?? undefined,
   };
   return values;
 }

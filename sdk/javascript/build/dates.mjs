@@ -6,7 +6,10 @@
 
 import { zoneNamesOf } from "./zones.mjs";
 
-const [DIGITS, WORDS] = [["numeric", "2-digit"], ["short", "long", "narrow"]];
+const [DIGITS, WORDS] = [
+  ["numeric", "2-digit"],
+  ["short", "long", "narrow"],
+];
 const STYLES = [null, "full", "long", "medium", "short"];
 
 /** The values of each option. In a table, the first option changes fastest. @type {Record<string, (string | null)[]>} */
@@ -34,7 +37,8 @@ const FIRST_TOKEN = 35;
 
 /** Each of its numbers has one digit, so that padding shows. */
 const PROBE = Date.UTC(2009, 0, 2, 3, 4, 5, 678);
-const times = (/** @type {number} */ length, /** @type {(at: number) => number} */ time) => Array.from({ length }, (_, at) => time(at));
+const times = (/** @type {number} */ length, /** @type {(at: number) => number} */ time) =>
+  Array.from({ length }, (_, at) => time(at));
 
 /** A time for each name of a field. @type {Record<string, number[]>} */
 const NAMED = {
@@ -50,7 +54,9 @@ const NAMED = {
 /** @param {string[]} fields @returns {Options[]} */
 function combinations([field, ...others]) {
   if (!field) return [{}];
-  return combinations(others).flatMap((options) => FIELDS[field].map((value) => (value ? { [field]: value, ...options } : options)));
+  return combinations(others).flatMap((options) =>
+    FIELDS[field].map((value) => (value ? { [field]: value, ...options } : options)),
+  );
 }
 
 /** Returns a function that gives equal values one position in a list. @template T @param {T[]} list */
@@ -66,13 +72,21 @@ function interning(list) {
 
 /** Returns a pattern with the field `time` in place of a time's, if it has that. @param {Pattern} both @param {Pattern} time */
 function withoutTime(both, time) {
-  const flat = (/** @type {Pattern} */ tokens) => tokens.map((token) => (typeof token === "string" ? token : `\0${JSON.stringify(token)}\0`)).join("");
+  const flat = (/** @type {Pattern} */ tokens) =>
+    tokens.map((token) => (typeof token === "string" ? token : `\0${JSON.stringify(token)}\0`)).join("");
   const halves = flat(both).split(flat(time));
   if (halves.length !== 2) return undefined;
-  return halves.join('\0["time"]\0').split("\0").map((token, at) => (at % 2 ? JSON.parse(token) : token)).filter(Boolean);
+  return halves
+    .join('\0["time"]\0')
+    .split("\0")
+    .map((token, at) => (at % 2 ? JSON.parse(token) : token))
+    .filter(Boolean);
 }
 
-/** Returns nothing for a locale with another calendar or other digits. @param {string} locale @param {import("./zones.mjs").Sample[]} samples */
+/**
+ * Returns nothing for a locale with another calendar or other digits.
+ * @param {string} locale @param {import("./zones.mjs").Sample[]} samples
+ */
 export function datesOf(locale, samples) {
   const formatOf = (/** @type {Options} */ options) => new Intl.DateTimeFormat(locale, { ...options, timeZone: "UTC" });
   const usual = formatOf({}).resolvedOptions();
@@ -101,26 +115,38 @@ export function datesOf(locale, samples) {
     const all = Object.entries(format.resolvedOptions());
     const resolvedOf = (/** @type {string} */ type) =>
       Object.fromEntries(all.filter(([option]) => option === type || (type === "hour" && option.startsWith(type))));
-    return format.formatToParts(PROBE).map(({ type, value }) => (type === "literal" ? value : [type, formOf(type, value), resolvedOf(type)]));
+    return format
+      .formatToParts(PROBE)
+      .map(({ type, value }) => (type === "literal" ? value : [type, formOf(type, value), resolvedOf(type)]));
   }
 
-  const wordOf = (/** @type {Pattern} */ pattern = []) => String.fromCharCode(...pattern.map((token) => FIRST_TOKEN + placeOfToken(token)));
-  /** @type {(fields: string[], isWanted: (options: Options) => unknown, describe?: (options: Options) => Pattern | undefined) => string} */
+  const wordOf = (/** @type {Pattern} */ pattern = []) =>
+    String.fromCharCode(...pattern.map((token) => FIRST_TOKEN + placeOfToken(token)));
+  /**
+   * @type {(fields: string[], isWanted: (options: Options) => unknown, describe?: (options: Options) => Pattern | undefined) => string}
+   */
   const table = (fields, isWanted, describe = patternOf) =>
-    combinations(fields).map((options) => (isWanted(options) ? wordOf(describe(options)) : "")).join(" ");
-  const isDate = (/** @type {Options} */ { weekday, era, year, month, day }) => (era ? year && month && day : weekday || year || month || day);
+    combinations(fields)
+      .map((options) => (isWanted(options) ? wordOf(describe(options)) : ""))
+      .join(" ");
+  const isDate = (/** @type {Options} */ { weekday, era, year, month, day }) =>
+    era ? year && month && day : weekday || year || month || day;
   const isTime = (/** @type {Options} */ { hour, minute, second, fractionalSecondDigits, timeZoneName }) =>
     (hour ? minute || !second : (minute || second) && !timeZoneName) && (second || !fractionalSecondDigits);
   const time = { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" };
   const timePattern = patternOf(time);
-  const cycleOf = (/** @type {boolean | undefined} */ hour12) => formatOf({ hour: "numeric", hour12 }).resolvedOptions().hourCycle;
+  const cycleOf = (/** @type {boolean | undefined} */ hour12) =>
+    formatOf({ hour: "numeric", hour12 }).resolvedOptions().hourCycle;
   return {
     cycles: { default: cycleOf(undefined), true: cycleOf(true), false: cycleOf(false) },
     styles: table(["dateStyle", "timeStyle", "hourCycle"], (options) => options.dateStyle || options.timeStyle),
     dates: table(DATE, isDate),
     times: table(TIME, isTime),
     joined: table(DATE, isDate, (options) => withoutTime(patternOf({ ...options, ...time }), timePattern)),
-    weekdays: table(["weekday", "hour", "minute", "second", "hourCycle"], (options) => options.weekday && options.hour && isTime(options)),
+    weekdays: table(
+      ["weekday", "hour", "minute", "second", "hourCycle"],
+      (options) => options.weekday && options.hour && isTime(options),
+    ),
     zonedDates: table(["year", "month", "day", "timeZoneName"], (options) => Object.keys(options).length === 4),
     tokens,
     firstToken: FIRST_TOKEN,

@@ -15,7 +15,8 @@ const USUAL = ["en-US", "en-GB", "en-CA", "de-DE", "fr-FR", "es-ES", "it-IT", "p
 
 const [cache, ...extra] = process.argv.slice(2);
 const version = createHash("sha256").update(JSON.stringify(process.versions));
-for (const name of ["locales", "alphabets", "dates", "numbers", "zones"]) version.update(readFileSync(new URL(`${name}.mjs`, import.meta.url)));
+for (const name of ["locales", "alphabets", "dates", "numbers", "zones"])
+  version.update(readFileSync(new URL(`${name}.mjs`, import.meta.url)));
 const folder = join(cache, `locales-${version.digest("hex").slice(0, 16)}`);
 
 /** @template T @param {string} name @param {() => T} describe @returns {T} */

@@ -6,11 +6,14 @@ const CURRENCIES = "USD EUR GBP JPY CNY CHF CAD AUD NZD SEK NOK DKK PLN CZK INR 
 function formOf(locale, options) {
   const format = new Intl.NumberFormat(locale, options);
   const scale = options.style === "percent" ? 100 : 1;
-  const all = (/** @type {Intl.NumberFormatPart[]} */ parts, /** @type {string} */ wanted) => parts.filter(({ type }) => type === wanted).map(({ value }) => value);
+  const all = (/** @type {Intl.NumberFormatPart[]} */ parts, /** @type {string} */ wanted) =>
+    parts.filter(({ type }) => type === wanted).map(({ value }) => value);
   const long = new Intl.NumberFormat(locale, { ...options, minimumFractionDigits: 1 }).formatToParts(1e9 / scale);
   /** The field `integer` stands for all digits. */
   const template = (/** @type {number} */ number) =>
-    format.formatToParts(number / scale).flatMap(({ type, value }) => (type === "decimal" || type === "fraction" ? [] : [[type, value]]));
+    format
+      .formatToParts(number / scale)
+      .flatMap(({ type, value }) => (type === "decimal" || type === "fraction" ? [] : [[type, value]]));
   return {
     positive: template(1),
     negative: template(-1),

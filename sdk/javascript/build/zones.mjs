@@ -10,7 +10,9 @@ const RENAMED = [
 ].flatMap((line) => line.split(" "));
 
 /** @type {Record<string, string>} */
-export const ALIASES = Object.fromEntries(RENAMED.map((timeZone) => [timeZone, new Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone]));
+export const ALIASES = Object.fromEntries(
+  RENAMED.map((timeZone) => [timeZone, new Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone]),
+);
 
 /** @param {string} locale @param {string} timeZone @param {any} timeZoneName @returns {(ms: number) => string} */
 function namer(locale, timeZone, timeZoneName) {
@@ -54,7 +56,10 @@ export function groupZones() {
   return { zones, samples };
 }
 
-/** Returns a locale's names by style: those of offsets by minutes, the others by group and minutes. @param {string} locale @param {Sample[]} samples */
+/**
+ * Returns a locale's names by style: those of offsets by minutes, the others by group and minutes.
+ * @param {string} locale @param {Sample[]} samples
+ */
 export function zoneNamesOf(locale, samples) {
   const ofStyle = (/** @type {string} */ style) => {
     /** @type {Record<string, string>} */

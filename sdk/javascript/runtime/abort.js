@@ -2,7 +2,10 @@
 
 import { setTimeout } from "./loop.js";
 
-/** The delays of the signals that `AbortSignal.timeout` has made. A request blocks, so the host has to time it. @type {WeakMap<object, number>} */
+/**
+ * The delays of the signals that `AbortSignal.timeout` has made. A request blocks, so the host has to time it.
+ * @type {WeakMap<object, number>}
+ */
 export const timeoutsMs = new WeakMap();
 
 /** @type {(signal: AbortSignal, reason?: unknown) => AbortSignal} */

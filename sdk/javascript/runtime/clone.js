@@ -2,7 +2,10 @@
 
 const ERRORS = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
 
-/** Copies an object, without the values that it holds. @param {any} value @param {(value: unknown) => any} clone @returns {any} */
+/**
+ * Copies an object, without the values that it holds.
+ * @param {any} value @param {(value: unknown) => any} clone @returns {any}
+ */
 function shellOf(value, clone) {
   if (Array.isArray(value)) return Object.assign([], { length: value.length });
   if (value instanceof Date) return new Date(value);
@@ -12,7 +15,11 @@ function shellOf(value, clone) {
   if (value instanceof ArrayBuffer) return value.slice(0);
   if (value instanceof DataView) return new DataView(clone(value.buffer), value.byteOffset, value.byteLength);
   if (ArrayBuffer.isView(value)) {
-    return new (Reflect.get(globalThis, Reflect.get(value, Symbol.toStringTag)))(clone(value.buffer), value.byteOffset, Reflect.get(value, "length"));
+    return new (Reflect.get(globalThis, Reflect.get(value, Symbol.toStringTag)))(
+      clone(value.buffer),
+      value.byteOffset,
+      Reflect.get(value, "length"),
+    );
   }
   if ([Boolean, Number, String, BigInt].some((type) => value instanceof type)) return Object(value.valueOf());
   if (value instanceof Error) {

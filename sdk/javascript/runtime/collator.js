@@ -9,7 +9,9 @@ const LEVELS = { base: [0], accent: [0, 1], case: [0, 2], variant: [0, 1, 2] };
 const compareCodePoints = String.prototype.localeCompare;
 let hasWarned = false;
 
-/** @typedef {[letter: number | undefined, accent: number, capital: number, text: string]} Weights The first is unknown for other characters. */
+/**
+ * @typedef {[letter: number | undefined, accent: number, capital: number, text: string]} Weights The first is unknown for other characters.
+ */
 
 export class Collator {
   #locale;
@@ -19,14 +21,22 @@ export class Collator {
   /** @param {unknown} [locales] @param {Record<string, any>} [options] */
   constructor(locales, options = {}) {
     [this.#locale, this.#table] = localeOf(locales, "alphabets");
-    refuseOptions("Intl.Collator", options, { usage: "sort", caseFirst: "false", ignorePunctuation: false, collation: "default" });
+    refuseOptions("Intl.Collator", options, {
+      usage: "sort",
+      caseFirst: "false",
+      ignorePunctuation: false,
+      collation: "default",
+    });
     this.#options = { sensitivity: options.sensitivity ?? "variant", numeric: Boolean(options.numeric) };
     if (!Object.hasOwn(LEVELS, this.#options.sensitivity)) throw new RangeError(`there is no sensitivity ${options.sensitivity}`);
   }
 
   /** @param {unknown} given @returns {Weights[]} */
   #weights(given) {
-    const units = String(given).normalize().match(this.#options.numeric ? /\d+|[^]/gu : /[^]/gu) ?? [];
+    const units =
+      String(given)
+        .normalize()
+        .match(this.#options.numeric ? /\d+|[^]/gu : /[^]/gu) ?? [];
     return units.flatMap((unit) => {
       if (this.#options.numeric && /\d/.test(unit)) return [[this.#table[0][0][0], 0, 0, unit.replace(/^0+/, "")]];
       return (this.#table[unit] ?? [[undefined, 0, 0]]).map((/** @type {number[]} */ weights) => [...weights, unit]);
@@ -65,7 +75,15 @@ export class Collator {
 
   resolvedOptions() {
     const { sensitivity, numeric } = this.#options;
-    return { locale: this.#locale, usage: "sort", sensitivity, ignorePunctuation: false, collation: "default", numeric, caseFirst: "false" };
+    return {
+      locale: this.#locale,
+      usage: "sort",
+      sensitivity,
+      ignorePunctuation: false,
+      collation: "default",
+      numeric,
+      caseFirst: "false",
+    };
   }
 
   static supportedLocalesOf = supportedLocalesOf;

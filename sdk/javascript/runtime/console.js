@@ -7,7 +7,8 @@ const DEPTH_MAX = 2;
 const ITEMS_MAX = 100;
 
 /** @param {string} text */
-const quoted = (text) => (text.includes("'") ? JSON.stringify(text) : `'${JSON.stringify(text).slice(1, -1).replaceAll('\\"', '"')}'`);
+const quoted = (text) =>
+  text.includes("'") ? JSON.stringify(text) : `'${JSON.stringify(text).slice(1, -1).replaceAll('\\"', '"')}'`;
 
 /** @param {any} value @param {number} depth @returns {string} */
 function inspected(value, depth = 0) {
@@ -59,7 +60,10 @@ function formatted(values) {
 }
 
 /** @param {boolean} isError @returns {(...values: unknown[]) => void} */
-const printing = (isError) => (...values) => void ask("print", [`${formatted(values)}\n`, isError]);
+const printing =
+  (isError) =>
+  (...values) =>
+    void ask("print", [`${formatted(values)}\n`, isError]);
 const [log, error] = [printing(false), printing(true)];
 
 /** Maximum number of labels of `count`, and of `time`. Beyond it, the oldest is forgotten. */

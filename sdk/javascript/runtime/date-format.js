@@ -1,7 +1,7 @@
 // `Intl.DateTimeFormat` and the `toLocale…String` of dates. They fill in patterns that Node.js has described.
 
 import { localeOf, refuseOptions, shared, supportedLocalesOf } from "./locales.js";
-import { periodOf, zoneName } from "./zones.js";
+import { idOf, periodOf, zoneName } from "./zones.js";
 
 const DATE = ["weekday", "era", "year", "month", "day"];
 const TIME = ["hour", "minute", "second"];
@@ -27,7 +27,10 @@ function patternOf(dates, options) {
   /** @type {(table: string, fields: string[]) => Pattern} */
   const find = (table, fields) => {
     if (typeof dates[table] === "string") dates[table] = dates[table].split(" ");
-    return Array.from(dates[table][placeOf(fields, options)], (/** @type {string} */ token) => dates.tokens[token.charCodeAt(0) - dates.firstToken]);
+    return Array.from(
+      dates[table][placeOf(fields, options)],
+      (/** @type {string} */ token) => dates.tokens[token.charCodeAt(0) - dates.firstToken],
+    );
   };
   const timeFields = [...TIME, "fractionalSecondDigits", "timeZoneName", "hourCycle"];
   const asked = [...DATE, ...timeFields].filter((field) => options[field] !== undefined);
@@ -43,7 +46,9 @@ function patternOf(dates, options) {
   const whole = tables.find(([, fields]) => isWithin(fields));
   // With only a weekday, a locale has patterns of its own.
   const time = whole || isWithin(["weekday", ...timeFields]) ? [] : find("times", timeFields);
-  const found = whole ? find(...whole) : time.length > 0 && find("joined", DATE).flatMap((token) => (token[0] === "time" ? time : [token]));
+  const found = whole
+    ? find(...whole)
+    : time.length > 0 && find("joined", DATE).flatMap((token) => (token[0] === "time" ? time : [token]));
   if (found && found.length > 0) return found;
   throw new RangeError(`Intl.DateTimeFormat does not support ${asked.join(", ")} together here: format the fields in two parts`);
 }
@@ -53,7 +58,13 @@ function completed(given, needs, adds) {
   const options = { ...given };
   const has = (/** @type {string[]} */ fields) => fields.some((field) => options[field] !== undefined);
   if (has(["dateStyle", "timeStyle"])) {
-    const others = [...DATE, ...TIME, "fractionalSecondDigits", "timeZoneName", { date: "timeStyle", time: "dateStyle" }[needs] ?? ""];
+    const others = [
+      ...DATE,
+      ...TIME,
+      "fractionalSecondDigits",
+      "timeZoneName",
+      { date: "timeStyle", time: "dateStyle" }[needs] ?? "",
+    ];
     if (has(others)) throw new TypeError(`Invalid option : ${others.find((field) => has([field]))}`);
     return options;
   }
@@ -79,11 +90,13 @@ export class DateTimeFormat {
     refuseOptions("Intl.DateTimeFormat", given, { calendar: "gregory", numberingSystem: "latn", dayPeriod: undefined });
     const options = completed(given, defaults[0] ?? "any", defaults[1] ?? "date");
     const { cycles } = this.#dates;
-    options.hourCycle = options.hour12 === undefined ? (options.hourCycle ?? cycles.default) : cycles[`${Boolean(options.hour12)}`];
+    options.hourCycle =
+      options.hour12 === undefined ? (options.hourCycle ?? cycles.default) : cycles[`${Boolean(options.hour12)}`];
     this.#zone = options.timeZone === undefined ? "UTC" : String(options.timeZone);
-    periodOf(this.#zone, 0);
+    idOf(this.#zone);
     this.#options = options;
-    if (![undefined, 1, 2, 3].includes(options.fractionalSecondDigits)) throw new RangeError("fractionalSecondDigits value is out of range.");
+    if (![undefined, 1, 2, 3].includes(options.fractionalSecondDigits))
+      throw new RangeError("fractionalSecondDigits value is out of range.");
     this.#pattern = patternOf(this.#dates, { ...options, fractionalSecondDigits: options.fractionalSecondDigits && 3 });
   }
 
@@ -111,7 +124,8 @@ export class DateTimeFormat {
     const valueOf = (type, form, { hourCycle }) => {
       if (type === "hour") return String(HOURS[hourCycle](local.getUTCHours())).padStart(form, "0");
       if (type === "timeZoneName") return zoneName(this.#dates.zoneNames, form, period, year);
-      if (type === "fractionalSecond") return String(local.getUTCMilliseconds()).padStart(3, "0").slice(0, this.#options.fractionalSecondDigits);
+      if (type === "fractionalSecond")
+        return String(local.getUTCMilliseconds()).padStart(3, "0").slice(0, this.#options.fractionalSecondDigits);
       if (typeof form === "string") return this.#dates.names[form][fields[type] - Number(type === "month")];
       return String(type === "year" && form === 2 ? fields.year % 100 : fields[type]).padStart(form, "0");
     };
@@ -129,7 +143,9 @@ export class DateTimeFormat {
   /** Bound to its format, as in the standard. */
   get format() {
     return (/** @type {Date | number | undefined} */ time) => {
-      const text = this.formatToParts(time).map(({ value }) => value).join("");
+      const text = this.formatToParts(time)
+        .map(({ value }) => value)
+        .join("");
       return shared().widensSpaces ? text.replaceAll("\u202f", " ") : text;
     };
   }
@@ -140,10 +156,13 @@ export class DateTimeFormat {
 
   resolvedOptions() {
     const { fractionalSecondDigits, dateStyle, timeStyle } = this.#options;
-    const all = Object.assign({ fractionalSecondDigits, dateStyle, timeStyle }, ...this.#pattern.map((token) => (typeof token === "string" ? {} : token[2])));
+    const all = Object.assign(
+      { fractionalSecondDigits, dateStyle, timeStyle },
+      ...this.#pattern.map((token) => (typeof token === "string" ? {} : token[2])),
+    );
     const order = ["hourCycle", "hour12", ...DATE, ...TIME, "fractionalSecondDigits", "timeZoneName", "dateStyle", "timeStyle"];
     const fields = order.map((name) => [name, all[name]]).filter(([, value]) => value !== undefined);
-    const timeZone = periodOf(this.#zone, 0).name;
+    const timeZone = idOf(this.#zone);
     return { locale: this.#locale, calendar: "gregory", numberingSystem: "latn", timeZone, ...Object.fromEntries(fields) };
   }
 
@@ -157,7 +176,16 @@ const localized = (needs, adds) =>
     return Number.isNaN(this.getTime()) ? "Invalid Date" : new DateTimeFormat(locales, options, needs, adds).format(this);
   };
 
+/** @param {() => string} original Of the engine, which lacks the zone's name. */
+const withZone = (original) =>
+  /** @this {Date} */
+  function () {
+    return Number.isNaN(this.getTime()) ? "Invalid Date" : `${original.call(this)} (Coordinated Universal Time)`;
+  };
+
 export const dateMethods = {
+  toString: withZone(Date.prototype.toString),
+  toTimeString: withZone(Date.prototype.toTimeString),
   toLocaleString: localized("any", "all"),
   toLocaleDateString: localized("date", "date"),
   toLocaleTimeString: localized("time", "time"),

@@ -25,7 +25,10 @@ export class Headers {
 
   /** @param {unknown} name @param {unknown} value */
   append(name, value) {
-    this.#values.set(nameOf(name), [...(this.#values.get(nameOf(name)) ?? []), `${value}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, "")]);
+    this.#values.set(nameOf(name), [
+      ...(this.#values.get(nameOf(name)) ?? []),
+      `${value}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ""),
+    ]);
   }
 
   /** @param {unknown} name @param {unknown} value */
@@ -164,14 +167,17 @@ function fetched(target, { method = "GET", headers: given, body, redirect = "fol
   const headers = new Headers(given);
   if (!headers.has("accept")) headers.set("accept", "*/*");
   const request = { method: method.toUpperCase(), url: new URL(target), headers, body: bodyOf(body, headers) };
-  if ((body ?? null) !== null && /^(GET|HEAD)$/.test(request.method)) throw new TypeError("Request with GET/HEAD method cannot have body.");
+  if ((body ?? null) !== null && /^(GET|HEAD)$/.test(request.method))
+    throw new TypeError("Request with GET/HEAD method cannot have body.");
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
     const response = send(request, timeoutsMs.get(signal));
-    const location = [301, 302, 303, 307, 308].includes(response.status) && redirect !== "manual" && response.headers.get("location");
+    const location =
+      [301, 302, 303, 307, 308].includes(response.status) && redirect !== "manual" && response.headers.get("location");
     if (!location) return Object.assign(response, { url: request.url.href.split("#")[0], redirected: redirects > 0 });
     if (redirect === "error") throw new TypeError("fetch failed: unexpected redirect");
     const next = new URL(location, request.url);
-    if (next.origin !== request.url.origin) for (const name of ["authorization", "proxy-authorization", "cookie"]) headers.delete(name);
+    if (next.origin !== request.url.origin)
+      for (const name of ["authorization", "proxy-authorization", "cookie"]) headers.delete(name);
     if (response.status === 303 ? request.method !== "HEAD" : response.status < 303 && request.method === "POST") {
       [request.method, request.body] = ["GET", new Uint8Array()];
       headers.delete("content-type");

@@ -7,7 +7,7 @@ import { console } from "./console.js";
 import { DateTimeFormat, dateMethods } from "./date-format.js";
 import { TextDecoder, TextEncoder } from "./encoding.js";
 import { Headers, Response, fetch } from "./fetch.js";
-import { callable } from "./locales.js";
+import { callable, isLenient } from "./locales.js";
 import { clearTimeout, queueMicrotask, setInterval, setTimeout } from "./loop.js";
 import { NumberFormat, numberMethods } from "./number-format.js";
 import { Promise } from "./promise.js";
@@ -21,7 +21,24 @@ const FRAMES_MAX = 50;
 
 /** Adds properties that loops do not see, like those that are built in. @param {object} target @param {object} values */
 function define(target, values) {
-  for (const [name, value] of Object.entries(values)) Object.defineProperty(target, name, { value, writable: true, configurable: true });
+  for (const [name, value] of Object.entries(values))
+    Object.defineProperty(target, name, { value, writable: true, configurable: true });
+}
+
+/**
+ * Replaces methods of the engine. A program without exact values may have their results in its keys, so it still gets those
+ * if it asks for no locale and no option.
+ * @param {any} prototype @param {Record<string, Function>} methods
+ */
+function localize(prototype, methods) {
+  for (const [name, method] of Object.entries(methods)) {
+    const [original, first] = [prototype[name], name === "localeCompare" ? 1 : 0];
+    /** @this {unknown} @param {unknown[]} given */
+    function chosen(...given) {
+      return (isLenient && given[first] === undefined && given[first + 1] === undefined ? original : method).apply(this, given);
+    }
+    define(prototype, { [name]: chosen });
+  }
 }
 
 /** Without these, packages would fall back to English without a word. */
@@ -42,10 +59,10 @@ define(globalThis, { Promise, queueMicrotask, setTimeout, setInterval, clearTime
 define(globalThis, { console, crypto, structuredClone, Intl, TextDecoder, TextEncoder, URL, URLSearchParams });
 define(globalThis, { fetch, Headers, Response, AbortController, AbortSignal });
 define(Math, { random });
-define(Date.prototype, dateMethods);
-define(Number.prototype, numberMethods);
-define(BigInt.prototype, numberMethods);
-define(String.prototype, stringMethods);
+localize(Date.prototype, dateMethods);
+localize(Number.prototype, numberMethods);
+localize(BigInt.prototype, numberMethods);
+localize(String.prototype, stringMethods);
 define(Array.prototype, {
   /** @this {any[]} @param {unknown[]} given */
   toLocaleString(...given) {

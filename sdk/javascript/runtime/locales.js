@@ -24,7 +24,10 @@ const tagsOf = (given) => [given ?? []].flat().map(String);
 /** @param {string} tag @returns {string | undefined} */
 const known = (tag) => (Object.hasOwn(shared().names, tag.toLowerCase()) ? shared().names[tag.toLowerCase()] : undefined);
 
-/** Returns the name of a locale, and one part of its description. @param {unknown} given @param {string} part @returns {[string, any]} */
+/**
+ * Returns the name of a locale, and one part of its description.
+ * @param {unknown} given @param {string} part @returns {[string, any]}
+ */
 export function localeOf(given, part) {
   const [tag = "en-US"] = tagsOf(given);
   const name = known(tag === "default" ? "en-US" : tag);
@@ -45,7 +48,9 @@ export const supportedLocalesOf = (given) => tagsOf(given).filter(known);
 export function refuseOptions(api, options, fixed) {
   for (const name in fixed) {
     if (options[name] === undefined || options[name] === fixed[name]) continue;
-    throw new RangeError(`${api} does not support ${name}: ${JSON.stringify(options[name])} here: leave it out, or use a package`);
+    throw new RangeError(
+      `${api} does not support ${name}: ${JSON.stringify(options[name])} here: leave it out, or use a package`,
+    );
   }
 }
 

@@ -8,8 +8,8 @@ const TIMERS_MAX = 10_000;
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 export const NOT_LOWERED =
-  "an async function cannot run as it was bundled: run `millrace update-sdk`, and add --supported:async-await=false to " +
-  "esbuild's arguments in package.json";
+  "promises and async functions cannot work as they were bundled: run `millrace update-sdk`, and add " +
+  "--supported:async-await=false to esbuild's arguments in package.json";
 
 const EnginePromise = Promise;
 
@@ -32,7 +32,8 @@ export function queueMicrotask(run) {
 
 /** @param {(typeof timers)[number]} timer */
 function insert(timer) {
-  if (timers.length === TIMERS_MAX) throw new RangeError(`more than ${TIMERS_MAX} timers are set: clear those that are not needed`);
+  if (timers.length === TIMERS_MAX)
+    throw new RangeError(`more than ${TIMERS_MAX} timers are set: clear those that are not needed`);
   let at = timers.length;
   while (at > 0 && timers[at - 1].due > timer.due) at--;
   timers.splice(at, 0, timer);
@@ -40,11 +41,13 @@ function insert(timer) {
 }
 
 /** @param {boolean} repeats @returns {(run: Function, delay?: number, ...given: unknown[]) => number} */
-const setting = (repeats) => (run, delay = 1, ...given) => {
-  if (typeof run !== "function") throw new TypeError("a timer needs a function");
-  const ms = delay >= 1 && delay <= DELAY_MS_MAX ? Math.trunc(delay) : 1;
-  return insert({ id: ++lastId, due: nowMs + ms, everyMs: repeats ? ms : undefined, run: () => run(...given) });
-};
+const setting =
+  (repeats) =>
+  (run, delay = 1, ...given) => {
+    if (typeof run !== "function") throw new TypeError("a timer needs a function");
+    const ms = delay >= 1 && delay <= DELAY_MS_MAX ? Math.trunc(delay) : 1;
+    return insert({ id: ++lastId, due: nowMs + ms, everyMs: repeats ? ms : undefined, run: () => run(...given) });
+  };
 
 export const setTimeout = setting(false);
 export const setInterval = setting(true);

@@ -16,7 +16,13 @@ const FIXED = {
   trailingZeroDisplay: "auto",
 };
 
-/** @param {Record<string, any>} options @param {string} name @param {number} min @param {number} max @returns {number | undefined} */
+/**
+ * @param {Record<string, any>} options
+ * @param {string} name
+ * @param {number} min
+ * @param {number} max
+ * @returns {number | undefined}
+ */
 function digitsOption(options, name, min, max) {
   if (options[name] === undefined) return undefined;
   if (options[name] >= min && options[name] <= max) return Math.floor(options[name]);
@@ -44,10 +50,13 @@ export class NumberFormat {
     const [locale, forms] = localeOf(locales, "numbers");
     refuseOptions("Intl.NumberFormat", options, FIXED);
     const { style = "decimal", useGrouping = "auto" } = options;
-    if (style === "currency" && options.currency === undefined) throw new TypeError("Currency code is required with currency style.");
+    if (style === "currency" && options.currency === undefined)
+      throw new TypeError("Currency code is required with currency style.");
     const currency = style === "currency" ? String(options.currency).toUpperCase() : undefined;
     if (!Object.hasOwn(forms, currency ?? style)) {
-      throw new RangeError(`Intl.NumberFormat does not support ${currency ?? style} here: format a decimal, and add the unit to it`);
+      throw new RangeError(
+        `Intl.NumberFormat does not support ${currency ?? style} here: format a decimal, and add the unit to it`,
+      );
     }
     this.#form = forms[currency ?? style];
     const [min, max] = ["minimumFractionDigits", "maximumFractionDigits"].map((name) => digitsOption(options, name, 0, 20));
@@ -70,10 +79,18 @@ export class NumberFormat {
   #digits(number) {
     const { style, minimumIntegerDigits, minimumFractionDigits, maximumFractionDigits, useGrouping } = this.#options;
     const { group, decimal, groupSize, groupedFrom } = this.#form;
-    const digits = scaled(number, maximumFractionDigits + (style === "percent" ? 2 : 0)).padStart(maximumFractionDigits + minimumIntegerDigits, "0");
+    const digits = scaled(number, maximumFractionDigits + (style === "percent" ? 2 : 0)).padStart(
+      maximumFractionDigits + minimumIntegerDigits,
+      "0",
+    );
     let whole = digits.slice(0, digits.length - maximumFractionDigits);
     const fraction = digits.slice(whole.length).replace(/0+$/, "").padEnd(minimumFractionDigits, "0");
-    const parts = fraction ? [["decimal", decimal], ["fraction", fraction]] : [];
+    const parts = fraction
+      ? [
+          ["decimal", decimal],
+          ["fraction", fraction],
+        ]
+      : [];
     if (useGrouping && whole.length >= (useGrouping === "always" ? 4 : useGrouping === "min2" ? 5 : groupedFrom)) {
       for (let size = 3; whole.length > size; whole = whole.slice(0, -size), size = groupSize) {
         parts.unshift(["group", group], ["integer", whole.slice(-size)]);
@@ -90,12 +107,17 @@ export class NumberFormat {
     const special = Number.isNaN(size) ? [["nan", this.#form.nan]] : size === Infinity && [["infinity", "∞"]];
     /** @type {string[][]} */
     const template = this.#form[isNegative ? "negative" : "positive"];
-    return template.flatMap((part) => (part[0] === "integer" ? special || this.#digits(size) : [part])).map(([type, text]) => ({ type, value: text }));
+    return template
+      .flatMap((part) => (part[0] === "integer" ? special || this.#digits(size) : [part]))
+      .map(([type, text]) => ({ type, value: text }));
   }
 
   /** Bound to its format, as in the standard. */
   get format() {
-    return (/** @type {unknown} */ number) => this.formatToParts(number).map(({ value }) => value).join("");
+    return (/** @type {unknown} */ number) =>
+      this.formatToParts(number)
+        .map(({ value }) => value)
+        .join("");
   }
 
   resolvedOptions() {

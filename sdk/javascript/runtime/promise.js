@@ -157,7 +157,10 @@ export class Promise {
 
   /** @param {Iterable<unknown>} items */
   static allSettled(items) {
-    return combined(this, items, (keep) => [(value) => keep({ status: "fulfilled", value }), (reason) => keep({ status: "rejected", reason })]);
+    return combined(this, items, (keep) => [
+      (value) => keep({ status: "fulfilled", value }),
+      (reason) => keep({ status: "rejected", reason }),
+    ]);
   }
 
   /** @param {Iterable<unknown>} items */
@@ -172,6 +175,11 @@ export class Promise {
 
   /** @param {Iterable<unknown>} items */
   static race(items) {
-    return combined(this, items, (_, resolve, reject) => [resolve, reject], () => {});
+    return combined(
+      this,
+      items,
+      (_, resolve, reject) => [resolve, reject],
+      () => {},
+    );
   }
 }

@@ -64,7 +64,10 @@ export const crypto = {
     ...Object.fromEntries(
       ONLY_DIGESTS.map((name) => [
         name,
-        () => Promise.reject(new TypeError(`crypto.subtle has only digest() here: for ${name}(), use a package such as @noble/hashes`)),
+        () =>
+          Promise.reject(
+            new TypeError(`crypto.subtle has only digest() here: for ${name}(), use a package such as @noble/hashes`),
+          ),
       ]),
     ),
   },

@@ -6,6 +6,7 @@ export { request };
 
 /** Sends a request of `sdk/services/src/platform.rs`. @param {string} name @param {unknown} given @returns {any} */
 export function ask(name, given) {
-  const wellFormed = (/** @type {string} */ _, /** @type {unknown} */ value) => (typeof value === "string" ? value.toWellFormed() : value);
+  const wellFormed = (/** @type {string} */ _, /** @type {unknown} */ value) =>
+    typeof value === "string" ? value.toWellFormed() : value;
   return JSON.parse(request(JSON.stringify({ [name]: given }, wellFormed)));
 }

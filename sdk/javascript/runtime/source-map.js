@@ -39,7 +39,8 @@ export class SourceMap {
     if (this.#parsed) return this.#parsed;
     /** @type {{ sources: string[], mappings: string }} */
     const { sources, mappings } = JSON.parse(this.#text ?? '{"sources":[],"mappings":""}');
-    const has = (/** @type {string} */ folder) => ["contexts.js", "streams.js", "args.js"].every((file) => sources.includes(folder + file));
+    const has = (/** @type {string} */ folder) =>
+      ["contexts.js", "streams.js", "args.js"].every((file) => sources.includes(folder + file));
     const starts = [{ column: 0, source: 0, row: 0, place: 0 }];
     return (this.#parsed = { sources, lines: mappings.split(";"), starts, sdk: sources.map(folderOf).find(has) });
   }
@@ -49,10 +50,18 @@ export class SourceMap {
     const { lines, starts } = this.#map;
     for (let at = Math.min(line, starts.length - 1); ; at++) {
       let last = { ...starts[at], column: 0 };
-      const segments = (lines[at] ?? "").split(",").filter(Boolean).map((part) => {
-        const [columns, sources = 0, rows = 0, places = 0] = numbers(part);
-        return (last = { column: last.column + columns, source: last.source + sources, row: last.row + rows, place: last.place + places });
-      });
+      const segments = (lines[at] ?? "")
+        .split(",")
+        .filter(Boolean)
+        .map((part) => {
+          const [columns, sources = 0, rows = 0, places = 0] = numbers(part);
+          return (last = {
+            column: last.column + columns,
+            source: last.source + sources,
+            row: last.row + rows,
+            place: last.place + places,
+          });
+        });
       if (at === line) return segments;
       starts[at + 1] = last;
     }

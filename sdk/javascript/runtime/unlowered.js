@@ -8,7 +8,7 @@ const EnginePromise = Promise;
 /** How that SDK calls a filter. */
 const OLDER_FILTER = "Boolean(function_(record))";
 
-/** A comment by which esbuild begins a module of a package or of the SDK, up to the next module. */
+/** The comments with which esbuild begins a module of a package or of the SDK, and any module. */
 const OF_OTHERS = /^ {2}\/\/ \S*(?:node_modules|sdk\/javascript)\/\S+\.[cm]?js$/;
 const MODULE = /^ {2}\/\/ \S+\.[cm]?[jt]sx?$/;
 
@@ -30,19 +30,26 @@ function refuseLater() {
 const isKept = (result) => (typeof result?.then === "function" ? refuse() : Boolean(result));
 
 for (const name of ["toJSON", "then"]) Object.defineProperty(EnginePromise.prototype, name, { value: refuse });
-Object.defineProperties(globalThis, { $aw: { value: refuseLater }, $isKept: { value: isKept } });
+Object.defineProperties(globalThis, { $aw: { value: refuseLater }, $refuse: { value: refuse }, $isKept: { value: isKept } });
 
 /**
  * Returns a script in which each such mistake fails when it is reached. Positions stay as they are.
  * @param {string} script @param {import("./source-map.js").SourceMap} map
  */
 export function guardOlderScript(script, map) {
-  if (script.split("async ", 2).length === 1 || script.split("var __async = ", 2).length === 2) return script;
+  // In QuickJS, `split` searches much faster than `includes`.
+  const has = (/** @type {string} */ text) => script.split(text, 2).length === 2;
+  const hasOlderSdk = has(OLDER_FILTER);
+  if (!hasOlderSdk && (!has("await ") || has("var __async = "))) return script;
+  if (hasOlderSdk) Object.defineProperty(Promise.prototype, "toJSON", { value: refuse, configurable: true });
   let isOwn = true;
   const guarded = (/** @type {string} */ line, /** @type {number} */ number) => {
     if (MODULE.test(line)) isOwn = !OF_OTHERS.test(line);
+    if (!isOwn) return line;
     // The source map tells the keyword from the same word in a string.
-    return isOwn ? line.replace(/(?<!for )\bawait /g, (word, column) => (map.ownTokenAt(number, column) ? "$aw()+" : word)) : line;
+    const awaited = line.replace(/(?<!for )\bawait /g, (word, column) => (map.ownTokenAt(number, column) ? "$aw()+" : word));
+    return hasOlderSdk ? awaited.replaceAll("__async(", () => "$refuse(") : awaited;
   };
-  return script.replace(OLDER_FILTER, () => "$isKept(function_(record))").split("\n").map(guarded).join("\n");
+  const filtered = script.replace(OLDER_FILTER, () => "$isKept(function_(record))");
+  return has("await ") || has("__async(") ? filtered.split("\n").map(guarded).join("\n") : filtered;
 }

@@ -6,7 +6,9 @@ import { ask } from "./services.js";
 /** @param {string} text */
 function decoded(text) {
   const bytes = (/** @type {string} */ run) => Uint8Array.from(run.slice(1).split("%"), (digits) => Number.parseInt(digits, 16));
-  return text.replaceAll("+", " ").replace(/(?:%[\da-f]{2})+/gi, (run) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes(run)));
+  return text
+    .replaceAll("+", " ")
+    .replace(/(?:%[\da-f]{2})+/gi, (run) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes(run)));
 }
 
 /** @param {string} text */
@@ -19,13 +21,20 @@ const textOf = (/** @type {unknown} */ value) => `${value}`.toWellFormed();
 
 /** @param {string} query @returns {string[][]} */
 function parsed(query) {
-  return query.replace(/^\?/, "").split("&").filter(Boolean).map((pair) => {
-    const [name, ...value] = pair.split("=");
-    return [decoded(name), decoded(value.join("="))];
-  });
+  return query
+    .replace(/^\?/, "")
+    .split("&")
+    .filter(Boolean)
+    .map((pair) => {
+      const [name, ...value] = pair.split("=");
+      return [decoded(name), decoded(value.join("="))];
+    });
 }
 
-/** Gives the parameters of a URL a new query, and what to call when they change. @type {(params: URLSearchParams, query: string, changed: (query: string) => void) => void} */
+/**
+ * Gives the parameters of a URL a new query, and what to call when they change.
+ * @type {(params: URLSearchParams, query: string, changed: (query: string) => void) => void}
+ */
 let attach;
 
 export class URLSearchParams {
@@ -41,7 +50,10 @@ export class URLSearchParams {
   /** @param {any} given */
   constructor(given = "") {
     if (typeof given !== "object") this.#pairs = parsed(textOf(given));
-    else this.#pairs = Array.from(given?.[Symbol.iterator] ? given : Object.entries(given ?? {}), (pair) => Array.from(pair, textOf));
+    else
+      this.#pairs = Array.from(given?.[Symbol.iterator] ? given : Object.entries(given ?? {}), (pair) =>
+        Array.from(pair, textOf),
+      );
     if (this.#pairs.some((pair) => pair.length !== 2)) throw new TypeError("each parameter has to be a name and a value");
   }
 

@@ -15,14 +15,25 @@ export function periodOf(zone, ms) {
   const found = ask("zone", [zone, ms]);
   if (!found) throw new RangeError(`Invalid time zone specified: ${zone}`);
   const [name, offset, , , from, until] = found;
-  const period = { name: shared().aliases[name] ?? name, offsetMs: offset * 1_000, from: from ?? -Infinity, until: until ?? Infinity };
+  const period = {
+    name: shared().aliases[name] ?? name,
+    offsetMs: offset * 1_000,
+    from: from ?? -Infinity,
+    until: until ?? Infinity,
+  };
   periods.set(zone.toLowerCase(), period);
   return period;
 }
 
+/** Returns the name by which `Intl` knows a zone, or throws. @param {string} zone */
+export const idOf = (zone) => (periods.get(zone.toLowerCase()) ?? periodOf(zone, 0)).name;
+
 /**
  * Returns the name of a zone at a time.
- * @param {Record<string, Record<string, string>>} names Of a locale, by style. @param {string} style @param {Period} period @param {number} year
+ * @param {Record<string, Record<string, string>>} names Of a locale, by style.
+ * @param {string} style
+ * @param {Period} period
+ * @param {number} year
  */
 export function zoneName(names, style, { name, offsetMs }, year) {
   const [group, since] = shared().zones[name] ?? [];

@@ -13,11 +13,20 @@ import { Money, Point } from "./samples.js";
 const LINES = readFileSync(new URL("mistakes.js", import.meta.url), "utf8").split("\n");
 
 const cases = (mistakes, how) => Object.entries(mistakes).map(([name, [message]]) => [name, message, how]);
-const all = [...cases(MISTAKES, {}), ...cases(LOSSES, { values: "json" }), ...cases({ rejects: MISTAKES.rejects, ...IN_COMPONENT }, { built: true })];
+const all = [
+  ...cases(MISTAKES, {}),
+  ...cases(LOSSES, { values: "json" }),
+  ...cases({ rejects: MISTAKES.rejects, ...IN_COMPONENT }, { built: true }),
+];
 
 for (const [name, expected, how] of all) {
   test(`a mistake is explained: ${name} ${JSON.stringify(how)}`, async () => {
-    const ran = run(functions, { args: ["--case", "mistakes", "--mistake", name], inputs: { in: { json: [1, 2, 3] } }, sinks: ["out"], ...how });
+    const ran = run(functions, {
+      args: ["--case", "mistakes", "--mistake", name],
+      inputs: { in: { json: [1, 2, 3] } },
+      sinks: ["out"],
+      ...how,
+    });
     await assert.rejects(ran, ({ message }) => {
       assert.match(message, expected);
       assert.match(message, new RegExp(`mistakes.js:${LINES.findIndex((line) => line.startsWith(`  ${name}: [`)) + 1}:`));
@@ -33,18 +42,41 @@ async function rows(build, options, sink = files.writeJson("out")) {
 }
 
 test("without exact values, a record is what JSON.stringify makes of it", async () => {
-  const record = [new Date(0), NaN, -0, undefined, { a: undefined, b: () => 1 }, new Point(1, 2), new Money(5n), Uint8Array.of(1), Object(2)];
+  const record = [
+    new Date(0),
+    NaN,
+    -0,
+    undefined,
+    { a: undefined, b: () => 1 },
+    new Point(1, 2),
+    new Money(5n),
+    Uint8Array.of(1),
+    Object(2),
+  ];
   const found = await rows((numbers) => numbers.map(() => record).map((copy) => [typeof copy[0], copy]), { values: "json" });
   assert.equal(found[0], JSON.stringify(["string", record]));
 });
 
 test("without exact values, a fold's state does not depend on the batch", async () => {
-  const dated = (numbers) => numbers.keyBy(() => 0).fold((state) => ({ before: typeof state?.at, at: new Date(0) })).map(([, state]) => state.before);
+  const dated = (numbers) =>
+    numbers
+      .keyBy(() => 0)
+      .fold((state) => ({ before: typeof state?.at, at: new Date(0) }))
+      .map(([, state]) => state.before);
   for (const batch of [1, 2]) assert.deepEqual(await rows(dated, { values: "json", batch }), ['"undefined"', '"string"']);
 });
 
 test("a sink gets the JSON form of exact values", async () => {
-  const record = [new Date(0), new Map([[1, new Set([2])]]), 2n ** 70n, Uint8Array.of(255), { a: undefined }, NaN, new Money(5n), new Point(1, 2)];
+  const record = [
+    new Date(0),
+    new Map([[1, new Set([2])]]),
+    2n ** 70n,
+    Uint8Array.of(255),
+    { a: undefined },
+    NaN,
+    new Money(5n),
+    new Point(1, 2),
+  ];
   const [found] = await rows((numbers) => numbers.map(() => record));
   assert.equal(found, '["1970-01-01T00:00:00.000Z",{"1":[2]},1180591620717411303424,"/w==",{},null,"5 ct",{"x":1,"y":2}]');
 });
@@ -56,5 +88,8 @@ test("half a surrogate pair is written as Node.js writes it", async () => {
 
 test("a timer may be at a fraction of a millisecond", async () => {
   const onTimer = (context) => context.emit(context.timestamp);
-  assert.deepEqual(await rows((numbers) => numbers.keyBy().process((number, context) => context.setTimer(number + 0.5), { onTimer })), ["1", "2"]);
+  assert.deepEqual(
+    await rows((numbers) => numbers.keyBy().process((number, context) => context.setTimer(number + 0.5), { onTimer })),
+    ["1", "2"],
+  );
 });

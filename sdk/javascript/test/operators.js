@@ -52,20 +52,34 @@ export function describe(env, args) {
     stock: keyed.process(stock, { onTimer: showStock, states: [ITEMS, SEEN] }),
     named: keyed.connect(users.keyBy((user) => user.id)).process(remember, name, { onTimer: showName, states: [SEEN] }),
     priced: keyed.connectBroadcast(prices).process(remember, price, { onTimer: showTotal, states: [SEEN, PRICES] }),
-    both: orders.connect(users).map((order) => `order ${order.item}`, (user) => `user ${user.name}`),
+    both: orders.connect(users).map(
+      (order) => `order ${order.item}`,
+      (user) => `user ${user.name}`,
+    ),
     shared: orders.connectBroadcast(prices).process((order, context) => context.emit(order.item), price, { states: [PRICES] }),
     pairs: keyed.window(windows.count(2)).fold(total).map(withoutWindow),
-    early: keyed.window(windows.tumbling("10 s"), { trigger: triggers.count(2) }).fold(total).map(withoutWindow),
+    early: keyed
+      .window(windows.tumbling("10 s"), { trigger: triggers.count(2) })
+      .fold(total)
+      .map(withoutWindow),
     sessions: keyed.window(windows.session("1 s")).fold(total, { merge: add }).map(withWindow),
-    sliding: keyed.window(windows.sliding("4 s", "2 s")).fold(total, { merge: async (one, another) => one + another }).map(withWindow),
+    sliding: keyed
+      .window(windows.sliding("4 s", "2 s"))
+      .fold(total, { merge: async (one, another) => one + another })
+      .map(withWindow),
     spread: items,
   };
   if (args.has("lookups")) {
-    rows.looked = items.lookup("http://shop/{}", { name: "looked" }).map(({ input, status, body }) => `${input} ${status} ${body}`);
+    rows.looked = items
+      .lookup("http://shop/{}", { name: "looked" })
+      .map(({ input, status, body }) => `${input} ${status} ${body}`);
   }
   for (const [sink, stream] of Object.entries(rows)) stream.write(files.writeLines("out"), { name: sink });
   const blobs = native("kafka", {}, "bytes");
-  env.read(blobs, { name: "blobs" }).map((blob) => blob.reverse()).write(blobs, { name: "bytes" });
+  env
+    .read(blobs, { name: "blobs" })
+    .map((blob) => blob.reverse())
+    .write(blobs, { name: "bytes" });
   env
     .read(kafka.records("broker:9092", "in", { value: "json" }), { name: "topic" })
     .map(hop)

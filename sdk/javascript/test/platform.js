@@ -7,20 +7,57 @@ import { z } from "zod";
 import { files } from "../index.js";
 import { generator, randomValue, spelled } from "./samples.js";
 
-const LOCALES = ["en-US", "en-GB", "en-CA", "de", "fr-FR", "es-ES", "it-IT", "pt-BR", "nl-NL", "sv-SE", "ja-JP", "zh-CN", "pl-PL", undefined];
-const ZONES = ["UTC", "Europe/Berlin", "Europe/London", "America/New_York", "america/st_johns", "Asia/Kolkata", "Australia/Lord_Howe", "Asia/Tokyo"];
-const [DIGITS, WORDS, STYLES] = [["numeric", "2-digit"], ["short", "long", "narrow"], ["full", "long", "medium", "short"]];
+const LOCALES = [
+  "en-US",
+  "en-GB",
+  "en-CA",
+  "de",
+  "fr-FR",
+  "es-ES",
+  "it-IT",
+  "pt-BR",
+  "nl-NL",
+  "sv-SE",
+  "ja-JP",
+  "zh-CN",
+  "pl-PL",
+  undefined,
+];
+const ZONES = [
+  "UTC",
+  "Europe/Berlin",
+  "Europe/London",
+  "America/New_York",
+  "america/st_johns",
+  "Asia/Kolkata",
+  "Australia/Lord_Howe",
+  "Asia/Tokyo",
+];
+const [DIGITS, WORDS, STYLES] = [
+  ["numeric", "2-digit"],
+  ["short", "long", "narrow"],
+  ["full", "long", "medium", "short"],
+];
 
 const text = ({ some, pick }, parts) => some(6, () => pick(parts)).join("");
 const time = ({ below }) => 1_200_000_000_000 + below(600_000) * 1_000_003;
 /** Gives each option with a chance of one half. */
-const optionsOf = ({ below, pick }, choices) => Object.fromEntries(Object.entries(choices).flatMap(([name, values]) => (below(2) ? [[name, pick(values)]] : [])));
+const optionsOf = ({ below, pick }, choices) =>
+  Object.fromEntries(Object.entries(choices).flatMap(([name, values]) => (below(2) ? [[name, pick(values)]] : [])));
 
 function dateOptions(random) {
   const date = optionsOf(random, { weekday: WORDS, year: DIGITS, month: [...DIGITS, ...WORDS], day: DIGITS });
-  const clock = Object.fromEntries(["hour", "minute", "second"].slice(0, random.below(4)).map((field) => [field, random.pick(DIGITS)]));
+  const clock = Object.fromEntries(
+    ["hour", "minute", "second"].slice(0, random.below(4)).map((field) => [field, random.pick(DIGITS)]),
+  );
   const isFull = date.year && date.month && date.day && clock.second;
-  const more = isFull && optionsOf(random, { era: WORDS, fractionalSecondDigits: [1, 2, 3], timeZoneName: ["short", "long", "shortOffset", "longOffset"] });
+  const more =
+    isFull &&
+    optionsOf(random, {
+      era: WORDS,
+      fractionalSecondDigits: [1, 2, 3],
+      timeZoneName: ["short", "long", "shortOffset", "longOffset"],
+    });
   const fields = random.below(4) ? { ...date, ...clock, ...more } : optionsOf(random, { dateStyle: STYLES, timeStyle: STYLES });
   return { ...fields, ...optionsOf(random, { hour12: [true, false], hourCycle: ["h12", "h23"] }), timeZone: random.pick(ZONES) };
 }
@@ -31,30 +68,61 @@ export const USES = {
   dateFormat(random) {
     const [locale, options, at] = [random.pick(LOCALES), dateOptions(random), time(random)];
     const format = new Intl.DateTimeFormat(locale, options);
-    const types = format.formatToParts(at).map(({ type }) => type);
-    // V8 also reports fields whose letters are only in the words of a pattern, such as a minute for the German "um".
-    const isShown = ([name]) => !["day", "hour", "minute", "second", "year", "era"].includes(name) || types.includes(name);
-    return [options, format.format(at), types.join(), Object.entries(format.resolvedOptions()).filter(isShown).join(" ")];
+    const parts = format.formatToParts(at);
+    // V8 takes the letters of a pattern's words for fields, and reports a minute for the German "um".
+    const hasWords = parts.some(({ type, value }) => type === "literal" && /[a-z]/i.test(value));
+    return [options, format.format(at), parts.map(({ type }) => type).join(), hasWords || format.resolvedOptions()];
   },
   dateMethods(random) {
     const method = random.pick(["toLocaleString", "toLocaleDateString", "toLocaleTimeString"]);
     const options = { timeZone: random.pick(ZONES), ...optionsOf(random, { hour12: [false], timeZoneName: ["short"] }) };
     return new Date(time(random))[method](random.pick(LOCALES), options);
   },
-  farDates: ({ pick }) => new Date(pick([NaN, -8.64e15, 8.64e15, -6.3e13, -1])).toLocaleString("en-GB", { timeZone: "UTC", era: "short" }),
+  farDates: ({ pick }) =>
+    new Date(pick([NaN, -8.64e15, 8.64e15, -6.3e13, -1])).toLocaleString("en-GB", { timeZone: "UTC", era: "short" }),
+  dateTexts: (random) => [`${new Date(time(random))}`, new Date(time(random)).toTimeString()],
   numbers(random) {
-    const choices = { style: ["percent", "currency"], minimumFractionDigits: [0, 2], maximumFractionDigits: [0, 2, 5], useGrouping: [true, false] };
-    const number = random.pick([0, -0, NaN, -Infinity, 1.005, 2.5, 1e21, 1e-7, 10n ** 20n, 1_234, random.below(1e9) / 1_000, -random.below(1e5) / 7]);
-    return number.toLocaleString(random.pick(LOCALES), { currency: random.pick(["EUR", "usd", "JPY"]), ...optionsOf(random, choices) });
+    const choices = {
+      style: ["percent", "currency"],
+      minimumFractionDigits: [0, 2],
+      maximumFractionDigits: [0, 2, 5],
+      useGrouping: [true, false],
+    };
+    const number = random.pick([
+      0,
+      -0,
+      NaN,
+      -Infinity,
+      1.005,
+      2.5,
+      1e21,
+      1e-7,
+      10n ** 20n,
+      1_234,
+      random.below(1e9) / 1_000,
+      -random.below(1e5) / 7,
+    ]);
+    return number.toLocaleString(random.pick(LOCALES), {
+      currency: random.pick(["EUR", "usd", "JPY"]),
+      ...optionsOf(random, choices),
+    });
   },
   order(random) {
-    const [locale, options] = [random.pick(LOCALES), optionsOf(random, { numeric: [true], sensitivity: ["base", "accent", "variant"] })];
-    const words = Array.from({ length: 8 }, () => text(random, [..."aAäÄåbeéÉnñøzsß -_яЖ", "10", "9", "09", "e\u0301"]).slice(0, 4));
+    const [locale, options] = [
+      random.pick(LOCALES),
+      optionsOf(random, { numeric: [true], sensitivity: ["base", "accent", "variant"] }),
+    ];
+    const words = Array.from({ length: 8 }, () =>
+      text(random, [..."aAäÄåbeéÉnñøzsß -_яЖ", "10", "9", "09", "e\u0301"]).slice(0, 4),
+    );
     return words.sort((one, another) => one.localeCompare(another, locale, options));
   },
   url(random) {
     const start = random.pick(["https://Bücher.example:443", "http://u:p@[::1]:80", "mailto:a", "//other", "", "no scheme:"]);
-    const url = new URL(start + text(random, ["/a b", "/..", "?q=é", "&r=%zz+1", "#top"]), random.pick([undefined, "https://example.com/x/y"]));
+    const url = new URL(
+      start + text(random, ["/a b", "/..", "?q=é", "&r=%zz+1", "#top"]),
+      random.pick([undefined, "https://example.com/x/y"]),
+    );
     url[random.pick(["port", "hash", "username", "search"])] = random.pick(["8080", "", "a=b c"]);
     if (random.below(2)) url.searchParams.append("k", "ü &");
     return [url.href, url.origin, url.host, url.pathname, url.search, [...url.searchParams], JSON.stringify(url)];
@@ -65,8 +133,15 @@ export const USES = {
     return [`${params}`, params.size, params.getAll("a"), params.has("b"), `${new URLSearchParams({ x: "\ud83d'", y: 1 })}`];
   },
   decoding(random) {
-    const bytes = Uint8Array.from(random.some(9, () => random.pick([0x41, 0, 0x80, 0xa0, 0xbb, 0xbf, 0xc3, 0xd8, 0xdc, 0xe0, 0xed, 0xef, 0xf0, 0x9f, 0xf4, 0xff])));
-    const [decoder, cut] = [new TextDecoder(random.pick(["utf-8", "utf-16le"]), { fatal: random.below(4) === 0 }), random.below(9)];
+    const bytes = Uint8Array.from(
+      random.some(9, () =>
+        random.pick([0x41, 0, 0x80, 0xa0, 0xbb, 0xbf, 0xc3, 0xd8, 0xdc, 0xe0, 0xed, 0xef, 0xf0, 0x9f, 0xf4, 0xff]),
+      ),
+    );
+    const [decoder, cut] = [
+      new TextDecoder(random.pick(["utf-8", "utf-16le"]), { fatal: random.below(4) === 0 }),
+      random.below(9),
+    ];
     return decoder.decode(bytes.subarray(0, cut), { stream: true }) + decoder.decode(bytes.subarray(cut));
   },
   encoding(random) {
@@ -80,36 +155,67 @@ export const USES = {
     const copy = structuredClone({ twice: [value, value], pattern: /a/g, more: random.pick([1, 2, 3, Math.max]) });
     return [spelled(copy).replace(/,"groups":.*?\)/g, ""), Object.is(...copy.twice)];
   },
-  digest: (random) => crypto.subtle.digest(random.pick(["SHA-1", "sha-256", "SHA-512", "MD5"]), new TextEncoder().encode(text(random, ["a", "é"]))),
+  digest: (random) =>
+    crypto.subtle.digest(random.pick(["SHA-1", "sha-256", "SHA-512", "MD5"]), new TextEncoder().encode(text(random, ["a", "é"]))),
   async promises(random) {
     const seen = [];
     const start = (number) => {
-      const ways = [() => number, () => Promise.resolve(number), () => Promise.reject(number), () => new Promise((resolve) => queueMicrotask(() => resolve(number)))];
-      const promise = Promise.resolve().then(random.pick(ways)).finally(() => seen.push(number));
+      const ways = [
+        () => number,
+        () => Promise.resolve(number),
+        () => Promise.reject(number),
+        () => new Promise((resolve) => queueMicrotask(() => resolve(number))),
+      ];
+      const promise = Promise.resolve()
+        .then(random.pick(ways))
+        .finally(() => seen.push(number));
       promise.catch(() => seen.push(-number));
       return promise;
     };
     const started = [1, 2, 3].map(start);
     clearTimeout(setTimeout(() => seen.push("cleared"), 0));
-    const result = await Promise[random.pick(["all", "allSettled", "any", "race"])](started).catch((error) => error.errors ?? error);
+    const result = await Promise[random.pick(["all", "allSettled", "any", "race"])](started).catch(
+      (error) => error.errors ?? error,
+    );
     await new Promise((resolve) => setTimeout(resolve, 1));
     return [result, seen];
   },
   zod(random) {
-    const order = { id: v4(), shop: random.pick(["https://example.com", "nope"]), at: "2024-01-02T03:04:05Z", count: random.below(3) };
+    const order = {
+      id: v4(),
+      shop: random.pick(["https://example.com", "nope"]),
+      at: "2024-01-02T03:04:05Z",
+      count: random.below(3),
+    };
     return Order.safeParseAsync(order).then(({ data, error }) => data?.at ?? error.issues.map(({ message }) => message));
   },
   luxon(random) {
     const local = DateTime.fromMillis(time(random), { zone: random.pick(ZONES), locale: random.pick(LOCALES) ?? "en-US" });
-    return [local.plus({ months: 6 }).startOf("day").toISO(), local.toFormat("cccc d LLLL yyyy ZZZZ"), local.toLocaleString(DateTime.DATETIME_MED)];
+    return [
+      local.plus({ months: 6 }).startOf("day").toISO(),
+      local.toFormat("cccc d LLLL yyyy ZZZZ"),
+      local.toLocaleString(DateTime.DATETIME_MED),
+    ];
   },
   uuid: (random) => [v5(text(random, ["a", "é"]), v5.URL), validate(v7()), validate(crypto.randomUUID())],
   async fetch(random, origin) {
     const body = random.pick([undefined, "grüße", Uint8Array.of(0, 255), new URLSearchParams({ a: "b c" })]);
     // Node.js 20 fails to send bytes a second time.
     const url = `${origin}/${random.pick(["200", "404", "302", body instanceof Uint8Array ? "303" : "307"])}?q=é`;
-    const response = await fetch(url, { method: body ? "POST" : "GET", body, headers: { "X-Trace": "7" }, signal: AbortSignal.timeout(60_000) });
-    return [response.ok, response.status, response.redirected, response.url, response.headers.get("Content-Type"), await response.json()];
+    const response = await fetch(url, {
+      method: body ? "POST" : "GET",
+      body,
+      headers: { "X-Trace": "7" },
+      signal: AbortSignal.timeout(60_000),
+    });
+    return [
+      response.ok,
+      response.status,
+      response.redirected,
+      response.url,
+      response.headers.get("Content-Type"),
+      await response.json(),
+    ];
   },
 };
 
@@ -142,7 +248,12 @@ const OTHERS = {
   },
   random: () => `${Math.random()}`,
   log: () => `${console.log("a record: %d", 1, { list: [new Map([[1n, "a"]])] })}`,
-  lenient: () => `${"山".localeCompare("川")} ${"a".localeCompare("B")}`,
+  lenient: () => [
+    "山".localeCompare("川", "ja"),
+    "a".localeCompare("B", "en"),
+    "a".localeCompare("B"),
+    new Date(0).toLocaleDateString(),
+  ],
 };
 
 export function describe(env, args) {

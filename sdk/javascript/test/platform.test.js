@@ -10,6 +10,9 @@ import { run } from "../testing.js";
 import { functions } from "./app.js";
 import { REFUSALS, USES, outcome } from "./platform.js";
 
+// The component's time zone.
+process.env.TZ = "UTC";
+
 const SEED = Number(process.env.MILLRACE_SEED ?? 1);
 const ROUNDS = process.env.MILLRACE_ACCEPTANCE ? 300 : 30;
 /** The uses with the most combinations get more rounds. */
@@ -20,7 +23,11 @@ const seedsOf = (name) => Array.from({ length: ROUNDS * (WEIGHTS[name] ?? 1) }, 
 async function built(records, { origin = "", ...options }) {
   const args = ["--case", "platform", "--origin", origin];
   const { out } = await run(functions, { args, inputs: { in: { json: records } }, sinks: ["out"], built: true, ...options });
-  return (wanted) => out.map((row) => JSON.parse(row)).filter(([name]) => name === wanted).map(([, ...rest]) => rest);
+  return (wanted) =>
+    out
+      .map((row) => JSON.parse(row))
+      .filter(([name]) => name === wanted)
+      .map(([, ...rest]) => rest);
 }
 
 /** Answers with the status that the path names, and with what it has got. */
@@ -36,7 +43,11 @@ test(`the component does what Node.js does: seed ${SEED}`, async (context) => {
   await once(server, "listening");
   const origin = `http://127.0.0.1:${server.address().port}`;
   const uses = Object.keys(USES).flatMap((name) => seedsOf(name).map((seed) => [name, seed]));
-  const others = [...Object.keys(REFUSALS).map((name) => ["refusal", name]), ["log", 0], ...Array.from({ length: 8 }, () => ["random", 0])];
+  const others = [
+    ...Object.keys(REFUSALS).map((name) => ["refusal", name]),
+    ["log", 0],
+    ...Array.from({ length: 8 }, () => ["random", 0]),
+  ];
   const rowsOf = await built([...uses, ...others], { origin, origins: [origin], parallelism: 2, discardInstances: 1 });
 
   for (const name of Object.keys(USES)) {
@@ -56,10 +67,12 @@ test(`the component does what Node.js does: seed ${SEED}`, async (context) => {
     for (const [name, [message]] of Object.entries(REFUSALS)) assert.match(found.get(name), message);
   });
   await context.test("console.log returns", () => assert.deepEqual(rowsOf("log"), [[0, "undefined"]]));
-  await context.test("subtasks and jobs draw different numbers", () => assert.equal(new Set(rowsOf("random").map(String)).size, 8));
+  await context.test("subtasks and jobs draw different numbers", () =>
+    assert.equal(new Set(rowsOf("random").map(String)).size, 8),
+  );
 });
 
-test("localeCompare does not fail a program without exact values", async () => {
+test("without exact values, localeCompare never fails, and calls without a locale keep their results", async () => {
   const rowsOf = await built([["lenient", 0]], { values: "json" });
-  assert.deepEqual(rowsOf("lenient"), [[0, "-1 -1"]]);
+  assert.deepEqual(rowsOf("lenient"), [[0, [-1, -1, 1, "01/01/1970"]]]);
 });

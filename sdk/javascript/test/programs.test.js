@@ -43,7 +43,8 @@ async function plainStep([kind, first, second], records, emit) {
     else if (kind === "filter" && result) emit(record);
     if (!second) continue;
     const [map, list] = [new Map(), new PlainList()];
-    if (!contexts.has(spelled(result))) contexts.set(spelled(result), { key: result, emit, use: (state) => (state === MAP ? map : list) });
+    if (!contexts.has(spelled(result)))
+      contexts.set(spelled(result), { key: result, emit, use: (state) => (state === MAP ? map : list) });
     const context = contexts.get(spelled(result));
     if (kind === "process") await second(record, context);
     else context.state = await second(context.state, record);
@@ -64,9 +65,19 @@ for (const [name, steps] of Object.entries(PROGRAMS)) {
   expected.push(...records);
 }
 
-for (const how of [{ batch: 1 }, { batch: 7, discardInstances: SEED }, { batch: 1_024 }, { batch: 7, built: true, discardInstances: 1 }]) {
+for (const how of [
+  { batch: 1 },
+  { batch: 7, discardInstances: SEED },
+  { batch: 1_024 },
+  { batch: 7, built: true, discardInstances: 1 },
+]) {
   test(`programs give the rows of plain loops: ${JSON.stringify({ seed: SEED, ...how })}`, async () => {
-    const { rows } = await run(functions, { args: ["--case", "programs"], inputs: { orders: { json: ORDERS } }, sinks: ["rows"], ...how });
+    const { rows } = await run(functions, {
+      args: ["--case", "programs"],
+      inputs: { orders: { json: ORDERS } },
+      sinks: ["rows"],
+      ...how,
+    });
     assert.deepEqual(rows.sort(), expected.sort());
   });
 }

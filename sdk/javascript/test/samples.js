@@ -44,7 +44,25 @@ export function generator(seed) {
 }
 
 const TEXTS = ["", "a", "é😀", "\ud83d", 'q"\\\n', "\u2028", "\ufdd0", "__proto__", "7", "then"];
-const ATOMS = [...TEXTS, null, undefined, true, false, 0, -0, 1, -1.5, 1e21, 2 ** 53 + 2, 5e-324, NaN, Infinity, -Infinity, 0n, -(7n ** 40n)];
+const ATOMS = [
+  ...TEXTS,
+  null,
+  undefined,
+  true,
+  false,
+  0,
+  -0,
+  1,
+  -1.5,
+  1e21,
+  2 ** 53 + 2,
+  5e-324,
+  NaN,
+  Infinity,
+  -Infinity,
+  0n,
+  -(7n ** 40n),
+];
 
 export function randomValue(random, depth = 3) {
   const { below, pick, some } = random;
@@ -72,7 +90,8 @@ export function randomValue(random, depth = 3) {
 
 export function spelled(value) {
   if (typeof value === "string") return JSON.stringify(value);
-  if (typeof value !== "object" || value === null) return Object.is(value, -0) ? "-0" : `${value}${typeof value === "bigint" ? "n" : ""}`;
+  if (typeof value !== "object" || value === null)
+    return Object.is(value, -0) ? "-0" : `${value}${typeof value === "bigint" ? "n" : ""}`;
   const type = Object.getPrototypeOf(value)?.constructor.name.replace(/^_/, "");
   if (value instanceof Date) return `Date(${value.getTime()})`;
   if (value instanceof Money) return `Money(${spelled(value.cents)})`;

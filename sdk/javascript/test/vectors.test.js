@@ -46,5 +46,7 @@ test("records keep the timestamps of Kafka", async () => {
     const again = records.timestamps({ outOfOrder: "1 s" });
     again.process((_, context) => context.emit(context.timestamp)).write(files.writeLines("out"), { name: "out" });
   });
-  assert.deepEqual(await run(job, { inputs: { in: { kafka: [{ value: "a", timestamp: 17 }] } }, sinks: ["out"] }), { out: ["17"] });
+  assert.deepEqual(await run(job, { inputs: { in: { kafka: [{ value: "a", timestamp: 17 }] } }, sinks: ["out"] }), {
+    out: ["17"],
+  });
 });
