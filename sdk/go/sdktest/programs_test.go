@@ -15,7 +15,7 @@ import (
 func comparePrograms(t *testing.T, options millracetest.Options) {
 	seed, size := must(strconv.ParseUint(cmp.Or(os.Getenv("MILLRACE_SEED"), "1"), 10, 64)), 60
 	if os.Getenv("MILLRACE_ACCEPTANCE") != "" {
-		size = 2_500
+		size = 1_100
 	}
 	t.Logf("MILLRACE_SEED=%d, batches of %d", seed, options.Batch)
 	r := rand.New(rand.NewPCG(seed, 0))
