@@ -130,11 +130,6 @@ impl<K: Data> KeyedStore<K> {
         self.current.set(slot);
     }
 
-    /// Returns whether keys may be evicted at the end of this call.
-    pub fn is_over_budget(&self) -> bool {
-        self.weight() > self.budget_bytes
-    }
-
     /// Returns the current key.
     pub fn key(&self) -> Option<&K> {
         self.keys.key(self.current.get())
@@ -214,6 +209,12 @@ impl<K: Data> KeyedStore<K> {
 
     /// Brings the cache back within its limits. Between two calls no key is in use, so any may be evicted.
     pub fn end_call(&mut self) {
+        self.end_call_with(|_| {});
+    }
+
+    /// Like [`Self::end_call`], for a caller that holds slots. The size of a value is known only once it is written, so
+    /// nobody can tell earlier whether keys will be evicted.
+    pub fn end_call_with(&mut self, before_eviction: impl FnOnce(&Self)) {
         self.current.set(super::value::NO_SLOT);
         self.backing.forget_time();
         self.settle();
@@ -223,6 +224,7 @@ impl<K: Data> KeyedStore<K> {
             self.write_out(dirty_max / 2 / self.tables.len().max(1));
         }
         if self.weight() > self.budget_bytes {
+            before_eviction(self);
             // Free some extra room, so that eviction does not run in every call.
             let target = self.budget_bytes - self.budget_bytes / 8;
             if !self.evict(target) {

@@ -64,3 +64,17 @@ fn a_window_function_has_state_of_the_key_and_of_the_window() {
         assert_eq!(step(&[(1, 15)], i64::MAX), (vec![(20, 1, 3, 1)], (2, 0)));
     }
 }
+
+#[test]
+fn every_window_fires_although_its_state_overflows_the_cache() {
+    for cache_bytes in (0..20_000).step_by(250) {
+        let mut harness = OperatorHarness::with_cache(cache_bytes, |events: Stream<(u8, String)>| {
+            let windows = TumblingEventTimeWindows::of(Duration::from_millis(10));
+            events.key_by(|event| event.0).window(windows).reduce(|first, next| (first.0, first.1 + &next.1))
+        })
+        .unwrap();
+        harness.push_batch((0..12).map(|key| ((key, "x".repeat(3_000)), 1))).unwrap();
+        harness.watermark(9).unwrap();
+        assert_eq!(harness.take_outputs().unwrap().len(), 12, "a cache of {cache_bytes} bytes");
+    }
+}

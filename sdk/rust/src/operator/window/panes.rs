@@ -355,10 +355,10 @@ where
     }
 
     fn end_call(&mut self) {
-        if self.timers.is_full() || self.context.store.is_over_budget() {
+        if self.timers.is_full() {
             self.send_timers();
         }
-        self.context.store.end_call();
+        self.context.store.end_call_with(|store| self.timers.send(store, self.label.node));
     }
 
     fn flush(&mut self) {
