@@ -53,7 +53,7 @@ fn buffered<R: Read>(file: R) -> BufReader<R> {
     BufReader::with_capacity(COMPRESSED_CHUNK_BYTES, file)
 }
 
-/// Reads all members of a gzip file in sequence. Like `gzip`, it skips the zeros with which tapes and archivers pad one.
+/// Reads all members of a gzip file in sequence. Like `gzip`, it accepts zeros at the end, with which archivers pad one.
 struct GzipReader<R>(Option<GzDecoder<BufReader<R>>>);
 
 impl<R: Read> Read for GzipReader<R> {
@@ -63,21 +63,21 @@ impl<R: Read> Read for GzipReader<R> {
             if count > 0 || buffer.is_empty() {
                 return Ok(count);
             }
-            let has_next = skip_zeros(member.get_mut())?;
+            let has_next = has_next_member(member.get_mut())?;
             self.0 = self.0.take().filter(|_| has_next).map(|ended| GzDecoder::new(ended.into_inner()));
         }
         Ok(0)
     }
 }
 
-/// Returns whether another byte follows the zeros.
-fn skip_zeros(source: &mut impl BufRead) -> io::Result<bool> {
-    loop {
-        let bytes = source.fill_buf()?;
-        match bytes.iter().take_while(|byte| **byte == 0).count() {
-            0 => return Ok(!bytes.is_empty()),
-            zeros => source.consume(zeros),
-        }
+/// Returns whether another member follows, or only zeros.
+fn has_next_member(source: &mut impl BufRead) -> io::Result<bool> {
+    if source.fill_buf()?.first().is_some_and(|byte| *byte != 0) {
+        return Ok(true);
+    }
+    match source.bytes().find(|byte| !matches!(byte, Ok(0))).transpose()? {
+        Some(_) => Err(io::Error::other("it has zeros where a member should begin")),
+        None => Ok(false),
     }
 }
 

@@ -233,7 +233,8 @@ impl Scan<'_> {
 
     /// Plans the files that are not known under any name, and returns them.
     fn add_new(&mut self, files: &[FoundFile]) -> Result<Vec<Known>, ConnectorError> {
-        let mut added = Vec::new();
+        let mut added: Vec<Known> = Vec::new();
+        let mut places: HashMap<u64, usize> = HashMap::new();
         let mut originals = Originals::new(if files.is_empty() { &[] } else { &self.matched });
         for found in files {
             let is_fresh = age_ms(found.changed_ns, self.now_ms).unsigned_abs() < FRESH_MS;
@@ -254,6 +255,10 @@ impl Scan<'_> {
                     continue;
                 }
             };
+            let linked = places.get(&found.inode()).map(|&at| &added[at]).filter(|known| known.is_file(found));
+            if linked.map_or(Ok(false), |known| file.continues(known))? {
+                continue;
+            }
             let is_copy = match originals.judge(&file, is_fresh, self.roots) {
                 Verdict::New => false,
                 Verdict::Copy => true,
@@ -268,6 +273,7 @@ impl Scan<'_> {
             if known.may_be_copied() && names.any(|name| self.unmatched.knew_name(name)) {
                 originals.add(file.found, known.clone());
             }
+            places.insert(known.inode, added.len());
             added.push(known);
         }
         Ok(added)

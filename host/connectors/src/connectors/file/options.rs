@@ -72,8 +72,8 @@ pub struct FileSourceOptions {
     /// Format of the files.
     #[serde(default)]
     pub format: FileFormat,
-    /// CSV: the columns to read, in this order; all of them unless set. The header may have them in another letter
-    /// case. In files without a header: the names of all columns.
+    /// CSV: the columns to read, in this order; unless set, all of them in each file's own order. The header may have
+    /// them in another letter case. In files without a header: the names of all columns.
     pub columns: Option<Vec<String>>,
     /// CSV: the field delimiter, one ASCII character.
     #[schemars(extend("default" = char::from(DELIMITER)))]
@@ -173,7 +173,7 @@ impl FileSourceOptions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SinkFormat {
-    /// one record per line
+    /// one record per line. JSON loses its line ends; any other record with line ends becomes several lines
     #[default]
     Lines,
 }

@@ -75,11 +75,18 @@ impl<'a> Originals<'a> {
 /// Returns whether a file is named as rotation would name a copy of the original.
 fn extends_stem(file: &Path, original: &Path) -> bool {
     let (Some(name), Some(stem)) = (file.file_name(), original.file_stem()) else { return false };
-    name.as_bytes().strip_prefix(stem.as_bytes()).is_some_and(|rest| rest.first().is_none_or(is_name_separator))
+    let ends_with_digit = stem.as_bytes().last().is_some_and(u8::is_ascii_digit);
+    let begins_suffix = |byte: &u8| is_name_separator(byte) || (byte.is_ascii_digit() && !ends_with_digit);
+    let suffix = name.as_bytes().strip_prefix(stem.as_bytes());
+    original.file_name() == Some(name) || suffix.and_then(<[u8]>::first).is_some_and(begins_suffix)
 }
 
 /// Decides whether a file has only bytes that were planned as the original's.
 fn compare(file: &Candidate, (found, known): &(FoundFile, Known), is_fresh: bool, roots: &FileRoots) -> Verdict {
+    // A program that crashes again and again writes logs that begin like those that it has rotated.
+    if file.found.born_ns.zip(found.born_ns).is_some_and(|(copy, original)| copy < original) {
+        return Verdict::New;
+    }
     let Ok((original, _)) = Content::open(&found.path, roots) else {
         return if is_fresh { Verdict::Undecided } else { Verdict::New };
     };

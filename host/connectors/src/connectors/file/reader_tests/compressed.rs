@@ -101,3 +101,10 @@ fn what_is_not_what_it_is_said_to_be_is_refused_with_a_remedy() {
         assert!(error.remedy().unwrap().contains(remedy), "{name} {options}: {error}");
     }
 }
+
+#[test]
+fn zeros_in_place_of_a_member_are_damage() {
+    let content = [gzip(b"a\n"), vec![0; 22], gzip(b"c\n")].concat();
+    let error = Case::new("t.gz", &content, "").read().unwrap_err().to_string();
+    assert!(error.contains("zeros"), "{error}");
+}

@@ -42,6 +42,26 @@ fn a_file_that_is_listed_under_two_names_is_read_once() {
         job.remove(name);
         assert_eq!(job.scan_and_read(), NONE);
     }
+    let mut job = Monitored::new("", "");
+    job.append("log", "1\n");
+    fs::hard_link(job.path("log"), job.path("current")).unwrap();
+    assert_eq!(job.scan_and_read(), ["1"]);
+    fs::write(job.path("log"), "22\n").unwrap();
+    assert_eq!(job.scan_and_read(), ["22"]);
+}
+
+#[test]
+fn a_copy_with_a_date_in_its_name_is_not_read_before_its_log_is_emptied() {
+    for copy in ["app20261226.log", "app-20261226.log"] {
+        let mut job = Monitored::new("", "");
+        job.append("app.log", "1\n");
+        assert_eq!(job.scan_and_read(), ["1"]);
+        job.append(copy, "1\n");
+        assert_eq!(job.scan_and_read(), NONE);
+        fs::write(job.path("app.log"), "22\n").unwrap();
+        job.ahead_ms = 60_000;
+        assert_eq!(job.scan_and_read(), ["22"]);
+    }
 }
 
 #[test]
@@ -88,9 +108,26 @@ fn a_log_that_was_filled_and_copied_between_two_scans_is_read_once() {
     job.append("log", "1\n");
     assert_eq!(job.scan_and_read(), ["1"]);
     job.rename("log", "log.2");
-    job.append("log.1", "2\n");
     job.append("log", "2\n3\n");
+    job.append("log.1", "2\n");
     assert_eq!(job.scan_and_read(), ["2", "3"]);
+}
+
+#[test]
+fn logs_that_begin_alike_are_all_read() {
+    let mut job = Monitored::new("app.log*", "");
+    for number in 1..4 {
+        job.append("app.log", "started\n");
+        assert_eq!(job.scan_and_read(), ["started"]);
+        job.rename("app.log", &format!("app.log.{number}"));
+    }
+    job.append("app.log.4", "started\n");
+    let born = |name| job.path(name).metadata().unwrap().created().unwrap();
+    while !job.path("app.log").exists() || born("app.log") == born("app.log.4") {
+        job.deliver("app.log", "started\nrunning\n");
+    }
+    job.ahead_ms = 60_000;
+    assert_eq!(job.scan_and_read(), ["started", "running", "started"], "a log came and went between two scans");
 }
 
 #[test]
