@@ -180,15 +180,20 @@ impl Client {
         });
         let request = OffsetFetchRequest::default()
             .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
-            .with_topics(Some(topics.collect()));
+            .with_topics(Some(topics.collect()))
+            // Waits for offsets that a transaction has sent and not yet committed.
+            .with_require_stable(true);
         let action = format!("return the offsets of group \"{group}\"");
         let of = Coordinated::Group(group.to_owned());
-        let answer = self.call_coordinator(&of, &action, &request, |answer| answer.error_code).await?;
+        let first_error = |answer: &kafka_protocol::messages::OffsetFetchResponse| {
+            let of_partitions = answer.topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code);
+            std::iter::once(answer.error_code).chain(of_partitions).find(|code| *code != 0).unwrap_or(0)
+        };
+        let answer = self.call_coordinator(&of, &action, &request, first_error).await?;
         let mut found = BTreeMap::new();
         for topic in answer.topics {
             let name: Arc<str> = Arc::from(&**topic.name);
             for partition in topic.partitions {
-                check(|| action.clone(), partition.error_code)?;
                 if partition.committed_offset >= 0 {
                     let key = TopicPartition { topic: Arc::clone(&name), partition: partition.partition_index };
                     found.insert(key, partition.committed_offset);

@@ -328,12 +328,12 @@ async fn bounded_jobs_of_one_group_go_on_where_the_last_one_ended() -> Result<()
     let broker = KafkaBroker::shared().await?;
     let cluster = Cluster::start(folder.path(), &["--slots", "2"])?;
     let (topic, output) = (broker.topic("batches"), folder.path().join("out"));
-    broker.python(&format!(r#"create({topic:?}); send({topic:?}, ['{{\r\n "a": 1\r\n}}\n'])"#))?;
+    broker.python(&format!("create({topic:?}); send({topic:?}, ['0'])"))?;
     // The sink is a task of its own, so the source's task has no transaction to wait for.
     let graph = format!(
         "[graph.nodes.from]\nnative-source = {{ connector = \"kafka\", options = {{ topics = [{topic:?}], \
          format = \"json\", stop = \"latest\", \
-         properties = \"bootstrap.servers={}\\ngroup.id={topic}\\nauto.offset.reset=earliest\" }} }}\n\n\
+         properties = \"bootstrap.servers={}\\ngroup.id={topic}\\nauto.offset.reset=latest\" }} }}\n\n\
          [graph.nodes.to]\nnative-sink = {{ connector = \"file\", options = {{ path = {output:?} }} }}\n\n\
          [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"rebalance\"\nformat = \"json\"\n",
         broker.address()
@@ -341,13 +341,13 @@ async fn bounded_jobs_of_one_group_go_on_where_the_last_one_ended() -> Result<()
     let bundle = write_bundle(folder.path(), &graph)?;
     let client = Client::connect(Settings::new(vec![broker.address()])).await?;
     let partitions = [TopicPartition { topic: topic.as_str().into(), partition: 0 }];
-    for end in [1, 2] {
+    for (end, next) in [(1, r#"{\r\n "a": 1\r\n}\n"#), (2, "2"), (3, "3")] {
         let job = cluster.run(&bundle, Run { options: vec![CHECKPOINTS], ..Run::default() }).await?;
         cluster.wait_finished(&job).await?;
         let committed =
             async || Ok(client.committed_offsets(&topic, &partitions).await?.into_values().find(|at| *at == end));
         wait::until("the group's offset", committed).await?;
-        broker.python(&format!("send({topic:?}, ['2'])"))?;
+        broker.python(&format!("send({topic:?}, ['{next}'])"))?;
     }
     assert_eq!(sorted_rows(&output)?, ["2", "{ \"a\": 1}"]);
     Ok(())

@@ -147,6 +147,9 @@ impl SinkOptions {
             return Err("option \"format\": it applies to the value, which \"fields\" does not name".to_owned());
         }
         check_registry(self.format != WrittenFormat::Raw, self.schema_registry.as_ref())?;
+        if self.format != WrittenFormat::Raw && self.fields.contains(&Column::Topic) && self.subject.is_none() {
+            return Err("option \"subject\" is missing: records that name their topics all get its schema".to_owned());
+        }
         if self.format == WrittenFormat::Raw && self.subject.is_some() {
             return Err("option \"subject\": it applies only to formats with a schema".to_owned());
         }
@@ -194,6 +197,10 @@ mod tests {
     fn what_is_wrong_with_the_options_is_named() {
         let error = SinkOptions::parse(&format!(r#"{{"topic": "a", "subject": "b", {SERVER}}}"#)).unwrap_err();
         assert!(error.to_string().contains("\"subject\""), "{error}");
+        let routed =
+            r#""fields": ["topic", "value"], "format": "avro-confluent", "schema-registry": {"url": "http://a"}"#;
+        let error = SinkOptions::parse(&format!("{{{routed}, {SERVER}}}")).unwrap_err();
+        assert!(error.to_string().contains("\"subject\" is missing"), "{error}");
         for (properties, named) in [
             (r#"{}"#, "bootstrap.servers"),
             (r#"{"bootstrap.servers": "localhost"}"#, "HOST:PORT"),

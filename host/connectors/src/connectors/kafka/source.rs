@@ -132,7 +132,8 @@ impl KafkaSource {
             let start = Position { log: log.clone(), ..start };
             let end = ends.as_ref().map(|ends| ends.get(&of).copied().unwrap_or_default().max(start.offset));
             partitions.insert(of.clone(), end.map(|offset| Position { offset, epoch: None, log: log.clone() }));
-            if end != Some(start.offset) {
+            // The group needs an offset even so. Otherwise the next job would skip what is written until then.
+            if end != Some(start.offset) || self.options.start == Start::CommittedOrLatest {
                 splits.push((Split { of, start, is_from_first, end }.encode()?, Vec::new()));
             }
         }

@@ -163,6 +163,8 @@ fn login_module(value: &Value) -> Vec<Effect> {
 
 /// `auto.offset.reset` says where to begin without an offset, and where to go on if an offset no longer exists.
 fn reset(given: &Given<'_>, place: &'static str) -> Vec<Effect> {
+    const ONLY_DELETED: &str =
+        "it applies only to deleted records; a partition without a committed offset is read from its first record";
     let mut effects = vec![Effect::Default(vec!["missing"], place.into())];
     if place != "fail" && !given.options.contains_key("missing") {
         effects.push(Effect::Note(
@@ -173,11 +175,10 @@ fn reset(given: &Given<'_>, place: &'static str) -> Vec<Effect> {
         None if given.has_group => {
             let start = if place == "latest" { "committed-or-latest" } else { "committed" };
             effects.push(Effect::Default(vec!["start"], start.into()));
+            effects.extend((place == "fail").then_some(Effect::Note(ONLY_DELETED)));
         }
         None if place != "fail" => effects.push(Effect::Default(vec!["start"], place.into())),
-        Some(start) if start == "committed" && place != "earliest" => effects.push(Effect::Note(
-            "it applies only to deleted records; a partition without a committed offset is read from its first record",
-        )),
+        Some(start) if start == "committed" && place != "earliest" => effects.push(Effect::Note(ONLY_DELETED)),
         _ => {}
     }
     effects
