@@ -46,6 +46,7 @@ mod acknowledging;
 mod completed;
 mod completing;
 mod coordinator;
+mod default_uids;
 mod garbage;
 mod id_block;
 mod ids;

@@ -170,6 +170,7 @@ fn assembled(job: &Job, sources: &Sources, pending: &Pending) -> CompletedCheckp
             operator.source = Some(assigner.state(positions, &operator.finished));
         }
     }
+    super::default_uids::note_origins(&job.spec.graph, &mut operators);
     CompletedCheckpoint {
         id: pending.barrier.checkpoint,
         // An upgrade's checkpoint is restored like any other checkpoint.

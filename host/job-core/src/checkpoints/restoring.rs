@@ -103,6 +103,7 @@ fn operator_restore(state: &OperatorState, subtask: u32, parallelism: u32, range
 ///
 /// # Errors
 /// - The checkpoint has state of operators that are not in the graph, and non-restored state is not allowed.
+/// - An operator without a uid might get another one's state.
 /// - The graph cannot use the max parallelism of the keyed state.
 pub fn fit_graph(
     graph: &JobGraph,
@@ -112,6 +113,7 @@ pub fn fit_graph(
     let refused = |message: String, remedy: &str| {
         Err(Failure::new(FailureKind::InvalidApplication, message).with_remedy(remedy.to_owned()))
     };
+    super::default_uids::check(graph, checkpoint)?;
     let mut graph = graph.clone();
     for vertex in &mut graph.vertices {
         for (_, node) in &vertex.nodes {
