@@ -1,7 +1,7 @@
 //! The capabilities of guests, one per file. Each is linked once per engine, identically for all guests. It is then
 //! prepared for each instance and phase. Functions that are not granted stay linked, but calls to them fail.
 //!
-//! Absent on purpose: a file system, arguments and sockets.
+//! Absent on purpose: the machine's files, arguments and sockets.
 
 mod clocks;
 mod files;

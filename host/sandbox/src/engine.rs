@@ -19,11 +19,11 @@ const STACK_BYTES: usize = 2 * 1024 * 1024;
 /// Maximum number of frames read from a guest's stack, innermost first.
 const FRAMES_MAX: NonZeroUsize = NonZeroUsize::MIN.saturating_add(127);
 /// Core instances of a typical component: toolchains create a main module, an adapter and two glue modules.
-const CORE_INSTANCES_PER_INSTANCE: u32 = 8;
-/// Memories of a typical component.
-const MEMORIES_PER_INSTANCE: u32 = 2;
+const CORE_INSTANCES_PER_INSTANCE: u32 = 16;
+/// Memories of a typical component: those of a language, the core and the services.
+const MEMORIES_PER_INSTANCE: u32 = 3;
 /// Tables of a typical component.
-const TABLES_PER_INSTANCE: u32 = 3;
+const TABLES_PER_INSTANCE: u32 = 6;
 /// Maximum number of elements in a table, enough for interpreters' function tables.
 const TABLE_ELEMENTS_MAX: usize = 100_000;
 /// Reserved address space of a linear memory: everything that 32 bits can address.
@@ -63,6 +63,7 @@ pub(crate) fn run_engine(instances_max: u32) -> wasmtime::Result<Engine> {
         .total_core_instances(times(CORE_INSTANCES_PER_INSTANCE))
         .total_memories(times(MEMORIES_PER_INSTANCE))
         .total_tables(times(TABLES_PER_INSTANCE))
+        .total_gc_heaps(instances_max)
         .total_stacks(instances_max)
         .max_core_instances_per_component(CORE_INSTANCES_MAX)
         .max_memories_per_component(MEMORIES_MAX)

@@ -17,8 +17,8 @@ const SECTION: &str = "millrace-files-1";
 const HEADER_BYTES: usize = 8;
 /// The id of custom sections.
 const CUSTOM: u8 = 0;
-/// Maximum size of all files of a component, in bytes: each instance gets a copy.
-pub const FILES_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum size of all files of a component, in bytes.
+pub const FILES_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Maximum number of files of a component.
 const FILES_MAX: usize = 100_000;
 

@@ -77,6 +77,13 @@ impl Sandbox {
         self.0.compiler.get(tenant, digest, bytes, CompileUrgency::Ahead).await
     }
 
+    /// Lets all tenants share the machine code of a component without files. The caller has to run the returned future
+    /// at once: it compiles the component, so that no tenant can tell whether another one has used it.
+    pub fn share(&self, bytes: Bytes) -> impl Future<Output = Result<(), ComponentError>> + use<> {
+        let (this, digest) = (self.clone(), self.0.compiler.share(&bytes));
+        async move { this.compile(&TenantId::default_tenant(), &digest, bytes).await.map(drop) }
+    }
+
     /// Returns a component if it is compiled.
     pub fn compiled(&self, tenant: &TenantId, digest: &Digest) -> Option<CompiledComponent> {
         self.0.compiler.ready(tenant, digest)

@@ -42,6 +42,9 @@ fn cause(error: &wasmtime::Error, circumstances: &Circumstances) -> (GuestErrorK
     if error.downcast_ref::<wasmtime::PoolConcurrencyLimitError>().is_some() {
         return (GuestErrorKind::Capacity, format!("this process has reached its instance limit: {error}"));
     }
+    if error.is::<wasmtime::ThrownException>() {
+        return with_panic(GuestErrorKind::Trap, "the guest did not catch an exception".to_owned(), circumstances);
+    }
     match error.downcast_ref::<Trap>() {
         Some(Trap::StackOverflow) => (GuestErrorKind::Stack, "the guest's stack overflowed".to_owned()),
         Some(trap) => with_panic(GuestErrorKind::Trap, format!("the guest trapped: {trap}"), circumstances),

@@ -18,7 +18,7 @@ const TYPES_WITH_DECLARATIONS: [u8; 2] = [0x41, 0x42];
 const TYPE_DECLARATION: u8 = 0x01;
 
 /// Returns the features that guests may use. The rewriter (`compile/rewrite.rs`) must handle each of them: 64-bit and
-/// shared memories, other page sizes and garbage-collected arrays would bring it new bulk instructions.
+/// shared memories and other page sizes would bring it new bulk instructions.
 fn features() -> WasmFeatures {
     WasmFeatures::WASM2
         | WasmFeatures::COMPONENT_MODEL
@@ -26,6 +26,9 @@ fn features() -> WasmFeatures {
         | WasmFeatures::EXTENDED_CONST
         | WasmFeatures::MULTI_MEMORY
         | WasmFeatures::RELAXED_SIMD
+        | WasmFeatures::FUNCTION_REFERENCES
+        | WasmFeatures::GC
+        | WasmFeatures::EXCEPTIONS
 }
 
 /// Refuses a binary that is invalid, is nested too deeply, or uses a feature that guests may not use.

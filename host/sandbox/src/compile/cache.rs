@@ -1,5 +1,8 @@
 //! Caches compiled components by tenant and digest. Ready components are in memory, and compiled code is in files. Both
 //! caches are bounded.
+//!
+//! Invariant: tenants share only code that is compiled whether or not one of them uses it. Otherwise the time of an upload
+//! would tell a tenant what another one runs.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -69,6 +72,8 @@ struct CodeFile {
 struct Entries {
     ready: BTreeMap<Key, Ready>,
     files: BTreeMap<Key, CodeFile>,
+    /// The files of the components that all tenants share. They are never removed.
+    shared: BTreeMap<Digest, Arc<OnceCell<CodeFile>>>,
     /// Counts uses, to find the least recent one.
     clock: u64,
 }
@@ -160,6 +165,15 @@ impl Compiler {
         outcome
     }
 
+    /// Lets all tenants share the code of a component. Returns its digest.
+    pub(crate) fn share(&self, bytes: &[u8]) -> Digest {
+        let mut digest = [0; 32];
+        digest.copy_from_slice(ring::digest::digest(&SHA256, bytes).as_ref());
+        let digest = Digest::from_bytes(digest);
+        self.entries().shared.entry(digest).or_default();
+        digest
+    }
+
     /// Returns the component if it is ready.
     pub(crate) fn ready(&self, tenant: &TenantId, digest: &Digest) -> Option<CompiledComponent> {
         self.entries().use_ready(&(tenant.clone(), *digest))
@@ -184,10 +198,16 @@ impl Compiler {
             let code_digest = blocking(move || digest_of_code(&bytes, length, &digest)).await?;
             return Ok(self.get(&tenant, &code_digest, code, urgency).await?.with_files(digest, files));
         }
+        let shared = self.entries().shared.get(&key.1).cloned();
         let known = self.entries().use_file(key);
-        let file = match known {
-            Some(file) => file,
-            None => self.compile(key, bytes, urgency).await?,
+        let file = match (shared, known) {
+            (Some(shared), _) => shared.get_or_try_init(|| self.compile(key, bytes, urgency)).await?.clone(),
+            (None, Some(file)) => file,
+            (None, None) => {
+                let file = self.compile(key, bytes, urgency).await?;
+                self.entries().add_file(key, file.clone(), self.options.cache.file_bytes_max);
+                file
+            }
         };
         let (this, (tenant, digest)) = (Arc::clone(self), key.clone());
         blocking(move || {
@@ -224,9 +244,7 @@ impl Compiler {
         parent::run(&self.options.compiler, &self.options.compile, &request, &bytes).await?;
         self.compiled.fetch_add(1, Ordering::Relaxed);
         let bytes = std::fs::metadata(&path).map_err(|error| compiler(&error))?.len();
-        let file = CodeFile { path, info, bytes, used: 0 };
-        self.entries().add_file(key, file.clone(), self.options.cache.file_bytes_max);
-        Ok(file)
+        Ok(CodeFile { path, info, bytes, used: 0 })
     }
 
     fn path(&self, (tenant, digest): &Key) -> std::io::Result<PathBuf> {

@@ -7,7 +7,8 @@
 //! - A rewritten module has the same results, the same traps and the same memory, also after a trap. It may need one
 //!   more frame on its stack.
 //!
-//! Instructions on tables stay as they are. The engine checks the epoch before each, and limits the size of tables.
+//! Instructions on tables and on garbage-collected arrays stay as they are. The engine checks the epoch before each, and
+//! limits the size of tables and of the heap.
 
 mod body;
 mod control;

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_sandbox::{CompilerCommand, ComponentError, InspectLimits, SandboxOptions, inspect_component};
+use millrace_sandbox::{CompilerCommand, ComponentError, InspectLimits, SandboxOptions, add_files, inspect_component};
 use millrace_types::{Digest, Failure, FailureKind, TenantId};
 
 use crate::support::{assert_works, compiler, digest, fixture};
@@ -190,4 +190,21 @@ async fn what_was_given_up_puts_nothing_out() {
     }
     fixture.try_compile(&guest(4)).await.unwrap();
     assert!(fixture.sandbox.compiled(&tenant, &digest(&kept)).is_some());
+}
+
+#[tokio::test]
+async fn tenants_share_only_the_code_that_the_process_offers_to_all() {
+    let fixture = fixture(|options| options.cache.file_bytes_max = 1);
+    let (offered, private) = (Guest::application().component(), Guest::operators().component());
+    fixture.sandbox.share(offered.clone().into()).await.unwrap();
+    for (name, compilations) in [("ann", 2), ("bob", 3)] {
+        let tenant = TenantId::new(name).unwrap();
+        let mut with_files = offered.clone();
+        add_files(&mut with_files, &[("name".to_owned(), name.into())].into()).unwrap();
+        for bytes in [&private, &with_files] {
+            let component = fixture.sandbox.compile(&tenant, &digest(bytes), bytes.clone().into()).await.unwrap();
+            assert_eq!(component.tenant(), &tenant);
+        }
+        assert_eq!(fixture.sandbox.compilations(), compilations);
+    }
 }

@@ -4,6 +4,7 @@
 mod builders;
 mod components;
 mod failures;
+mod garbage;
 mod instances;
 mod support;
 mod wasi;

@@ -67,7 +67,7 @@ fn a_component_that_cannot_be_rewritten_is_refused() {
         ("(table i64 1 funcref)".to_owned(), "memory64"),
         ("(memory 1 1 shared)".to_owned(), "threads"),
         ("(memory 1 (pagesize 1))".to_owned(), "page size"),
-        ("(type (array (mut i8)))".to_owned(), "gc"),
+        ("(func try catch_all end)".to_owned(), "legacy"),
         // The rewriter would add this function and this local.
         (format!("(memory 1) (func {fill} (call 1 (i32.const 0) (i32.const 0) (i32.const 0)))"), "unknown function"),
         (format!("(memory 1) (func {fill} (drop (local.get 0)))"), "unknown local"),

@@ -88,7 +88,7 @@ impl Adapter<'_> {
 impl Reencode for Adapter<'_> {
     type Error = Infallible;
 
-    /// The engine has no garbage collector, which `externref` needs.
+    /// Leaves one kind of reference, so that arguments and results are simple to compare.
     fn abstract_heap_type(&mut self, _: wasmparser::AbstractHeapType) -> Result<AbstractHeapType, Error> {
         Ok(AbstractHeapType::Func)
     }
