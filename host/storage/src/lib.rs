@@ -34,6 +34,6 @@ pub use local::{CopyKey, CopyOwner, CopyWriter, LocalCopies, LocalFigures};
 pub use location::{LocationError, S3Roots, StorageLocation};
 pub use manifest::{
     Application, Capabilities, ComponentLimits, ComponentSpec, Duration, Manifest, ManifestEdge, ManifestError,
-    ManifestGraph, ManifestNode, MemorySize, NativeSpec, Runtime, parse_toml,
+    ManifestGraph, ManifestNode, MemorySize, NativeSpec, Runtime, Values, parse_toml,
 };
 pub use s3::S3Options;

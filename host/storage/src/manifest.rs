@@ -72,9 +72,27 @@ pub struct ComponentSpec {
     /// Files and folders that become part of the component.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<String>,
+    /// Which values the functions of a language other than Rust pass on and keep.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values: Option<Values>,
+    /// Python: whether the build adds the packages of `pyproject.toml` and `requirements.txt`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub install_dependencies: bool,
+    /// JavaScript: the locales that `Intl` knows, besides the usual ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub locales: Vec<String>,
     /// Limits of its instances.
     #[serde(default, skip_serializing_if = "ComponentLimits::is_empty")]
     pub limits: ComponentLimits,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Values {
+    /// Values are converted to JSON: a tuple arrives as a list. This is the default.
+    Json,
+    /// A value comes back as it went in, or is refused.
+    Exact,
 }
 
 /// An interpreter that `millrace build` turns into a component.

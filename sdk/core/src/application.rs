@@ -4,26 +4,31 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use millrace::{
-    Args, Component, CsvFields, Data, Encode, Environment, Error, Fields, KeyedStream, NativeSink, NativeSource,
-    OutputTag, Result, Stream, WatermarkStrategy,
-};
+use millrace::{Args, Component, Data, Environment, Error, KeyedStream, OutputTag, Result, Stream, WatermarkStrategy};
+use millrace_services::values::canonical;
 use serde::Serialize;
-use serde_json::Value;
 
-use crate::formats::{Csv, JsonText, Packed, Text};
-use crate::functions::windows::{HasEnded, Lateness, by_time, finish, time_windows, to_the_end};
-use crate::functions::{joins, keyed, plain};
+use crate::connectors::Connector;
+use crate::formats::{JsonText, Packed, TAGS_LONG_INTEGERS, Text};
+use crate::functions::states::Declared;
+use crate::functions::windows::{HasEnded, Keep, Lateness, by_time, finish, time_windows, to_the_end};
+use crate::functions::{connected, joins, keyed, plain};
 use crate::json::{self, Json};
 use crate::layer::{Function, Layer};
-use crate::plan::{Does, Keyed, Operator, Plan, Records, Step};
+use crate::plan::{Described, Does, Keyed, Operator, Partitioning, Plan, Records, Step};
+use crate::settings::Test;
+
+const NO_TIMESTAMP: &str = "the records have no timestamps of their own: give a function that returns them";
 
 /// The input of a language's builder.
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct Context<'a> {
     /// The values of each argument; `null` for an argument without a value.
     args: BTreeMap<&'a str, Vec<Option<&'a str>>>,
     parallelism: u32,
+    has_exact_values: bool,
+    /// The component's files that are text.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     files: BTreeMap<String, String>,
 }
@@ -58,9 +63,20 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
     for (name, value) in args.given() {
         given.entry(name).or_default().push(value);
     }
-    let context = Context { args: given, parallelism: env.parallelism(), files: layer.files() };
+    let settings = layer.settings();
+    let files = if settings.reads_files { BTreeMap::new() } else { layer.files() };
+    let has_exact_values = settings.has_exact_values;
+    let context = Context { args: given, parallelism: env.parallelism(), has_exact_values, files };
     let plan = layer.build(&serde_json::to_string(&context)?).map_err(Error::msg)?;
     let plan: Plan = json::read(&plan)?;
+    if has_exact_values && !plan.has_exact_values {
+        return Err(Error::msg(
+            "millrace.toml says values = \"exact\", which the application's SDK does not have: `millrace update-sdk` renews \
+             the project's copy. The SDK for C has only JSON values",
+        ));
+    }
+    TAGS_LONG_INTEGERS.set(plan.tags_long_integers);
+    let builder = |built| Builder { env, layer, test: settings.test.as_ref(), tags_folds: plan.tags_folds, built };
     for name in &plan.args {
         // Marks the argument as known. The builder itself reports invalid values.
         drop(args.all(name));
@@ -68,10 +84,10 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
     if let Some(name) = plan.name {
         env.name(name);
     }
-    Builder { env, layer, built: Vec::new() }.steps(plan.steps)?;
+    builder(Vec::new()).steps(plan.steps)?;
     for Operator { name, records, steps, output } in plan.operators {
         let build = |records: &Stream<Json>| {
-            let mut builder = Builder { env, layer, built: vec![Built::Stream(records.clone())] };
+            let mut builder = builder(vec![Built::Stream(records.clone())]);
             builder.steps(steps)?;
             builder.stream(output).cloned()
         };
@@ -79,52 +95,22 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
             Records::Json => env.operator(&name, JsonText, build),
             Records::Msgpack => env.operator(&name, Packed, build),
             Records::Text => env.operator(&name, Text, build),
-            Records::Csv => Err(no_csv()),
+            _ => Err(cannot_cross()),
         }?;
     }
     Ok(())
 }
 
-fn no_csv() -> Error {
+fn cannot_cross() -> Error {
     Error::msg("records sent to another component must be \"json\", \"msgpack\" or \"text\"")
-}
-
-fn no_message_pack(connector: &str) -> Error {
-    Error::msg(format_args!("the connector '{connector}' requires the format \"text\", \"json\" or \"csv\""))
 }
 
 struct Builder<'a> {
     env: &'a Environment,
     layer: &'a Rc<dyn Layer>,
+    test: Option<&'a Test>,
+    tags_folds: bool,
     built: Vec<Built>,
-}
-
-/// Sets an operator's uid, name and parallelism, where the step gives them.
-fn describe<T: Data>(mut stream: Stream<T>, step: &Described) -> Stream<T> {
-    if let Some(uid) = &step.uid {
-        stream = stream.uid(uid);
-    }
-    if let Some(name) = &step.name {
-        stream = stream.name(name);
-    }
-    if let Some(parallelism) = step.parallelism {
-        stream = stream.set_parallelism(parallelism);
-    }
-    stream
-}
-
-/// The settings of a step's operator.
-struct Described {
-    uid: Option<String>,
-    name: Option<String>,
-    parallelism: Option<u32>,
-}
-
-impl Described {
-    /// Returns the settings for a step's second operator. The first operator has the state, so it keeps the uid.
-    const fn without_state(&self) -> Self {
-        Self { uid: None, name: None, parallelism: self.parallelism }
-    }
 }
 
 impl Builder<'_> {
@@ -137,7 +123,8 @@ impl Builder<'_> {
     }
 
     fn function(&self, number: u32) -> Function {
-        Function { layer: Rc::clone(self.layer), number }
+        let batch = self.test.and_then(|test| test.batch).unwrap_or(usize::MAX).max(1);
+        Function { layer: Rc::clone(self.layer), number, batch }
     }
 
     fn stream(&self, step: usize) -> Result<&Stream<Json>> {
@@ -147,12 +134,22 @@ impl Builder<'_> {
         }
     }
 
+    fn keys(&self, keyed: Keyed) -> impl Fn(&[Json]) -> Result<Vec<Json>> + use<> {
+        let select = keyed.by.map(|function| plain::keys(self.function(function)));
+        move |records| match &select {
+            Some(select) => select(records),
+            None => records.iter().map(|key| canonical(key)).collect(),
+        }
+    }
+
     fn keyed(&self, keyed: Keyed) -> Result<KeyedStream<Json, Json>> {
-        let stream = self.stream(keyed.of)?;
-        Ok(match keyed.by {
-            Some(function) => stream.key_by_bulk(plain::keys(self.function(function))),
-            None => stream.key_by_bulk(|records: &[Json]| records.iter().map(|key| json::canonical(key)).collect()),
-        })
+        Ok(self.stream(keyed.of)?.key_by_bulk(self.keys(keyed)))
+    }
+
+    /// Returns the records of two streams with their keys, as one stream.
+    fn connected(&self, first: Keyed, second: Keyed) -> Result<KeyedStream<Json, Json>> {
+        let both = self.stream(first.of)?.union(&connected::marked(self.stream(second.of)?));
+        Ok(both.key_by_bulk(connected::keys(Box::new(self.keys(first)), Box::new(self.keys(second)))))
     }
 
     /// Adds an operator that calls a function for each window that has ended.
@@ -163,9 +160,9 @@ impl Builder<'_> {
         function: u32,
         described: &Described,
     ) -> Built {
-        let windows = describe(windows, described);
+        let windows = described.apply(windows);
         let records = windows.process_bulk(("window-function", "Window Function"), finish(self.function(function)));
-        Built::Joined { records: describe(records, &described.without_state()), late: Late::of(&windows, late) }
+        Built::Joined { records: described.without_state().apply(records), late: Late::of(&windows, late) }
     }
 
     fn side(&self, step: usize, tag: String) -> Result<Stream<Json>> {
@@ -178,10 +175,20 @@ impl Builder<'_> {
     fn step(&self, step: Step) -> Result<Built> {
         let Step { does, uid, name, parallelism } = step;
         let described = Described { uid, name, parallelism };
+        let connector = |name, options| Connector { name, options, described: &described, test: self.test };
         let stream = match does {
-            Does::Source { connector, options, records } => {
-                return self.source(connector, options, records, &described).map(Built::Stream);
+            Does::Source { connector: name, options, records } => {
+                return connector(name, options).source(self.env, records).map(Built::Stream);
             }
+            Does::Lookup { of, options, records } => {
+                return connector("http-lookup".to_owned(), options)
+                    .lookup(self.stream(of)?, records)
+                    .map(Built::Stream);
+            }
+            Does::Sink { of, connector: name, options, records } => {
+                return connector(name, options).sink(self.stream(of)?, records).map(|()| Built::End);
+            }
+            Does::Partition { of, how } => partitioned(self.stream(of)?, how),
             Does::Map { of, function } => {
                 self.stream(of)?.process_bulk(("map", "Map"), plain::map(self.function(function)))
             }
@@ -197,50 +204,34 @@ impl Builder<'_> {
             Does::Side { of, tag } => return Ok(Built::Stream(self.side(of, tag)?)),
             Does::Union { of } => return Ok(Built::Stream(self.union(&of)?)),
             Does::Timestamps { of, function, delay_ms, idle_ms } => {
-                let mut strategy = WatermarkStrategy::bounded_out_of_orderness(delay_ms, |_: &Json| 0)
-                    .with_bulk_timestamps(plain::timestamps(self.function(function)));
+                let strategy = WatermarkStrategy::bounded_out_of_orderness(delay_ms, |_: &Json| 0);
+                let mut strategy = match function {
+                    Some(function) => strategy.with_bulk_timestamps(plain::timestamps(self.function(function))),
+                    None => strategy
+                        .with_timestamp_assigner(|_, time| time.unwrap_or_else(|| std::panic::panic_any(NO_TIMESTAMP))),
+                };
                 if let Some(idle_ms) = idle_ms {
                     strategy = strategy.with_idleness(Duration::from_millis(idle_ms));
                 }
                 self.stream(of)?.assign_timestamps_and_watermarks(strategy)
             }
             Does::Fold { of, function } => {
-                self.keyed(of)?.process_bulk(("fold", "Fold"), keyed::Fold(self.function(function)))
+                let function = keyed::Fold { function: self.function(function), is_tagged: self.tags_folds };
+                self.keyed(of)?.process_bulk(("fold", "Fold"), function, None)
             }
-            Does::ProcessKeyed { of, function, ttl_ms } => {
-                let function = keyed::Process { function: self.function(function), ttl_ms };
-                self.keyed(of)?.process_bulk(("keyed-process", "KeyedProcess"), function)
+            Does::ProcessKeyed { of, function, ttl_ms, states, with, broadcast } => {
+                let function = keyed::Process { function: self.function(function), ttl_ms, states };
+                let keyed = with.map_or_else(|| self.keyed(of), |with| self.connected(of, with))?;
+                let broadcast = broadcast.map(|step| self.stream(step)).transpose()?;
+                keyed.process_bulk(("keyed-process", "KeyedProcess"), function, broadcast)
             }
-            Does::Window { of, windows, lateness_ms, late, fold, function } => {
-                let keyed = self.keyed(of)?;
-                let lateness = Lateness::new(lateness_ms, late.as_deref());
-                let fold = fold.map(|function| self.function(function));
-                return Ok(match time_windows(windows) {
-                    Some(windows) => {
-                        self.finished(by_time(&keyed, windows, &lateness, fold), late, function, &described)
-                    }
-                    None => self.finished(to_the_end(&keyed, fold), None, function, &described),
-                });
-            }
-            Does::CoGroup { of, with, windows, lateness_ms, late, function } => {
-                let one = self.keyed(of)?;
-                let other = self.keyed(with)?;
-                let lateness = Lateness::new(lateness_ms, late.as_deref());
-                return Ok(match time_windows(windows) {
-                    Some(windows) => {
-                        self.finished(joins::by_time(&one, &other, windows, &lateness), late, function, &described)
-                    }
-                    None => self.finished(joins::to_the_end(&one, &other), None, function, &described),
-                });
-            }
-            Does::IntervalJoin { of, with, from_ms, to_ms, late, function } => {
-                let one = self.keyed(of)?;
-                let other = self.keyed(with)?;
-                let pairs = joins::pairs(&one, &other, (from_ms, to_ms), late.as_deref());
-                let pairs = describe(pairs, &described);
-                let records = pairs.process_bulk(("map", "Map"), plain::map(self.function(function)));
-                let records = describe(records, &described.without_state());
-                return Ok(Built::Joined { records, late: Late::of(&pairs, late) });
+            Does::CoProcess { of, with, function, is_broadcast, states } => {
+                let second = connected::marked(self.stream(with)?);
+                let both = self.stream(of)?.union(&if is_broadcast { second.broadcast() } else { second });
+                let function = self.function(function);
+                both.process_bulk_with(("co-process", "Co-Process"), move |declared| {
+                    Ok(connected::process(function, Declared::open(&states, declared)?, is_broadcast))
+                })
             }
             Does::Via { of, component, function, config, records } => {
                 let component = Component::named(component).function(function).config(config);
@@ -248,48 +239,51 @@ impl Builder<'_> {
                     Records::Json => self.stream(of)?.via(component, JsonText),
                     Records::Text => self.stream(of)?.via(component, Text),
                     Records::Msgpack => self.stream(of)?.via(component, Packed),
-                    Records::Csv => return Err(no_csv()),
+                    _ => return Err(cannot_cross()),
                 }
             }
-            Does::Sink { of, connector, options, records } => {
-                self.sink(of, connector, options, records, described)?;
-                return Ok(Built::End);
-            }
+            windowed => return self.windowed(windowed, &described),
         };
-        Ok(Built::Stream(describe(stream, &described)))
+        Ok(Built::Stream(described.apply(stream)))
     }
 
-    fn source(
-        &self,
-        connector: String,
-        options: BTreeMap<String, Value>,
-        records: Records,
-        described: &Described,
-    ) -> Result<Stream<Json>> {
-        let name = described.name.clone().unwrap_or_else(|| connector.clone());
-        let names: Vec<String> = match options.get("columns") {
-            Some(Value::Array(names)) => names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect(),
-            _ => Vec::new(),
-        };
-        Ok(match records {
-            Records::Text => {
-                let source = NativeSource::<Json, Text>::new(connector);
-                let source = options.into_iter().fold(source, |source, (name, value)| source.option(&name, value));
-                describe(self.env.from_source(source, &name), described)
+    /// Builds a step that has two operators: one with the state, and one that calls the function.
+    fn windowed(&self, does: Does, described: &Described) -> Result<Built> {
+        match does {
+            Does::Window { of, windows, lateness_ms, late, fold, merge, trigger, function } => {
+                let keyed = self.keyed(of)?;
+                let lateness = Lateness::new(lateness_ms, late.as_deref());
+                let [fold, merge] = [fold, merge].map(|number| number.map(|number| self.function(number)));
+                let keep = Keep { fold, merge };
+                Ok(match time_windows(windows) {
+                    Some(windows) => {
+                        self.finished(by_time(&keyed, windows, &lateness, keep, trigger), late, function, described)
+                    }
+                    None => self.finished(to_the_end(&keyed, keep, trigger), None, function, described),
+                })
             }
-            Records::Json => {
-                let source = NativeSource::<Json, JsonText>::new(connector);
-                let source = options.into_iter().fold(source, |source, (name, value)| source.option(&name, value));
-                describe(self.env.from_source(source, &name), described)
+            Does::CoGroup { of, with, windows, lateness_ms, late, function } => {
+                let one = self.keyed(of)?;
+                let other = self.keyed(with)?;
+                let lateness = Lateness::new(lateness_ms, late.as_deref());
+                Ok(match time_windows(windows) {
+                    Some(windows) => {
+                        self.finished(joins::by_time(&one, &other, windows, &lateness), late, function, described)
+                    }
+                    None => self.finished(joins::to_the_end(&one, &other), None, function, described),
+                })
             }
-            Records::Csv => {
-                let source = NativeSource::<Fields, CsvFields>::new(connector);
-                let source = options.into_iter().fold(source, |source, (name, value)| source.option(&name, value));
-                let rows = describe(self.env.from_source(source, &name), described);
-                rows.map(move |row| row_of(&names, &row)).name("Columns")
+            Does::IntervalJoin { of, with, from_ms, to_ms, late, function } => {
+                let one = self.keyed(of)?;
+                let other = self.keyed(with)?;
+                let pairs = joins::pairs(&one, &other, (from_ms, to_ms), late.as_deref());
+                let pairs = described.apply(pairs);
+                let records = pairs.process_bulk(("map", "Map"), plain::map(self.function(function)));
+                let records = described.without_state().apply(records);
+                Ok(Built::Joined { records, late: Late::of(&pairs, late) })
             }
-            Records::Msgpack => return Err(no_message_pack(&connector)),
-        })
+            other => Err(json::fault(format_args!("{other:?} has no windows"))),
+        }
     }
 
     fn union(&self, steps: &[usize]) -> Result<Stream<Json>> {
@@ -297,57 +291,14 @@ impl Builder<'_> {
         let first = streams.next().unwrap_or_else(|| Err(Error::msg("a union needs at least one stream")))?.clone();
         streams.try_fold(first, |all, stream| Ok(all.union(stream?)))
     }
-
-    fn sink(
-        &self,
-        of: usize,
-        connector: String,
-        options: BTreeMap<String, Value>,
-        records: Records,
-        described: Described,
-    ) -> Result<()> {
-        let stream = self.stream(of)?;
-        match records {
-            Records::Text => write::<Text>(stream, connector, options, described),
-            Records::Json => write::<JsonText>(stream, connector, options, described),
-            Records::Csv => write::<Csv>(stream, connector, options, described),
-            Records::Msgpack => return Err(no_message_pack(&connector)),
-        }
-        Ok(())
-    }
 }
 
-fn write<E: Encode<Json>>(
-    stream: &Stream<Json>,
-    connector: String,
-    options: BTreeMap<String, Value>,
-    Described { uid, name, parallelism }: Described,
-) {
-    let name = name.unwrap_or_else(|| connector.clone());
-    let sink =
-        options.into_iter().fold(NativeSink::<E>::new(connector), |sink, (name, value)| sink.option(&name, value));
-    let mut handle = stream.sink_to(sink, &name);
-    if let Some(uid) = uid {
-        handle = handle.uid(uid);
+fn partitioned(stream: &Stream<Json>, how: Partitioning) -> Stream<Json> {
+    match how {
+        Partitioning::Rebalance => stream.rebalance(),
+        Partitioning::Rescale => stream.rescale(),
+        Partitioning::Shuffle => stream.shuffle(),
+        Partitioning::Broadcast => stream.broadcast(),
+        Partitioning::Global => stream.global(),
     }
-    if let Some(parallelism) = parallelism {
-        handle.set_parallelism(parallelism);
-    }
-}
-
-/// Converts a CSV row to an object, or to a list of fields if the columns have no names.
-fn row_of(names: &[String], row: &Fields) -> Json {
-    let mut out = String::from(if names.is_empty() { "[" } else { "{" });
-    for (index, field) in row.iter().enumerate() {
-        if index > 0 {
-            out.push(',');
-        }
-        if let Some(name) = names.get(index) {
-            json::quote(name, &mut out);
-            out.push(':');
-        }
-        json::quote(field, &mut out);
-    }
-    out.push(if names.is_empty() { ']' } else { '}' });
-    out
 }

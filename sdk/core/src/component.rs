@@ -5,9 +5,12 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use millrace::{Args, Environment, Result};
+use wasip2::filesystem::preopens::get_directories;
+use wasip2::filesystem::types::{DescriptorFlags, OpenFlags, PathFlags};
 
 use crate::application;
 use crate::layer::Layer;
+use crate::settings::{self, Settings};
 
 /// The return area for a call's `result<string, string>`.
 #[repr(C)]
@@ -97,7 +100,17 @@ impl Layer for Imported {
         let files = unsafe { Vec::from_raw_parts(files.start, files.len, files.len) };
         // SAFETY: each name and each content is taken once.
         let texts = files.into_iter().map(|File(name, content)| unsafe { [name.take(), content.take()] });
-        texts.map(|texts| texts.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())).map(Into::into).collect()
+        texts.filter_map(|[name, content]| String::from_utf8(name).ok().zip(String::from_utf8(content).ok())).collect()
+    }
+
+    fn settings(&self) -> Settings {
+        let read = || {
+            let (root, _) = get_directories().pop()?;
+            let file =
+                root.open_at(PathFlags::empty(), settings::FILE, OpenFlags::empty(), DescriptorFlags::READ).ok()?;
+            serde_json::from_slice(&file.read(file.stat().ok()?.size, 0).ok()?.0).ok()
+        };
+        read().unwrap_or_default()
     }
 
     fn call(&self, function: u32, input: &str) -> Result<String, String> {

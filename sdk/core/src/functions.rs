@@ -10,14 +10,19 @@
 //! | process | `[[record, time or null], …]` | a [`Reply`] |
 //! | fold | `[[state or null, [record, …]], …]`, one for each key | the states after each record: `[[state, …], …]` |
 //! | processKeyed | [`KeyedCall`](keyed) | a [`KeyedReply`](keyed) |
+//! | coProcess | the same, without keys | a [`Reply`] |
+//! | window, merge | `[[state or null, [record, …]], [state or null, [record, …]]]` | the state of both |
 //! | window, fold | `[state or null, [record, …]]` | the new state |
 //! | window, function | `[[key, [start, end] or null, state or null, [record, …]], …]`, with the records not yet folded | a [`Reply`] |
 //! | coGroup | `[[key, [start, end] or null, [record of the first stream, …], [record of the second, …]], …]` | a [`Reply`] |
 //! | intervalJoin | `[[record of the first stream, record of the second], …]` | `[record, …]` |
 
+pub(crate) mod connected;
 pub(crate) mod joins;
 pub(crate) mod keyed;
 pub(crate) mod plain;
+pub(crate) mod states;
+mod triggers;
 pub(crate) mod windows;
 
 use std::borrow::Cow;

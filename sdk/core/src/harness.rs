@@ -1,9 +1,11 @@
 //! Runs an application for a test in another language. The application's functions stay in the test's process, where a
 //! debugger can reach them; this process does everything else. Both processes write one JSON value per line.
 //!
-//! The test first sends a [`Run`]. This process then sends requests: `{"build": context}` or
-//! `{"call": [function, input]}`. The test answers each with `{"ok": text}` or `{"error": text}`. Finally, this process
-//! sends `{"done": …}` or `{"failed": text}`.
+//! The test first sends a [`Run`]. This process then sends `{"build": context}` or `{"call": [function, input]}`. The
+//! test answers each with `{"ok": text}` or `{"error": text}`. Before that it may send `{"request": text}` about a
+//! state, which this process answers in the same way. Finally, this process sends `{"done": …}` or `{"failed": text}`.
+
+mod run;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -11,91 +13,100 @@ use std::io::{BufRead, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
-use millrace::testing::{PipelineOptions, PipelineOutput, run_pipeline};
+use millrace::host::Host;
+use millrace::testing::{PipelineOptions, run_pipeline};
 use millrace::{Args, Environment, Error, Result};
+use millrace_services::states::{self, Store};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
+pub use self::run::Run;
 use crate::application;
 use crate::layer::Layer;
+use crate::settings::{Settings, Test};
 
-/// A test's request to run the application.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct Run {
-    #[serde(default)]
-    args: Vec<String>,
-    /// The records of each source, by its name.
-    #[serde(default)]
-    inputs: BTreeMap<String, Input>,
-    #[serde(default = "one")]
-    parallelism: u32,
-    /// A seed for discarding instances at random. Discarding must not change the results.
-    #[serde(default)]
-    discard_instances: Option<u64>,
-    /// The names of the sinks whose rows the test wants.
-    sinks: Vec<String>,
-}
-
-const fn one() -> u32 {
-    1
-}
-
-/// The records of a source.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-enum Input {
-    Text(Vec<String>),
-    Json(Vec<Value>),
-    Csv(Vec<Vec<String>>),
-}
+/// The rows of sinks, by their names.
+pub type Rows = BTreeMap<String, Vec<String>>;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-enum Question<'a> {
+enum Call<'a> {
     Build(&'a str),
     Call(u32, &'a str),
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
-enum Answer {
+enum Reply {
     Ok(String),
     Error(String),
+    Request(String),
 }
 
 /// The test's process.
-struct Test<R, W> {
+struct TestProcess<R, W> {
     ends: RefCell<(R, W)>,
+    settings: Settings,
+    host: RefCell<Option<Rc<dyn Host>>>,
 }
 
-impl<R: BufRead, W: Write> Test<R, W> {
-    fn ask(&self, question: &Question<'_>) -> Result<Answer> {
-        let (answers, questions) = &mut *self.ends.borrow_mut();
-        say(questions, question)?;
-        let mut line = String::new();
-        if answers.read_line(&mut line)? == 0 {
-            return Err(Error::msg("the test has ended"));
-        }
-        Ok(serde_json::from_str(&line)?)
+struct HostStore(Rc<dyn Host>);
+
+impl Store for HostStore {
+    fn get(&self, state: u32, keys: &[u8]) -> Vec<u8> {
+        self.0.get(state, keys)
     }
 
-    fn answer(&self, question: &Question<'_>) -> Result<String, String> {
-        match self.ask(question) {
-            Ok(Answer::Ok(text)) => Ok(text),
-            Ok(Answer::Error(text)) => Err(text),
-            Err(error) => Err(error.to_string()),
+    fn scan(&self, state: u32, prefix: &[u8], after: Option<&[u8]>, bytes_max: u32) -> Vec<u8> {
+        self.0.scan(state, prefix, after, bytes_max)
+    }
+
+    fn put(&self, state: u32, changes: &[u8]) {
+        self.0.put(state, changes);
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.0.now_ms()
+    }
+}
+
+impl<R: BufRead, W: Write> TestProcess<R, W> {
+    fn ask(&self, call: &Call<'_>) -> Result<String> {
+        let (replies, calls) = &mut *self.ends.borrow_mut();
+        let host = self.host.take().map(HostStore);
+        say(calls, call)?;
+        loop {
+            let mut line = String::new();
+            if replies.read_line(&mut line)? == 0 {
+                return Err(Error::msg("the test has ended"));
+            }
+            let request = match serde_json::from_str(&line)? {
+                Reply::Ok(text) => return Ok(text),
+                Reply::Error(text) => return Err(Error::msg(text)),
+                Reply::Request(request) => request,
+            };
+            let host = host.as_ref().ok_or_else(|| Error::msg("the function has no named states"));
+            let answer = host.and_then(|host| states::answer(host, serde_json::from_str(&request)?));
+            say(calls, &answer.map_or_else(|error| Reply::Error(error.to_string()), Reply::Ok))?;
         }
     }
 }
 
-impl<R: BufRead + 'static, W: Write + 'static> Layer for Test<R, W> {
+impl<R: BufRead + 'static, W: Write + 'static> Layer for TestProcess<R, W> {
     fn build(&self, context: &str) -> Result<String, String> {
-        self.answer(&Question::Build(context))
+        self.ask(&Call::Build(context)).map_err(|error| error.to_string())
+    }
+
+    fn settings(&self) -> Settings {
+        self.settings.clone()
+    }
+
+    fn use_host(&self, host: &Rc<dyn Host>) {
+        self.host.replace(Some(Rc::clone(host)));
     }
 
     fn call(&self, function: u32, input: &str) -> Result<String, String> {
-        self.answer(&Question::Call(function, input))
+        self.ask(&Call::Call(function, input)).map_err(|error| error.to_string())
     }
 }
 
@@ -105,43 +116,52 @@ fn say(to: &mut impl Write, what: &impl Serialize) -> Result<()> {
     Ok(to.flush()?)
 }
 
-fn options_of(run: &Run) -> PipelineOptions {
+fn options_of(run: &Run) -> Result<PipelineOptions> {
     let mut options = PipelineOptions::new().args(&run.args).parallelism(run.parallelism);
-    for (source, input) in &run.inputs {
-        options = match input {
-            Input::Text(lines) => options.lines(source, lines),
-            Input::Json(values) => options.json(source, values),
-            Input::Csv(rows) => options.csv(source, rows),
-        };
+    for (source, rows) in run.rows()? {
+        options = options.input(source, rows);
     }
-    match run.discard_instances {
-        Some(seed) => options.discard_instances(seed),
+    for (name, answers) in run.lookups.clone() {
+        options = options.service(&name, move |record| answers.get(record).cloned().unwrap_or((404, String::new())));
+    }
+    if let Some(seed) = run.discard_instances {
+        options = options.discard_instances(seed);
+    }
+    Ok(match run.batch {
+        Some(batch) => options.rows_per_batch(batch),
         None => options,
-    }
+    })
 }
 
-fn outcome(output: &PipelineOutput, run: &Run) -> Result<Value> {
-    let sinks = run.sinks.iter().map(|sink| Ok((sink.clone(), json!(output.lines(sink)?))));
-    Ok(json!({ "done": { "sinks": sinks.collect::<Result<serde_json::Map<_, _>>>()? } }))
+/// Sends the last line to the test's process.
+///
+/// # Errors
+/// The process has ended.
+pub fn conclude(to: &mut impl Write, outcome: Result<Rows, String>) -> Result<()> {
+    say(to, &outcome.map_or_else(|error| json!({ "failed": error }), |sinks| json!({ "done": { "sinks": sinks } })))
 }
 
 /// Runs one application for the test's process.
 ///
 /// # Errors
 /// Communication with the test's process fails. Errors of the application are sent to that process instead.
-pub fn serve(mut answers: impl BufRead + 'static, questions: impl Write + 'static) -> Result<()> {
-    let mut line = String::new();
-    answers.read_line(&mut line)?;
-    let run: Run = serde_json::from_str(&line)?;
-    let test = Rc::new(Test { ends: RefCell::new((answers, questions)) });
-    let layer: Rc<dyn Layer> = Rc::clone(&test) as Rc<dyn Layer>;
+pub fn serve(
+    run: &Run,
+    has_exact_values: bool,
+    replies: impl BufRead + 'static,
+    calls: impl Write + 'static,
+) -> Result<()> {
+    let test = Some(Test { batch: run.batch, folders: None });
+    let settings = Settings { has_exact_values, reads_files: true, test };
+    let process = Rc::new(TestProcess { ends: RefCell::new((replies, calls)), settings, host: RefCell::default() });
+    let layer: Rc<dyn Layer> = Rc::clone(&process) as Rc<dyn Layer>;
     let builder = move |env: &Environment, args: &Args| application::build(&layer, env, args);
     // A fold can report a failure only by panicking.
-    let ran = catch_unwind(AssertUnwindSafe(|| run_pipeline(builder, &options_of(&run))));
+    let ran = catch_unwind(AssertUnwindSafe(|| run_pipeline(builder, &options_of(run)?)));
     let ran = ran.unwrap_or_else(|panic| {
-        Err(Error::msg(panic.downcast_ref::<String>().map_or("the core has panicked: see its output", String::as_str)))
+        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        Err(Error::msg(message.unwrap_or("the core has panicked: see its output")))
     });
-    let told = ran.and_then(|output| outcome(&output, &run));
-    let told = told.unwrap_or_else(|error| json!({ "failed": error.to_string() }));
-    say(&mut test.ends.borrow_mut().1, &told)
+    let rows = ran.and_then(|output| run.sinks.iter().map(|sink| Ok((sink.clone(), output.lines(sink)?))).collect());
+    conclude(&mut process.ends.borrow_mut().1, rows.map_err(|error| error.to_string()))
 }

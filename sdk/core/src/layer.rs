@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use millrace::host::Host;
 use millrace::{Error, Result};
+
+use crate::settings::Settings;
 
 /// The language-specific part of an SDK. It holds the application's functions and calls them for many records at once.
 /// All texts are JSON.
@@ -16,6 +19,13 @@ pub trait Layer: 'static {
         BTreeMap::new()
     }
 
+    fn settings(&self) -> Settings {
+        Settings::default()
+    }
+
+    /// Names the host whose states the next call may ask for. A component has only one, which its services import.
+    fn use_host(&self, _host: &Rc<dyn Host>) {}
+
     /// Calls a function. Its input and output depend on the kind of step: see [`crate::functions`].
     fn call(&self, function: u32, input: &str) -> Result<String, String>;
 }
@@ -25,6 +35,8 @@ pub trait Layer: 'static {
 pub(crate) struct Function {
     pub layer: Rc<dyn Layer>,
     pub number: u32,
+    /// Maximum number of records in one call. Only tests lower it.
+    pub batch: usize,
 }
 
 impl Function {

@@ -8,10 +8,13 @@
 pub mod application;
 #[cfg(target_arch = "wasm32")]
 mod component;
+mod connectors;
 mod formats;
 pub mod functions;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod harness;
 pub mod json;
+mod kafka;
 pub mod layer;
 pub mod plan;
+pub mod settings;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use millrace::{Data, Stream};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -19,6 +20,15 @@ pub struct Plan {
     /// Operators for other components of the bundle.
     #[serde(default)]
     pub operators: Vec<Operator>,
+    /// Whether the SDK follows `values = "exact"`. One that is older than the setting does not.
+    #[serde(default)]
+    pub has_exact_values: bool,
+    /// Whether integers beyond 2^53 reach the language as tags, because its parser would round them.
+    #[serde(default)]
+    pub tags_long_integers: bool,
+    /// Whether a fold emits its key and state in the tag `folded`, for a language that has tuples.
+    #[serde(default)]
+    pub tags_folds: bool,
 }
 
 /// An operator for other components.
@@ -55,6 +65,34 @@ pub struct Step {
     pub parallelism: Option<u32>,
 }
 
+/// The settings of a step's operator.
+pub(crate) struct Described {
+    pub uid: Option<String>,
+    pub name: Option<String>,
+    pub parallelism: Option<u32>,
+}
+
+impl Described {
+    /// Sets an operator's uid, name and parallelism, where the step gives them.
+    pub fn apply<T: Data>(&self, mut stream: Stream<T>) -> Stream<T> {
+        if let Some(uid) = &self.uid {
+            stream = stream.uid(uid);
+        }
+        if let Some(name) = &self.name {
+            stream = stream.name(name);
+        }
+        if let Some(parallelism) = self.parallelism {
+            stream = stream.set_parallelism(parallelism);
+        }
+        stream
+    }
+
+    /// Returns the settings for a step's second operator. The first operator has the state, so it keeps the uid.
+    pub const fn without_state(&self) -> Self {
+        Self { uid: None, name: None, parallelism: self.parallelism }
+    }
+}
+
 /// A stream whose records have keys.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -78,6 +116,80 @@ pub enum Records {
     Csv,
     /// Any JSON value, encoded as MessagePack. Used only between components.
     Msgpack,
+    /// Bytes.
+    Bytes,
+    /// Lists of the parts that a connector's option `fields` names.
+    Fields,
+    /// Whole Kafka records (`kafka.rs`).
+    Kafka(Parts),
+}
+
+/// The formats of the parts of a Kafka record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Parts {
+    pub key: Part,
+    pub value: Part,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Part {
+    Text,
+    Json,
+    Bytes,
+}
+
+/// A state that a function reads and writes by requests (`millrace_services::states`).
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct State {
+    pub name: String,
+    pub kind: StateKind,
+    pub ttl_ms: Option<i64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum StateKind {
+    /// A map for each key, with one entry whose key is `null`.
+    Value,
+    Map,
+    List,
+    /// A map that every subtask has. Only broadcast records may change it; the language sees to that.
+    Broadcast,
+}
+
+/// How records are spread over the subtasks of the next operator, by Flink's names.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Partitioning {
+    Rebalance,
+    Rescale,
+    Shuffle,
+    Broadcast,
+    Global,
+}
+
+/// When a window emits its result, instead of at its end.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Trigger {
+    pub fires: Fires,
+    /// Whether the window then drops its contents.
+    #[serde(default)]
+    pub purges: bool,
+}
+
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Fires {
+    /// After every so many records.
+    Count(u32),
+    /// Every so many milliseconds of event time, and at the window's end.
+    EventTime(u64),
+    /// Every so many milliseconds of the wall clock.
+    ProcessingTime(u64),
 }
 
 /// The operation of a step.
@@ -98,12 +210,37 @@ pub enum Does {
     Side { of: usize, tag: String },
     /// Merges the records of several steps.
     Union { of: Vec<usize> },
-    /// Assigns timestamps and generates watermarks.
-    Timestamps { of: usize, function: u32, delay_ms: i64, idle_ms: Option<u64> },
+    /// Spreads the records over the subtasks of the next operator.
+    Partition { of: usize, how: Partitioning },
+    /// Looks up each record in an HTTP service, with the options of `http-lookup`.
+    Lookup { of: usize, options: BTreeMap<String, Value>, records: Records },
+    /// A function of two streams without keys. With `is_broadcast`, every subtask gets all records of the second.
+    CoProcess {
+        of: usize,
+        with: usize,
+        function: u32,
+        #[serde(default)]
+        is_broadcast: bool,
+        #[serde(default)]
+        states: Vec<State>,
+    },
+    /// Assigns timestamps and generates watermarks. Without a function, records keep the timestamps of their source.
+    Timestamps { of: usize, function: Option<u32>, delay_ms: i64, idle_ms: Option<u64> },
     /// Folds the records of each key into a state, and emits the key and the state after every record.
     Fold { of: Keyed, function: u32 },
     /// A function with state and timers for each key.
-    ProcessKeyed { of: Keyed, function: u32, ttl_ms: Option<i64> },
+    ProcessKeyed {
+        of: Keyed,
+        function: u32,
+        /// Of the state that comes with each key.
+        ttl_ms: Option<i64>,
+        #[serde(default)]
+        states: Vec<State>,
+        /// A second stream with the same keys.
+        with: Option<Keyed>,
+        /// A stream whose records all subtasks get.
+        broadcast: Option<usize>,
+    },
     /// Groups the records of each key in windows.
     Window {
         of: Keyed,
@@ -114,6 +251,9 @@ pub enum Does {
         late: Option<String>,
         /// Folds records into the window's state; `None`: the window keeps all its records.
         fold: Option<u32>,
+        /// Joins two states, so that windows that overlap or merge need not keep their records.
+        merge: Option<u32>,
+        trigger: Option<Trigger>,
         /// Turns a window's contents into records when the window ends.
         function: u32,
     },
@@ -160,7 +300,7 @@ pub enum Does {
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase", deny_unknown_fields)]
 pub enum Windows {
-    /// One window with all records, which ends with the input.
+    /// One window with all records, which ends with the input. With a trigger, it is Flink's global window.
     EndOfInput {},
     /// Consecutive windows that do not overlap.
     Tumbling {

@@ -2,19 +2,27 @@
 //!
 //! A function gets `{"keys": [[key, state or null], …], "events": [[key index, record, time or null], …], "watermark":
 //! …, "now": …}`. A timer event has `null` as its record, and its clock as a fourth item: `"event"` or `"processing"`.
-//! The watermark is `null` before the first watermark, and `"end"` when all input has ended.
+//! The fourth item is `"second"` for a record of the second stream, and `"broadcast"` for a broadcast record, whose key
+//! index is `null`. The watermark is `null` before the first watermark, and `"end"` when all input has ended.
+//!
+//! A function with named states also gets `"states": [handle, …]`, and each key has a third item. Its requests
+//! (`millrace_services::states`) give both back.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt::Write;
 
 use millrace::bulk::{Cause, KeyHandle, KeyedBulkFunction, KeyedEvent};
-use millrace::{Clock, KeyedContext, OutputTag, Result, StateTtlConfig, States, ValueState};
+use millrace::{BroadcastContext, Clock, KeyedContext, OutputTag, Result, StateTtlConfig, States, ValueState};
+use millrace_services::values::tag_start;
 use serde::Deserialize;
 
+use super::connected::of_second;
+use super::states::Declared;
 use super::{Accumulated, Accumulators, Emitted, accumulate, check_count};
 use crate::json::{self, Json, Raw};
 use crate::layer::Function;
+use crate::plan::State;
 
 /// The name of a function's state.
 const STATE: &str = "state";
@@ -27,12 +35,18 @@ impl Accumulators for Context {
     }
 }
 
+impl Accumulators for BroadcastContext<'_, Json, Json> {
+    fn accumulator<A: millrace::Accumulator>(&self, name: &str) -> Result<A> {
+        Self::accumulator(self, name)
+    }
+}
+
 /// The reply of a keyed function.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct KeyedReply<'a> {
     /// The states that the function wrote or read. It may have changed a state in place after reading it.
-    #[serde(borrow)]
+    #[serde(default, borrow)]
     states: Vec<Used<'a>>,
     /// The emitted records, as one list for each event.
     #[serde(borrow)]
@@ -90,53 +104,58 @@ fn set_state(state: &ValueState<Json>, value: Raw<'_>) {
 pub(crate) struct Process {
     pub function: Function,
     pub ttl_ms: Option<i64>,
+    pub states: Vec<State>,
+}
+
+/// The state that comes with each key, and the named ones.
+type Opened = (ValueState<Json>, Declared);
+
+/// Returns the end of a function's input, after its events.
+fn input_end(declared: &Declared, watermark: i64, now: i64) -> String {
+    let watermark = match watermark {
+        i64::MIN => "null".to_owned(),
+        i64::MAX => "\"end\"".to_owned(),
+        time => time.to_string(),
+    };
+    format!(",\"watermark\":{watermark},\"now\":{now}{}}}", declared.field)
 }
 
 impl Process {
-    fn input(keys: &Keys, state: &ValueState<Json>, events: &[KeyedEvent<Json>], context: &mut Context) -> String {
+    fn input(keys: &Keys, (state, declared): &Opened, events: &[KeyedEvent<Json>], context: &mut Context) -> String {
         let states = keys.handles.iter().map(|key| {
             context.turn_to(*key, None);
-            state.with(|state| format!("[{},{}]", context.key(), state.map_or("null", String::as_str)))
+            let mut row = state.with(|state| format!("[{},{}", context.key(), state.map_or("null", String::as_str)));
+            if !declared.field.is_empty() {
+                row.push(',');
+                json::quote(context.key(), &mut row);
+            }
+            row + "]"
         });
-        let mut input = format!("{{\"keys\":{}", json::array(states));
+        let states = json::array(states);
         let rows = json::array_of(events, |event, out| {
-            let record = if let Cause::Record(value) = &event.cause { value } else { "null" };
+            let (record, cause) = match &event.cause {
+                Cause::Record(record) => of_second(record).map_or((&**record, None), |record| (record, Some("second"))),
+                Cause::Timer(clock) => ("null", Some(clock_name(*clock))),
+            };
             // Writing to a string does not fail.
             let _ = write!(out, "[{},{record}", keys.places[&event.key]);
             let _ = match event.timestamp {
                 Some(time) => write!(out, ",{time}"),
                 None => write!(out, ",null"),
             };
-            if let Cause::Timer(clock) = event.cause {
-                let _ = write!(out, ",\"{}\"", clock_name(clock));
+            if let Some(cause) = cause {
+                let _ = write!(out, ",\"{cause}\"");
             }
             out.push(']');
         });
-        let now = context.processing_time();
-        let watermark = match context.current_watermark() {
-            i64::MIN => "null".to_owned(),
-            i64::MAX => "\"end\"".to_owned(),
-            time => time.to_string(),
-        };
-        let _ = write!(input, ",\"events\":{rows},\"watermark\":{watermark},\"now\":{now}}}");
-        input
-    }
-}
-
-impl KeyedBulkFunction<Json, Json> for Process {
-    type Output = Json;
-    type States = ValueState<Json>;
-
-    fn open(&self, states: &mut States) -> Result<ValueState<Json>> {
-        if let Some(ttl_ms) = self.ttl_ms {
-            states.with_ttl(StateTtlConfig::new(ttl_ms));
-        }
-        states.value(STATE)
+        let end = input_end(declared, context.current_watermark(), context.processing_time());
+        format!("{{\"keys\":{states},\"events\":{rows}{end}")
     }
 
-    fn process(&self, state: &ValueState<Json>, events: &[KeyedEvent<Json>], context: &mut Context) -> Result<()> {
+    fn call(&self, opened: &Opened, events: &[KeyedEvent<Json>], context: &mut Context) -> Result<()> {
+        let (state, declared) = opened;
         let keys = Keys::of(events);
-        let answer = self.function.call(&Self::input(&keys, state, events, context))?;
+        let answer = declared.call(&self.function, &Self::input(&keys, opened, events, context))?;
         let reply: KeyedReply<'_> = json::read(&answer)?;
         check_count(reply.outputs.len(), events.len())?;
         for Used(place, value, is_written) in reply.states {
@@ -170,8 +189,50 @@ impl KeyedBulkFunction<Json, Json> for Process {
     }
 }
 
+impl KeyedBulkFunction<Json, Json> for Process {
+    type Output = Json;
+    type States = Opened;
+
+    fn open(&self, states: &mut States) -> Result<Opened> {
+        if let Some(ttl_ms) = self.ttl_ms {
+            states.with_ttl(StateTtlConfig::new(ttl_ms));
+        }
+        Ok((states.value(STATE)?, Declared::open(&self.states, states)?))
+    }
+
+    fn process(&self, opened: &Opened, events: &[KeyedEvent<Json>], context: &mut Context) -> Result<()> {
+        events.chunks(self.function.batch).try_for_each(|events| self.call(opened, events, context))
+    }
+
+    fn process_broadcast(
+        &self,
+        opened: &Opened,
+        record: Json,
+        context: &mut BroadcastContext<'_, Json, Json>,
+    ) -> Result<()> {
+        let time = context.timestamp().map_or_else(|| "null".to_owned(), |time| time.to_string());
+        let end = input_end(&opened.1, context.current_watermark(), context.processing_time());
+        let input = format!("{{\"keys\":[],\"events\":[[null,{record},{time},\"broadcast\"]]{end}");
+        let answer = opened.1.call(&self.function, &input)?;
+        let reply: KeyedReply<'_> = json::read(&answer)?;
+        for Emitted(value, time, tag) in reply.outputs.into_iter().flatten() {
+            let value = value.get().to_owned();
+            match (tag, time) {
+                (Some(tag), _) => context.output(&OutputTag::new(tag), value),
+                (None, Some(time)) => context.collect_at(value, time),
+                (None, None) => context.collect(value),
+            }
+        }
+        accumulate(context, &reply.accumulated)
+    }
+}
+
 /// Folds the records of each key into a state, and emits the key with the state after every record.
-pub(crate) struct Fold(pub Function);
+pub(crate) struct Fold {
+    pub function: Function,
+    /// [`crate::plan::Plan::tags_folds`].
+    pub is_tagged: bool,
+}
 
 impl KeyedBulkFunction<Json, Json> for Fold {
     type Output = Json;
@@ -182,6 +243,13 @@ impl KeyedBulkFunction<Json, Json> for Fold {
     }
 
     fn process(&self, state: &ValueState<Json>, events: &[KeyedEvent<Json>], context: &mut Context) -> Result<()> {
+        events.chunks(self.function.batch).try_for_each(|events| self.call(state, events, context))
+    }
+}
+
+impl Fold {
+    fn call(&self, state: &ValueState<Json>, events: &[KeyedEvent<Json>], context: &mut Context) -> Result<()> {
+        let (start, end) = if self.is_tagged { (tag_start("folded"), "]}") } else { (String::new(), "") };
         let keys = Keys::of(events);
         let mut records: Vec<Vec<&str>> = vec![Vec::new(); keys.handles.len()];
         for event in events {
@@ -193,7 +261,7 @@ impl KeyedBulkFunction<Json, Json> for Fold {
             context.turn_to(*key, None);
             state.with(|state| format!("[{},{}]", state.map_or("null", String::as_str), json::array(records)))
         });
-        let answer = self.0.call(&json::array(groups))?;
+        let answer = self.function.call(&json::array(groups))?;
         let folded: Vec<Vec<Raw<'_>>> = json::read(&answer)?;
         check_count(folded.len(), keys.handles.len())?;
         for (key, states) in keys.handles.iter().zip(&folded) {
@@ -207,7 +275,7 @@ impl KeyedBulkFunction<Json, Json> for Fold {
             let state = folded[keys.places[&event.key]].next();
             let state = state.ok_or_else(|| json::fault("too few states"))?;
             context.turn_to(event.key, event.timestamp);
-            let pair = format!("[{},{}]", context.key(), state.get());
+            let pair = format!("{start}[{},{}]{end}", context.key(), state.get());
             context.collect(pair);
         }
         Ok(())

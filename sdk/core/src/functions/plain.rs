@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use millrace::bulk::Records;
 use millrace::{OutputTag, ProcessContext, Result};
+use millrace_services::values::canonical;
 
 use super::{Accumulators, Emitted, Reply, accumulate, check_count};
 use crate::json::{self, Json, Raw};
@@ -42,8 +43,20 @@ pub(crate) fn take(
     accumulate(context, &reply.accumulated)
 }
 
-pub(crate) fn map(function: Function) -> impl Fn(Records<'_, Json>, &mut Context) -> Result<()> {
+/// Wraps a function so that it gets at most `batch` records at once.
+pub(crate) fn in_batches(
+    batch: usize,
+    function: impl Fn(Records<'_, Json>, &mut Context) -> Result<()>,
+) -> impl Fn(Records<'_, Json>, &mut Context) -> Result<()> {
     move |records, context| {
+        let mut times = records.times.chunks(batch);
+        let mut batches = records.values.chunks(batch);
+        batches.try_for_each(|values| function(Records { values, times: times.next().unwrap_or_default() }, context))
+    }
+}
+
+pub(crate) fn map(function: Function) -> impl Fn(Records<'_, Json>, &mut Context) -> Result<()> {
+    in_batches(function.batch, move |records, context| {
         let answer = function.call(&json::array(records.values))?;
         let values: Vec<Raw<'_>> = json::read(&answer)?;
         check_count(values.len(), records.values.len())?;
@@ -52,11 +65,11 @@ pub(crate) fn map(function: Function) -> impl Fn(Records<'_, Json>, &mut Context
             context.collect(value.get().to_owned());
         }
         Ok(())
-    }
+    })
 }
 
 pub(crate) fn flat_map(function: Function) -> impl Fn(Records<'_, Json>, &mut Context) -> Result<()> {
-    move |records, context| {
+    in_batches(function.batch, move |records, context| {
         let answer = function.call(&json::array(records.values))?;
         let lists: Vec<Vec<Raw<'_>>> = json::read(&answer)?;
         check_count(lists.len(), records.values.len())?;
@@ -65,11 +78,11 @@ pub(crate) fn flat_map(function: Function) -> impl Fn(Records<'_, Json>, &mut Co
             values.into_iter().for_each(|value| context.collect(value.get().to_owned()));
         }
         Ok(())
-    }
+    })
 }
 
 pub(crate) fn filter(function: Function) -> impl Fn(Records<'_, Json>, &mut Context) -> Result<()> {
-    move |records, context| {
+    in_batches(function.batch, move |records, context| {
         let answer = function.call(&json::array(records.values))?;
         let kept: Vec<bool> = json::read(&answer)?;
         check_count(kept.len(), records.values.len())?;
@@ -78,11 +91,11 @@ pub(crate) fn filter(function: Function) -> impl Fn(Records<'_, Json>, &mut Cont
             context.collect(value.clone());
         }
         Ok(())
-    }
+    })
 }
 
 pub(crate) fn process(function: Function) -> impl Fn(Records<'_, Json>, &mut Context) -> Result<()> {
-    move |records, context| {
+    in_batches(function.batch, move |records, context| {
         let rows = json::array_of(records.values.iter().enumerate(), |(index, value), out| {
             // Writing to a string does not fail.
             let _ = match records.time(index) {
@@ -92,15 +105,18 @@ pub(crate) fn process(function: Function) -> impl Fn(Records<'_, Json>, &mut Con
         });
         let answer = function.call(&rows)?;
         take(json::read(&answer)?, records.values.len(), |index| records.time(index), context)
-    }
+    })
 }
 
 /// Wraps a function that returns the key of each record.
 pub(crate) fn keys(function: Function) -> impl Fn(&[Json]) -> Result<Vec<Json>> {
     move |records| {
+        if records.is_empty() {
+            return Ok(Vec::new());
+        }
         let answer = function.call(&json::array(records))?;
         let keys: Vec<Raw<'_>> = json::read(&answer)?;
-        keys.into_iter().map(|key| json::canonical(key.get())).collect()
+        keys.into_iter().map(|key| canonical(key.get())).collect()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Windows and window functions.
 //!
-//! Windows that never overlap or merge fold their records as they arrive, many at a time. Other windows keep their
-//! records, because a fold function cannot merge two states.
+//! Windows that never overlap or merge fold their records as they arrive, many at a time. Other windows do so only
+//! if there is a function that merges two states. Otherwise they keep their records.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use millrace::bulk::Records;
 use millrace::{
     AggregateFunction, Clock, DefaultTrigger, EventTimeSessionWindows, GlobalWindows, KeyedStream, OutputTag,
     ProcessContext, ProcessingTimeSessionWindows, Result, SlidingEventTimeWindows, SlidingProcessingTimeWindows,
-    Stream, TimeWindow, TumblingEventTimeWindows, TumblingProcessingTimeWindows, WindowAssigner,
+    Stream, TimeWindow, TumblingEventTimeWindows, TumblingProcessingTimeWindows, WindowAssigner, WindowContext,
 };
 
 use crate::functions::plain::take;
 use crate::json::{self, Json};
 use crate::layer::Function;
-use crate::plan::Windows;
+use crate::plan::{Trigger, Windows};
 
 /// Number of record bytes to buffer before a fold call. A window that ends sooner folds fewer.
 const FOLDED_BYTES: usize = 4 * 1024;
@@ -50,9 +50,23 @@ impl HasEnded for EndedInput {
 }
 
 /// The aggregate function that collects a window's contents.
-struct Keep {
+pub(crate) struct Keep {
     /// Folds records as they come.
-    fold: Option<Function>,
+    pub fold: Option<Function>,
+    pub merge: Option<Function>,
+}
+
+fn shown((state, records): &Kept) -> String {
+    format!("[{},[{records}]]", state.as_deref().unwrap_or("null"))
+}
+
+/// Returns the state that a function makes of its input.
+fn folded(function: &Function, input: &str) -> Kept {
+    match function.call(input) {
+        Ok(state) => (Some(state), Json::new()),
+        // An aggregate function can fail only by panicking. The message becomes the task's failure.
+        Err(error) => std::panic::panic_any(error.to_string()),
+    }
 }
 
 impl AggregateFunction<Json> for Keep {
@@ -63,23 +77,22 @@ impl AggregateFunction<Json> for Keep {
         (None, Json::new())
     }
 
-    fn add(&self, (state, records): &mut Kept, value: Json) {
-        json::append(records, &value);
-        if let Some(fold) = self.fold.as_ref().filter(|_| records.len() >= FOLDED_BYTES) {
-            let input = format!("[{},[{records}]]", state.as_deref().unwrap_or("null"));
-            match fold.call(&input) {
-                Ok(folded) => *state = Some(folded),
-                // An aggregate function can fail only by panicking. The message becomes the task's failure.
-                Err(error) => std::panic::panic_any(error.to_string()),
-            }
-            records.clear();
+    fn add(&self, kept: &mut Kept, value: Json) {
+        json::append(&mut kept.1, &value);
+        // A record has at least one byte.
+        if let Some(fold) = self.fold.as_ref().filter(|fold| kept.1.len() >= FOLDED_BYTES.min(fold.batch)) {
+            *kept = folded(fold, &shown(kept));
         }
     }
 
-    fn merge(&self, (state, records): &mut Kept, (other, more): Kept) {
-        debug_assert!(state.is_none() && other.is_none(), "merging windows do not support fold");
-        if !more.is_empty() {
-            json::append(records, &more);
+    fn merge(&self, kept: &mut Kept, other: Kept) {
+        match (&self.merge, &other) {
+            (Some(merge), (Some(_), _)) => *kept = folded(merge, &format!("[{},{}]", shown(kept), shown(&other))),
+            (None, (Some(_), _)) => {
+                std::panic::panic_any("the windows have states, and need a function that merges them".to_owned())
+            }
+            (_, (None, more)) if more.is_empty() => {}
+            (_, (None, more)) => json::append(&mut kept.1, more),
         }
     }
 
@@ -186,22 +199,31 @@ pub(crate) fn by_time(
     keyed: &KeyedStream<Json, Json>,
     windows: TimeWindows<Json>,
     lateness: &Lateness,
-    fold: Option<Function>,
+    Keep { fold, merge }: Keep,
+    trigger: Option<Trigger>,
 ) -> Stream<Ended> {
     let is_apart = matches!(windows, TimeWindows::Tumbling(_) | TimeWindows::TumblingProcessing(_));
+    let keep = Keep { fold: fold.filter(|_| is_apart || merge.is_some()), merge };
     let mut windowed = keyed.window(windows).allowed_lateness(lateness.allowed);
     if let Some(tag) = &lateness.side {
         windowed = windowed.side_output_late_data(tag);
     }
-    windowed.aggregate_with(Keep { fold: fold.filter(|_| is_apart) }, |key, window, kept, context| {
+    let emit = |key: &Json, window: &TimeWindow, kept, context: &mut WindowContext<'_, Ended>| {
         context.collect((key.clone(), (window.start, window.end), kept));
         Ok(())
-    })
+    };
+    match trigger {
+        Some(trigger) => windowed.trigger(trigger).aggregate_with(keep, emit),
+        None => windowed.aggregate_with(keep, emit),
+    }
 }
 
-/// Gathers the records of each key until the input ends.
-pub(crate) fn to_the_end(keyed: &KeyedStream<Json, Json>, fold: Option<Function>) -> Stream<EndedInput> {
-    keyed.window(GlobalWindows::end_of_stream()).aggregate(Keep { fold })
+/// Gathers the records of each key until the trigger fires, or without one until the input ends.
+pub(crate) fn to_the_end(keyed: &KeyedStream<Json, Json>, keep: Keep, trigger: Option<Trigger>) -> Stream<EndedInput> {
+    match trigger {
+        Some(trigger) => keyed.window(GlobalWindows::create()).trigger(trigger).aggregate(keep),
+        None => keyed.window(GlobalWindows::end_of_stream()).aggregate(keep),
+    }
 }
 
 /// Wraps a window function, which turns ended windows into records.

@@ -17,6 +17,7 @@ use super::value::{AggregatingState, CurrentSlot, ReducingState, ValueState, Val
 use crate::accumulators::{Accumulator, Accumulators};
 use crate::data::{Data, Fingerprint};
 use crate::error::{Error, Result};
+use crate::host::Host;
 use crate::operator::AggregateFunction;
 use crate::runtime::StateKind;
 
@@ -155,6 +156,18 @@ impl States {
 
     /// Declares a state with many entries for each key, and returns its cache. `shape` names its kind in the
     /// fingerprint: `window`, for example.
+    /// Declares a state that the caller reads and writes by its own calls of the host. Returns its id and the host.
+    #[doc(hidden)]
+    pub fn uncached(&mut self, name: &str, shape: &str, is_keyed: bool) -> Result<(u32, Rc<dyn Host>)> {
+        let id = if is_keyed {
+            let expires = self.take_ttl().is_some();
+            self.keyed(name, shape, '<', &[String::describe], expires)?
+        } else {
+            self.unkeyed(name, shape, &[String::describe], StateKind::Broadcast)?
+        };
+        Ok((id, Rc::clone(&self.backing.host)))
+    }
+
     #[cfg(test)]
     pub(crate) fn namespaced<N: Data, V: Data>(
         &mut self,

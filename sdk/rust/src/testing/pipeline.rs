@@ -61,6 +61,13 @@ impl PipelineOptions {
         self
     }
 
+    /// Sets the number of rows that a source emits at once. The results must not depend on it.
+    #[must_use]
+    pub fn rows_per_batch(mut self, rows: usize) -> Self {
+        self.rows_per_batch = rows.max(1);
+        self
+    }
+
     /// Sets the rows of a native source, as bytes.
     #[must_use]
     pub fn input(mut self, source: &str, rows: impl IntoIterator<Item: Into<Vec<u8>>>) -> Self {

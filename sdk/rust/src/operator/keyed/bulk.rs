@@ -8,6 +8,7 @@ use crate::batch::{BatchReader, NO_TIMESTAMP};
 use crate::data::Data;
 use crate::error::Result;
 use crate::host::Clock;
+use crate::operator::broadcast::BroadcastContext;
 use crate::runtime::input::BatchInput;
 use crate::state::States;
 
@@ -53,6 +54,11 @@ pub trait KeyedBulkFunction<K: Data, T: Data>: 'static {
         events: &[KeyedEvent<T>],
         ctx: &mut KeyedContext<K, Self::Output>,
     ) -> Result<()>;
+
+    /// Handles a broadcast record.
+    fn process_broadcast(&self, _: &Self::States, _: T, _: &mut BroadcastContext<'_, K, Self::Output>) -> Result<()> {
+        Ok(())
+    }
 }
 
 impl<K: Data, U: Data> KeyedContext<K, U> {

@@ -1,0 +1,104 @@
+//! A test's request to run an application.
+
+use std::collections::BTreeMap;
+
+use millrace::Result;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use crate::formats::{bytes_of, from_base64};
+use crate::kafka::fields;
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Run {
+    #[serde(default)]
+    pub args: Vec<String>,
+    /// The records of each source, by its name.
+    #[serde(default)]
+    inputs: BTreeMap<String, Input>,
+    #[serde(default = "one")]
+    pub parallelism: u32,
+    /// A seed for discarding instances at random. Discarding must not change the results. The built component goes
+    /// through a savepoint instead, after half of its input.
+    pub discard_instances: Option<u64>,
+    /// Maximum number of records in one call of a function. It must not change the results either.
+    pub batch: Option<usize>,
+    /// The status and body that each look-up gets, by its name and the record's text. Other records get 404.
+    #[serde(default)]
+    pub lookups: BTreeMap<String, BTreeMap<String, (u16, String)>>,
+    /// Whether to run the project's built component on a cluster, instead of the functions in the test's process.
+    pub built: Option<bool>,
+    /// Origins that the built component may send requests to, such as that of a server which the test runs.
+    #[serde(default)]
+    pub origins: Vec<String>,
+    /// Overrides `values` of `millrace.toml`.
+    pub has_exact_values: Option<bool>,
+    /// The names of the sinks whose rows the test wants.
+    pub sinks: Vec<String>,
+}
+
+const fn one() -> u32 {
+    1
+}
+
+/// The records of a source.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Input {
+    Text(Vec<String>),
+    Json(Vec<Box<RawValue>>),
+    Csv(Vec<Vec<String>>),
+    /// In base64.
+    Bytes(Vec<String>),
+    Kafka(Vec<KafkaRecord>),
+}
+
+/// A string stands for its bytes, and any other value for its JSON.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct KafkaRecord {
+    key: Option<Box<RawValue>>,
+    value: Option<Box<RawValue>>,
+    #[serde(default)]
+    headers: Vec<(String, Box<RawValue>)>,
+    #[serde(default)]
+    topic: String,
+    #[serde(default)]
+    partition: i32,
+    #[serde(default)]
+    timestamp: i64,
+}
+
+impl KafkaRecord {
+    fn row(&self, offset: usize) -> Result<Vec<u8>> {
+        let bytes = |part: Option<&RawValue>| part.map_or(Ok(Vec::new()), |part| bytes_of(part.get()).map(Vec::from));
+        let nulls = [("key", &self.key), ("value", &self.value)].into_iter().filter(|(_, part)| part.is_none());
+        let nulls = nulls.map(|(name, _)| name).collect::<Vec<_>>().join(",");
+        let mut headers = Vec::new();
+        for (name, value) in &self.headers {
+            headers.extend([name.clone().into_bytes(), bytes(Some(value))?]);
+        }
+        let parts = [bytes(self.key.as_deref())?, bytes(self.value.as_deref())?, nulls.into_bytes(), fields(&headers)];
+        let place = [self.topic.clone(), self.partition.to_string(), offset.to_string(), self.timestamp.to_string()];
+        Ok(fields(&[parts, place.map(String::into_bytes)].concat()))
+    }
+}
+
+impl Run {
+    /// Returns the rows of each source, as its connector would emit them.
+    ///
+    /// # Errors
+    /// If bytes are not in base64.
+    pub fn rows(&self) -> Result<BTreeMap<&str, Vec<Vec<u8>>>> {
+        let texts = |row: &Vec<String>| fields(&row.iter().cloned().map(String::into_bytes).collect::<Vec<_>>());
+        let rows = |input: &Input| match input {
+            Input::Text(lines) => Ok(lines.iter().cloned().map(String::into_bytes).collect()),
+            Input::Json(values) => Ok(values.iter().map(|value| value.get().into()).collect()),
+            Input::Csv(rows) => Ok(rows.iter().map(texts).collect()),
+            Input::Bytes(rows) => rows.iter().map(|row| from_base64(row)).collect::<Result<_>>(),
+            Input::Kafka(records) => records.iter().enumerate().map(|(offset, record)| record.row(offset)).collect(),
+        };
+        self.inputs.iter().map(|(name, input)| Ok((name.as_str(), rows(input)?))).collect()
+    }
+}

@@ -1,0 +1,65 @@
+//! The services as a Wasm component, which exports `millrace:functions/services`.
+#![expect(unsafe_code, reason = "calls of the component ABI")]
+
+use std::cell::RefCell;
+
+use millrace::Result;
+use millrace::glue::bindings::millrace::app::host;
+
+use crate::{platform, states};
+
+struct Host;
+
+impl states::Store for Host {
+    fn get(&self, state: u32, keys: &[u8]) -> Vec<u8> {
+        host::get(state, keys)
+    }
+
+    fn scan(&self, state: u32, prefix: &[u8], after: Option<&[u8]>, bytes_max: u32) -> Vec<u8> {
+        host::scan(state, prefix, after, bytes_max)
+    }
+
+    fn put(&self, state: u32, changes: &[u8]) {
+        host::put(state, changes);
+    }
+
+    fn now_ms(&self) -> i64 {
+        host::now_ms()
+    }
+}
+
+fn answer(request: &str) -> Result<String> {
+    match serde_json::from_str(request) {
+        Ok(request) => states::answer(&Host, request),
+        Err(_) => Ok(platform::answer(serde_json::from_str(request)?)?.to_string()),
+    }
+}
+
+/// A `result<string, string>`.
+#[repr(C)]
+struct Outcome {
+    is_error: u8,
+    text: *const u8,
+    len: usize,
+}
+
+thread_local! {
+    /// The last answer, which the caller reads after the call.
+    static LAST: RefCell<(Outcome, String)> =
+        const { RefCell::new((Outcome { is_error: 0, text: std::ptr::null(), len: 0 }, String::new())) };
+}
+
+/// # Safety
+/// The text must have been allocated by this component's `cabi_realloc`, for its length.
+#[unsafe(export_name = "millrace:functions/services@0.1.0#request")]
+unsafe extern "C" fn request(text: *mut u8, len: usize) -> *const Outcome {
+    // SAFETY: the canonical ABI hands over such a text, in valid UTF-8.
+    let request = if len == 0 { String::new() } else { unsafe { String::from_raw_parts(text, len, len) } };
+    let answer = answer(&request);
+    let is_error = u8::from(answer.is_err());
+    let text = answer.unwrap_or_else(|error| error.to_string());
+    LAST.with_borrow_mut(|last| {
+        *last = (Outcome { is_error, text: text.as_ptr(), len: text.len() }, text);
+        &raw const last.0
+    })
+}
