@@ -10,7 +10,8 @@ const compareCodePoints = String.prototype.localeCompare;
 let hasWarned = false;
 
 /**
- * @typedef {[letter: number | undefined, accent: number, capital: number, text: string]} Weights The first is unknown for other characters.
+ * @typedef {[letter: number | undefined, accent: number, capital: number, text: string]} Weights
+ * A character that the locale does not describe has no `letter`.
  */
 
 export class Collator {

@@ -44,7 +44,8 @@ export class TextEncoder {
 }
 
 /**
- * @typedef {(bytes: Uint8Array, invalid: () => number) => [text: string, used: number]} Decode Stops before an unfinished character.
+ * @typedef {(bytes: Uint8Array, invalid: () => number) => [text: string, used: number]} Decode
+ * Stops before an unfinished character.
  */
 
 /** @type {Decode} */
