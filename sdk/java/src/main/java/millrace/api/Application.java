@@ -1,0 +1,97 @@
+package millrace.api;
+
+import millrace.values.ValueReader;
+import millrace.values.ValueWriter;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.UnaryOperator;
+
+/** Serves the core's two calls ({@code sdk/core/wit/functions.wit}). Internal to the SDK. */
+public final class Application {
+    /** The main method of an application. */
+    @FunctionalInterface
+    public interface Main {
+        void run(String[] args) throws Exception;
+    }
+
+    /** An error whose message is complete. */
+    public static final class Failure extends Exception {
+        private static final long serialVersionUID = 1;
+
+        Failure(String message) {
+            super(message);
+        }
+    }
+
+    private final Main main;
+    private final UnaryOperator<String> services;
+    private Plan plan;
+
+    public Application(Main main, UnaryOperator<String> services) {
+        this.main = main;
+        this.services = services;
+    }
+
+    /** Runs the main method and returns the plan. */
+    public String build(String json) throws Failure {
+        Map<?, ?> context = (Map<?, ?>) ValueReader.read(json);
+        Map<String, List<String>> arguments = Batch.cast(context.get("args"));
+        List<String> args = new ArrayList<>();
+        arguments.forEach(
+                (name, values) ->
+                        values.forEach(
+                                value ->
+                                        args.addAll(
+                                                value == null
+                                                        ? List.of("--" + name)
+                                                        : value.startsWith("--")
+                                                                ? List.of("--" + name + "=" + value)
+                                                                : List.of("--" + name, value))));
+        plan = new Plan(services, ((Long) context.get("parallelism")).intValue());
+        Plan.CURRENT.set(plan);
+        try {
+            main.run(args.toArray(new String[0]));
+        } catch (Throwable error) {
+            throw new Failure(Failures.describe(error));
+        } finally {
+            Plan.CURRENT.remove();
+        }
+        if (!plan.isExecuted) {
+            throw new Failure("main has returned without a job: call env.execute() at its end");
+        }
+        Set<String> read = plan.argumentsRead == null ? arguments.keySet() : plan.argumentsRead;
+        return ValueWriter.text(
+                Plan.fields(
+                        "name",
+                        plan.name,
+                        "args",
+                        new ArrayList<>(read),
+                        "steps",
+                        plan.steps,
+                        "hasExactValues",
+                        true),
+                ValueWriter.Mode.PLAIN);
+    }
+
+    /** Calls a function of the plan. */
+    public String call(int number, String input) throws Failure {
+        Plan.Registered function = plan.functions.get(number);
+        Batch batch = new Batch(input);
+        try {
+            function.body().accept(batch);
+            return batch.out.toString();
+        } catch (Throwable error) {
+            throw new Failure(
+                    Failures.describe(error)
+                            + (function.origin() == null
+                                    ? ""
+                                    : "\nThe operator: " + function.origin())
+                            + (batch.record == null
+                                    ? ""
+                                    : "\nThe record: " + Failures.shown(batch.record)));
+        }
+    }
+}

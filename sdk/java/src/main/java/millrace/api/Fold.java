@@ -1,0 +1,54 @@
+package millrace.api;
+
+import millrace.values.ValueReader;
+
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+
+/**
+ * Folds a window's records. Its state is a list of one accumulator, which may thus be null; no
+ * state is null.
+ */
+record Fold<T, A, V>(
+        MapFunction<T, A> first,
+        JoinFunction<A, T, A> next,
+        ReduceFunction<A> merger,
+        MapFunction<A, V> end) {
+    private List<A> folded(Batch batch, List<A> before, List<T> records) throws Exception {
+        List<A> state = before == null ? new ArrayList<>() : before;
+        for (T record : records) {
+            batch.record = record;
+            if (state.isEmpty()) {
+                state.add(first.map(record));
+            } else {
+                state.set(0, next.join(state.get(0), record));
+            }
+        }
+        return state;
+    }
+
+    private List<A> folded(Batch batch, Object stateAndRecords) throws Exception {
+        return folded(batch, Batch.item(stateAndRecords, 0), Batch.item(stateAndRecords, 1));
+    }
+
+    void add(Batch batch) throws Exception {
+        batch.value(folded(batch, ValueReader.read(batch.input)));
+    }
+
+    void merge(Batch batch) throws Exception {
+        Object both = ValueReader.read(batch.input);
+        List<A> state = folded(batch, Batch.item(both, 0));
+        state.addAll(folded(batch, Batch.item(both, 1)));
+        if (state.size() == 2) {
+            A second = state.remove(1);
+            state.set(0, merger.reduce(state.get(0), second));
+        }
+        batch.value(state);
+    }
+
+    List<V> result(Batch batch, List<?> row) throws Exception {
+        List<A> state = folded(batch, Batch.item(row, 2), Batch.item(row, 3));
+        return state.isEmpty() ? List.of() : Collections.singletonList(end.map(state.get(0)));
+    }
+}

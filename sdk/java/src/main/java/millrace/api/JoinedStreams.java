@@ -1,0 +1,91 @@
+package millrace.api;
+
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.Map;
+
+/**
+ * Two streams whose records meet by key and window: {@code
+ * a.join(b).where(..).equalTo(..).window(..).apply(..)}.
+ */
+public final class JoinedStreams<A, B> {
+    private final DataStream<A> first;
+    private final DataStream<B> second;
+
+    JoinedStreams(DataStream<A> first, DataStream<B> second) {
+        this.first = first;
+        this.second = second;
+    }
+
+    public <K> Where<K> where(KeySelector<A, K> selector) {
+        return new Where<>(first.keyBy(selector));
+    }
+
+    /** The first stream has its key. */
+    public final class Where<K> {
+        private final KeyedStream<A, K> keyed;
+
+        private Where(KeyedStream<A, K> keyed) {
+            this.keyed = keyed;
+        }
+
+        public EqualTo equalTo(KeySelector<B, K> selector) {
+            return new EqualTo(
+                    Plan.fields("of", keyed.keyed, "with", second.keyBy(selector).keyed));
+        }
+    }
+
+    /** Both streams have their keys. */
+    public final class EqualTo {
+        private final Map<String, Object> inputs;
+
+        private EqualTo(Map<String, Object> inputs) {
+            this.inputs = inputs;
+        }
+
+        public WithWindow window(WindowAssigner<?> assigner) {
+            WithWindow windowed = new WithWindow();
+            windowed.settings.putAll(inputs);
+            windowed.settings.put("windows", assigner.described);
+            return windowed;
+        }
+    }
+
+    /** The streams have their keys and windows. */
+    public final class WithWindow {
+        private final Map<String, Object> settings = Plan.fields();
+
+        private WithWindow() {}
+
+        public WithWindow allowedLateness(Duration lateness) {
+            settings.put("latenessMs", Plan.notNegative(lateness));
+            return this;
+        }
+
+        public <R> SingleOutputStreamOperator<R> apply(JoinFunction<A, B, R> function) {
+            return apply(
+                    (firsts, seconds, out) -> {
+                        for (A a : firsts) {
+                            for (B b : seconds) {
+                                out.collect(function.join(a, b));
+                            }
+                        }
+                    });
+        }
+
+        public <R> SingleOutputStreamOperator<R> apply(CoGroupFunction<A, B, R> function) {
+            Map<String, Object> fields = new LinkedHashMap<>(settings);
+            fields.put(
+                    "function",
+                    first.plan.register(
+                            batch ->
+                                    batch.eachRow(
+                                            row ->
+                                                    function.coGroup(
+                                                            Batch.item(row, 2),
+                                                            Batch.item(row, 3),
+                                                            batch.collector()))));
+            return first.plan.operator("coGroup", fields);
+        }
+    }
+}

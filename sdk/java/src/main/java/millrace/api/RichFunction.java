@@ -1,0 +1,19 @@
+package millrace.api;
+
+/** A function that can declare states. */
+public abstract class RichFunction {
+    RuntimeContext runtimeContext;
+
+    /**
+     * Declares the function's states. It runs with {@code main}: when the job is submitted, and in
+     * each subtask.
+     */
+    public void open(OpenContext context) throws Exception {}
+
+    public RuntimeContext getRuntimeContext() {
+        if (runtimeContext == null) {
+            throw new IllegalStateException("the function has no context yet: get it in open()");
+        }
+        return runtimeContext;
+    }
+}

@@ -1,0 +1,27 @@
+package millrace.api;
+
+import java.util.Map;
+
+/** A connector of the host that reads records. */
+public class Source<T> {
+    final String connector;
+    final Format<T> format;
+    final Map<String, Object> options;
+
+    Source(String connector, Format<T> format, Map<String, Object> options) {
+        this.connector = connector;
+        this.format = format;
+        this.options = options;
+    }
+
+    /** Returns any source of {@code docs/connectors.md}, by its name. */
+    public static <T> Source<T> of(String connector, Format<T> format) {
+        return new Source<>(connector, format, Plan.fields());
+    }
+
+    /** Sets an option of {@code docs/connectors.md}. A table is a Map. */
+    public final Source<T> option(String name, Object value) {
+        options.put(name, value);
+        return this;
+    }
+}

@@ -1,0 +1,23 @@
+package millrace.api;
+
+import java.util.Objects;
+
+/**
+ * The name of a state, by which later versions of the application find it, and its time to live.
+ */
+public abstract class StateDescriptor {
+    private final String name;
+    Long ttlMs;
+
+    StateDescriptor(String name) {
+        this.name = Objects.requireNonNull(name, "the name of a state");
+    }
+
+    public String getName() {
+        return name;
+    }
+
+    public void enableTimeToLive(StateTtlConfig config) {
+        ttlMs = config.ttlMs;
+    }
+}

@@ -1,0 +1,113 @@
+package millrace.compiler;
+
+import millrace.wasm.Exports;
+
+import org.teavm.backend.wasm.WasmGCTarget;
+import org.teavm.backend.wasm.model.WasmModule;
+import org.teavm.diagnostics.Problem;
+import org.teavm.model.PreOptimizingClassHolderSource;
+import org.teavm.model.ReferenceCache;
+import org.teavm.parsing.ClasspathClassHolderSource;
+import org.teavm.parsing.resource.ResourceProvider;
+import org.teavm.vm.MemoryBuildTarget;
+import org.teavm.vm.TeaVM;
+import org.teavm.vm.TeaVMBuilder;
+import org.teavm.vm.TeaVMOptimizationLevel;
+
+import java.io.File;
+import java.io.IOException;
+import java.net.URISyntaxException;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.util.ArrayList;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.stream.Stream;
+
+/**
+ * Compiles a project's classes to a WebAssembly module with TeaVM. Maven runs it with the project's
+ * class path.
+ */
+public final class Compiler {
+    private Compiler() {}
+
+    /** Takes the folder of the classes, the name of the main class, and the file to write. */
+    public static void main(String[] args)
+            throws IOException, NoSuchAlgorithmException, URISyntaxException {
+        Path output = Path.of(args[2]);
+        Path stamp = Path.of(args[2] + ".inputs");
+        List<File> classPath = new ArrayList<>();
+        for (URL entry : ((URLClassLoader) Compiler.class.getClassLoader()).getURLs()) {
+            classPath.add(new File(entry.toURI()));
+        }
+        String inputs = args[1] + " " + digest(classPath);
+        if (Files.exists(output) && Files.exists(stamp) && Files.readString(stamp).equals(inputs)) {
+            return;
+        }
+        Files.deleteIfExists(stamp);
+        Files.write(output, compile(new Project(Path.of(args[0]), args[1]), classPath));
+        Files.writeString(stamp, inputs);
+    }
+
+    private static String digest(List<File> classPath)
+            throws IOException, NoSuchAlgorithmException {
+        MessageDigest digest = MessageDigest.getInstance("SHA-256");
+        for (File entry : classPath) {
+            try (Stream<Path> files = Files.walk(entry.toPath())) {
+                for (Path file : files.filter(Files::isRegularFile).sorted().toList()) {
+                    // Maven writes unchanged classes again, but leaves libraries alone.
+                    String version = entry.isFile() ? " " + entry.lastModified() : " ";
+                    digest.update((file + version).getBytes(StandardCharsets.UTF_8));
+                    digest.update(entry.isFile() ? new byte[0] : Files.readAllBytes(file));
+                }
+            }
+        }
+        return HexFormat.of().formatHex(digest.digest());
+    }
+
+    private static byte[] compile(Project project, List<File> classPath) throws IOException {
+        WasmGCTarget target = new WasmGCTarget();
+        target.setStrict(true);
+        target.setBufferHeapMinSize(Linker.BUFFER_HEAP_BYTES);
+        List<WasmModule> modules = new ArrayList<>();
+        target.contributeToCodeGen((context, registry) -> modules.add(context.module()));
+        ClassLoader loader = Compiler.class.getClassLoader();
+        ReferenceCache references = new ReferenceCache();
+        try (ResourceProvider resources = ResourceProvider.ofClassPath(classPath)) {
+            TeaVM vm =
+                    new TeaVMBuilder(target)
+                            .setClassLoader(loader)
+                            .setReferenceCache(references)
+                            .setResourceProvider(resources)
+                            .setClassSource(
+                                    new PreOptimizingClassHolderSource(
+                                            new ClasspathClassHolderSource(
+                                                    resources, references, loader)))
+                            .setStrict(true)
+                            .build();
+            vm.setOptimizationLevel(TeaVMOptimizationLevel.ADVANCED);
+            // All plugins but the one for JavaScript's objects.
+            new org.teavm.platform.plugin.PlatformPlugin().install(vm);
+            new org.teavm.classlib.impl.JCLPlugin().install(vm);
+            vm.add(new LibraryPatches(project));
+            vm.add(new Tables());
+            vm.add(new Instrumentation(project));
+            vm.add(new ShapeGenerator(project.shapes()));
+            vm.setEntryPoint(Exports.class.getName());
+            vm.build(new MemoryBuildTarget(), "unlinked.wasm");
+            List<Problem> problems = vm.getProblemProvider().getSevereProblems();
+            if (!problems.isEmpty()) {
+                throw new IOException(
+                        "\n"
+                                + Problems.describe(
+                                        problems, vm.getDependencyInfo().getCallGraph(), project));
+            }
+        }
+        return Linker.link(modules.get(0));
+    }
+}

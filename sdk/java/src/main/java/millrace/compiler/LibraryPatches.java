@@ -1,0 +1,212 @@
+package millrace.compiler;
+
+import millrace.wasm.Amounts;
+import millrace.wasm.Arithmetic;
+import millrace.wasm.CompiledShape;
+import millrace.wasm.Decimals;
+import millrace.wasm.Lines;
+import millrace.wasm.Randomness;
+import millrace.wasm.Replaces;
+import millrace.wasm.Uuids;
+import millrace.wasm.Wasi;
+
+import org.teavm.model.ClassHierarchy;
+import org.teavm.model.ClassHolder;
+import org.teavm.model.ClassHolderTransformer;
+import org.teavm.model.ClassHolderTransformerContext;
+import org.teavm.model.ElementModifier;
+import org.teavm.model.Instruction;
+import org.teavm.model.MethodDescriptor;
+import org.teavm.model.MethodHolder;
+import org.teavm.model.MethodReference;
+import org.teavm.model.ValueType;
+import org.teavm.model.emit.ProgramEmitter;
+import org.teavm.model.emit.ValueEmitter;
+import org.teavm.model.instructions.DoubleConstantInstruction;
+import org.teavm.model.instructions.ExitInstruction;
+import org.teavm.model.instructions.InvokeInstruction;
+
+import java.lang.reflect.Method;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.stream.Collectors;
+
+/** Adapts TeaVM's class library and the SDK to a host without JavaScript. */
+final class LibraryPatches implements ClassHolderTransformer {
+    private static final List<Class<?>> REPLACEMENTS =
+            List.of(
+                    Amounts.class,
+                    Amounts.Periods.class,
+                    Arithmetic.class,
+                    CompiledShape.class,
+                    Decimals.class,
+                    Lines.class,
+                    Randomness.class,
+                    Uuids.class,
+                    Wasi.class);
+
+    /**
+     * The native methods of these classes have JavaScript, but TeaVM turns them into instructions.
+     */
+    private static final List<String> BUILT_IN = List.of("java.lang.Float", "java.lang.Double");
+
+    private final Project project;
+    private final Map<String, List<Method>> replacements =
+            REPLACEMENTS.stream()
+                    .flatMap(type -> Arrays.stream(type.getMethods()))
+                    .filter(method -> method.isAnnotationPresent(Replaces.class))
+                    .collect(
+                            Collectors.groupingBy(
+                                    method -> method.getAnnotation(Replaces.class).value()));
+
+    LibraryPatches(Project project) {
+        this.project = project;
+    }
+
+    @Override
+    public void transformClass(ClassHolder type, ClassHolderTransformerContext context) {
+        ClassHierarchy hierarchy = context.getHierarchy();
+        for (Method replacement : replacements.getOrDefault(type.getName(), List.of())) {
+            replace(type, replacement, hierarchy);
+        }
+        for (MethodHolder method : type.getMethods()) {
+            if (method.hasModifier(ElementModifier.NATIVE)
+                    && !BUILT_IN.contains(type.getName())
+                    && (type.getName().startsWith("org.teavm.jso.")
+                            || method.getAnnotations().get("org.teavm.jso.JSBody") != null)) {
+                ProgramEmitter code = Bodies.rewrite(method, hierarchy);
+                code.construct(
+                                UnsupportedOperationException.class,
+                                code.constant(
+                                        needsJavaScript(type.getName() + "." + method.getName())))
+                        .raise();
+            }
+        }
+        switch (type.getName()) {
+            case "millrace.wasm.Exports" -> {
+                ProgramEmitter code = Bodies.rewrite(type, "runMain", hierarchy);
+                code.invoke(project.mainClass, "main", code.var(1, String[].class)).exit();
+            }
+            case "millrace.wasm.Randomness" -> {
+                ProgramEmitter code = Bodies.rewrite(type, "reseed", hierarchy);
+                code.var(1, Random.class).setField("seed", code.var(2, long.class)).exit();
+            }
+            case "millrace.values.Scalar" -> {
+                if (!project.usesCalendar()) {
+                    Bodies.rewrite(type, "addCalendar", hierarchy).exit();
+                }
+            }
+            case "org.teavm.classlib.java.net.impl.TXHRStreamHandler",
+                    "java.net.impl.XHRStreamHandler" -> {
+                ProgramEmitter code = Bodies.rewrite(type, "openConnection", hierarchy);
+                code.construct("millrace.wasm.HttpConnection", code.var(1, java.net.URL.class))
+                        .returnValue();
+            }
+            case "java.util.UUID" -> {
+                ProgramEmitter code = Bodies.rewrite(type, "<init>", hierarchy);
+                ValueEmitter text =
+                        code.invoke(
+                                Uuids.class, "checked", String.class, code.var(1, String.class));
+                code.var(0, type).setField("value", text).exit();
+            }
+            case "java.util.Formatter$FormatWriter" ->
+                    formatExactly(
+                            type.getMethod(
+                                    new MethodDescriptor(
+                                            "formatFloat", char.class, boolean.class, void.class)));
+            case "java.util.Random" ->
+                    track(type.getMethod(new MethodDescriptor("<init>", void.class)));
+            case "org.apache.commons.math3.util.FastMath" ->
+                    foldLogarithm(type.getMethod(new MethodDescriptor("<clinit>", void.class)));
+            default -> {}
+        }
+    }
+
+    static String needsJavaScript(String name) {
+        return "TeaVM's class library needs JavaScript for this ("
+                + name
+                + "): see the limits in the README of the SDK";
+    }
+
+    private static void replace(ClassHolder type, Method replacement, ClassHierarchy hierarchy) {
+        ValueType[] parameters =
+                Arrays.stream(replacement.getParameterTypes())
+                        .map(ValueType::parse)
+                        .toArray(ValueType[]::new);
+        for (MethodHolder method : type.getMethods()) {
+            int receivers = method.hasModifier(ElementModifier.STATIC) ? 0 : 1;
+            if (method.getName().equals(replacement.getName())
+                    && parameters.length >= receivers
+                    && Arrays.equals(
+                            method.getParameterTypes(),
+                            Arrays.copyOfRange(parameters, receivers, parameters.length))) {
+                ProgramEmitter code = Bodies.rewrite(method, hierarchy);
+                ValueEmitter[] arguments = new ValueEmitter[parameters.length];
+                Arrays.setAll(arguments, i -> code.var(i + 1 - receivers, parameters[i]));
+                String owner = replacement.getDeclaringClass().getName();
+                if (replacement.getReturnType() == void.class) {
+                    code.invoke(owner, method.getName(), arguments).exit();
+                } else {
+                    code.invoke(
+                                    owner,
+                                    method.getName(),
+                                    ValueType.parse(replacement.getReturnType()),
+                                    arguments)
+                            .returnValue();
+                }
+                return;
+            }
+        }
+        throw new IllegalStateException("this version of TeaVM has no method for " + replacement);
+    }
+
+    private static void track(MethodHolder constructor) {
+        MethodReference track =
+                new MethodReference(Randomness.class, "track", Random.class, void.class);
+        for (Instruction instruction : Bodies.instructions(constructor)) {
+            if (instruction instanceof ExitInstruction) {
+                instruction.insertPrevious(
+                        Bodies.call(track, null, constructor.getProgram().variableAt(0)));
+            }
+        }
+    }
+
+    private static void formatExactly(MethodHolder method) {
+        MethodReference format =
+                new MethodReference(
+                        Decimals.class,
+                        "format",
+                        java.text.DecimalFormat.class,
+                        Object.class,
+                        String.class);
+        for (Instruction instruction : Bodies.instructions(method)) {
+            if (instruction instanceof InvokeInstruction call
+                    && call.getMethod().getName().equals("format")) {
+                call.replace(
+                        Bodies.call(
+                                format,
+                                call.getReceiver(),
+                                call.getInstance(),
+                                call.getArguments().get(0)));
+            }
+        }
+    }
+
+    /**
+     * FastMath's initialiser takes one logarithm from the class library, which now takes it from
+     * FastMath.
+     */
+    private static void foldLogarithm(MethodHolder initialiser) {
+        for (Instruction instruction : Bodies.instructions(initialiser)) {
+            if (instruction instanceof InvokeInstruction call
+                    && call.getMethod().getName().equals("log")) {
+                DoubleConstantInstruction constant = new DoubleConstantInstruction();
+                constant.setConstant(StrictMath.log(Double.MAX_VALUE));
+                constant.setReceiver(call.getReceiver());
+                call.replace(constant);
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+package millrace.compiler;
+
+import org.teavm.diagnostics.DefaultProblemTextConsumer;
+import org.teavm.diagnostics.Problem;
+import org.teavm.model.CallLocation;
+import org.teavm.model.MethodReference;
+import org.teavm.model.TextLocation;
+
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/** Explains why TeaVM cannot compile a project, at the lines of the project that lead there. */
+final class Problems {
+    /** Maximum number of problems that are shown. */
+    private static final int SHOWN_MAX = 20;
+
+    private Problems() {}
+
+    static String describe(
+            List<Problem> problems, org.teavm.callgraph.CallGraph calls, Project project) {
+        Set<String> texts = new LinkedHashSet<>();
+        for (Problem problem : problems) {
+            DefaultProblemTextConsumer text = new DefaultProblemTextConsumer();
+            problem.render(text);
+            texts.add(text.getText() + origin(problem.getLocation(), calls, project));
+        }
+        return texts.stream().limit(SHOWN_MAX).collect(Collectors.joining("\n", "", "\n"))
+                + "TeaVM has only a part of Java's class library: see the limits in the README of"
+                + " the SDK.";
+    }
+
+    /** Searches the callers for the nearest line of the project. */
+    private static String origin(
+            CallLocation start, org.teavm.callgraph.CallGraph calls, Project project) {
+        if (start == null || start.getMethod() == null) {
+            return "";
+        }
+        Deque<CallLocation> places = new ArrayDeque<>(List.of(start));
+        Set<MethodReference> seen = new HashSet<>();
+        while (!places.isEmpty()) {
+            CallLocation place = places.pop();
+            if (project.has(place.getMethod().getClassName())) {
+                return (place == start ? "" : frame(start)) + frame(place);
+            }
+            var node = calls.getNode(place.getMethod());
+            if (node == null || !seen.add(place.getMethod())) {
+                continue;
+            }
+            for (var site : node.getCallerCallSites()) {
+                for (var caller : site.getCallers()) {
+                    TextLocation line = site.getLocations(caller).stream().findFirst().orElse(null);
+                    places.add(new CallLocation(caller.getMethod(), line));
+                }
+            }
+        }
+        return frame(start);
+    }
+
+    private static String frame(CallLocation place) {
+        TextLocation line = place.getSourceLocation();
+        String where = line == null ? "" : "(" + line.getFileName() + ":" + line.getLine() + ")";
+        return "\n    at "
+                + place.getMethod().getClassName()
+                + "."
+                + place.getMethod().getName()
+                + where;
+    }
+}

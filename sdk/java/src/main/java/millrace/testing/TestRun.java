@@ -1,0 +1,127 @@
+package millrace.testing;
+
+import millrace.api.Application;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * Runs an application in a test, until its input ends. Its functions run in this JVM, where a
+ * debugger reaches them, and the rest in {@code millrace}. Sources and sinks are replaced by their
+ * names.
+ */
+public final class TestRun {
+    private final Application.Main main;
+    private final Map<String, Object> inputs = new LinkedHashMap<>();
+    private final Map<String, Map<String, Object>> lookups = new LinkedHashMap<>();
+    private final Map<String, Object> options =
+            new LinkedHashMap<>(Map.of("inputs", inputs, "lookups", lookups));
+
+    private TestRun(Application.Main main) {
+        this.main = main;
+    }
+
+    /** Takes the main method, as in {@code TestRun.of(App::main, "--input", "in")}. */
+    public static TestRun of(Application.Main main, String... args) {
+        return new TestRun(main).set("args", List.of(args));
+    }
+
+    private TestRun set(String option, Object value) {
+        options.put(option, value);
+        return this;
+    }
+
+    private TestRun input(String source, String format, List<?> records) {
+        inputs.put(source, Map.of(format, records));
+        return this;
+    }
+
+    public TestRun text(String source, List<String> lines) {
+        return input(source, "text", lines);
+    }
+
+    /** Gives a source the JSON of these objects. */
+    public TestRun json(String source, List<?> values) {
+        return input(source, "json", values);
+    }
+
+    /** Gives a source rows with the columns that it reads. */
+    public TestRun csv(String source, List<List<String>> rows) {
+        return input(source, "csv", rows);
+    }
+
+    public TestRun bytes(String source, List<byte[]> records) {
+        return input(source, "bytes", records);
+    }
+
+    /**
+     * Gives a source whole Kafka records: maps with any of {@code key}, {@code value}, {@code
+     * headers}, {@code topic}, {@code partition} and {@code timestamp}. A string stands for its
+     * bytes, and any other value for its JSON.
+     */
+    public TestRun kafka(String source, List<? extends Map<String, ?>> records) {
+        return input(source, "kafka", records);
+    }
+
+    /** States what a look-up gets for a record. Other records get 404. */
+    public TestRun answer(String lookup, String record, int status, String body) {
+        lookups.computeIfAbsent(lookup, name -> new LinkedHashMap<>())
+                .put(record, List.of(status, body));
+        return this;
+    }
+
+    public TestRun parallelism(int parallelism) {
+        return set("parallelism", parallelism);
+    }
+
+    /** Limits the records in one call of a function, which must not change the results. */
+    public TestRun batch(int records) {
+        return set("batch", records);
+    }
+
+    /**
+     * Discards operators at random, which must not change the results. A built component goes
+     * through a savepoint.
+     */
+    public TestRun discardInstances(long seed) {
+        return set("discardInstances", seed);
+    }
+
+    /**
+     * Whether to build the project and run its WebAssembly on a cluster. {@code
+     * MILLRACE_TEST_BUILT=1} is the default for this.
+     */
+    public TestRun built(boolean isBuilt) {
+        return set("built", isBuilt);
+    }
+
+    /** Lets the built component send requests to these origins. */
+    public TestRun origins(String... origins) {
+        return set("origins", List.of(origins));
+    }
+
+    /** Returns the rows of one sink as text. */
+    public List<String> rows(String sink) {
+        return run(List.of(sink)).get(sink);
+    }
+
+    /**
+     * Returns the rows of these sinks as text.
+     *
+     * @throws IllegalStateException if the job fails, with the job's message
+     */
+    public Map<String, List<String>> run(Collection<String> sinks) {
+        set("sinks", new ArrayList<>(sinks));
+        try (Harness harness = new Harness()) {
+            return harness.run(main, options);
+        } catch (IOException error) {
+            throw new UncheckedIOException(
+                    "cannot run `millrace test-harness`: is millrace on the path?", error);
+        }
+    }
+}

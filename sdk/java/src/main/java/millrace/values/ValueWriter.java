@@ -1,0 +1,265 @@
+package millrace.values;
+
+import java.math.BigDecimal;
+import java.math.MathContext;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Base64;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+
+/**
+ * Writes values as JSON. What JSON lacks becomes a tag ({@code sdk/services/src/values.rs}), and
+ * what could not come back is refused. Internal to the SDK.
+ */
+public final class ValueWriter {
+    /** The name of a tag's only field. */
+    static final String MARKER = "\ufdd0";
+
+    private static final String TAG = "{\"" + MARKER + "\":[\"";
+
+    /** Maximum depth of a value. The core follows 200 levels, and an object takes two. */
+    private static final int DEPTH_MAX = 90;
+
+    /** What a text is for. */
+    public enum Mode {
+        /** To be read again. */
+        VALUE,
+        /** Also to be compared: equal collections get one text, whatever their classes. */
+        KEY,
+        /** For people and for the core: no tags. */
+        PLAIN
+    }
+
+    private final StringBuilder out;
+    private final Mode mode;
+
+    public ValueWriter(StringBuilder out, Mode mode) {
+        this.out = out;
+        this.mode = mode;
+    }
+
+    public static String text(Object value, Mode mode) {
+        StringBuilder out = new StringBuilder();
+        new ValueWriter(out, mode).write(value);
+        return out.toString();
+    }
+
+    public void write(Object value) {
+        write(value, 0);
+    }
+
+    private void write(Object value, int depth) {
+        if (value instanceof String text) {
+            quote(text);
+        } else if (value instanceof Long whole) {
+            out.append(whole.longValue());
+        } else if (value == null || value instanceof Boolean) {
+            out.append(value);
+        } else if (value instanceof Integer whole) {
+            open("Integer");
+            out.append(whole.intValue());
+            close(null);
+        } else if (depth == DEPTH_MAX) {
+            throw new IllegalArgumentException(
+                    "a value contains itself, or is nested more than "
+                            + DEPTH_MAX
+                            + " levels deep");
+        } else if (value instanceof Tuple2<?, ?> pair) {
+            items("Tuple2", Arrays.asList(pair.f0, pair.f1), null, depth);
+        } else if (value instanceof Tuple3<?, ?, ?> triple) {
+            items("Tuple3", Arrays.asList(triple.f0, triple.f1, triple.f2), null, depth);
+        } else if (value instanceof Collection<?> items) {
+            collection(items, depth);
+        } else if (value instanceof Map<?, ?> map) {
+            map(map, depth);
+        } else if (value instanceof Optional<?> optional) {
+            open("Optional");
+            write(optional.orElse(null), depth + 1);
+            close(null);
+        } else if (value instanceof byte[] bytes) {
+            tagged("bytes", Base64.getEncoder().encodeToString(bytes), null);
+        } else if (value.getClass().isArray()) {
+            Kind element = Kind.of(value.getClass().getComponentType());
+            if (Containers.elementClass(element) == null) {
+                throw refused(value, "use a List");
+            }
+            items("array", Containers.elements(value), element.toString(), depth);
+        } else {
+            other(value, depth);
+        }
+    }
+
+    private void other(Object value, int depth) {
+        String name =
+                (value instanceof Enum<?> constant
+                                ? constant.getDeclaringClass()
+                                : value.getClass())
+                        .getName();
+        Scalar scalar = Scalar.ofClass(name);
+        if (scalar != null) {
+            scalar(scalar, value);
+            return;
+        }
+        Shape shape = Shape.named(name);
+        if (shape == null) {
+            throw refused(
+                    value,
+                    "use a record, an enum or a class with a constructor without parameters, in the"
+                        + " project's own source");
+        }
+        open(name);
+        if (value instanceof Enum<?> constant) {
+            quote(constant.name());
+        } else {
+            Object[] fields = shape.read(value);
+            out.append('{');
+            for (int i = 0; i < fields.length; i++) {
+                out.append(i == 0 ? "\"" : ",\"").append(shape.names[i]).append("\":");
+                if (shape.primitives[i] != null && fields[i] instanceof Integer whole) {
+                    out.append(whole.intValue());
+                } else {
+                    write(fields[i], depth + 1);
+                }
+            }
+            out.append('}');
+        }
+        close(null);
+    }
+
+    private void scalar(Scalar scalar, Object value) {
+        String text = value.toString();
+        // NaN and the infinities end with a letter, and are no numbers in JSON.
+        if (!(value instanceof Number) || text.charAt(text.length() - 1) > '9') {
+            tagged(scalar.name(), text, null);
+            return;
+        }
+        // In rare cases TeaVM prints a digit too few.
+        if ((value instanceof Double || value instanceof Float)
+                && !scalar.parser().apply(text).equals(value)) {
+            BigDecimal exact =
+                    new BigDecimal(((Number) value).doubleValue()).round(new MathContext(17));
+            text = exact.unscaledValue() + "E" + -exact.scale();
+        }
+        if (mode == Mode.PLAIN || (mode == Mode.VALUE && value instanceof Double)) {
+            out.append(text);
+        } else {
+            tagged("number", text, scalar.name());
+        }
+    }
+
+    private void collection(Collection<?> items, int depth) {
+        String name = items.getClass() == ArrayList.class ? "ArrayList" : containerName(items);
+        if (items instanceof Set) {
+            items("set", items, mode == Mode.KEY ? null : name, depth);
+        } else if (name.equals("ArrayList") || (mode == Mode.KEY && items instanceof List)) {
+            list(items, depth);
+        } else {
+            items("list", items, name, depth);
+        }
+    }
+
+    private void map(Map<?, ?> map, int depth) {
+        String name = containerName(map);
+        boolean isObject = mode != Mode.VALUE || name.equals("LinkedHashMap");
+        for (Object key : map.keySet()) {
+            isObject &= key instanceof String && !key.equals(MARKER);
+        }
+        if (!isObject) {
+            open("map");
+        }
+        out.append(isObject ? '{' : '[');
+        String separator = "";
+        for (Map.Entry<?, ?> entry : map.entrySet()) {
+            out.append(separator).append(isObject ? "" : "[");
+            write(entry.getKey(), depth + 1);
+            out.append(isObject ? ':' : ',');
+            write(entry.getValue(), depth + 1);
+            separator = isObject ? "," : "],";
+        }
+        out.append(isObject ? "}" : map.isEmpty() ? "]" : "]]");
+        if (!isObject) {
+            close(mode == Mode.KEY ? null : name);
+        }
+    }
+
+    private static String containerName(Object value) {
+        String name = Containers.nameOf(value);
+        if (name == null) {
+            throw refused(
+                    value,
+                    "copy it into an ArrayList, a HashSet, a HashMap or the like, without a"
+                        + " comparator");
+        }
+        return name;
+    }
+
+    private static IllegalArgumentException refused(Object value, String advice) {
+        return new IllegalArgumentException(
+                "a "
+                        + Kind.of(value.getClass())
+                        + " cannot be a record, a key or a state: "
+                        + advice);
+    }
+
+    private void items(String kind, Collection<?> items, String detail, int depth) {
+        open(kind);
+        list(items, depth);
+        close(detail);
+    }
+
+    private void list(Collection<?> items, int depth) {
+        out.append('[');
+        int start = out.length();
+        for (Object item : items) {
+            if (out.length() > start) {
+                out.append(',');
+            }
+            write(item, depth + 1);
+        }
+        out.append(']');
+    }
+
+    private void tagged(String kind, String text, String detail) {
+        open(kind);
+        quote(text);
+        close(detail);
+    }
+
+    private void open(String kind) {
+        if (mode != Mode.PLAIN) {
+            out.append(TAG).append(kind).append("\",");
+        }
+    }
+
+    private void close(String detail) {
+        if (mode == Mode.PLAIN) {
+            return;
+        }
+        if (detail != null) {
+            out.append(',');
+            quote(detail);
+        }
+        out.append("]}");
+    }
+
+    private void quote(String text) {
+        out.append('"');
+        for (int i = 0, length = text.length(); i < length; i++) {
+            char c = text.charAt(i);
+            if (c == '"' || c == '\\') {
+                out.append('\\').append(c);
+            } else if (c >= ' ' && !Character.isSurrogate(c)) {
+                out.append(c);
+            } else if (i + 1 < length && Character.isSurrogatePair(c, text.charAt(i + 1))) {
+                out.append(c).append(text.charAt(++i));
+            } else {
+                out.append("\\u").append(Integer.toHexString(0x10000 | c), 1, 5);
+            }
+        }
+        out.append('"');
+    }
+}

@@ -1,0 +1,19 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>millrace</groupId>
+    <artifactId>millrace-parent</artifactId>
+    <version>0.1.0</version>
+    <relativePath>../pom.xml</relativePath>
+  </parent>
+  <groupId>sdktest</groupId>
+  <artifactId>sdk-tests</artifactId>
+  <version>0.1.0</version>
+
+  <properties>
+    <millrace.mainClass>sdktest.Tests</millrace.mainClass>
+    <millrace.sdk>${project.basedir}/..</millrace.sdk>
+    <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
+  </properties>
+</project>

@@ -1,0 +1,192 @@
+package sdktest;
+
+import millrace.api.MapFunction;
+
+import java.math.BigDecimal;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.LocalDate;
+import java.time.Period;
+import java.time.ZoneId;
+import java.time.ZonedDateTime;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Random;
+import java.util.UUID;
+import java.util.stream.Stream;
+
+/**
+ * Expressions for which TeaVM's class library, as the SDK patches it, has to agree with the JVM's.
+ */
+final class Library {
+    static final Map<String, MapFunction<Integer, Object>> PROBES = new LinkedHashMap<>();
+
+    static {
+        // Each probe gets 0, which the compiler cannot know.
+        PROBES.put("divide", zero -> 1 / zero);
+        PROBES.put("modulo", zero -> 1L % zero);
+        PROBES.put("floorDiv", zero -> Math.floorDiv(1, zero));
+        PROBES.put("wrap", zero -> Integer.MIN_VALUE / (zero - 1));
+        PROBES.put(
+                "casts",
+                zero -> List.of((int) (0.0 / zero), (long) (1.0 / zero), (int) (zero - 1e30f)));
+        PROBES.put("exact", zero -> Math.addExact(Integer.MAX_VALUE, zero + 1));
+        PROBES.put("index", zero -> (new int[zero])[zero]);
+        PROBES.put("null", zero -> new HashMap<Integer, String>().get(zero).length());
+        PROBES.put("cast", zero -> (String) List.<Object>of(zero).get(0));
+        PROBES.put("substring", zero -> "abc".substring(zero + 4));
+        PROBES.put("parse", zero -> Integer.parseInt("2147483648"));
+        PROBES.put("parse double", zero -> Double.parseDouble("1,5"));
+        PROBES.put(
+                "parse doubles",
+                zero ->
+                        Stream.of(
+                                        "0.1",
+                                        "-1e-320",
+                                        "123456789012345678901234567890.5",
+                                        "1e400",
+                                        " 2.5 ",
+                                        "9007199254740993",
+                                        "8.41e21",
+                                        "4.6302700108996E-213",
+                                        "1.8e308",
+                                        "-0",
+                                        "1.f",
+                                        "2.2250738585072011e-308")
+                                .map(Double::valueOf)
+                                .toList());
+        PROBES.put(
+                "print doubles",
+                zero ->
+                        ""
+                                + (0.1 + 0.2 + zero)
+                                + " "
+                                + (1e7 + zero)
+                                + " "
+                                + (1e-4 + zero)
+                                + " "
+                                + (100.0 / (3 + zero))
+                                + " "
+                                + (1.1f + zero));
+        PROBES.put(
+                "round",
+                zero ->
+                        List.of(
+                                Math.round(zero - 2.5),
+                                Math.round(zero - 2.5f),
+                                Math.rint(zero + 2.5),
+                                Math.ceil(zero - 0.5)));
+        PROBES.put(
+                "powers",
+                zero ->
+                        List.of(
+                                Math.pow(2 + zero, 10),
+                                Math.log10(1000 + zero),
+                                Math.cbrt(27 + zero),
+                                Math.hypot(3 + zero, 4)));
+        PROBES.put(
+                "curves",
+                zero ->
+                        Stream.of(
+                                        Math.sin(1 + zero),
+                                        Math.log(7 + zero),
+                                        Math.exp(2 + zero),
+                                        Math.atan2(1 + zero, 2))
+                                .map(x -> Math.round(x * 1e12))
+                                .toList());
+        PROBES.put(
+                "remainder",
+                zero -> List.of((zero - 7.5) % 2, (zero + 1e18) % 7, (zero + 5.5f) % 2f));
+        PROBES.put(
+                "seeded",
+                zero ->
+                        new Random(zero).nextInt(1000)
+                                + " "
+                                + new Random(zero).nextInt(64)
+                                + " "
+                                + new Random(zero).nextBoolean());
+        PROBES.put(
+                "case",
+                zero ->
+                        "Stra\u00dfe \u00c4\u03a3".toUpperCase(Locale.ROOT)
+                                + "\u00c4\u00d6".toLowerCase(Locale.ROOT));
+        PROBES.put(
+                "split",
+                zero ->
+                        Arrays.asList("a,b,,c,,".split(",")).toString()
+                                + Arrays.asList(" a  b".split("\\s+"))
+                                + "a1b22".replaceAll("(\\d+)", "<$1>"));
+        PROBES.put("strip", zero -> "\u2003a ".strip() + "x".repeat(2) + " ".isBlank());
+        PROBES.put(
+                "format",
+                zero ->
+                        String.format(
+                                Locale.ROOT,
+                                "%,d %8.3f %.0f %.2f %5.1f %s %b",
+                                1234567,
+                                3.14159,
+                                2.5,
+                                1.005,
+                                123456.75,
+                                null,
+                                true));
+        PROBES.put(
+                "record",
+                zero ->
+                        new Programs.Range(zero, 2)
+                                + " "
+                                + new Programs.Range(zero, 2).equals(new Programs.Range(0, 2)));
+        PROBES.put(
+                "synchronized",
+                zero -> {
+                    synchronized (PROBES) {
+                        return new StringBuffer().append(zero).toString().intern();
+                    }
+                });
+        PROBES.put("buffer", zero -> ByteBuffer.allocate(8).putInt(258).putInt(zero).getShort(2));
+        PROBES.put(
+                "summer time",
+                zero ->
+                        ZonedDateTime.of(2024, 3, 31, 2, 30, 0, 0, ZoneId.of("Europe/Berlin"))
+                                .plusMonths(7));
+        PROBES.put(
+                "amounts",
+                zero ->
+                        List.of(
+                                Duration.parse("-P1DT9H-0.25S").toNanos(),
+                                Period.parse("P9Y-2W1D")));
+        PROBES.put("bad duration", zero -> Duration.parse("P1H"));
+        PROBES.put("bad date", zero -> LocalDate.parse("2023-02-29"));
+        PROBES.put("decimal", zero -> BigDecimal.ONE.divide(BigDecimal.valueOf(3)));
+        PROBES.put("bad UUID", zero -> UUID.fromString("nonsense"));
+        PROBES.put(
+                "UUID",
+                zero ->
+                        UUID.fromString("123E4567-E89B-12D3-A456-426614174000")
+                                + " "
+                                + UUID.randomUUID().toString().charAt(14));
+        PROBES.put(
+                "clock",
+                zero ->
+                        Math.abs(System.currentTimeMillis() - Instant.now().toEpochMilli()) < 60_000
+                                && System.currentTimeMillis() > 1.7e12
+                                && System.nanoTime() <= System.nanoTime());
+    }
+
+    private Library() {}
+
+    static String probe(String name) {
+        try {
+            return name + " " + Samples.show(PROBES.get(name).map(name.isEmpty() ? 1 : 0), true);
+        } catch (IndexOutOfBoundsException error) {
+            return name + " is out of bounds";
+        } catch (Exception error) {
+            return name + " throws " + error.getClass().getName();
+        }
+    }
+}

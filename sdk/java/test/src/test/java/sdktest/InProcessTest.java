@@ -1,0 +1,78 @@
+package sdktest;
+
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import millrace.testing.TestRun;
+
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Pattern;
+
+/** Runs the application's functions in this JVM. */
+class InProcessTest {
+    @ParameterizedTest
+    @ValueSource(ints = {1, 7, 1024})
+    void rowsDoNotDependOnBatches(int batch) throws IOException {
+        Cases cases = new Cases("application", "operators", "--lookups", "programs", "values");
+        cases.run.built(false).batch(batch);
+        cases.check();
+    }
+
+    @Test
+    void rowsDoNotDependOnSubtasks() throws IOException {
+        Cases cases = new Cases("application", "operators", "values");
+        cases.run.built(false).parallelism(3).discardInstances(11);
+        cases.check();
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "throws | ArithmeticException: / by zero | The record: \"one\"",
+                "reference | NumberFormatException | The record: \"one\"",
+                "class | a sdktest.Mistakes$Immutable cannot be a record | constructor without"
+                    + " parameters",
+                "builder | a java.lang.StringBuilder cannot be a record | The record: \"one\"",
+                "comparator | a java.util.TreeSet cannot be a record | without a comparator",
+                "cycle | a value contains itself | The record: \"one\"",
+                "null key | a key must not be null | The record: \"one\"",
+                "sum | sum(1) needs tuples | use reduce()",
+                "window | a count has to be positive | but is 0",
+                "unkeyed | the state \"count\" needs a keyed stream | call keyBy()",
+                "undeclared | the state \"count\" is not declared | get it in open()",
+                "missing | the field count is null or missing | The record: {\"name\":\"tea\"}",
+            })
+    void aMistakeIsExplainedWithItsLine(String mistake, String what, String more) {
+        TestRun run =
+                TestRun.of(Tests::main, "--case", mistake)
+                        .built(false)
+                        .text("lines", List.of("one"));
+        if (mistake.equals("missing")) {
+            run.json("items", List.of(Map.of("name", "tea")));
+        }
+        String error =
+                assertThrows(IllegalStateException.class, () -> run.rows("rows")).getMessage();
+        assertTrue(error.contains(what) && error.contains(more), error);
+        assertTrue(
+                Pattern.compile("\\((Mistakes|Tests).java:\\d+\\)").matcher(error).find(), error);
+    }
+
+    @Test
+    void anArgumentThatMainDoesNotReadIsRefused() {
+        TestRun run =
+                TestRun.of(Tests::main, "--case", "library", "--tpyo", "1")
+                        .built(false)
+                        .text("probes", List.of());
+        String error =
+                assertThrows(IllegalStateException.class, () -> run.rows("probed")).getMessage();
+        assertTrue(error.contains("tpyo"), error);
+    }
+}
