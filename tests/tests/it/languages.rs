@@ -77,18 +77,25 @@ const C: Language = Language {
     error: ["expected a whole number", "\"one\""],
 };
 
-/// A new project passes its own test, builds and runs; with a bug, the failure shows the language's own error.
-fn works_at_once(language: &Language) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let cluster = Cluster::start(folder.path(), &[])?;
-    let project = Project::new(folder.path(), language.name, &format!("words-{}", language.name))?;
-    project.run(language.test)?;
+/// A new project passes its own test, builds and runs. Returns it with the arguments that run it.
+fn counts_words(folder: &Path, cluster: &Cluster, language: &str, test: &[&str]) -> Result<(Project, [String; 9])> {
+    let project = Project::new(folder, language, &format!("words-{language}"))?;
+    project.run(test)?;
     let bundle = project.build()?;
     std::fs::write(project.folder.join("in.txt"), "One two two\n")?;
     let address = cluster.address();
     let run = ["run", "-m", &address, &bundle.to_string_lossy(), "--", "--input", "in.txt", "--output", "out"];
     assert!(succeeds(&project.folder, &run)?.contains("finished"));
     assert_eq!(rows::sorted_rows(&project.folder.join("out"))?, ["one,1", "two,2"]);
+    Ok((project, run.map(str::to_owned)))
+}
+
+/// A new project counts words; with a bug, the failure shows the language's own error.
+fn works_at_once(language: &Language) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let cluster = Cluster::start(folder.path(), &[])?;
+    let (project, run) = counts_words(folder.path(), &cluster, language.name, language.test)?;
+    let run = run.each_ref().map(String::as_str);
 
     let module = project.folder.join(language.module);
     let application = std::fs::read_to_string(&module)?;
@@ -119,6 +126,14 @@ fn a_new_project_in_python_works_at_once() -> Result<()> {
 #[test]
 fn a_new_project_in_go_works_at_once() -> Result<()> {
     works_at_once(&GO)
+}
+
+/// Building again with a bug would take long, so `sdk/java/test` checks the failure's message.
+#[test]
+fn a_new_project_in_java_works_at_once() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let cluster = Cluster::start(folder.path(), &[])?;
+    counts_words(folder.path(), &cluster, "java", &["mvn", "--batch-mode", "--quiet", "test"]).map(drop)
 }
 
 #[test]
@@ -183,7 +198,7 @@ fn examples(folder: &Path) -> Result<Vec<Example>> {
         rows::sorted_output(&repository::root().join("tests/expected").join(program), &[input])
     };
     let hours = expected("flights_hourly.py", &flights)?;
-    let names = ["flights-ts", "flights-py", "flights-go", "flights-c"];
+    let names = ["flights-ts", "flights-py", "flights-go", "flights-java", "flights-c"];
     let mut examples: Vec<Example> =
         names.into_iter().map(|name| Example { name, input: flights.clone(), rows: hours.clone() }).collect();
     let text = repository::data("text/persuasion.txt")?;
