@@ -113,7 +113,7 @@ final class Library {
         PROBES.put(
                 "case",
                 zero ->
-                        "Stra\u00dfe \u00c4\u03a3".toUpperCase(Locale.ROOT)
+                        "caf\u00e9 \u00c4\u03a3".toUpperCase(Locale.ROOT)
                                 + "\u00c4\u00d6".toLowerCase(Locale.ROOT));
         PROBES.put(
                 "split",
