@@ -51,7 +51,8 @@ pub fn plan_corrected(
     let mut plan = |splits: &Vec<Unfinished>| {
         let first = &splits.first()?.split;
         let known = present.get_mut(&(name_of(first.path()), first.stamp.inode))?;
-        let file = open(first, options, roots).filter(|file| !file.continues(known).unwrap_or(true))?;
+        let file = open(first, options, roots)?;
+        let keeps_positions = file.continues(known).ok()?;
         let mut lost = Vec::new();
         for unfinished in splits {
             match locate(&unfinished.split, options, roots) {
@@ -61,7 +62,10 @@ pub fn plan_corrected(
                 _ => return None,
             }
         }
-        let correction = Correction { file: &file, planned_to: known.planned_to() };
+        if keeps_positions && lost.is_empty() {
+            return None;
+        }
+        let correction = Correction { file: &file, planned_to: known.planned_to(), keeps_positions };
         let mut pieces = correction.unread(&lost, options)?;
         if lost.last().is_none_or(|last| last.split.end < known.planned_to()) {
             let appended = correction.find(&known.fingerprint.end, true)?..file.found.stamp.length;
@@ -84,6 +88,8 @@ pub struct Correction<'a> {
     pub file: &'a Candidate,
     /// The length that the file had.
     pub planned_to: u64,
+    /// Whether the file's last bytes are where they were, so that the correction has moved nothing.
+    pub keeps_positions: bool,
 }
 
 impl Correction<'_> {
@@ -112,6 +118,9 @@ impl Correction<'_> {
 
     /// Returns the position of a mark in the new content. Where a text repeats itself, `has_moved` decides.
     fn find(&self, mark: &Mark, has_moved: bool) -> Option<u64> {
+        if self.keeps_positions {
+            return Some(mark.position);
+        }
         let moved = (mark.position + self.file.found.stamp.length).checked_sub(self.planned_to);
         let mut positions = [Some(mark.position), moved.filter(|_| mark.position > 0)];
         if has_moved {

@@ -14,6 +14,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 
 use super::candidate::{Candidate, is_forbidden};
 use super::compression::Codec;
@@ -21,7 +22,7 @@ use super::known::{Known, Missed, Unmatched, name_of, names_extended_by};
 use super::locate::{beside, without_hidden};
 use super::mark::{Fingerprint, Mark};
 use super::options::FileSourceOptions;
-use super::originals::{Originals, Verdict};
+use super::originals::{Originals, Verdict, extends_stem};
 use super::planning::Piece;
 use super::stamp::{FoundFile, age_ms};
 use crate::{ConnectorError, FileRoots};
@@ -64,8 +65,10 @@ pub fn scan(
     scan.note_missed(&files);
     let gone = scan.unmatched.all(Known::may_be_copied);
     let emptied = scan.unmatched.among(gone.iter().copied(), Known::was_emptied);
+    let with_path = |at: usize| Some((at, names.get(&scan.unmatched.get(at)?.name)?.path.as_path()));
+    let emptied: Vec<_> = emptied.into_iter().filter_map(with_path).collect();
     let files = scan.sift(files, |scan, found| scan.match_copy(found, &gone, &emptied))?;
-    let files = scan.sift(files, Scan::match_short_copy)?;
+    let files = scan.sift(files, |scan, found| scan.match_short_copy(found, &emptied))?;
     scan.follow_unlisted(&names);
     let mut known = scan.add_new(&files)?;
     let mut missed = scan.unmatched.into_rest();
@@ -85,6 +88,9 @@ struct Scan<'a> {
     matched: Vec<(FoundFile, Known)>,
     pieces: Vec<Piece>,
 }
+
+/// The places of the known files that were emptied, each with its path.
+type Emptied<'a> = [(usize, &'a Path)];
 
 /// How to compare a file with a known one.
 type Comparison = fn(&Candidate, &Known) -> Result<bool, ConnectorError>;
@@ -143,7 +149,11 @@ impl Scan<'_> {
     fn match_name(&mut self, found: &FoundFile) -> Result<bool, ConnectorError> {
         // A file that arrives after another one was removed is a new delivery, unless it is just as old.
         let may_be = |known: &Known| known.missed.is_none() || known.modified_ns == found.stamp.modified_ns;
-        let places = self.unmatched.with_name(name_of(&found.path), |known| !known.is_copy && may_be(known));
+        let mut places = self.unmatched.with_name(name_of(&found.path), |known| !known.is_copy && may_be(known));
+        if !places.is_empty() {
+            // The next copy of a log takes the name of the last one, and may begin with the same lines.
+            places.extend(self.unmatched.among(self.named_like(found).into_iter(), |known| !known.is_copy));
+        }
         let Some((file, known)) = self.find(found, places, Candidate::continues)? else { return Ok(false) };
         self.plan_appended(&file, &known);
         Ok(true)
@@ -174,13 +184,18 @@ impl Scan<'_> {
         names_extended_by(&found.path).flat_map(with_name).collect()
     }
 
+    /// Returns the missed, uncompressed files that rotation would copy to a file of this name.
+    fn rotated_to(&self, found: &FoundFile, emptied: &Emptied<'_>) -> Vec<usize> {
+        let alike = emptied.iter().filter(|(_, path)| extends_stem(&found.path, path)).map(|(at, _)| *at);
+        [self.named_like(found), self.unmatched.among(alike, |known| !known.is_file(found))].concat()
+    }
+
     /// Matches the copy of a file that was emptied or removed. Rotation compresses files under any name.
-    fn match_copy(&mut self, found: &FoundFile, gone: &[usize], emptied: &[usize]) -> Result<bool, ConnectorError> {
-        let mut places = self.named_like(found);
-        match self.options.codec(found.named_codec) {
-            Codec::None => places.extend(self.unmatched.among(emptied.iter().copied(), |known| !known.is_file(found))),
-            _ => places = gone.to_vec(),
-        }
+    fn match_copy(&mut self, found: &FoundFile, gone: &[usize], emptied: &Emptied<'_>) -> Result<bool, ConnectorError> {
+        let places = match self.options.codec(found.named_codec) {
+            Codec::None => self.rotated_to(found, emptied),
+            _ => gone.to_vec(),
+        };
         let Some((file, known)) = self.find(found, places, Candidate::contains)? else { return Ok(false) };
         if file.codec == Codec::None {
             self.plan_appended(&file, &Known { is_copy: false, ..known });
@@ -197,12 +212,14 @@ impl Scan<'_> {
     }
 
     /// Matches a copy that lacks the last planned lines: they were written between the copy and the truncation.
-    fn match_short_copy(&mut self, found: &FoundFile) -> Result<bool, ConnectorError> {
+    fn match_short_copy(&mut self, found: &FoundFile, emptied: &Emptied<'_>) -> Result<bool, ConnectorError> {
         let is_shorter: Comparison = |file, known| {
             Ok(known.fingerprint.begins(&file.head)
                 && file.content_length().is_some_and(|length| length < known.planned_to()))
         };
-        let Some((file, known)) = self.find(found, self.named_like(found), is_shorter)? else { return Ok(false) };
+        let Some((file, known)) = self.find(found, self.rotated_to(found, emptied), is_shorter)? else {
+            return Ok(false);
+        };
         // The original stays missed, since this copy may still grow to its length.
         self.matched.push((file.found.clone(), Known { is_copy: true, ..self.known(&file) }));
         self.unmatched.add(known);

@@ -73,7 +73,7 @@ impl<'a> Originals<'a> {
 }
 
 /// Returns whether a file is named as rotation would name a copy of the original.
-fn extends_stem(file: &Path, original: &Path) -> bool {
+pub fn extends_stem(file: &Path, original: &Path) -> bool {
     let (Some(name), Some(stem)) = (file.file_name(), original.file_stem()) else { return false };
     let ends_with_digit = stem.as_bytes().last().is_some_and(u8::is_ascii_digit);
     let begins_suffix = |byte: &u8| is_name_separator(byte) || (byte.is_ascii_digit() && !ends_with_digit);

@@ -96,7 +96,8 @@ fn unread_if_corrected(
     if first.origin.is_monitored || locate(first, options, roots).is_ok() {
         return None;
     }
-    let correction = Correction { file: &open(first, options, roots)?, planned_to: first.stamp.length };
+    let file = &open(first, options, roots)?;
+    let correction = Correction { file, planned_to: first.stamp.length, keeps_positions: false };
     correction.unread(&splits.iter().collect::<Vec<_>>(), options)
 }
 

@@ -35,6 +35,18 @@ fn a_bad_line_of_a_small_log_is_corrected_without_repeating_the_lines_before_it(
 }
 
 #[test]
+fn a_correction_of_the_same_length_at_the_end_of_a_split_loses_no_line() {
+    let lines = numbers(0..6_000);
+    let mut job = Monitored::new("", &format!(r#"{JSON}, "split-size": 10000"#));
+    job.deliver("a", joined(&lines).replace("\n2000\n", "\nbad!\n"));
+    fail(&mut job);
+    job.deliver("a", joined(&lines));
+    let mut read = job.scan_and_read();
+    read.sort_by_key(|line| line.parse::<u32>().unwrap());
+    assert!(read == lines, "{} lines", read.len());
+}
+
+#[test]
 fn a_corrected_compressed_file_is_continued() {
     let lines = numbers(0..2_000);
     let mut job = Monitored::new("", JSON);

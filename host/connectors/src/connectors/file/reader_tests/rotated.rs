@@ -80,11 +80,35 @@ fn a_reader_goes_on_in_the_copy_when_its_log_is_emptied() {
 
 #[test]
 fn a_copy_that_lacks_the_last_lines_is_not_read_again() {
-    let mut job = Monitored::new("log*", "");
-    job.append("log", joined(&numbered(0..300)));
+    for copy in ["app.log.1", "app.1.log"] {
+        let mut job = Monitored::new("", "");
+        job.append("app.log", joined(&numbered(0..300)));
+        job.scan_and_read();
+        fs::write(job.path("app.log"), "").unwrap();
+        job.append(copy, joined(&numbered(0..299)));
+        assert_eq!(job.scan_and_read(), NONE, "{copy}");
+    }
+}
+
+#[test]
+fn a_file_with_an_unrelated_name_is_no_copy_of_an_emptied_one() {
+    let mut job = Monitored::new("", "");
+    job.append("one.log", "header\n");
     job.scan_and_read();
+    fs::write(job.path("one.log"), "").unwrap();
+    job.append("two.log", "header\n2\n");
+    assert_eq!(job.scan_and_read(), ["header", "2"]);
+}
+
+#[test]
+fn a_copy_that_begins_like_the_last_copy_of_its_name_is_read_once() {
+    let mut job = Monitored::new("", "");
+    job.append("log.1", "started\n");
+    job.append("log", "started\nrunning\n");
+    job.scan_and_read();
+    job.append("log.2.gz", gzip(b"started\n"));
+    job.deliver("log.1", "started\nrunning\n");
     fs::write(job.path("log"), "").unwrap();
-    job.append("log.1", joined(&numbered(0..299)));
     assert_eq!(job.scan_and_read(), NONE);
 }
 
