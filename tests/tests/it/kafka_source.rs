@@ -354,7 +354,7 @@ async fn bounded_jobs_of_one_group_go_on_where_the_last_one_ended() -> Result<()
 }
 
 #[tokio::test]
-async fn offsets_of_partitions_that_the_source_does_not_read_are_refused() -> Result<()> {
+async fn offsets_that_do_not_exist_are_refused() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let broker = KafkaBroker::shared().await?;
     let cluster = Cluster::start(folder.path(), &["--slots", "1"])?;
@@ -366,6 +366,7 @@ async fn offsets_of_partitions_that_the_source_does_not_read_are_refused() -> Re
     for (options, named) in [
         (stating("stop", "\"typo:0\" = 1"), "partition 0 of \"typo\""),
         (stating("start", &format!("\"{topic}:0\" = 1, \"{topic}:7\" = 1")), "partition 7"),
+        (stating("start", &format!("\"{topic}:0\" = 3")) + ", stop = \"latest\"", "ends at offset 2"),
     ] {
         let refusal = copying.run(&cluster, &options, None).await.err().context("the job was accepted")?;
         mentions(&refusal.to_string(), &[named])?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_graph::Format;
-use millrace_kafka::{Client, KafkaError, Place, Position, Topic, TopicPartition};
+use millrace_kafka::{Client, Isolation, KafkaError, Place, Position, Topic, TopicPartition};
 
 use super::plan::{Begin, Existing, Plan};
 use super::reader::KafkaReader;
@@ -123,6 +123,9 @@ impl KafkaSource {
         let mut starts = self.starts(client, &new).await?;
         let new: Vec<_> = new.into_keys().collect();
         let ends = self.ends(client, &new).await?;
+        if ends.is_some() {
+            check_starts(client, &starts).await?;
+        }
         let mut splits = Vec::new();
         for (split, position) in kept {
             splits.push((split.encode()?, position.as_ref().map(encode_position).transpose()?.unwrap_or_default()));
@@ -140,6 +143,28 @@ impl KafkaSource {
         let seen = Seen { subscription: self.options.subscription(), stop: self.options.stop_text(), partitions };
         Ok(Revision { saved: Saved { splits, seen: Some(seen.encode()?) }, notes: notes.into_iter().collect() })
     }
+}
+
+/// Refuses a start beyond a partition's end. A bounded source would never ask a broker for it, and so never be told.
+async fn check_starts(
+    client: &Client,
+    starts: &BTreeMap<TopicPartition, (Position, bool)>,
+) -> Result<(), ConnectorError> {
+    let partitions: Vec<_> = starts.keys().cloned().collect();
+    let ends = client.offsets(&partitions, Place::Latest, Isolation::ReadUncommitted).await?;
+    for (of, (Position { offset, .. }, _)) in starts {
+        if let Some(end) = ends.get(of).filter(|end| *end < offset) {
+            let TopicPartition { topic, partition } = of;
+            return Err(ConnectorError::Service {
+                message: format!(
+                    "partition {partition} of \"{topic}\" ends at offset {end}, before the start at {offset}"
+                ),
+                remedy: "the partition was truncated or created again, or the offset is another cluster's: reset the \
+                         group's offsets, or set another \"start\"",
+            });
+        }
+    }
+    Ok(())
 }
 
 fn partitions_of(topics: Vec<Topic>) -> Existing {
