@@ -2,13 +2,16 @@
 
 import importlib
 import json
+import sys
 import traceback
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
 from millrace.args import Args
-from millrace.streams import Environment, Function
+from millrace.calls import Function
+from millrace.streams import Environment
+from millrace.values import EXACT, JSON
 
 R = TypeVar("R")
 
@@ -30,27 +33,30 @@ class Application:
     def __init__(self, describe: Callable[[Environment, Args], None]) -> None:
         self._describe = describe
         self._functions: list[Function] = []
+        self._values = JSON
 
     def build(self, context: str) -> str:
         """Runs the builder and returns the application's plan."""
         return guarded(lambda: self._build(json.loads(context)))
 
     def _build(self, context: dict[str, Any]) -> str:
-        env, args = Environment(context["parallelism"]), Args(context["args"])
+        self._values = EXACT if context.get("hasExactValues") else JSON
+        env, args = Environment(context["parallelism"], self._values), Args(context["args"])
         self._describe(env, args)
         self._functions = env._plan.functions
-        return _written({"name": env.name, "args": args.asked, "steps": env._plan.steps, "operators": env._operators})
+        plan = {"name": env.name, "args": args.asked, "steps": env._plan.steps, "operators": env._operators}
+        return json.dumps({**plan, "hasExactValues": self._values.is_exact, "tagsFolds": self._values.is_exact})
 
     def call(self, function: int, input: str) -> str:
         """Calls a function of the plan with many records."""
-        return guarded(lambda: _written(self._functions[function](json.loads(input))))
+        return guarded(lambda: self._values.write(self._functions[function](self._values.read(input))))
 
 
 def guarded(run: Callable[[], R]) -> R:
     """Runs a function and re-raises any exception as ``Failed``, with the traceback as text."""
     try:
         return run()
-    except Exception as error:  # noqa: BLE001 - it may raise anything
+    except (Exception, SystemExit) as error:  # noqa: BLE001 - it may raise anything
         raise Failed(_told(error)) from None
 
 
@@ -64,13 +70,12 @@ def application(describe: Callable[[Environment, Args], None]) -> Application:
     return Application(describe)
 
 
-def _written(value: Any) -> str:
-    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-
-
-def _told(error: Exception) -> str:
+def _told(error: BaseException) -> str:
     """Returns the traceback of an exception, with only the application's own frames."""
     shown = traceback.TracebackException.from_exception(error)
     frames = [frame for frame in shown.stack if not frame.filename.startswith(_OURS)]
     shown.stack = traceback.StackSummary.from_list(frames)
-    return "".join(shown.format()).strip()
+    # The component's files are at the root of its file system. Users know them by their paths in the project.
+    text = "".join(shown.format()).strip()
+    text = text.replace('File "/', 'File "') if sys.platform == "wasi" else text
+    return text.encode(errors="backslashreplace").decode()

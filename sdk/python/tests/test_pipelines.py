@@ -66,8 +66,9 @@ def words(env, args):
 
 
 @pytest.mark.parametrize("how", VECTOR["runs"])
-def test_rows_are_those_of_every_language(how):
-    options = {"parallelism": how.get("parallelism", 1), "discard_instances": how.get("discardInstances")}
+@pytest.mark.parametrize("values", ["json", "exact"])
+def test_rows_are_those_of_every_language(how, values):
+    options = {"values": values, "parallelism": how.get("parallelism", 1), "discard_instances": how.get("discardInstances")}
     rows = run(words, args=VECTOR["args"], inputs=VECTOR["inputs"], sinks=list(VECTOR["rows"]), **options)
     assert {sink: sorted(found) for sink, found in rows.items()} == VECTOR["rows"]
 

@@ -1,27 +1,36 @@
 """The Python runtime. ``millrace build`` compiles it to one component that all Python applications share.
 
-A component has no file system. So ``build`` receives the application's modules. The standard library is read when
-the component is built, and becomes part of the component's initial memory.
+The application's files are the component's file system. The standard library is read when the component is built, and
+becomes part of the component's initial memory.
 """
 
+import importlib
 import json
 import os
-import random
 import sys
 import zlib
+import zoneinfo
 from collections.abc import Mapping, Sequence
 from importlib.abc import ExecutionLoader, MetaPathFinder
-from importlib.machinery import ModuleSpec
+from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import spec_from_loader
 from pathlib import Path
 from types import CodeType, ModuleType
 
+import millrace_http
+import millrace_random
+import millrace_ssl
 from componentize_py_types import Err
+from wit_world.imports import services as imported
 
+from millrace import services
 from millrace.application import Application, Failed, guarded
 
-_PACKAGES = "packages/"
-"""The folder of third-party packages, beside the application's modules."""
+_FOLDERS = ["/", "/packages"]
+"""Where the application's modules and its third-party packages are."""
+
+_USUAL = ["bisect", "csv", "hashlib", "heapq", "importlib.resources", "logging", "statistics", "string", "urllib.parse"]
+"""Modules that are imported once, here. Any other is compiled anew in each instance that imports it."""
 
 _LEFT_OUT = {
     "__pycache__",
@@ -38,22 +47,21 @@ _LEFT_OUT = {
 """Folders of the standard library that applications do not need."""
 
 
-class _Modules(MetaPathFinder, ExecutionLoader):
-    """Imports modules from memory."""
+class _StandardLibrary(MetaPathFinder, ExecutionLoader):
+    """Imports the standard library from memory."""
 
-    def __init__(self, texts: Mapping[str, str | bytes], folders: Sequence[str]) -> None:
+    def __init__(self, texts: Mapping[str, bytes]) -> None:
         self._texts = texts
-        self._folders = folders
 
     def _path(self, name: str) -> str | None:
         within = name.replace(".", "/")
-        paths = (f"{folder}{within}{end}" for folder in self._folders for end in ("/__init__.py", ".py"))
-        return next((path for path in paths if path in self._texts), None)
+        return next((path for path in (f"{within}/__init__.py", f"{within}.py") if path in self._texts), None)
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
-        """Finds a module."""
+        """Finds a module, unless the application has one of that name. A folder of data does not count."""
         found = self._path(name)
-        if found is None:
+        top = name.partition(".")[0]
+        if found is None or os.path.isfile(f"/{top}.py") or os.path.isfile(f"/{top}/__init__.py"):
             return None
         spec = spec_from_loader(name, self, origin=found, is_package=found.endswith("/__init__.py"))
         if spec is not None:
@@ -69,8 +77,7 @@ class _Modules(MetaPathFinder, ExecutionLoader):
 
     def get_source(self, name: str) -> str:
         """Returns the source code of a module."""
-        text = self._texts[self.get_filename(name)]
-        return text if isinstance(text, str) else zlib.decompress(text).decode()
+        return zlib.decompress(self._texts[self.get_filename(name)]).decode()
 
     def get_code(self, name: str) -> CodeType:
         """Returns the compiled code of a module."""
@@ -88,16 +95,32 @@ def _standard_library() -> dict[str, bytes]:
     return found
 
 
-sys.meta_path.append(_Modules(_standard_library(), [""]))
+def _request(text: str) -> str:
+    try:
+        answer: str = imported.request(text)
+    except Err as error:
+        raise services.ServiceError(error.value) from None
+    return answer
+
+
+for _name in _USUAL:
+    importlib.import_module(_name)
+sys.meta_path.insert(sys.meta_path.index(PathFinder), _StandardLibrary(_standard_library()))
+sys.meta_path.insert(0, millrace_http.Adapter())
+sys.modules["ssl"] = millrace_ssl
+zoneinfo.reset_tzpath(["/usr/share/zoneinfo"])
+services.request = _request
 
 _application = Application(lambda _env, _args: None)
 
 
-def _load(files: dict[str, str]) -> Application:
+def _load() -> Application:
     """Imports the module ``app`` and returns its application."""
-    if "app.py" not in files:
-        raise ValueError(f"there is no app.py among the component's files: {', '.join(files) or 'none'}")
-    sys.meta_path.insert(0, _Modules(files, ["", _PACKAGES]))
+    if not os.path.isfile("/app.py"):
+        raise ValueError("there is no app.py among the component's files: list it in `files` of millrace.toml")
+    sys.path[:] = _FOLDERS
+    sys.path_importer_cache.clear()
+    sys.dont_write_bytecode = True
     import app
 
     found = [value for value in vars(app).values() if isinstance(value, Application)]
@@ -112,16 +135,16 @@ class Functions:
     def build(self, context: str) -> str:
         """Loads the application and returns its plan."""
         global _application
-        # Otherwise every instance would start with the random state captured at build time.
-        random.seed()
         try:
-            _application = guarded(lambda: _load(json.loads(context)["files"]))
-            return _application.build(context)
+            with millrace_random.noting_seeds():
+                _application = guarded(_load)
+                return _application.build(context)
         except Failed as error:
             raise Err(error.value) from None
 
     def call(self, function: int, input: str) -> str:
         """Calls a function of the plan."""
+        millrace_random.seed_anew()
         try:
             return _application.call(function, input)
         except Failed as error:

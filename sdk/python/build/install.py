@@ -1,0 +1,147 @@
+"""Installs the dependencies of the project in the current folder for its component. ``millrace build`` runs this.
+
+usage: install.py FOLDER
+
+Native code cannot run in a component. A package that has some is replaced by its pure wheel, or does without. Otherwise
+the build fails.
+"""
+
+import hashlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import tomllib
+import zipfile
+from importlib.metadata import Distribution, distributions
+from pathlib import Path
+
+NATIVE = {".so", ".pyd", ".dylib", ".dll"}
+
+TOOLS = re.compile(r"(-e\s+)?(componentize[-_]py\b|millrace[-_]sdk\b|\S*\.millrace/sdk/python\b)", re.IGNORECASE)
+"""Requirements that the project needs to build and to test, but its component does not."""
+
+HAVE_FALLBACKS = {
+    "fastavro",
+    "frozenlist",
+    "markupsafe",
+    "msgpack",
+    "multidict",
+    "pyrsistent",
+    "pyyaml",
+    "simplejson",
+    "wrapt",
+    "yarl",
+}
+"""Packages whose native code only makes them faster."""
+
+STAND_INS = {"rpds-py": "rpds"}
+"""Packages that a module beside this script replaces."""
+
+ADVICE = {
+    "pydantic-core": "pydantic 1 is pure Python: pydantic<2",
+    "numpy": "use math, statistics and array",
+    "pandas": "use csv, collections and statistics",
+    "orjson": "use json",
+    "ujson": "use json",
+    "regex": "use re",
+    "lxml": "use xml.etree.ElementTree",
+    "confluent-kafka": "use millrace.kafka",
+}
+
+
+class Failed(Exception):
+    """The build cannot go on."""
+
+
+def requirements() -> str:
+    """Returns the project's dependencies as the text of a requirements file."""
+    lines = []
+    if (project := Path("pyproject.toml")).is_file():
+        lines += tomllib.loads(project.read_text(encoding="utf-8")).get("project", {}).get("dependencies", [])
+    if (listed := Path("requirements.txt")).is_file():
+        lines += listed.read_text(encoding="utf-8-sig").replace("\\\n", " ").splitlines()
+    return "".join(f"{line}\n" for line in map(str.strip, lines) if line and not line.startswith("#") and not TOOLS.match(line))
+
+
+def pip(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
+    """Runs pip."""
+    command = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet", "--no-input", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def use_pure_wheel(package: Distribution, folder: Path) -> bool:
+    """Unpacks a package's wheel for all platforms over it, if it has one."""
+    with tempfile.TemporaryDirectory() as wheels:
+        pure = ["--platform=any", "--implementation=py", "--abi=none", "--only-binary=:all:"]
+        pip("download", "--no-deps", *pure, "--dest", wheels, f"{package.name}=={package.version}")
+        for wheel in Path(wheels).glob("*.whl"):
+            with zipfile.ZipFile(wheel) as archive:
+                archive.extractall(folder)
+            return True
+    return False
+
+
+def remove_native_code(folder: Path) -> None:
+    """Removes native code from the packages in a folder, and fails if one of them needs it."""
+    refused = []
+    for package in list(distributions(path=[str(folder)])):
+        name = re.sub(r"[-_.]+", "-", package.name).lower()
+        native = [file for file in package.files or () if NATIVE.intersection(file.suffixes)]
+        for file in native:
+            (folder / file).unlink(missing_ok=True)
+        if native and name in STAND_INS:
+            shutil.rmtree(folder / STAND_INS[name])
+            shutil.copy(Path(__file__).with_name(f"{STAND_INS[name]}.py"), folder)
+        elif native and name not in HAVE_FALLBACKS and not use_pure_wheel(package, folder):
+            refused.append(
+                f"  {package.name} {package.version} ({native[0].name}){'; ' + ADVICE[name] if name in ADVICE else ''}"
+            )
+    if refused:
+        raise Failed(
+            "these packages have native code, which cannot run in WebAssembly:\n" + "\n".join(sorted(refused)) + "\n"
+            "Use packages in pure Python instead, and list those that only tests need in another file. If a package can do "
+            "without its native code, run `pip install --target packages NAME` and add `packages` to `files` in millrace.toml"
+        )
+
+
+def install(wanted: str, folder: Path) -> None:
+    """Installs requirements into an empty folder."""
+    # The file has to be in the project, because its paths and those of `-r` are relative to it.
+    with tempfile.NamedTemporaryFile("w", dir=".", prefix=".requirements-", encoding="utf-8") as file:
+        file.write(wanted)
+        file.flush()
+        done = pip("install", "--no-compile", "--no-warn-conflicts", "--target", folder, "--requirement", file.name)
+    if done.returncode != 0:
+        raise Failed(f"pip cannot install the project's dependencies:\n{done.stderr.strip()}")
+    remove_native_code(folder)
+    shutil.rmtree(folder / "bin", ignore_errors=True)
+    # These name paths of this machine.
+    for name in ("RECORD", "direct_url.json"):
+        for record in folder.glob(f"*.dist-info/{name}"):
+            record.unlink()
+
+
+def main(folder: Path) -> None:
+    """Installs the dependencies, unless the folder has them already."""
+    wanted = requirements()
+    stamp = folder.with_name(f"{folder.name}.installed")
+    digest = hashlib.sha256(wanted.encode() + Path(__file__).read_bytes()).hexdigest()
+    # The same line may stand for something else next time if it names a file or a folder.
+    is_local = re.search(r"^[-./]|file:", wanted, re.MULTILINE)
+    if folder.is_dir() and stamp.is_file() and stamp.read_text() == digest and not is_local:
+        return
+    stamp.unlink(missing_ok=True)
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    if wanted:
+        install(wanted, folder)
+    stamp.write_text(digest)
+
+
+if __name__ == "__main__":
+    try:
+        main(Path(sys.argv[1]))
+    except (Failed, tomllib.TOMLDecodeError) as error:
+        sys.exit(str(error))

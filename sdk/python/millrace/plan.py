@@ -1,0 +1,61 @@
+"""The result of a builder: steps for the core (``sdk/core/src/plan.rs``), which refer to the functions by their numbers."""
+
+import json
+import os
+from collections.abc import Mapping
+from typing import Any, TypedDict
+
+from millrace.calls import Function
+from millrace.connectors import Sink, Source
+from millrace.values import Values
+from millrace.windows import positive
+
+
+class About(TypedDict, total=False):
+    """Settings of an operator."""
+
+    uid: str
+    """The ID by which later versions of the application find the operator's state. Unique in the application."""
+    name: str
+    """The operator's display name."""
+    parallelism: int
+    """The number of the operator's subtasks."""
+
+
+class Plan:
+    """The steps and functions of an application, or of an operator that it offers."""
+
+    def __init__(self, functions: list[Function], values: Values) -> None:
+        self.steps: list[dict[str, Any]] = []
+        self.functions = functions
+        self.values = values
+
+    def register(self, function: Function) -> int:
+        """Adds a function and returns its number."""
+        self.functions.append(function)
+        return len(self.functions) - 1
+
+    def add(self, does: dict[str, Any], about: About) -> int:
+        """Adds a step and returns its index."""
+        settings: dict[str, Any] = {name: value for name, value in about.items() if value is not None}
+        for name, value in settings.items():
+            if name not in About.__annotations__:
+                raise TypeError(f"an operator has no setting {name!r}, only uid, name and parallelism")
+            if name == "parallelism":
+                positive(value)
+            elif not isinstance(value, str):
+                raise TypeError(f"the {name} of an operator has to be a string, but is {value!r}")
+        self.steps.append({"does": does, **settings})
+        return len(self.steps) - 1
+
+    def connector(self, connector: Source[Any] | Sink[Any]) -> dict[str, Any]:
+        """Returns the fields of a source's or a sink's step."""
+        has_bytes = connector.records == "bytes" or not isinstance(connector.records, str)
+        if has_bytes and not self.values.is_exact:
+            raise ValueError('bytes and whole Kafka records need values = "exact" in millrace.toml')
+        return {"connector": connector.connector, "records": connector.records, "options": options(connector.options)}
+
+
+def options(given: Mapping[str, Any]) -> Any:
+    """Returns the options of a connector as JSON values. Paths become strings."""
+    return json.loads(json.dumps(dict(given), default=os.fspath, allow_nan=False))

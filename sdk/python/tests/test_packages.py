@@ -1,0 +1,48 @@
+"""Builds projects with packages from PyPI, and compares their results with CPython's."""
+
+import json
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+from http.server import ThreadingHTTPServer
+from pathlib import Path
+from threading import Thread
+
+import pytest
+from test_runtime import Handler
+
+from millrace import application
+from millrace.testing import run
+
+PROJECT = Path(__file__).with_name("packages")
+NAMES = [line.partition("==")[0] for line in (PROJECT / "requirements.txt").read_text().split()]
+
+
+def test_the_manual_lists_the_packages():
+    page = Path(__file__).parents[3].joinpath("docs/packages-python.md").read_text(encoding="utf-8")
+    assert [name for name in NAMES if f"| {name} |" not in page] == []
+
+
+def test_packages_give_the_same_results_as_in_cpython(monkeypatch):
+    monkeypatch.chdir(PROJECT)
+    monkeypatch.setenv("MILLRACE_TASKMANAGER_SANDBOX_CALL_DEADLINE", "5 min")
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        url = f"http://127.0.0.1:{server.server_port}"
+        options = {"args": ["--url", url], "inputs": {"names": {"text": NAMES}}, "origins": [url], "sinks": ["rows"]}
+        rows = run(application(lambda _env, _args: None), built=True, **options)["rows"]
+        expected = subprocess.check_output([sys.executable, "uses.py", url], env={"PYTHONPATH": "target/packages"})
+        server.shutdown()
+    assert rows == json.loads(expected)
+
+
+@pytest.mark.skipif("MILLRACE_ACCEPTANCE" not in os.environ, reason="downloads 30 MB")
+def test_the_build_names_native_packages(tmp_path):
+    project = shutil.copytree(PROJECT, tmp_path / "project", ignore=shutil.ignore_patterns("target"))
+    (project / "requirements.txt").write_text("cryptography\nnumpy\npydantic>=2\n")
+    millrace = shlex.split(os.environ.get("MILLRACE_HARNESS", "millrace"))[0]
+    built = subprocess.run([millrace, "build", project], capture_output=True, text=True, check=False)
+    assert built.returncode != 0
+    assert all(text in built.stderr for text in ("native code", "cryptography", "numpy", "pydantic<2")), built.stderr
