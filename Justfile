@@ -16,7 +16,10 @@ linted := "RUSTC_WORKSPACE_WRAPPER=clippy-driver"
 beside_binary := "--release --locked --package millrace-cli"
 
 # The test harness for the SDKs of other languages.
-harness := "MILLRACE_HARNESS='" + justfile_directory() + "/target/debug/millrace test-harness'"
+harness := "MILLRACE_HARNESS='" + justfile_directory() + "/target/debug/millrace test-harness' " + compile_once
+
+# Tests of built components share compiled code with the other tests.
+compile_once := "MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER='" + justfile_directory() + "/tests/compile-once'"
 
 # Compilers that `scripts/setup --tests` installs as Python packages.
 packages := 'packages=$(scripts/python --packages); PYTHONPATH=$packages PATH=$packages/bin:$PATH'
@@ -84,10 +87,10 @@ test-examples:
 
 # Run the tests of the SDKs for JavaScript, C, Go and Python.
 test-sdks:
-    {{harness}} node --test sdk/javascript/test/*.test.js
-    {{harness}} make --silent --directory sdk/c/test
-    cd sdk/go && {{harness}} go test ./...
-    cd sdk/python && {{harness}} ../../scripts/python -m pytest -q
+    cd sdk/javascript/test && {{harness}} node --test --test-concurrency=1 *.test.js
+    {{packages}} {{harness}} make --silent --directory sdk/c/test
+    cd sdk/go && {{harness}} go test -count=1 ./...
+    cd sdk/python && PATH=$(../../scripts/python --packages)/bin:$PATH {{harness}} ../../scripts/python -m pytest -q
 
 # Run the dashboard's tests, also those in a browser.
 test-dashboard:
@@ -122,6 +125,7 @@ _lint-wasm:
     fi
     lint() { cargo clippy --quiet --locked --target wasm32-unknown-unknown "$@" -- --deny warnings; }
     lint --target-dir target/core --package millrace --package millrace-core
+    lint --target-dir target/core --package millrace-services --features component
     cd guest-examples && lint --workspace
 
 _rustdoc:
@@ -135,9 +139,9 @@ _lint-others:
     npm --prefix web-ui run check --silent
     web-ui/node_modules/.bin/oxlint --deny-warnings --ignore-pattern "**/assemblyscript" web-ui sdk/javascript guest-examples tests
     web-ui/node_modules/.bin/tsc --project sdk/javascript
-    scripts/python -m ruff check -q . scripts/steps && scripts/python -m ruff format -q --check . scripts/steps
-    cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py ../../scripts/steps
-    test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false .
+    scripts/python -m ruff check -q . scripts/steps scripts/docs && scripts/python -m ruff format -q --check . scripts/steps scripts/docs
+    cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py ../../scripts/steps && ../../scripts/python -m mypy --strict ../../scripts/docs
+    test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp
     cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
 
 _lint-peers:
@@ -149,6 +153,12 @@ _dependencies:
     cargo deny --log-level error --all-features check bans licenses sources
     cd guest-examples && cargo deny --log-level error --all-features --config ../deny.toml check bans licenses sources
     scripts/advisories
+
+# Build the manual as a site with search and the SDKs' reference, in target/site.
+docs:
+    {{linted}} cargo build --locked --workspace --bin millrace
+    python3 -m pip install --quiet --upgrade --target target/site-tools --requirement scripts/docs-tools.txt
+    PYTHONPATH=$PWD/target/site-tools scripts/docs
 
 # Measure the dashboard in Chromium, with a large job and many jobs.
 ui-bench: guests

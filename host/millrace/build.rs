@@ -1,5 +1,5 @@
 //! Makes cargo embed the SDKs again when a file is added, because the embedding macro detects only changed files. Also
-//! compiles `sdk/core`, which is composed with applications in languages other than Rust.
+//! compiles `sdk/core` and `sdk/services`, which are composed with applications in languages other than Rust.
 
 #[path = "src/commands/toolchain.rs"]
 mod toolchain;
@@ -26,34 +26,33 @@ const PROFILE: [(&str, &str); 4] = [
 ];
 
 fn main() -> Result<()> {
-    // Watch only parts of `sdk/python`, because Python's tools write to other folders in it.
-    for part in
-        ["c", "core", "go", "javascript", "python/millrace", "python/millrace_runtime.py", "rust", "rust-macros", "wit"]
-    {
+    // Watch only parts of the SDKs whose tools write to other folders in them.
+    let whole = ["c", "core", "go", "javascript", "rust", "rust-macros", "services", "wit"];
+    for part in whole.into_iter().chain(["java/src", "python/millrace", "python/runtime", "python/build"]) {
         println!("cargo::rerun-if-changed=../../sdk/{part}");
     }
     for part in ["templates", "src/commands/toolchain.rs"] {
         println!("cargo::rerun-if-changed={part}");
     }
     let folder = PathBuf::from(std::env::var("OUT_DIR").context("cargo names no folder")?);
-    let core = folder.join("core.wasm");
     println!("cargo::rerun-if-env-changed={WITHOUT_CORE}");
-    let built = std::env::var_os(WITHOUT_CORE).is_none().then(build_core).transpose();
-    match built {
-        Ok(None) => std::fs::write(&core, [])?,
-        Ok(Some(built)) => drop(std::fs::copy(built, &core)?),
-        // Everything else works without the core, and `millrace build` reports that it is missing.
-        Err(error) => {
-            println!("cargo::warning=this binary can build only Rust applications: {error:#}");
-            std::fs::write(&core, [])?;
+    for (name, arguments) in [("core", &[][..]), ("services", &["--features", "component"])] {
+        let module = folder.join(format!("{name}.wasm"));
+        match std::env::var_os(WITHOUT_CORE).is_none().then(|| build(name, arguments)).transpose() {
+            Ok(None) => std::fs::write(&module, [])?,
+            Ok(Some(built)) => drop(std::fs::copy(built, &module)?),
+            // Everything else works without the core, and `millrace build` reports that it is missing.
+            Err(error) => {
+                println!("cargo::warning=this binary can build only Rust applications: {error:#}");
+                std::fs::write(&module, [])?;
+            }
         }
     }
-    println!("cargo::rustc-env=MILLRACE_CORE={}", core.display());
     Ok(())
 }
 
-fn build_core() -> Result<PathBuf> {
-    let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../sdk/core");
+fn build(name: &str, arguments: &[&str]) -> Result<PathBuf> {
+    let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../sdk").join(name);
     let workspace = Workspace::of(&project)?;
     let toolchain = Toolchain::find(&workspace)?;
     // The outer cargo has locked its target folder, so the core needs its own. All profiles of this binary share it.
@@ -62,7 +61,7 @@ fn build_core() -> Result<PathBuf> {
     for name in INHERITED {
         command.env_remove(name);
     }
-    command.current_dir(&project).args(["rustc", "--release", "--locked", "--lib", "--package", "millrace-core"]);
+    command.current_dir(&project).args(["rustc", "--release", "--locked", "--lib"]).args(arguments);
     // The crate type is set here, because cargo skips link-time optimisation for a crate that is also an ordinary library.
     command.args(["--crate-type", "cdylib"]);
     command.args(&toolchain.arguments).envs(PROFILE).env("CARGO_TARGET_DIR", &target);
@@ -71,5 +70,5 @@ fn build_core() -> Result<PathBuf> {
     if !output.status.success() {
         bail!("{}", String::from_utf8_lossy(&output.stderr).trim_end());
     }
-    Ok(target.join(TARGET).join("release/millrace_core.wasm"))
+    Ok(target.join(TARGET).join(format!("release/millrace_{name}.wasm")))
 }

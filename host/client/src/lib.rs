@@ -240,6 +240,11 @@ impl Client {
         self.transport.get(&format!("/jobs/{id}/exceptions")).await
     }
 
+    /// `GET /jobs/:id/accumulators`.
+    pub async fn accumulators(&self, id: &str) -> Result<api::JobAccumulators, ClientError> {
+        self.transport.get(&format!("/jobs/{id}/accumulators")).await
+    }
+
     /// `GET /jobs/:id/vertices/:vertex`.
     pub async fn vertex(&self, id: &str, vertex: &str) -> Result<api::VertexDetails, ClientError> {
         self.transport.get(&format!("/jobs/{id}/vertices/{vertex}")).await

@@ -19,7 +19,7 @@ pub(crate) use access::{Certs, Grant, Login, Logout, Tenant, TenantAction, Token
 pub(crate) use cluster::{Cluster, ClusterAction, MemberArgs};
 pub(crate) use hidden::parse;
 pub(crate) use manual::{Completions, Man};
-pub(crate) use project::{Build, Dev, Language, New};
+pub(crate) use project::{Build, Dev, Language, New, UpdateSdk};
 pub(crate) use top::Top;
 
 /// A stream processor with the architecture of Apache Flink whose user code is WebAssembly.
@@ -84,6 +84,8 @@ pub(crate) enum Command {
     Certs(Certs),
     /// Create a project for an application.
     New(New),
+    /// Replace a project's copy of the SDK with that of this Millrace.
+    UpdateSdk(UpdateSdk),
     /// Build a project into a bundle.
     Build(Build),
     /// Build a project, run it, and replace the running code whenever a file is saved.

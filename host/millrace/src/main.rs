@@ -37,6 +37,7 @@ fn main() -> ExitCode {
         Command::Certs(options) => commands::certs::run(&options),
         Command::New(options) => commands::new::run(&options),
         Command::Build(options) => commands::build::run(&options),
+        Command::UpdateSdk(options) => commands::new::update_sdk(&options),
         Command::Dev(options) => commands::block_on(commands::dev::run(options)),
         Command::Config(options) => commands::config::run(&options),
         Command::Completions(options) => commands::manual::completions(&options),

@@ -1,4 +1,4 @@
-//! The arguments of `millrace new`, `build` and `dev`.
+//! The arguments of `millrace new`, `update-sdk`, `build` and `dev`.
 
 use std::path::PathBuf;
 
@@ -17,6 +17,14 @@ pub(crate) struct New {
     pub(crate) lang: Language,
 }
 
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  millrace update-sdk my-app")]
+pub(crate) struct UpdateSdk {
+    /// The folder with the project's millrace.toml.
+    #[arg(default_value = ".")]
+    pub(crate) project: PathBuf,
+}
+
 /// Languages for applications.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Language {
@@ -27,6 +35,7 @@ pub(crate) enum Language {
     Ts,
     Python,
     Go,
+    Java,
     C,
 }
 

@@ -5,6 +5,7 @@
 mod compilers;
 mod component;
 mod files;
+mod packages;
 mod programs;
 mod runtimes;
 
@@ -14,8 +15,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
+use millrace_core::settings::{self, Settings, Test};
 use millrace_sandbox::{InspectLimits, add_files, inspect_component};
-use millrace_storage::{ComponentSpec, Manifest, write_bundle};
+use millrace_storage::{ComponentSpec, Manifest, Runtime, Values, write_bundle};
 use millrace_types::format_bytes;
 
 use self::compilers::Call;
@@ -23,24 +25,36 @@ use crate::cli::Build;
 use crate::progress::{Progress, println_stdout};
 
 pub(crate) fn run(options: &Build) -> Result<()> {
-    let target = bundle(options)?;
+    let target = bundle(options, None)?;
     let bytes = target.metadata()?.len();
     println_stdout(&format!("{} ({})", target.display(), format_bytes(bytes)));
     Ok(())
 }
 
-/// Writes a project's bundle and returns its path.
-pub(super) fn bundle(options: &Build) -> Result<PathBuf> {
-    let project = std::path::absolute(&options.project)?;
+/// Reads a project's `millrace.toml`.
+pub(super) fn manifest(project: &Path) -> Result<Manifest> {
     let path = project.join("millrace.toml");
     let file = std::fs::read(&path).with_context(|| {
         format!("cannot read {}: is this the folder of a project? `millrace new` makes one", path.display())
     })?;
-    let manifest = Manifest::parse(&file).with_context(|| path.display().to_string())?;
+    Manifest::parse(&file).with_context(|| path.display().to_string())
+}
+
+/// What a test changes about the component that has the builder.
+pub(super) struct ForTest {
+    pub(super) test: Test,
+    pub(super) has_exact_values: bool,
+}
+
+/// Writes a project's bundle and returns its path.
+pub(super) fn bundle(options: &Build, test: Option<&ForTest>) -> Result<PathBuf> {
+    let project = std::path::absolute(&options.project)?;
+    let manifest = manifest(&project)?;
     let mut components = BTreeMap::new();
     for (name, spec) in &manifest.components {
-        let component =
-            component(&project, name, spec, options.no_build).with_context(|| format!("the component \"{name}\""))?;
+        let test = test.filter(|_| manifest.builder() == Some(name));
+        let component = component(&project, name, spec, options.no_build, test)
+            .with_context(|| format!("the component \"{name}\""))?;
         components.insert(name.clone(), component);
     }
     let bundle = write_bundle(&manifest, &components)?;
@@ -51,7 +65,13 @@ pub(super) fn bundle(options: &Build) -> Result<PathBuf> {
 }
 
 /// Builds and validates one component, and returns its bytes.
-fn component(project: &Path, name: &str, spec: &ComponentSpec, no_build: bool) -> Result<Bytes> {
+fn component(
+    project: &Path,
+    name: &str,
+    spec: &ComponentSpec,
+    no_build: bool,
+    test: Option<&ForTest>,
+) -> Result<Bytes> {
     let folder = project.join(spec.folder.as_deref().unwrap_or_default());
     let mut artifact = folder.join(spec.artifact.as_deref().unwrap_or(&spec.path));
     if let Some(command) = &spec.build {
@@ -80,10 +100,30 @@ fn component(project: &Path, name: &str, spec: &ComponentSpec, no_build: bool) -
         inspect_component(&bytes, &InspectLimits::default())?;
         bytes
     };
-    if !spec.files.is_empty() {
-        add_files(&mut bytes, &files::read(&folder, &spec.files)?)?;
+    let files = attached(&folder, spec, test)?;
+    if !files.is_empty() {
+        add_files(&mut bytes, &files)?;
     }
     Ok(Bytes::from(bytes))
+}
+
+/// Returns the files of a component.
+fn attached(folder: &Path, spec: &ComponentSpec, test: Option<&ForTest>) -> Result<BTreeMap<String, Vec<u8>>> {
+    let mut files = files::read(folder, &spec.files)?;
+    match spec.runtime {
+        Some(Runtime::Python) if spec.install_dependencies => packages::add_python(folder, &mut files)?,
+        Some(Runtime::Javascript) => packages::add_locales(folder, &spec.locales, &mut files)?,
+        _ => {}
+    }
+    let settings = Settings {
+        has_exact_values: test.map_or(spec.values == Some(Values::Exact), |test| test.has_exact_values),
+        reads_files: spec.runtime == Some(Runtime::Python),
+        test: test.map(|test| test.test.clone()),
+    };
+    if settings.has_exact_values || settings.reads_files || test.is_some() {
+        files.insert(settings::FILE.to_owned(), serde_json::to_vec(&settings)?);
+    }
+    Ok(files)
 }
 
 /// Runs a build command. `shown` is the command as the user wrote it.

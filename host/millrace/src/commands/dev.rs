@@ -1,9 +1,7 @@
 //! `millrace dev`: builds a project, runs it, and replaces the running code at each save.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result};
@@ -11,6 +9,7 @@ use millrace_client::api::{RunRequest, UpgradeRequest};
 use millrace_client::{Client, ClientOptions};
 
 use crate::cli::{Build, Dev};
+use crate::commands::own_cluster::OwnCluster;
 use crate::commands::{build, upgrade};
 use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
@@ -25,9 +24,17 @@ const FILES_MAX: usize = 20_000;
 /// Folders that compilers and package managers write to. Hidden folders are skipped too.
 const WRITTEN: [&str; 3] = ["target", "node_modules", "__pycache__"];
 
+/// A sink shows its rows at checkpoints, so a job has them often unless the user says otherwise.
+const CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
+/// The words by which a cluster refuses to drop state.
+const WOULD_DROP_STATE: &str = "has state of operators that the job does not have";
+
 pub(crate) async fn run(options: Dev) -> Result<()> {
     let folder = std::env::current_dir().context("cannot determine the current folder")?;
-    let own = if options.jobmanager.is_none() { Some(OwnCluster::start()?) } else { None };
+    let own = match options.jobmanager {
+        Some(_) => None,
+        None => Some(OwnCluster::start(&options.project, options.parallelism.unwrap_or_default(), &[]).await?),
+    };
     let address = options.jobmanager.as_deref().or(own.as_ref().map(|own| own.address.as_str())).unwrap_or_default();
     println_stdout(&format!(
         "The dashboard is at {address}. Save a file to replace the running code; Ctrl-C cancels the job."
@@ -38,7 +45,11 @@ pub(crate) async fn run(options: Dev) -> Result<()> {
         parallelism: options.parallelism.map(i64::from),
         configuration: parse_definitions(&options.define)?,
         job: None,
+        results_from: 0,
     };
+    session.configuration.entry(CHECKPOINTS.0.to_owned()).or_insert_with(|| CHECKPOINTS.1.to_owned());
+    // With checkpoints, a job would otherwise restart for ever, and its failure would not be printed.
+    session.configuration.entry("restart-strategy.type".to_owned()).or_insert_with(|| "none".to_owned());
     let project = std::path::absolute(&options.project)?;
     // The application's input and output are not part of its source.
     let data: Vec<PathBuf> = session.args.iter().map(PathBuf::from).filter(|path| path.is_absolute()).collect();
@@ -87,6 +98,8 @@ struct Session {
     configuration: BTreeMap<String, String>,
     /// The running job.
     job: Option<String>,
+    /// The number of its collected rows that have been printed.
+    results_from: u64,
 }
 
 impl Session {
@@ -117,7 +130,7 @@ impl Session {
     async fn renew(&mut self, project: &Path) -> Result<()> {
         let began = Instant::now();
         let options = Build { project: project.to_owned(), output: None, no_build: false };
-        let bundle = tokio::task::spawn_blocking(move || build::bundle(&options)).await??;
+        let bundle = tokio::task::spawn_blocking(move || build::bundle(&options, None)).await??;
         let bundle = self.client.upload(&bundle).await?;
         let done = match self.job.clone() {
             Some(job) => self.upgrade(job, bundle).await?,
@@ -136,25 +149,43 @@ impl Session {
         };
         let started = self.client.run(bundle, &request).await?;
         self.job = Some(started.jobid.clone());
+        self.results_from = 0;
         Ok(format!("Job {} runs", started.jobid))
     }
 
     async fn upgrade(&mut self, job: String, bundle: String) -> Result<String> {
-        let request = UpgradeRequest { jar_id: bundle, may_restart: Some(true), ..UpgradeRequest::default() };
-        let outcome = upgrade::ask(&self.client, &job, &request).await?;
+        let mut request = UpgradeRequest { jar_id: bundle, may_restart: Some(true), ..UpgradeRequest::default() };
+        let mut outcome = upgrade::ask(&self.client, &job, &request).await?;
+        // A new step changes the default uids of those after it.
+        if let Some(cause) = outcome.failure_cause.as_ref().filter(|cause| cause.stack_trace.contains(WOULD_DROP_STATE))
+        {
+            let dropped = cause.stack_trace.split(WOULD_DROP_STATE).nth(1).and_then(|rest| rest.lines().next());
+            eprintln!(
+                "warning: operators need a uid to keep their state. This state is dropped{}",
+                dropped.unwrap_or_default()
+            );
+            request.allow_non_restored_state = Some(true);
+            outcome = upgrade::ask(&self.client, &job, &request).await?;
+        }
         if let Some(cause) = outcome.failure_cause {
             anyhow::bail!("job {job} continues with the old code: {}", cause.stack_trace);
         }
-        let successor = outcome.job_id.unwrap_or(job);
+        let successor = outcome.job_id.unwrap_or_else(|| job.clone());
+        if successor != job {
+            self.results_from = 0;
+        }
         self.job = Some(successor.clone());
         Ok(format!("Job {successor} runs the new code"))
     }
 
-    /// Prints how the job has ended, if it has.
+    /// Prints the rows of `collect` sinks, and how the job has ended, if it has.
     async fn print_outcome(&mut self) -> Result<()> {
         let Some(job) = &self.job else { return Ok(()) };
         let details = self.client.job(job).await?;
-        if !details.state.is_terminal() {
+        let results = self.client.results(job, self.results_from, 0).await?;
+        self.results_from = results.next;
+        results.rows.iter().for_each(|row| println_stdout(&text::lines(row)));
+        if !details.state.is_terminal() || !results.rows.is_empty() {
             return Ok(());
         }
         println_stdout(&format!("Job {job} is {} after {}.", details.state, span(details.duration)));
@@ -163,39 +194,6 @@ impl Session {
         }
         self.job = None;
         Ok(())
-    }
-}
-
-/// A temporary cluster. Dropping this value stops the cluster and deletes its data.
-struct OwnCluster {
-    process: Child,
-    address: String,
-    _data: tempfile::TempDir,
-}
-
-impl OwnCluster {
-    fn start() -> Result<Self> {
-        let data = tempfile::tempdir()?;
-        let mut command = Command::new(std::env::current_exe()?);
-        command.args(["standalone", "--listen", "127.0.0.1:0", "--data-dir"]).arg(data.path());
-        let process = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-        let mut own = Self { process, address: String::new(), _data: data };
-        let output = own.process.stdout.take().context("the cluster has no output")?;
-        let mut line = String::new();
-        BufReader::new(output).read_line(&mut line)?;
-        let address = line.split_whitespace().find(|word| word.starts_with("http"));
-        address
-            .context("the cluster did not start: run `millrace standalone` to see why")?
-            .clone_into(&mut own.address);
-        Ok(own)
-    }
-}
-
-impl Drop for OwnCluster {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 

@@ -1,92 +1,13 @@
-//! `millrace new`: creates a project that builds and passes its own test. The SDK and the contract are embedded in this
-//! binary and copied into the project, so that it still builds after the binary is replaced.
+//! `millrace new` creates a project that builds and passes its own test. The SDK and the contract are embedded in this
+//! binary and copied into the project, so that it still builds after the binary is replaced. `update-sdk` renews the copy.
 
 use std::path::Path;
 
-use anyhow::{Context, Result, bail};
-use rust_embed::RustEmbed;
+use anyhow::{Result, bail, ensure};
 
-use crate::cli::{Language, New};
-use crate::progress::print_lines;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/rust"]
-#[include = "Cargo.toml"]
-#[include = "README.md"]
-#[include = "src/*"]
-struct SdkRust;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/rust-macros"]
-#[include = "Cargo.toml"]
-#[include = "src/*"]
-struct SdkRustMacros;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/wit"]
-struct Wit;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/javascript"]
-#[include = "package.json"]
-#[include = "README.md"]
-#[include = "*.js"]
-#[include = "*.d.ts"]
-#[exclude = "test/*"]
-#[exclude = "runtime.js"]
-struct SdkJavascript;
-
-/// The source from which `millrace build` makes the JavaScript runtime.
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/javascript"]
-#[include = "runtime.js"]
-pub(super) struct JavascriptRuntime;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/python"]
-#[include = "pyproject.toml"]
-#[include = "README.md"]
-#[include = "millrace_runtime.py"]
-#[include = "millrace/*.py"]
-pub(super) struct SdkPython;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/go"]
-#[exclude = "*_test.go"]
-struct SdkGo;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/c"]
-#[exclude = "test/*"]
-struct SdkC;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/../../sdk/core/wit"]
-pub(super) struct CoreWit;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/templates/rust"]
-struct Rust;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/templates/javascript"]
-struct Javascript;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/templates/typescript"]
-struct Typescript;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/templates/python"]
-struct Python;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/templates/go"]
-struct Go;
-
-#[derive(RustEmbed)]
-#[folder = "$CARGO_MANIFEST_DIR/templates/c"]
-struct C;
+use super::embedded::{self, copy};
+use crate::cli::{Language, New, UpdateSdk};
+use crate::progress::{print_lines, println_stdout};
 
 /// The project's copy of the SDK.
 const SDK_FOLDER: &str = ".millrace/sdk";
@@ -100,45 +21,71 @@ pub(crate) fn run(options: &New) -> Result<()> {
     if project.exists() {
         bail!("{} exists already: choose another name, or another folder with --into", project.display());
     }
-    let sdk = project.join(SDK_FOLDER);
-    let test = match options.lang {
-        Language::Rust => {
-            copy::<SdkRust>(&sdk.join("rust"), "")?;
-            copy::<SdkRustMacros>(&sdk.join("rust-macros"), "")?;
-            copy::<Wit>(&sdk.join("wit"), "")?;
-            copy::<Rust>(&project, &options.name)?;
-            "cargo test"
-        }
-        Language::Js => {
-            copy::<SdkJavascript>(&sdk.join("javascript"), "")?;
-            copy::<Javascript>(&project, &options.name)?;
-            "npm install && npm test"
-        }
-        Language::Ts => {
-            copy::<SdkJavascript>(&sdk.join("javascript"), "")?;
-            copy::<Typescript>(&project, &options.name)?;
-            "npm install && npm test"
-        }
-        Language::Python => {
-            copy::<SdkPython>(&sdk.join("python"), "")?;
-            copy::<Python>(&project, &options.name)?;
-            "pip install -r requirements.txt && python -m unittest"
-        }
-        Language::Go => {
-            copy::<SdkGo>(&sdk.join("go"), "")?;
-            copy::<Go>(&project, &options.name)?;
-            "go test"
-        }
-        Language::C => {
-            copy::<SdkC>(&sdk.join("c"), "")?;
-            copy::<C>(&project, &options.name)?;
-            "make test"
-        }
+    copy_sdk(options.lang, &project.join(SDK_FOLDER))?;
+    let (template, test): (fn(&Path, &str) -> Result<()>, _) = match options.lang {
+        Language::Rust => (copy::<embedded::Rust>, "cargo test"),
+        Language::Js => (copy::<embedded::Javascript>, "npm install && npm test"),
+        Language::Ts => (copy::<embedded::Typescript>, "npm install && npm test"),
+        Language::Python => (copy::<embedded::Python>, "pip install -r requirements.txt && python -m unittest"),
+        Language::Go => (copy::<embedded::Go>, "go test"),
+        Language::Java => (copy::<embedded::Java>, "mvn test"),
+        Language::C => (copy::<embedded::C>, "make test"),
     };
+    template(&project, &options.name)?;
     let project = project.display();
     let name = &options.name;
     print_lines(&format!(
         "Made {project}. Now:\n  cd {project}\n  {test}\n  millrace build    # target/bundles/{name}.mrb"
+    ));
+    Ok(())
+}
+
+/// Returns the folder of a language's SDK.
+fn sdk_name(language: Language) -> &'static str {
+    match language {
+        Language::Rust => "rust",
+        Language::Js | Language::Ts => "javascript",
+        Language::Python => "python",
+        Language::Go => "go",
+        Language::Java => "java",
+        Language::C => "c",
+    }
+}
+
+fn copy_sdk(language: Language, sdks: &Path) -> Result<()> {
+    let folder = sdks.join(sdk_name(language));
+    match language {
+        Language::Rust => {
+            copy::<embedded::SdkRustMacros>(&sdks.join("rust-macros"), "")?;
+            copy::<embedded::Wit>(&sdks.join("wit"), "")?;
+            copy::<embedded::SdkRust>(&folder, "")
+        }
+        Language::Js | Language::Ts => copy::<embedded::SdkJavascript>(&folder, ""),
+        Language::Python => copy::<embedded::SdkPython>(&folder, ""),
+        Language::Go => copy::<embedded::SdkGo>(&folder, ""),
+        Language::Java => copy::<embedded::SdkJava>(&folder, ""),
+        Language::C => copy::<embedded::SdkC>(&folder, ""),
+    }
+}
+
+/// `millrace update-sdk`.
+pub(crate) fn update_sdk(options: &UpdateSdk) -> Result<()> {
+    let sdks = options.project.join(SDK_FOLDER);
+    let all = <Language as clap::ValueEnum>::value_variants().iter().copied();
+    let languages: Vec<_> = all.filter(|language| sdks.join(sdk_name(*language)).is_dir()).collect();
+    ensure!(
+        !languages.is_empty(),
+        "there is no SDK in {}: is this a project that `millrace new` made?",
+        sdks.display()
+    );
+    for language in languages {
+        // A file that the SDK no longer has would still be compiled.
+        std::fs::remove_dir_all(sdks.join(sdk_name(language)))?;
+        copy_sdk(language, &sdks)?;
+    }
+    println_stdout(&format!(
+        "Updated {}. If pip or npm has copied it, install the project's packages again.",
+        sdks.display()
     ));
     Ok(())
 }
@@ -155,21 +102,6 @@ fn check_name(name: &str) -> Result<()> {
     }
     if ["test", "core", "std", "alloc", "proc-macro", "millrace"].contains(&name) {
         bail!("\"{name}\" is the name of a crate that every project uses: choose another");
-    }
-    Ok(())
-}
-
-/// Writes embedded files, and removes the suffix `.template` from their names. The suffix keeps cargo from treating a
-/// template as a project of its own.
-pub(super) fn copy<Files: RustEmbed>(folder: &Path, name: &str) -> Result<()> {
-    for path in Files::iter() {
-        let Some(file) = Files::get(&path) else { continue };
-        let target = folder.join(path.strip_suffix(".template").unwrap_or(&path));
-        let parent = target.parent().unwrap_or(folder);
-        std::fs::create_dir_all(parent).with_context(|| format!("cannot make {}", parent.display()))?;
-        let text = String::from_utf8_lossy(&file.data);
-        let text = text.replace("{{name}}", name).replace("{{crate}}", &name.replace('-', "_"));
-        std::fs::write(&target, text).with_context(|| format!("cannot write {}", target.display()))?;
     }
     Ok(())
 }

@@ -28,7 +28,12 @@ pub(crate) async fn run(options: Stop) -> Result<()> {
 }
 
 /// Stops a job. Returns the location of its savepoint and its final status.
-async fn stop(client: &Client, job: &str, request: &StopRequest, hidden: bool) -> Result<(String, JobStatus)> {
+pub(super) async fn stop(
+    client: &Client,
+    job: &str,
+    request: &StopRequest,
+    hidden: bool,
+) -> Result<(String, JobStatus)> {
     let trigger = client.stop(job, request).await?.request_id;
     let location = savepoint::wait(client, job, &trigger, hidden).await?;
     let progress = Progress::new(hidden);

@@ -1,6 +1,6 @@
 //! Options of compilers and instances that a bundle cannot set itself.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -14,8 +14,10 @@ const COMPILE_TIMEOUT: &str = "taskmanager.sandbox.compile.timeout";
 const COMPILE_MEMORY: &str = "taskmanager.sandbox.compile.memory";
 const COMPILE_OUTPUT: &str = "taskmanager.sandbox.compile.output";
 const COMPILE_WRAPPER: &str = "taskmanager.sandbox.compile.wrapper";
+const CALL_DEADLINE: &str = "taskmanager.sandbox.call-deadline";
+const SHARED_RUNTIMES: &str = "taskmanager.sandbox.shared-runtimes";
 
-pub(super) const OPTIONS: [OptionSpec; 6] = [
+pub(super) const OPTIONS: [OptionSpec; 7] = [
     option(INSTANCES, Kind::Count, "1000", "how many instances may exist at once; each reserves address space"),
     option(COMPILE_CPU, Kind::Duration, "5 min", "CPU time limit for compiling one component"),
     option(COMPILE_TIMEOUT, Kind::Duration, "10 min", "wall-clock time limit for compiling one component"),
@@ -27,6 +29,7 @@ pub(super) const OPTIONS: [OptionSpec; 6] = [
         "",
         "path of a trusted program that gets the compiler's command line and runs it",
     ),
+    option(SHARED_RUNTIMES, Kind::Text, "", "folder of runtimes that are compiled at the start, once for all tenants"),
 ];
 
 impl Configuration {
@@ -41,6 +44,9 @@ impl Configuration {
         }
         let mut options = SandboxOptions::new(data_dir.join("compiled"), compiler);
         options.instances_max = self.count(INSTANCES)?.max(1);
+        // A builder imports the same packages as an operator does when it is opened.
+        let deadline_ms = &mut options.builder.sandbox.call_deadline_ms;
+        *deadline_ms = self.duration_ms(CALL_DEADLINE)?.max(*deadline_ms);
         options.compile = CompileLimits {
             cpu_seconds_max: self.duration_ms(COMPILE_CPU)?.div_ceil(1_000),
             wall_time_max: Duration::from_millis(self.duration_ms(COMPILE_TIMEOUT)?),
@@ -49,6 +55,18 @@ impl Configuration {
             ..options.compile
         };
         Ok(options)
+    }
+
+    /// Returns the components whose machine code all tenants share.
+    pub(crate) fn shared_runtimes(&self) -> Result<Vec<PathBuf>> {
+        let folder = self.text(SHARED_RUNTIMES);
+        if folder.is_empty() {
+            return Ok(Vec::new());
+        }
+        let listed = std::fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+        let mut paths: Vec<PathBuf> = listed.with_context(|| format!("{SHARED_RUNTIMES}: cannot list {folder}"))?;
+        paths.retain(|path| path.extension().is_some_and(|extension| extension == "wasm"));
+        Ok(paths)
     }
 }
 

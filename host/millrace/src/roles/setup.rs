@@ -62,7 +62,17 @@ pub(crate) fn data_dir(configuration: &mut Configuration, flag: Option<&Path>) -
 
 /// Returns the sandbox of a process, with compiled code below `data_dir`.
 pub(crate) fn sandbox(configuration: &Configuration, data_dir: &Path) -> Result<Sandbox> {
-    Ok(Sandbox::new(configuration.sandbox(data_dir)?)?)
+    let sandbox = Sandbox::new(configuration.sandbox(data_dir)?)?;
+    for path in configuration.shared_runtimes()? {
+        let runtime = std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        let compiling = sandbox.share(runtime.into());
+        tokio::spawn(async move {
+            if let Err(error) = compiling.await {
+                tracing::warn!(path = %path.display(), %error, "a shared runtime cannot be compiled");
+            }
+        });
+    }
+    Ok(sandbox)
 }
 
 pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions> {

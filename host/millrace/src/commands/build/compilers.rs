@@ -80,7 +80,8 @@ fn texts(arguments: &[&str]) -> Vec<String> {
 fn go(arguments: &[String], artifact: PathBuf) -> Call {
     let (build, packages) = arguments.split_at(arguments.len().min(1));
     let output = artifact.display().to_string();
-    let flags = texts(&["-buildmode=c-shared", "-trimpath", "-ldflags=-w -checklinkname=0", "-o", &output]);
+    let flags =
+        texts(&["-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-ldflags=-w -checklinkname=0", "-o", &output]);
     let environment = [("GOOS", "wasip1"), ("GOARCH", "wasm")].map(|(name, value)| (name.to_owned(), value.to_owned()));
     Call {
         program: "go".into(),

@@ -1,24 +1,30 @@
 //! Turns the output of a compiler into a component that a cluster can run.
 //!
 //! A core module needs a description of its WIT world. If its SDK has embedded none, the world is inferred from the
-//! module's exports. A component with the world `language` of `sdk/core/wit` is composed with the core (`sdk/core`).
+//! module's exports. A component with the world `language` of `sdk/core/wit` is composed with the core (`sdk/core`), and
+//! with the services (`sdk/services`) if it imports them.
 
 use anyhow::{Context, Result, ensure};
 use wasi_preview1_component_adapter_provider::{
     WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME, WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER,
 };
 use wasm_compose::composer::ComponentComposer;
-use wasm_compose::config::Config;
+use wasm_compose::config::{Config, Dependency};
 use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, DecodedWasm, StringEncoding, embed_component_metadata};
 use wit_parser::Resolve;
 
-/// The compiled module of `sdk/core`; empty if it was not built, for example because no toolchain was found.
-const CORE: &[u8] = include_bytes!(env!("MILLRACE_CORE"));
-const CORE_WORLD: &str = "package millrace:core;
+/// The compiled modules of `sdk/core` and `sdk/services`; empty if they were not built, for example because no toolchain
+/// was found.
+const CORE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/core.wasm"));
+const SERVICES: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/services.wasm"));
+const WORLDS: &str = "package millrace:core;
 world core {
   import millrace:app/files@0.4.0;
   import millrace:functions/functions@0.1.0;
+}
+world services {
+  export millrace:functions/services@0.1.0;
 }";
 const FUNCTIONS_WIT: &str = include_str!("../../../../../sdk/core/wit/functions.wit");
 const CONTRACT_WIT: &str = include_str!("../../../../../sdk/wit/millrace.wit");
@@ -35,9 +41,9 @@ const DEBUGGING: &str = ".debug";
 /// Prefix of the names of sections that describe a world.
 const DESCRIPTION: &str = "component-type";
 
-/// Returns the core's bytes. A component that was composed with a different core is out of date.
-pub(super) const fn core() -> &'static [u8] {
-    CORE
+/// Returns the modules that are composed with a language. A component that was composed with others is out of date.
+pub(super) const fn shared_modules() -> [&'static [u8]; 2] {
+    [CORE, SERVICES]
 }
 
 /// Turns compiled code into a component that a cluster can run.
@@ -114,33 +120,34 @@ fn embed(module: &mut Vec<u8>, packages: &[&str], world: &str) -> Result<()> {
 
 /// Composes a component with the core if it exports user functions. Returns any other component unchanged.
 fn join(component: Vec<u8>) -> Result<Vec<u8>> {
-    if !has_functions(&component)? {
+    let DecodedWasm::Component(resolve, world) = wit_component::decode(&component)? else { return Ok(component) };
+    let world = &resolve.worlds[world];
+    if !world.exports.keys().any(|key| resolve.name_world_key(key).starts_with(FUNCTIONS)) {
         return Ok(component);
     }
     ensure!(
-        !CORE.is_empty(),
+        !CORE.is_empty() && !SERVICES.is_empty(),
         "this binary was built without the core for other languages: build Millrace where `rustup target add \
          wasm32-unknown-unknown` has been run, and without MILLRACE_WITHOUT_CORE"
     );
     let folder = tempfile::tempdir()?;
     let core = folder.path().join("core.wasm");
     let functions = folder.path().join("functions.wasm");
-    std::fs::write(&core, core_component()?)?;
+    let services = folder.path().join("services.wasm");
+    std::fs::write(&core, shared_component(CORE, "core")?)?;
     std::fs::write(&functions, component)?;
-    let config = Config { dir: folder.path().to_owned(), definitions: vec![functions], ..Config::default() };
+    std::fs::write(&services, shared_component(SERVICES, "services")?)?;
+    // The composer leaves out a dependency that nothing imports.
+    let dependencies = [("functions", functions), ("services", services)]
+        .map(|(interface, path)| (format!("millrace:functions/{interface}@0.1.0"), Dependency { path }));
+    let config = Config { dir: folder.path().to_owned(), dependencies: dependencies.into(), ..Config::default() };
     ComponentComposer::new(&core, &config)
         .compose()
         .context("the component is incompatible with the core: build it with this Millrace's SDK")
 }
 
-fn has_functions(component: &[u8]) -> Result<bool> {
-    let DecodedWasm::Component(resolve, world) = wit_component::decode(component)? else { return Ok(false) };
-    let mut exports = resolve.worlds[world].exports.keys();
-    Ok(exports.any(|key| resolve.name_world_key(key).starts_with(FUNCTIONS)))
-}
-
-fn core_component() -> Result<Vec<u8>> {
-    let mut module = CORE.to_vec();
-    embed(&mut module, &[CONTRACT_WIT, FUNCTIONS_WIT, CORE_WORLD], "core")?;
+fn shared_component(module: &[u8], world: &str) -> Result<Vec<u8>> {
+    let mut module = module.to_vec();
+    embed(&mut module, &[CONTRACT_WIT, FUNCTIONS_WIT, WORLDS], world)?;
     ComponentEncoder::default().validate(true).module(&module)?.encode()
 }

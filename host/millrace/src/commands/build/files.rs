@@ -6,38 +6,53 @@ use std::fs;
 use std::io::Write;
 use std::path::Path;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 
-/// Reads these files and folders, with paths relative to `folder`. In folders, files that are not text are skipped:
-/// bytecode caches and native libraries.
+/// The endings of native libraries, which no guest can load.
+const NATIVE: [&str; 5] = ["so", "pyd", "dylib", "dll", "node"];
+
+/// Folders that tools fill. Of these and of hidden folders, only texts are read.
+const OF_TOOLS: [&str; 3] = ["__pycache__", "node_modules", "target"];
+
+/// Reads these files and folders, with paths relative to `folder`. Native libraries in folders are left out with a warning.
 pub(super) fn read(folder: &Path, paths: &[String]) -> Result<BTreeMap<String, Vec<u8>>> {
     let mut files = BTreeMap::new();
     for path in paths {
         let file = folder.join(path);
+        let name = path.split('/').filter(|part| !matches!(*part, "" | ".")).collect::<Vec<_>>().join("/");
         if file.is_dir() {
-            read_folder(&file, path, &mut files)?;
-            continue;
+            read_folder(&file, &name, false, &mut files)?;
+        } else {
+            files.insert(
+                name,
+                fs::read(&file).with_context(|| format!("cannot read {}, which `files` names", file.display()))?,
+            );
         }
-        let content =
-            fs::read(&file).with_context(|| format!("cannot read {}, which `files` names", file.display()))?;
-        if std::str::from_utf8(&content).is_err() {
-            bail!("{} is not UTF-8 text, and a component can only include text files", file.display());
-        }
-        files.insert(path.clone(), content);
     }
     Ok(files)
 }
 
-fn read_folder(folder: &Path, name: &str, files: &mut BTreeMap<String, Vec<u8>>) -> Result<()> {
+fn read_folder(folder: &Path, name: &str, only_texts: bool, files: &mut BTreeMap<String, Vec<u8>>) -> Result<()> {
     for entry in fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))? {
         let entry = entry?;
+        let path = entry.path();
         let Ok(within) = entry.file_name().into_string() else { continue };
-        let name = format!("{name}/{within}");
-        if entry.path().is_dir() {
-            read_folder(&entry.path(), &name, files)?;
+        let name = if name.is_empty() { within.clone() } else { format!("{name}/{within}") };
+        if path.is_dir() {
+            read_folder(
+                &path,
+                &name,
+                only_texts || within.starts_with('.') || OF_TOOLS.contains(&within.as_str()),
+                files,
+            )?;
+        } else if path.extension().is_some_and(|end| NATIVE.iter().any(|native| end == *native)) {
+            eprintln!(
+                "warning: {name} is native code, which cannot run in WebAssembly. It is left out: its package works only if \
+                 it can do without"
+            );
         } else {
-            let content = fs::read(entry.path())?;
-            if std::str::from_utf8(&content).is_ok() {
+            let content = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+            if !only_texts || std::str::from_utf8(&content).is_ok() {
                 files.insert(name, content);
             }
         }
@@ -61,18 +76,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_found_by_their_paths() {
+    fn files_are_found_by_their_paths_except_for_native_code_and_bytecode() {
         let folder = tempfile::tempdir().unwrap();
-        fs::create_dir_all(folder.path().join("packages/tool")).unwrap();
-        for (path, content) in
-            [("app.py", &b"x"[..]), ("packages/tool/__init__.py", b""), ("packages/tool/fast.so", b"\xff")]
-        {
-            fs::write(folder.path().join(path), content).unwrap();
+        fs::create_dir_all(folder.path().join("tool/__pycache__")).unwrap();
+        for path in ["app.py", "tool/table.bin", "tool/fast.so", "tool/__pycache__/a.pyc"] {
+            fs::write(folder.path().join(path), b"\xff").unwrap();
         }
         let read = |paths: &[&str]| read(folder.path(), &paths.iter().map(ToString::to_string).collect::<Vec<_>>());
-        let found = read(&["app.py", "packages"]).unwrap();
-        assert_eq!(found.keys().collect::<Vec<_>>(), ["app.py", "packages/tool/__init__.py"]);
+        for paths in [&["./app.py", "tool/"][..], &["."]] {
+            assert_eq!(read(paths).unwrap().keys().collect::<Vec<_>>(), ["app.py", "tool/table.bin"]);
+        }
         assert!(read(&["none.py"]).unwrap_err().to_string().contains("none.py"));
-        assert!(read(&["packages/tool/fast.so"]).unwrap_err().to_string().contains("not UTF-8"));
     }
 }

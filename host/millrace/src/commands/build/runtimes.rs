@@ -11,7 +11,7 @@ use millrace_sandbox::{InspectLimits, inspect_component};
 use millrace_storage::{Runtime, digest_of};
 
 use super::{component, files, programs};
-use crate::commands::new::{CoreWit, JavascriptRuntime, SdkPython, copy};
+use crate::commands::embedded::{CoreWit, JavascriptRuntime, PythonRuntime, copy};
 
 /// How to call the compiler of an interpreter. Its input is in the current folder.
 struct Compiler {
@@ -31,6 +31,8 @@ const PYTHON: Compiler = Compiler {
         "componentize",
         "--python-path",
         "sdk",
+        "--python-path",
+        "sdk/runtime",
         "--output",
         "runtime.wasm",
         "millrace_runtime",
@@ -57,7 +59,7 @@ pub(super) fn make(project: &Path, runtime: Runtime) -> Result<Vec<u8>> {
     copy::<CoreWit>(&work.path().join("wit"), "")?;
     let sdk = work.path().join("sdk");
     match runtime {
-        Runtime::Python => copy::<SdkPython>(&sdk, "")?,
+        Runtime::Python => copy::<PythonRuntime>(&sdk, "")?,
         Runtime::Javascript => copy::<JavascriptRuntime>(&sdk, "")?,
     }
     let kept = cache()?.join(format!("{program}-{}.wasm", key(&path, work.path())?));
@@ -95,7 +97,9 @@ fn version(compiler: &Path) -> Result<Vec<u8>> {
 /// Returns a key for everything that a runtime is built from: the compiler, its input and the core.
 fn key(compiler: &Path, work: &Path) -> Result<String> {
     let mut parts = version(compiler)?;
-    parts.extend_from_slice(digest_of(component::core()).as_bytes());
+    for module in component::shared_modules() {
+        parts.extend_from_slice(digest_of(module).as_bytes());
+    }
     let mut folders = vec![work.to_owned()];
     while let Some(folder) = folders.pop() {
         let mut entries = fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<PathBuf>>>()?;
@@ -112,7 +116,7 @@ fn key(compiler: &Path, work: &Path) -> Result<String> {
 }
 
 /// Returns the cache folder.
-fn cache() -> Result<PathBuf> {
+pub(super) fn cache() -> Result<PathBuf> {
     let stated = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
     let folder = stated.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")));
     Ok(folder

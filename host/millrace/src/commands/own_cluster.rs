@@ -1,0 +1,64 @@
+//! The cluster that `millrace dev` and tests of a built component start for themselves.
+
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context, Result};
+use millrace_client::api::TenantGrants;
+use millrace_client::{Client, ClientOptions};
+
+use super::build;
+
+/// Slots cost little, and an application may give its operators a higher parallelism than the run's.
+const SLOTS_MIN: u32 = 16;
+
+/// A temporary cluster. Dropping this value stops the cluster and deletes its data.
+pub(super) struct OwnCluster {
+    process: Child,
+    pub(super) address: String,
+    _data: tempfile::TempDir,
+}
+
+impl OwnCluster {
+    /// Starts the cluster, and grants a project what its manifest asks for, and further origins: the user wrote both.
+    pub(super) async fn start(project: &Path, slots: u32, origins: &[String]) -> Result<Self> {
+        let own = Self::spawn(slots)?;
+        // A manifest that cannot be read is reported by the build.
+        let wanted = build::manifest(project).map(|manifest| manifest.capabilities).unwrap_or_default();
+        let http =
+            wanted.http.iter().flat_map(|host| ["http", "https"].map(|scheme| format!("private:{scheme}://{host}")));
+        let http = http.chain(origins.iter().map(|origin| format!("private:{origin}")));
+        let grants = TenantGrants { http: http.collect(), env: wanted.env, ..TenantGrants::default() };
+        Client::new(&own.address, &ClientOptions::default())?.set_grants("default", &grants).await?;
+        Ok(own)
+    }
+
+    fn spawn(slots: u32) -> Result<Self> {
+        let data = tempfile::tempdir()?;
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args(["standalone", "--listen", "127.0.0.1:0", "--data-dir"]).arg(data.path());
+        command.arg("--slots").arg(slots.max(SLOTS_MIN).to_string());
+        command
+            .arg("-D")
+            .arg(format!("execution.checkpointing.savepoint-dir={}", data.path().join("savepoints").display()));
+        let process = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+        let mut own = Self { process, address: String::new(), _data: data };
+        let output = own.process.stdout.take().context("the cluster has no output")?;
+        let mut line = String::new();
+        BufReader::new(output).read_line(&mut line)?;
+        let address = line.split_whitespace().find(|word| word.starts_with("http"));
+        address
+            .context("the cluster did not start: run `millrace standalone` to see why")?
+            .clone_into(&mut own.address);
+        Ok(own)
+    }
+}
+
+impl Drop for OwnCluster {
+    fn drop(&mut self) {
+        // The process may have exited already.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
