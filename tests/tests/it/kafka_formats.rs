@@ -32,7 +32,7 @@ struct Written {
 }
 
 /// Starts a registry with these answers, and returns its address.
-async fn serve(answers: BTreeMap<String, Value>) -> Result<String> {
+pub(crate) async fn serve(answers: BTreeMap<String, Value>) -> Result<String> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let url = format!("http://{}", listener.local_addr()?);
     let answer = move |uri: Uri| {

@@ -155,7 +155,8 @@ void mr_application(const mr_args *args) {
 #[tokio::test]
 async fn a_saved_file_replaces_the_running_code() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let cluster = Cluster::start(folder.path(), &[])?;
+    let savepoints = format!("execution.checkpointing.savepoint-dir={}", folder.path().join("savepoints").display());
+    let cluster = Cluster::start(folder.path(), &["-D", &savepoints])?;
     succeeds(folder.path(), &["new", "--lang", "c", "endless"])?;
     let project = folder.path().join("endless");
     let application = project.join("app.c");
@@ -176,8 +177,11 @@ async fn a_saved_file_replaces_the_running_code() -> Result<()> {
     wait::until("rows of the new code", async || rows_of("new").await).await?;
     let jobs = cluster.client.jobs().await?.jobs;
     assert_eq!(jobs.len(), 1, "the job has gone on");
+    std::fs::write(&application, ENDLESS.replace("mr_read(numbers)", "mr_map(mr_read(numbers), mark)"))?;
+    wait::until("rows of a further step", async || rows_of("old \"old").await).await?;
+    let running = cluster.client.jobs().await?.jobs.into_iter().find(|job| job.state == JobStatus::Running);
     session.terminate()?;
-    cluster.wait_for(&jobs[0].jid, |job| job.state == JobStatus::Canceled).await?;
+    cluster.wait_for(&running.context("a running job")?.jid, |job| job.state == JobStatus::Canceled).await?;
     Ok(())
 }
 
