@@ -19,7 +19,7 @@ public final class StreamExecutionEnvironment {
         if (plan == null) {
             throw new IllegalStateException(
                     "Millrace has to run this main method: use `millrace dev`, or TestRun in a"
-                        + " test");
+                            + " test");
         }
         return new StreamExecutionEnvironment(plan);
     }

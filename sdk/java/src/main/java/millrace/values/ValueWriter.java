@@ -109,7 +109,7 @@ public final class ValueWriter {
             throw refused(
                     value,
                     "use a record, an enum or a class with a constructor without parameters, in the"
-                        + " project's own source");
+                            + " project's own source");
         }
         open(name);
         if (value instanceof Enum<?> constant) {
@@ -192,7 +192,7 @@ public final class ValueWriter {
             throw refused(
                     value,
                     "copy it into an ArrayList, a HashSet, a HashMap or the like, without a"
-                        + " comparator");
+                            + " comparator");
         }
         return name;
     }

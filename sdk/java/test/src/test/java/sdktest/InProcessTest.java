@@ -39,7 +39,7 @@ class InProcessTest {
                 "throws | ArithmeticException: / by zero | The record: \"one\"",
                 "reference | NumberFormatException | The record: \"one\"",
                 "class | a sdktest.Mistakes$Immutable cannot be a record | constructor without"
-                    + " parameters",
+                        + " parameters",
                 "builder | a java.lang.StringBuilder cannot be a record | The record: \"one\"",
                 "comparator | a java.util.TreeSet cannot be a record | without a comparator",
                 "cycle | a value contains itself | The record: \"one\"",
