@@ -5,7 +5,7 @@ set shell := ["bash", "-euo", "pipefail", "-c"]
 
 millrace := "target/release/millrace"
 rust_examples := "wordcount flights faulty nexmark tally wordcount-js"
-other_examples := "flights-c flights-go flights-py flights-ts polyglot"
+other_examples := "flights-c flights-go flights-java flights-py flights-ts polyglot"
 
 test_threads := shell("echo $(($1 * 3 / 2))", num_cpus())
 
@@ -23,6 +23,9 @@ compile_once := "MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER='" + justfile_dire
 
 # Compilers that `scripts/setup --tests` installs as Python packages.
 packages := 'packages=$(scripts/python --packages); PYTHONPATH=$packages PATH=$packages/bin:$PATH'
+
+# Maven's runs are short, and the JVM's optimising compiler would cost them more than it saves.
+export MAVEN_OPTS := env("MAVEN_OPTS", "") + " -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
 
 _default:
     @just --list --unsorted
@@ -83,13 +86,15 @@ test-examples:
     {{harness}} npm --prefix guest-examples/flights-ts test --silent
     {{harness}} make --silent --directory guest-examples/flights-c test
     cd guest-examples/flights-go && {{harness}} go test
+    cd guest-examples/flights-java && {{harness}} mvn --batch-mode --quiet test
     cd guest-examples/flights-py && {{harness}} PYTHONPATH=../../sdk/python python3 -m unittest --quiet
 
-# Run the tests of the SDKs for JavaScript, C, Go and Python.
+# Run the tests of the SDKs for JavaScript, C, Go, Java and Python.
 test-sdks:
     cd sdk/javascript/test && {{harness}} node --test --test-concurrency=1 *.test.js
     {{packages}} {{harness}} make --silent --directory sdk/c/test
     cd sdk/go && {{harness}} go test -count=1 ./...
+    cd sdk/java/test && {{harness}} mvn --batch-mode --quiet test
     cd sdk/python && PATH=$(../../scripts/python --packages)/bin:$PATH {{harness}} ../../scripts/python -m pytest -q
 
 # Run the dashboard's tests, also those in a browser.
@@ -142,6 +147,7 @@ _lint-others:
     scripts/python -m ruff check -q . scripts/steps scripts/docs && scripts/python -m ruff format -q --check . scripts/steps scripts/docs
     cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py ../../scripts/steps && ../../scripts/python -m mypy --strict ../../scripts/docs
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp
+    java -XX:TieredStopAtLevel=1 -jar "${XDG_CACHE_HOME:-$HOME/.cache}/millrace/google-java-format-1.24.0-all-deps.jar" --aosp --dry-run --set-exit-if-changed $(git ls-files '*.java' ':!tests')
     cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
 
 _lint-peers:
