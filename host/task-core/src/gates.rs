@@ -96,7 +96,7 @@ impl Gates {
     ) -> Result<(), B::Error> {
         let mut commands = Vec::new();
         self.aligner.on_time(now, &mut commands);
-        execute(commands, protocol, body).await
+        execute(commands, self.valves.len(), protocol, body).await
     }
 
     /// Executes orders while input is processed.
@@ -122,7 +122,7 @@ impl Gates {
         for barrier in orders.triggers.into_values() {
             self.aligner.triggered(&Arc::new(barrier), now, &mut commands);
         }
-        execute(commands, protocol, body).await
+        execute(commands, self.valves.len(), protocol, body).await
     }
 
     /// Handles a signal from a channel.
@@ -146,11 +146,11 @@ impl Gates {
             Signal::End => valve.end(of_gate),
             Signal::Barrier(barrier) => {
                 self.aligner.barrier(channel, &barrier, now, &mut commands);
-                return execute(commands, protocol, body).await;
+                return execute(commands, self.valves.len(), protocol, body).await;
             }
             Signal::Announced { barrier, overtaking } => {
                 self.aligner.announced(&barrier, overtaking, now, &mut commands);
-                return execute(commands, protocol, body).await;
+                return execute(commands, self.valves.len(), protocol, body).await;
             }
         };
         if progress.idle == Some(false) {
@@ -168,7 +168,7 @@ impl Gates {
         // A task that is ending skips checkpoints. The JobMaster starts a new checkpoint without this task.
         if matches!(signal, Signal::End) && (!body.has_ended() || body.ends_by_checkpoint()) {
             self.aligner.ended(channel, now, &mut commands);
-            execute(commands, protocol, body).await?;
+            execute(commands, self.valves.len(), protocol, body).await?;
         }
         Ok(())
     }
@@ -176,6 +176,7 @@ impl Gates {
 
 async fn execute<B: GatedBody>(
     commands: Vec<AlignerCommand>,
+    gates: usize,
     protocol: &mut TaskProtocol,
     body: &mut B,
 ) -> Result<(), B::Error> {
@@ -192,6 +193,12 @@ async fn execute<B: GatedBody>(
                         // The task is ending: the savepoint is taken without it.
                         continue;
                     }
+                    // A producer that stays for the savepoint keeps its channels open, but has sent all its records.
+                    // The operators here have to finish, or those after them would never get the last watermark.
+                    for gate in 0..gates {
+                        body.apply(Input::GateEnded { gate }).await?;
+                    }
+                    body.finish_answers().await?;
                 }
                 protocol.take(&barrier, Alignment { unaligned, in_flight }, body).await?;
             }
