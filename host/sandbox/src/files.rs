@@ -21,6 +21,8 @@ const CUSTOM: u8 = 0;
 pub const FILES_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Maximum number of files of a component.
 const FILES_MAX: usize = 100_000;
+/// Maximum length of a file's name with its folders, in bytes. The host copies it for each file that a guest opens.
+const NAME_BYTES_MAX: usize = 1024;
 
 /// Files by name.
 pub(crate) type Files = Arc<BTreeMap<String, Bytes>>;
@@ -66,6 +68,9 @@ pub(crate) fn part(component: &Bytes) -> Result<Option<(Bytes, Files)>, Componen
             rest.split_to_checked(length as usize)
         };
         let (name, content) = text().zip(text()).ok_or_else(invalid)?;
+        if name.len() > NAME_BYTES_MAX {
+            return Err(refuse(&format!("the name of one of its files has more than {NAME_BYTES_MAX} bytes")));
+        }
         files.insert(String::from_utf8(name.into()).map_err(|_| invalid())?, content);
         if files.len() > FILES_MAX {
             return Err(refuse(&format!("it has more than {FILES_MAX} files")));
@@ -178,6 +183,8 @@ mod tests {
         let length = damaged.len() - 7;
         damaged[length] = 200;
         assert!(matches!(part(&damaged.into()), Err(ComponentError::Invalid { .. })));
+        assert!(part(&with(&[(&"n".repeat(NAME_BYTES_MAX), "")])).is_ok());
+        assert!(part(&with(&[(&"n".repeat(NAME_BYTES_MAX + 1), "")])).is_err());
         let mut twice = whole.to_vec();
         add_files(&mut twice, &BTreeMap::new()).unwrap();
         assert!(part(&twice.into()).unwrap_err().to_string().contains("more than one section"));
