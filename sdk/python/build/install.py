@@ -129,7 +129,7 @@ def main(folder: Path) -> None:
     stamp = folder.with_name(f"{folder.name}.installed")
     digest = hashlib.sha256(wanted.encode() + Path(__file__).read_bytes()).hexdigest()
     # The same line may stand for something else next time if it names a file or a folder.
-    is_local = re.search(r"^[-./]|file:", wanted, re.MULTILINE)
+    is_local = re.search(r"^[-.]|file:|^[^:#\n]*(/|\.(whl|zip|tar\.gz)\b)", wanted, re.MULTILINE)
     if folder.is_dir() and stamp.is_file() and stamp.read_text() == digest and not is_local:
         return
     stamp.unlink(missing_ok=True)

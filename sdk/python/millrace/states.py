@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, ClassVar, Generic, TypeVar
 
-from millrace import services
+from millrace import services, tags
 from millrace.values import ATOMS, Values
 from millrace.windows import length_ms
 
@@ -107,7 +107,7 @@ class StoredMap(_Stored, MutableMapping[K, V]):
         """The mutable values that the function holds, by the texts of their keys, each with its text as stored."""
 
     def _key(self, key: K) -> str:
-        return self._values.write(self._values.key(key))
+        return self._values.write(tags.canonical(self._values.key(key)))
 
     def _change(self, operation: str, *texts: str) -> None:
         if self._read_only:

@@ -79,6 +79,12 @@ def _pickled(value: Any, *plain: Any) -> Any:
     return tag("pickled", *plain, pickled) if plain else tag("opaque", name, pickled)
 
 
+@cache
+def _is_only_fields(kind: Any) -> bool:
+    """Returns whether a class is a dataclass, and not also a list, an exception or the like."""
+    return hasattr(kind, "__dataclass_fields__") and all(base.__module__ != "builtins" for base in kind.__mro__[:-1])
+
+
 def _fields(value: Any, freeze: Freeze) -> dict[str, Any]:
     return {field.name: freeze(getattr(value, field.name)) for field in dataclasses.fields(value)}
 
@@ -121,9 +127,9 @@ def freeze(value: Any, inner: Freeze) -> Any:
         return freezer(value, inner)
     if isinstance(value, Enum):
         return tag("enum", inner(value.value), _name_of(kind))
-    if isinstance(value, tuple) and hasattr(kind, "_fields"):
+    if isinstance(value, tuple) and hasattr(kind, "_fields") and not getattr(value, "__dict__", None):
         return tag("namedtuple", [inner(item) for item in value], _name_of(kind))
-    if hasattr(kind, "__dataclass_fields__"):
+    if _is_only_fields(kind):
         fields = _fields(value, inner)
         others = {name: inner(item) for name, item in getattr(value, "__dict__", {}).items() if name not in fields}
         return tag("dataclass", fields, _name_of(kind), others)
@@ -136,12 +142,28 @@ def freeze_key(value: Any, inner: Freeze) -> Any:
         raise Refused("a list cannot be a key: use a tuple, which also finds the state that was stored for the list")
     if type(value) is Decimal and value.is_finite():
         return tag("decimal", f"{value.normalize(Context(prec=MAX_PREC)):f}" if value else "0")
-    if hasattr(value, "__dataclass_fields__"):
+    if _is_only_fields(value.__class__):
+        if not all(field.compare for field in dataclasses.fields(value)):
+            raise Refused(f"a {type(value).__name__} cannot be a key, because it does not compare all of its fields")
         return tag("dataclass", _fields(value, inner), _name_of(value.__class__), {})
     frozen = freeze(value, inner)
     if frozen[MARKER][0] in ("pickled", "opaque"):
         raise Refused(f"this {type(value).__name__} cannot be a key: convert it to a string, a number or a tuple")
     return frozen
+
+
+def canonical(frozen: Any) -> Any:
+    """Returns one form for all frozen keys that the core takes for the same."""
+    if type(frozen) is float and frozen.is_integer() and abs(frozen) < 2**53:
+        return int(frozen)
+    if type(frozen) is list:
+        return [canonical(item) for item in frozen]
+    if type(frozen) is not dict:
+        return frozen
+    fields = {name: canonical(frozen[name]) for name in sorted(frozen)}
+    if MARKER in fields and fields[MARKER][0] in ("set", "map"):
+        fields[MARKER][1].sort(key=repr)
+    return fields
 
 
 def as_key(read: Any) -> Any:

@@ -40,7 +40,7 @@ class _Socket:
         head, _, body = self._sent.getvalue().partition(b"\r\n\r\n")
         first, *lines = head.decode("latin-1").split("\r\n")
         method, target, _ = first.split(" ")
-        headers = [(name.lower(), value.strip()) for name, _, value in (line.partition(":") for line in lines)]
+        headers = [(name.lower(), value.strip(" \t")) for name, _, value in (line.partition(":") for line in lines)]
         if ("transfer-encoding", "chunked") in headers:
             body = _unchunked(io.BytesIO(body))
         request = {

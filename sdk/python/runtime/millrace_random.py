@@ -11,6 +11,7 @@ from typing import Any
 
 _SHARED: random.Random = vars(random)["_inst"]
 _seed = random.Random.seed
+_setstate = random.Random.setstate
 _unseeded: dict[int, random.Random] = {id(_SHARED): _SHARED}
 
 
@@ -22,17 +23,25 @@ def _noted_seed(self: random.Random, a: Any = None, version: int = 2) -> None:
         _unseeded.pop(id(self), None)
 
 
+def _noted_setstate(self: random.Random, state: Any) -> None:
+    _setstate(self, state)
+    _unseeded.pop(id(self), None)
+
+
+def _use(seed: Any, setstate: Any) -> None:
+    for name, method in (("seed", seed), ("setstate", setstate)):
+        setattr(random.Random, name, method)
+        setattr(random, name, getattr(_SHARED, name))
+
+
 @contextmanager
 def noting_seeds() -> Iterator[None]:
     """Notes which generators get a seed of their own meanwhile."""
-    shared_seed = random.seed
-    setattr(random.Random, "seed", _noted_seed)  # noqa: B010 - the type checker refuses an assignment
-    vars(random)["seed"] = _SHARED.seed
+    _use(_noted_seed, _noted_setstate)
     try:
         yield
     finally:
-        setattr(random.Random, "seed", _seed)  # noqa: B010
-        vars(random)["seed"] = shared_seed
+        _use(_seed, _setstate)
 
 
 def seed_anew() -> None:

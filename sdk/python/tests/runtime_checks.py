@@ -12,6 +12,8 @@ from millrace import files
 
 OWN = random.Random()
 SEEDED = random.Random(7)
+RESTORED = random.Random()
+RESTORED.setstate(random.Random(7).getstate())
 
 
 def read_files(_url):
@@ -28,7 +30,7 @@ def write_file(_url):
 
 
 def draw(_url):
-    return f"{random.random()} {OWN.random()} {uuid.uuid4()} {SEEDED.random()}"
+    return f"{random.random()} {OWN.random()} {uuid.uuid4()} {SEEDED.random()} {RESTORED.random()}"
 
 
 def post(url):

@@ -2,6 +2,7 @@
 
 import threading
 from collections import defaultdict
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 
@@ -69,6 +70,41 @@ def test_equal_keys_meet_and_long_numbers_do_not():
     assert sorted(rows(count, range(len(keys)))) == ["1", "1", "2", "2", "2"]
 
 
+@pytest.mark.parametrize("key", [1.0, frozenset({10, 9, "a"}), (2.0, frozenset({-1, -2, 8}))])
+def test_a_loop_over_a_map_state_finds_the_values_that_were_changed_in_place(key):
+    lists = MapState("lists")
+
+    def append(_record, context):
+        yield list(context[lists].values())
+        context[lists].setdefault(key, []).append("a")
+        for value in context[lists].values():
+            value.append("b")
+
+    assert rows(lambda ones: ones.key_by().process(append, states=[lists]), [1, 1]) == ["[]", '[["a","b"]]']
+
+
+@dataclass
+class Basket(list):
+    owner: str = ""
+
+
+class Noted(Pair):
+    pass
+
+
+@dataclass(frozen=True)
+class Visitor:
+    name: str = field(default="", compare=False)
+
+
+def test_subclasses_keep_what_is_not_among_their_fields():
+    basket, noted = Basket("ann"), Noted(1, 2)
+    basket.append("tea")
+    noted.note = "late"
+    found = rows(lambda ones: ones.map(lambda _: (basket, noted)).map(lambda both: [both[0].owner, *both[0], both[1].note]))
+    assert found == ['["ann","tea","late"]']
+
+
 def test_entries_of_a_state_expire():
     def remember(_record, context):
         context[FRESH]["a"] = 1
@@ -108,6 +144,7 @@ def change_rules(_record, context):
         ("exact", lambda ones: ones.map(Plain), "a Plain has no form in JSON"),
         ("exact", lambda ones: ones.map(lambda _: {1: 0, "1": 0}), 'both be the field "1"'),
         ("exact", lambda ones: ones.key_by(lambda _: [1]).fold(max), "use a tuple"),
+        ("exact", lambda ones: ones.key_by(Visitor).fold(max), "does not compare all"),
         ("exact", lambda ones: ones.key_by(Plain).fold(max), "Plain cannot be a key"),
         ("exact", lambda ones: ones.map(lambda _: "x" * 9_000).map(int), r"The record: 'x{499}…$"),
         ("exact", lambda ones: ones.map(int, id="parse"), "no setting 'id'"),

@@ -43,5 +43,5 @@ def test_the_component_has_files_requests_and_its_own_random_numbers():
     assert "Read-only file system" in found["write_file"][0]
     assert "may not send requests to https://forbidden.invalid" in found["get_forbidden"][0]
     first, second = (row.split() for row in found["draw"])
-    assert [one == other for one, other in zip(first, second, strict=True)] == [False, False, False, True]
-    assert float(first[3]) == random.Random(7).random()
+    assert [one == other for one, other in zip(first, second, strict=True)] == [False, False, False, True, True]
+    assert float(first[3]) == float(first[4]) == random.Random(7).random()
