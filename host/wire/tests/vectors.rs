@@ -50,8 +50,11 @@ fn every_file_of_vectors_has_its_test() {
     let files = std::fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut files: Vec<String> = files.filter(|name| name.ends_with(".json")).collect();
     files.sort();
-    // `application.json` is tested by the SDKs that support it.
-    assert_eq!(files, ["application.json", "batches.json", "fields.json", "key_groups.json", "state.json"]);
+    // The SDKs test `application.json` and `operators.json`.
+    assert_eq!(
+        files,
+        ["application.json", "batches.json", "fields.json", "key_groups.json", "operators.json", "state.json"]
+    );
 }
 
 #[derive(Debug, Deserialize)]

@@ -77,10 +77,11 @@ impl Stage {
     }
 
     async fn a_failure_names_the_record(&self) -> Result<()> {
-        let topic = self.broker.topic("prices");
+        let (json, topic) = (self.broker.topic("json"), self.broker.topic("prices"));
         self.broker.python(&format!(
-            r#"create({topic:?}, 2)
+            r#"create({json:?}, 2); create({topic:?}, 2)
 values = [b'{{"auction": 1, "price": 2}}', None, b'{{"auction": 1, "price": "low"}}', b'"\xff"']
+send({json:?}, [{{"value": value, "partition": 1}} for value in values[:3]])
 send({topic:?}, [{{"value": value, "partition": 1}} for value in values])"#
         ))?;
         for (query, more, offset, reason) in [
@@ -88,7 +89,8 @@ send({topic:?}, [{{"value": value, "partition": 1}} for value in values])"#
             ("copy-json", &["--rebalance"], 2, "expected f64"),
             ("copy", &[], 3, "not UTF-8"),
         ] {
-            let (job, _) = self.copy(query, &topic, more).await?;
+            let topic = if query == "copy" { &topic } else { &json };
+            let (job, _) = self.copy(query, topic, more).await?;
             let failure = self.cluster.wait_failed(&job).await?;
             let position = format!("offset {offset} of partition 1 of \"{topic}\"");
             ensure!([&position, reason, "\"undecodable\""].iter().all(|part| failure.contains(part)), "{failure}");

@@ -65,11 +65,13 @@ async fn follow(language: &str) -> Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "installs packages and builds twice: `just acceptance docs`"]
 async fn the_tutorial_works_in_python() -> Result<()> {
     follow("Python").await
 }
 
 #[tokio::test]
+#[ignore = "installs packages and builds twice: `just acceptance docs`"]
 async fn the_tutorial_works_in_rust() -> Result<()> {
     follow("Rust").await
 }
