@@ -52,7 +52,7 @@ USES = {
     "attrs": lambda _: attrs.asdict(Point("7")),
     "beautifulsoup4": lambda _: bs4.BeautifulSoup("<p>a <b>b&amp;</b>", "html.parser").get_text(),
     "cachetools": lambda _: cachetools.cached(cachetools.TTLCache(2, 60))(str.upper)("a"),
-    "certifi": lambda _: len(certifi.contents()),
+    "certifi": lambda _: certifi.contents()[:200],
     "charset-normalizer": lambda _: str(charset_normalizer.from_bytes("Привет, как ваши дела сегодня?".encode("cp1251")).best()),
     "idna": lambda _: idna.encode("bücher.example"),
     "isodate": lambda _: isodate.parse_duration("PT1H30M"),
