@@ -75,6 +75,18 @@ pub(super) fn note_origins(graph: &JobGraph, operators: &mut BTreeMap<String, Op
     }
 }
 
+/// Returns whether the source of a default uid is still in the graph, under another uid. It would read its input again.
+pub(super) fn has_new_uid(uid: &str, graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> bool {
+    let state = checkpoint.operators.get(uid).filter(|state| state.source.is_some());
+    let Some((state, saved)) = state.zip(stem(uid)) else { return false };
+    let new = nodes(graph).map(|(_, node)| node).filter(|node| !checkpoint.operators.contains_key(&node.uid));
+    new.filter(|node| matches!(node.kind, NodeKind::NativeSource(_) | NodeKind::Source(_))).any(|node| {
+        // A new uid is the way to start a source again that has ended.
+        let has_name = saved.ends_with(&format!("-{}", node.name.to_lowercase().replace(' ', "-")));
+        stem(&node.uid) == Some(saved) || (has_name && !state.is_finished())
+    })
+}
+
 /// Fails if an operator with a default uid might get the state of a namesake.
 pub(super) fn check(graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> Result<(), Failure> {
     let origins = origins(graph);

@@ -22,6 +22,7 @@ use millrace_types::{ExecutionState, Failure, FailureKind, KeyGroupRange};
 
 use super::completed::{CompletedCheckpoint, OperatorState, StoredCheckpoint};
 use super::coordinator::Coordinator;
+use super::default_uids::{self, has_new_uid};
 use super::view::RestoredView;
 use crate::counted::counted;
 use crate::job::Job;
@@ -113,7 +114,7 @@ pub fn fit_graph(
     let refused = |message: String, remedy: &str| {
         Err(Failure::new(FailureKind::InvalidApplication, message).with_remedy(remedy.to_owned()))
     };
-    super::default_uids::check(graph, checkpoint)?;
+    default_uids::check(graph, checkpoint)?;
     let mut graph = graph.clone();
     for vertex in &mut graph.vertices {
         for (_, node) in &vertex.nodes {
@@ -158,7 +159,9 @@ pub fn fit_graph(
     }
     let known = |uid: &str| graph.vertices.iter().flat_map(|vertex| &vertex.nodes).any(|(_, node)| node.uid == uid);
     let in_flight = checkpoint.in_flight.iter().map(|stored| stored.records.target_uid.as_str());
-    let with_state = checkpoint.operators.iter().filter(|(_, state)| !state.is_empty()).map(|(uid, _)| uid.as_str());
+    let matters = |uid: &str, state: &OperatorState| !state.is_empty() || has_new_uid(uid, &graph, checkpoint);
+    let with_state =
+        checkpoint.operators.iter().filter(|(uid, state)| matters(uid, state)).map(|(uid, _)| uid.as_str());
     let mut lost: Vec<&str> = with_state.chain(in_flight).filter(|uid| !known(uid)).collect();
     lost.sort_unstable();
     lost.dedup();

@@ -344,3 +344,19 @@ proptest! {
         prop_assert!(held.iter().all(|id| again.contains_key(id)));
     }
 }
+
+#[test]
+fn a_source_whose_default_uid_has_changed_does_not_read_its_input_again() {
+    let source = Some(SourceState { finished: 1, ..SourceState::default() });
+    let checkpoint =
+        saved(vec![("0-source-shop", OperatorState { parallelism: 1, source, ..OperatorState::default() })]);
+    for (uid, name, is_refused) in
+        [("1-source-shop", "shop", true), ("orders", "shop", true), ("0-source-web", "web", false)]
+    {
+        let source = millrace_graph::StreamNode { name: name.to_owned(), ..guest_source(uid, 1) };
+        let graph = job_graph(vec![source, sink("out", 1)], vec![edge(0, 1, Partitioning::Forward)]);
+        let refusal = fit_graph(&graph, &checkpoint, false).err();
+        assert_eq!(refusal.is_some_and(|refusal| refusal.message.contains("0-source-shop")), is_refused, "{uid}");
+        assert!(fit_graph(&graph, &checkpoint, true).is_ok());
+    }
+}
