@@ -161,8 +161,7 @@ _dependencies:
     scripts/advisories
 
 # Build the manual as a site with search and the SDKs' reference, in target/site.
-docs:
-    {{linted}} cargo build --locked --workspace --bin millrace
+docs: compile
     python3 -m pip install --quiet --upgrade --target target/site-tools --requirement scripts/docs-tools.txt
     PYTHONPATH=$PWD/target/site-tools scripts/docs
 
