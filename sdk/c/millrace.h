@@ -344,7 +344,7 @@ mr_windows mr_tumbling(int64_t size_ms);
 mr_windows mr_sliding(int64_t size_ms, int64_t slide_ms);
 /* Groups records in windows that end after `gap_ms` without records. */
 mr_windows mr_session(int64_t gap_ms);
-/* Groups every so many records of a key. Fewer records at the end of the input are not emitted. */
+/* Groups the records of a key in windows of a fixed count. An incomplete window emits nothing. */
 mr_windows mr_count_windows(int64_t records);
 
 /* Folds the records of each key and window into a state. Emits [key, state, [start, end]] when the window ends. The

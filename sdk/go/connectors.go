@@ -124,7 +124,7 @@ func Lookup[T any](s Stream[T], url string, options map[string]any) Stream[Answe
 	if reflect.TypeFor[T]().Kind() == reflect.String {
 		records = Text
 	}
-	// The answers hold the records, so whoever reads the one reads the other.
+	// An answer contains its record, so a step that reads the answers also reads the records.
 	answers := &outlet{from: []*outlet{s.records()}}
 	return next[Answer[T]](s.plan, "lookup", s.step, nil, answers, map[string]any{"records": records, "options": all})
 }

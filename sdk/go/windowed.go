@@ -66,7 +66,7 @@ func AggregateWindow[K, T, S any](w WindowedStream[K, T], add func(state S, reco
 			return states.write(nil, merge(one, other))
 		})
 	}
-	// Keys and states have their own checks, whoever reads the results.
+	// Keys and states are always checked, even if only a sink reads the results.
 	writeKey := writerOf[K](&outlet{isExact: p.functions.isExact, uses: readAgain})
 	e := &emitter[Folded[K, S]]{plan: p, records: &outlet{}, write: foldedWriter(writeKey, states.write)}
 	return finish(w, "window", more, e, func(window ended[K], c *Context[Folded[K, S]]) {

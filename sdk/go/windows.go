@@ -116,7 +116,7 @@ type Trigger struct {
 	purges bool
 }
 
-// AfterCount emits after every so many records, and not at the window's end: Flink's CountTrigger.
+// AfterCount emits each time the count is reached, and not at the window's end: Flink's CountTrigger.
 func AfterCount(records int) Trigger {
 	return Trigger{fires: map[string]any{"count": positive(records)}}
 }

@@ -438,7 +438,7 @@ export interface WindowOptions {
 export const windows: {
   /** Groups all records of a key until the end of the input. */
   endOfInput(): Windows;
-  /** Groups every so many records of a key. The rest at the end of the input is not emitted. */
+  /** Groups the records of a key in windows of a fixed count. An incomplete window emits nothing. */
   count(records: number): Windows;
   /** Groups records in windows of equal size that do not overlap. */
   tumbling(size: Duration, options?: WindowOptions): Windows;
@@ -455,7 +455,7 @@ export interface Trigger {
 
 /** With `purge`, a window drops its contents each time that it emits. */
 export const triggers: {
-  /** Emits after every so many records, and not at the window's end: Flink's `CountTrigger`. */
+  /** Emits each time the count is reached, and not at the window's end: Flink's `CountTrigger`. */
   count(records: number, options?: { purge?: boolean }): Trigger;
   /** Emits at every multiple of a span of time: Flink's continuous triggers. */
   every(span: Duration, options?: { clock?: Clock; purge?: boolean }): Trigger;

@@ -184,11 +184,11 @@ pub struct Trigger {
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Fires {
-    /// After every so many records.
+    /// Each time the window has received this number of records.
     Count(u32),
-    /// Every so many milliseconds of event time, and at the window's end.
+    /// At this interval of event time, in milliseconds, and at the window's end.
     EventTime(u64),
-    /// Every so many milliseconds of the wall clock.
+    /// At this interval of processing time, in milliseconds.
     ProcessingTime(u64),
 }
 

@@ -15,7 +15,7 @@ class Trigger:
 
 
 def count(records: int, *, purge: bool = False) -> Trigger:
-    """Emits after every so many records, and not at the window's end: Flink's ``CountTrigger``."""
+    """Emits each time the count is reached, and not at the window's end: Flink's ``CountTrigger``."""
     return Trigger({"fires": {"count": positive(records)}, "purges": bool(purge)})
 
 

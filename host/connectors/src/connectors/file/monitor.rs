@@ -5,7 +5,7 @@
 //! 2. It has the same name, as after a restore from a backup.
 //! 3. The known file is missed, and this one looks like its rotated copy.
 //!
-//! Any other file is new, unless it is a copy of a file that is still there (`originals.rs`).
+//! Any other file is new, unless it is a second name or a copy (`originals.rs`) of a file that is still there.
 //!
 //! Invariants:
 //! - Each byte of a file is planned once. Pieces end anywhere: readers complete their last records.

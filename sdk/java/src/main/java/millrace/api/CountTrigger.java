@@ -1,6 +1,6 @@
 package millrace.api;
 
-/** Fires after every so many records. */
+/** Fires each time a window has received a fixed number of records. */
 public final class CountTrigger {
     private CountTrigger() {}
 

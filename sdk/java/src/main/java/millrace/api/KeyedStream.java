@@ -77,7 +77,7 @@ public final class KeyedStream<T, K> extends DataStream<T> {
         return new WindowedStream<>(this, assigner);
     }
 
-    /** Groups every so many records of a key. */
+    /** Groups the records of a key in windows of a fixed count. */
     public WindowedStream<T, K, GlobalWindow> countWindow(long size) {
         return window(GlobalWindows.create()).trigger(PurgingTrigger.of(CountTrigger.of(size)));
     }
