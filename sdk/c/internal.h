@@ -18,13 +18,34 @@ void mr_putf(mr_buffer *out, const char *format, ...) MR_FORMAT(2);
 void mr_put_value(mr_buffer *out, mr_value value);
 void mr_put_string(mr_buffer *out, mr_str text);
 
-/* Moves the text of a buffer to memory of this call, and returns it as a value. */
+/* Moves the text of a buffer to memory of mr_allocate, and returns it as a value. */
 mr_value mr_kept(mr_buffer *text);
 
 /* Returns what malloc or realloc has returned, and ends the program if that is NULL. */
 void *mr_checked(void *memory);
 /* Frees the memory that the last call allocated. */
 void mr_release(void);
+
+/* How far mr_allocate has got. */
+typedef struct {
+  struct mr_block *block;
+  size_t used, allocated_bytes;
+} mr_mark;
+
+mr_mark mr_memory_mark(void);
+/* Gives up what was allocated after a mark, except for the value `kept`, which may move or be NULL. Loops call it after
+   each record: otherwise a call would hold every version of a state. */
+void mr_release_since(const mr_mark *mark, mr_value *kept);
+/* Returns the NUL-terminated JSON of a value, which the caller frees. */
+char *mr_copy_of(mr_value value);
+
+/* Returns the size of the UTF-8 character with which a text begins, or 0 if that is none. */
+size_t mr_character_bytes(const char *text, size_t length);
+/* Writes a code point as UTF-8, and returns the end. */
+char *mr_put_character(char *out, unsigned c);
+/* Returns whether a text is UTF-8. Fails otherwise. */
+bool mr_check_utf8(mr_str text);
+
 mr_str mr_str_of(const char *text);
 const char *mr_c_string(mr_str text);
 mr_value mr_value_at(const char *json);

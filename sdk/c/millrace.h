@@ -32,9 +32,9 @@ typedef struct {
 
 /* Returns whether a value is null. */
 bool mr_is_null(mr_value value);
-/* Returns the text of a string, or the JSON of another value. */
+/* Returns the text of a string, or the JSON of another value. Half a surrogate pair becomes U+FFFD. */
 mr_str mr_as_str(mr_value value);
-/* Returns a whole number. null is 0; any other value fails the job. */
+/* Returns a whole number. null is 0; any other value fails the job, as does a number that would change on the way. */
 int64_t mr_as_integer(mr_value value);
 /* Returns a number. null is 0; any other value fails the job. */
 double mr_as_number(mr_value value);
@@ -42,13 +42,14 @@ double mr_as_number(mr_value value);
 bool mr_as_bool(mr_value value);
 /* Returns the bytes of a value that has them: see mr_bytes. null has none; any other value fails the job. */
 mr_str mr_as_bytes(mr_value value);
-/* Returns a member of an object, or null if there is none. */
+/* Returns a member of an object, or null if there is none. null has none; any other value fails the job. */
 mr_value mr_member(mr_value object, const char *name);
-/* Returns an item of a list, or null if there is none. */
+/* Returns an item of a list, or null if there is none. null has none; any other value fails the job. */
 mr_value mr_item(mr_value list, size_t at);
-/* Returns the number of items in a list. */
+/* Returns the number of items in a list. null has none; any other value fails the job. */
 size_t mr_length(mr_value list);
-/* Gets the next item of a list: while (mr_next(&list, &item)) … */
+/* Gets the next item of a list: while (mr_next(&list, &item)) … An object gives its names and values in turn.
+   null has no items; any other value fails the job. */
 bool mr_next(mr_value *list, mr_value *item);
 /* Gets the next word of a text. White space separates the words. */
 bool mr_next_word(mr_str *text, mr_str *word);
@@ -61,7 +62,7 @@ mr_value mr_integer(int64_t number);
 mr_value mr_number(double number);
 /* Returns a Boolean as a value. */
 mr_value mr_bool(bool is_true);
-/* Returns a text as a value. */
+/* Returns a text as a value. Here and wherever else a text is taken, invalid UTF-8 fails the job. */
 mr_value mr_string(mr_str text);
 /* Returns a NUL-terminated text as a value. */
 mr_value mr_text(const char *text);
@@ -78,7 +79,7 @@ mr_value mr_with_item(mr_value list, mr_value item);
 /* Returns a copy of an object in which a member has this value. null counts as an empty object. */
 mr_value mr_with_member(mr_value object, const char *name, mr_value value);
 
-/* Allocates memory that is valid until the function returns. */
+/* Allocates memory that is aligned like that of malloc, and valid until the function returns. */
 void *mr_allocate(size_t size);
 
 /* Fails the job's attempt with a message, once the function has returned. The failure also shows the record. */

@@ -3,5 +3,7 @@
 #include "values/bytes.c"
 #include "values/failure.c"
 #include "values/memory.c"
+#include "values/numbers.c"
 #include "values/reading.c"
+#include "values/utf8.c"
 #include "values/writing.c"

@@ -1,15 +1,17 @@
 /* Calls functions for records and windows. A failure gets the record that caused it. */
 #include "context.h"
 
-static mr_value fold_one(const mr_function *function, mr_value state, mr_value record) {
+static mr_value fold_one(const mr_function *function, mr_value state, mr_value record, const mr_mark *mark) {
   state = function->is.fold(state, record);
   if (mr_failure) mr_blame("record", record);
+  mr_release_since(mark, &state);
   return state;
 }
 
 static mr_value fold(const mr_function *function, mr_value state, mr_value records) {
   mr_value record;
-  while (!mr_failure && mr_next(&records, &record)) state = fold_one(function, state, record);
+  mr_mark mark = mr_memory_mark();
+  while (!mr_failure && mr_next(&records, &record)) state = fold_one(function, state, record, &mark);
   return state;
 }
 
@@ -37,8 +39,9 @@ static void answer(const mr_function *function, mr_value item, mr_buffer *out) {
     default: {
       /* The output is the state after each record. */
       mr_value state = mr_item(item, 0), records = mr_item(item, 1), record;
+      mr_mark mark = mr_memory_mark();
       for (const char *between = "["; !mr_failure && mr_next(&records, &record); between = ",") {
-        state = fold_one(function, state, record);
+        state = fold_one(function, state, record, &mark);
         mr_puts(out, between);
         mr_put_value(out, state);
       }
@@ -51,20 +54,24 @@ static void answer(const mr_function *function, mr_value item, mr_buffer *out) {
 
 static void call_each(const mr_function *function, mr_value items, mr_buffer *out) {
   mr_value item;
+  mr_mark mark = mr_memory_mark();
   mr_puts(out, "[");
   for (const char *between = ""; !mr_failure && mr_next(&items, &item); between = ",") {
     mr_puts(out, between);
     answer(function, item, out);
+    mr_release_since(&mark, NULL);
   }
   mr_puts(out, "]");
 }
 
 static void join(mr_join_function function, mr_value first, mr_value second, mr_context *context) {
   mr_value one, other;
+  mr_mark mark = mr_memory_mark();
   while (!mr_failure && mr_next(&first, &one)) {
     for (mr_value others = second; !mr_failure && mr_next(&others, &other);) {
       mr_emit(context, function(one, other));
       if (mr_failure) mr_blame("records", mr_list(2, one, other));
+      mr_release_since(&mark, NULL);
     }
   }
 }
@@ -105,11 +112,13 @@ static void process(const mr_function *function, mr_value item, mr_context *cont
 static void call_process(const mr_function *function, mr_value items, mr_buffer *out) {
   mr_context context = {.function = function, .out = out, .timestamp = mr_null()};
   mr_value item;
+  mr_mark mark = mr_memory_mark();
   mr_puts(out, "{\"outputs\":[");
   for (const char *between = "["; !mr_failure && mr_next(&items, &item); between = ",[") {
     mr_puts(out, between);
     context.has_emitted = false;
     process(function, item, &context);
+    mr_release_since(&mark, NULL);
     mr_puts(out, "]");
   }
   mr_puts(out, "]");

@@ -1,4 +1,5 @@
 /* What a function does with its context: emits records, counts, and sets its key's state and timers. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "context.h"
@@ -32,7 +33,8 @@ void mr_accumulate(mr_context *context, mr_accumulator kind, const char *name, d
   if (at == ACCUMULATORS_MAX) {
     mr_fail("accumulator '%s' exceeds the limit: an operator may have %d", name, ACCUMULATORS_MAX);
   } else if (at == context->accumulator_count) {
-    *known = (accumulated){mr_c_string(mr_str_of(name)), kind, number, 1};
+    mr_check_utf8(mr_str_of(name));
+    *known = (accumulated){mr_copy_of((mr_value){name, strlen(name)}), kind, number, 1};
     context->accumulator_count++;
   } else if (known->kind != kind) {
     mr_fail("accumulator '%s' is used as two kinds; give each its own name", name);
@@ -54,8 +56,6 @@ mr_value mr_state(const mr_context *context) { return has_key(context, "mr_state
 
 void mr_set_state(mr_context *context, mr_value state) {
   if (!has_key(context, "mr_set_state")) return;
-  /* The state may be part of an answer, which is freed before the call ends. */
-  if (context->answers) state.json = mr_c_string((mr_str){state.json, state.length});
   context->key->state = state;
   context->key->is_written = true;
 }
@@ -80,6 +80,7 @@ void mr_put_accumulated(mr_context *context) {
     mr_puts(context->out, at ? ",[" : "[");
     mr_put_string(context->out, mr_str_of(added->name));
     mr_putf(context->out, ",\"%s\",%.17g,%ld]", kinds[added->kind], added->number, added->count);
+    free(added->name);
   }
   mr_puts(context->out, "]");
 }

@@ -9,11 +9,13 @@ typedef struct {
   mr_value key, state;
   /* Stands for the key in requests about named states. */
   mr_value handle;
+  /* Holds the state once a function has set it, since values do not outlast their record. */
+  char *owned;
   bool is_written;
 } keyed;
 
 typedef struct {
-  const char *name;
+  char *name;
   mr_accumulator kind;
   double number;
   long count;
@@ -48,7 +50,7 @@ struct mr_context {
   int accumulator_count;
 };
 
-/* Writes the accumulators: the last field in the reply of a function that has a context. */
+/* Writes the accumulators: the last field in the reply of a function that has a context. Frees their names. */
 void mr_put_accumulated(mr_context *context);
 /* Frees the answers for a record. Each may hold a whole state, so a call cannot keep those of all its records. */
 void mr_free_answers(mr_context *context);

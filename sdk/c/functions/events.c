@@ -8,6 +8,13 @@ static int64_t watermark_of(mr_value text) {
   return *text.json == '"' ? INT64_MAX : mr_as_integer(text);
 }
 
+static void own_state(keyed *key) {
+  /* The new state may be part of the old one, which is therefore freed last. */
+  char *json = mr_copy_of(key->state);
+  free(key->owned);
+  key->state.json = key->owned = json;
+}
+
 static void handle(mr_context *context, keyed *keys, mr_value event) {
   const mr_function *function = context->function;
   mr_value place, record, cause = mr_null();
@@ -19,6 +26,7 @@ static void handle(mr_context *context, keyed *keys, mr_value event) {
   context->place = (int)mr_as_integer(place);
   context->key = mr_is_null(place) ? NULL : &keys[context->place];
   context->is_broadcast = mr_is_text(cause, "broadcast");
+  const char *state_before = context->key ? context->key->state.json : NULL;
   bool is_timer = false;
   if (mr_is_null(cause)) {
     function->is.process(context, record);
@@ -30,6 +38,7 @@ static void handle(mr_context *context, keyed *keys, mr_value event) {
   }
   if (mr_failure && is_timer) mr_blame("timer's key", context->key->key);
   else if (mr_failure) mr_blame("record", record);
+  if (context->key && context->key->state.json != state_before) own_state(context->key);
   mr_free_answers(context);
 }
 
@@ -63,10 +72,12 @@ void mr_call_events(const mr_function *function, mr_value given, mr_buffer *out)
     mr_next(&item, &key->state);
     mr_next(&item, &key->handle);
   }
+  mr_mark mark = mr_memory_mark();
   mr_puts(out, "{\"outputs\":[");
   for (const char *between = "["; !mr_failure && mr_next(&events, &item); between = ",[") {
     mr_puts(out, between);
     handle(&context, keys, item);
+    mr_release_since(&mark, NULL);
     mr_puts(out, "]");
   }
   mr_puts(out, "]");
@@ -74,4 +85,5 @@ void mr_call_events(const mr_function *function, mr_value given, mr_buffer *out)
   mr_put_accumulated(&context);
   mr_puts(out, "}");
   free(context.timers.data);
+  for (int at = 0; at < count; at++) free(keys[at].owned);
 }

@@ -1,6 +1,7 @@
 /* Small applications: what the vectors leave out, and mistakes. */
 #include <string.h>
 
+#include "../internal.h"
 #include "cases.h"
 
 static mr_value same(mr_value record) { return record; }
@@ -31,6 +32,28 @@ static void toggle(mr_context *context, mr_value record) {
   mr_set_state(context, mr_entries(context, "seen"));
 }
 
+static mr_value length(mr_value record) { return mr_integer((int64_t)mr_length(record)); }
+static mr_value member(mr_value record) { return mr_member(record, "a"); }
+static mr_value first_byte(mr_value record) { return mr_string((mr_str){mr_as_str(record).data, 1}); }
+
+/* Uses much memory, and fails if that of earlier records is still held. */
+static mr_value appended(mr_value list, mr_value record) {
+  enum { SCRATCH_BYTES = 100000 };
+  char *scratch = memset(mr_allocate(SCRATCH_BYTES), 'x', SCRATCH_BYTES);
+  if ((uintptr_t)scratch % _Alignof(max_align_t)) mr_fail("the memory is not aligned");
+  if (mr_memory_mark().allocated_bytes > 2 * SCRATCH_BYTES) mr_fail("earlier records still hold memory");
+  return mr_with_item(list, record);
+}
+
+static mr_value wrapped(mr_value record) { return appended(mr_null(), record); }
+
+static void collect(mr_context *context, mr_value record) {
+  mr_value before = mr_state(context);
+  mr_set_state(context, appended(before, record));
+  mr_accumulate(context, MR_COUNT, "records", 1);
+  mr_emit(context, before);
+}
+
 static mr_stream transformed(const char *name, mr_stream in) {
   mr_keyed_stream keyed = mr_key_by(in, one_key);
   if (!strcmp(name, "toggle")) return mr_map_state(mr_process_keyed(keyed, toggle, NULL, 0), "seen", 0);
@@ -38,6 +61,13 @@ static mr_stream transformed(const char *name, mr_stream in) {
   if (!strcmp(name, "broadcast")) return mr_map(mr_broadcast(in), same);
   if (!strcmp(name, "lookup")) return mr_name(mr_lookup(in, "http://shop.invalid/{id}", MR_JSON, mr_null()), "shop");
   if (!strcmp(name, "map")) return mr_map(in, whole);
+  if (!strcmp(name, "length")) return mr_map(in, length);
+  if (!strcmp(name, "member")) return mr_map(in, member);
+  if (!strcmp(name, "first-byte")) return mr_map(in, first_byte);
+  if (!strcmp(name, "large-map")) return mr_map(in, wrapped);
+  if (!strcmp(name, "large-fold")) return mr_fold(keyed, appended);
+  if (!strcmp(name, "large-window")) return mr_fold_window(keyed, mr_end_of_input(), appended);
+  if (!strcmp(name, "large-keyed")) return mr_process_keyed(mr_key_by(in, NULL), collect, NULL, 0);
   if (!strcmp(name, "fold")) return mr_fold(keyed, add);
   if (!strcmp(name, "window")) return mr_fold_window(keyed, mr_end_of_input(), add);
   if (!strcmp(name, "timer")) return mr_process_keyed(keyed, set_timer, give_up, 0);

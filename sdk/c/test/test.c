@@ -14,13 +14,6 @@ static void check(bool is_right, const char *what, const char *found) {
   failures++;
 }
 
-/* Returns a copy of a value that outlasts the runs. */
-static char *copy_of(mr_value value) {
-  mr_buffer copy = {0};
-  mr_put_value(&copy, value);
-  return copy.data;
-}
-
 static char *read_file(const char *path) {
   mr_buffer text = {0};
   char part[4096];
@@ -49,7 +42,7 @@ static void check_run(mr_value how, mr_value args, mr_value inputs, mr_value row
   mr_value names = mr_list(0), name, expected;
   for (mr_value rest = rows; mr_next(&rest, &name) && mr_next(&rest, &expected);) names = mr_with_item(names, name);
   how = mr_with_member(mr_with_member(mr_with_member(how, "args", args), "inputs", inputs), "sinks", names);
-  char *run = copy_of(how), *all = copy_of(rows), *sinks = mr_run_json(run);
+  char *run = mr_copy_of(how), *all = mr_copy_of(rows), *sinks = mr_run_json(run);
   check(sinks != NULL, run, NULL);
   for (mr_value rest = mr_value_at(all); sinks && mr_next(&rest, &name) && mr_next(&rest, &expected);) {
     const char *sink = mr_c_string(mr_as_str(name));
@@ -109,7 +102,48 @@ static void check_small(void) {
         "{\"input\":{\"id\":1},\"status\":200,\"body\":\"tea\"}\n");
 }
 
+static void check_memory(void) {
+  gives((mr_test){.args = "--case large-map", .lines = "1\n2\n3"}, "[1]\n[2]\n[3]\n");
+  gives((mr_test){.args = "--case large-fold", .lines = "1\n2\n3"}, "[7,[1,2,3]]\n[7,[1,2]]\n[7,[1]]\n");
+  gives((mr_test){.args = "--case large-window", .lines = "1\n2\n3"}, "[7,[1,2,3],null]\n");
+  gives((mr_test){.args = "--case large-keyed", .lines = "1\n2\n1\n2\n1"}, "[1,1]\n[1]\n[2]\nnull\nnull\n");
+}
+
+static void check_integers(void) {
+  static const struct {
+    const char *json;
+    int64_t number;
+  } right[] = {{"9223372036854775807", INT64_MAX}, {"-9223372036854775808", INT64_MIN}, {"-0.0", 0}, {"0.0250E4", 250},
+               {"1e18", 1000000000000000000}, {"9007199254740992.0", 1LL << 53}, {"-1.152921504606847e+18", -(1LL << 60)}};
+  for (size_t at = 0; at < sizeof right / sizeof *right; at++) {
+    check(mr_as_integer(mr_value_at(right[at].json)) == right[at].number && !mr_failure, right[at].json, mr_failure);
+  }
+  static const char *const wrong[] = {"9223372036854775808", "-9223372036854775809", "-99999999999999999999", "1e999",
+                                      "9007199254740993.0",  "1.00000000000000000001", "1e-400", "0.5"};
+  for (size_t at = 0; at < sizeof wrong / sizeof *wrong; at++) {
+    mr_as_integer(mr_value_at(wrong[at]));
+    check(mr_failure != NULL, wrong[at], "no failure");
+    mr_forget_failure();
+  }
+}
+
+static void check_surrogates(void) {
+  mr_value text = mr_value_at("\"\\ud83d\\u0041 \\ude00\\ud83d\\ud83d\\ude00 \\ud83d\"");
+  check(mr_is_text(text, "\uFFFDA \uFFFD\uFFFD😀 \uFFFD"), "half a pair is replaced", mr_c_string(mr_as_str(text)));
+}
+
+static void check_lists(void) {
+  mr_value rest = mr_value_at("[1 , 2, 3]"), nothing = mr_null(), item;
+  check(mr_next(&rest, &item) && mr_length(rest) == 2, "the rest of a list is a list", mr_failure);
+  check(!mr_length(nothing) && !mr_next(&nothing, &item) && !mr_failure, "null is empty", mr_failure);
+}
+
 static void check_mistakes(void) {
+  fails("--case map", "18446744073709551615", "fits in int64_t, but got 18446744073709551615\nThe record: 1844");
+  fails("--case length", "7", "expected a list, but got 7");
+  fails("--case length", "{\"a\":1}", "expected a list, but got {");
+  fails("--case member", "[\"a\",5]", "expected an object, but got [");
+  fails("--case first-byte", "\"é\"", "between characters\nThe record: \"é\"");
   const char *wrong_type = "expected a whole number, but got \"two\"\nThe record: \"two\"";
   fails("--case map", "1\n\"two\"\n3", wrong_type);
   fails("--case fold", "1\n\"two\"\n3", wrong_type);
@@ -147,7 +181,7 @@ static void check_bytes(void) {
   for (size_t length = 0; length < sizeof encoded / sizeof *encoded; length++) {
     mr_value value = mr_bytes((mr_str){"foobar", length});
     mr_str back = mr_as_bytes(value);
-    check(mr_is_text(mr_item(mr_item(value, 1), 1), encoded[length]), encoded[length], value.json);
+    check(mr_is_text(mr_item(mr_member(value, "\xef\xb7\x90"), 1), encoded[length]), encoded[length], value.json);
     check(back.length == length && !memcmp(back.data, "foobar", length), "bytes come back", mr_c_string(back));
   }
 }
@@ -165,7 +199,11 @@ int main(int count, char **arguments) {
   char *words = read_file(arguments[1]), *operators = read_file(arguments[2]);
   check_bytes();
   check_kafka_options();
+  check_integers();
+  check_surrogates();
+  check_lists();
   check_small();
+  check_memory();
   check_vector(mr_value_at(words), mr_member(mr_value_at(words), "args"));
   check_operators(mr_value_at(operators));
   fputs("The remaining runs are meant to fail, and print why.\n", stderr);

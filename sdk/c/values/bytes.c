@@ -23,7 +23,7 @@ mr_value mr_bytes(mr_str bytes) {
 
 mr_str mr_as_bytes(mr_value value) {
   if (mr_is_null(value)) return (mr_str){"", 0};
-  mr_value tag = mr_member(value, MARKER);
+  mr_value tag = value.length && *value.json == '{' ? mr_member(value, MARKER) : mr_null();
   if (!mr_is_text(mr_item(tag, 0), "bytes")) {
     mr_refuse("bytes", value);
     return (mr_str){"", 0};

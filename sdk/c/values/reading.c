@@ -1,5 +1,4 @@
 /* Reads values. The core sends valid, NUL-terminated JSON. */
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,12 +43,17 @@ static void skip_space(mr_value *text) {
 
 bool mr_next(mr_value *list, mr_value *item) {
   skip_space(list);
-  /* The opening bracket, or the separator of two items. */
-  if (list->length && strchr("[{,:", *list->json)) {
-    list->json++;
-    list->length--;
-    skip_space(list);
+  if (!list->length) return false;
+  char first = *list->json;
+  if (first == ']' || first == '}') return false;
+  if (first != ',' && first != '[' && first != '{' && first != ':') {
+    if (!mr_is_null(*list)) mr_refuse("a list", *list);
+    return false;
   }
+  /* Skips the opening bracket, or the separator of two items. */
+  list->json++;
+  list->length--;
+  skip_space(list);
   if (!list->length || *list->json == ']' || *list->json == '}') return false;
   *item = mr_value_at(list->json);
   list->json += item->length;
@@ -64,23 +68,17 @@ static unsigned read_hex(const char *digits) {
   return (unsigned)strtoul(text, NULL, 16);
 }
 
-static char *put_character(char *out, unsigned c) {
-  if (c < 0x80) {
-    *out++ = (char)c;
-  } else if (c < 0x800) {
-    *out++ = (char)(0xc0 | c >> 6);
-    *out++ = (char)(0x80 | (c & 0x3f));
-  } else if (c < 0x10000) {
-    *out++ = (char)(0xe0 | c >> 12);
-    *out++ = (char)(0x80 | (c >> 6 & 0x3f));
-    *out++ = (char)(0x80 | (c & 0x3f));
-  } else {
-    *out++ = (char)(0xf0 | c >> 18);
-    *out++ = (char)(0x80 | (c >> 12 & 0x3f));
-    *out++ = (char)(0x80 | (c >> 6 & 0x3f));
-    *out++ = (char)(0x80 | (c & 0x3f));
-  }
-  return out;
+/* Reads the escape of a code point, or the two of a surrogate pair. UTF-8 has no form for half a pair, so that becomes
+   U+FFFD, as it does in a sink of text. */
+static unsigned read_escaped(const char **at, const char *end) {
+  enum { ESCAPE_BYTES = 6 };
+  unsigned first = read_hex(*at + 2);
+  const char *next = *at += ESCAPE_BYTES;
+  if (first < 0xd800 || first > 0xdfff) return first;
+  unsigned second = end - next >= ESCAPE_BYTES && next[0] == '\\' && next[1] == 'u' ? read_hex(next + 2) : 0;
+  if (first >= 0xdc00 || second < 0xdc00 || second > 0xdfff) return 0xfffd;
+  *at += ESCAPE_BYTES;
+  return 0x10000 + ((first - 0xd800) << 10) + (second - 0xdc00);
 }
 
 mr_str mr_as_str(mr_value value) {
@@ -99,13 +97,7 @@ mr_str mr_as_str(mr_value value) {
       at += 2;
       continue;
     }
-    unsigned c = read_hex(at + 2);
-    at += 6;
-    if (c >= 0xd800 && c < 0xdc00 && at + 6 <= end && at[0] == '\\' && at[1] == 'u') {
-      c = 0x10000 + ((c - 0xd800) << 10) + (read_hex(at + 2) - 0xdc00);
-      at += 6;
-    }
-    out = put_character(out, c);
+    out = mr_put_character(out, read_escaped(&at, end));
   }
   return (mr_str){text, (size_t)(out - text)};
 }
@@ -116,45 +108,6 @@ void mr_refuse(const char *wanted, mr_value value) {
   /* Cuts between two characters. */
   while (shown && shown < value.length && (value.json[shown] & 0xc0) == 0x80) shown--;
   mr_fail("expected %s, but got %.*s", wanted, (int)shown, value.json);
-}
-
-/* Fast path for integers that are too short to overflow 64 bits. Returns false for other values. */
-static bool read_short(mr_value value, int64_t *number) {
-  enum { DIGITS_MAX = 18 };
-  bool is_negative = value.length && *value.json == '-';
-  size_t at = is_negative;
-  if (at == value.length || value.length - at > DIGITS_MAX) return false;
-  int64_t read = 0;
-  for (; at < value.length; at++) {
-    if (value.json[at] < '0' || value.json[at] > '9') return false;
-    read = 10 * read + (value.json[at] - '0');
-  }
-  *number = is_negative ? -read : read;
-  return true;
-}
-
-int64_t mr_as_integer(mr_value value) {
-  int64_t whole;
-  if (read_short(value, &whole)) return whole;
-  if (mr_is_null(value)) return 0;
-  char *end;
-  long long number = strtoll(value.json, &end, 10);
-  if (end == value.json + value.length && value.length) return number;
-  double real = strtod(value.json, &end);
-  if (*value.json != '"' && end == value.json + value.length && value.length && real == floor(real) && fabs(real) < 9e18) {
-    return (int64_t)real;
-  }
-  mr_refuse("a whole number", value);
-  return 0;
-}
-
-double mr_as_number(mr_value value) {
-  if (mr_is_null(value)) return 0;
-  char *end;
-  double number = strtod(value.json, &end);
-  if (end == value.json + value.length && value.length) return number;
-  mr_refuse("a number", value);
-  return 0;
 }
 
 bool mr_as_bool(mr_value value) {
@@ -169,7 +122,17 @@ bool mr_is_text(mr_value value, const char *text) {
   return found.length == strlen(text) && !memcmp(found.data, text, found.length);
 }
 
+/* Returns whether a value begins with this bracket, or is what mr_next has left of one. Fails unless it is null. */
+static bool can_search(mr_value value, char bracket, const char *wanted) {
+  skip_space(&value);
+  if (!value.length || mr_is_null(value)) return false;
+  if (*value.json == bracket || strchr(",:]}", *value.json)) return true;
+  mr_refuse(wanted, value);
+  return false;
+}
+
 mr_value mr_member(mr_value object, const char *name) {
+  if (!can_search(object, '{', "an object")) return mr_null();
   mr_value key, value;
   while (mr_next(&object, &key) && mr_next(&object, &value)) {
     if (mr_is_text(key, name)) return value;
@@ -178,6 +141,7 @@ mr_value mr_member(mr_value object, const char *name) {
 }
 
 mr_value mr_item(mr_value list, size_t at) {
+  if (!can_search(list, '[', "a list")) return mr_null();
   mr_value item;
   while (mr_next(&list, &item)) {
     if (at-- == 0) return item;
@@ -186,6 +150,7 @@ mr_value mr_item(mr_value list, size_t at) {
 }
 
 size_t mr_length(mr_value list) {
+  if (!can_search(list, '[', "a list")) return 0;
   mr_value item;
   size_t count = 0;
   while (mr_next(&list, &item)) count++;

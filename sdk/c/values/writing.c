@@ -32,6 +32,7 @@ void mr_put_value(mr_buffer *out, mr_value value) { mr_put(out, value.json, valu
 static bool needs_escape(char c) { return (unsigned char)c < ' ' || c == '"' || c == '\\'; }
 
 void mr_put_string(mr_buffer *out, mr_str text) {
+  if (!mr_check_utf8(text)) text.length = 0;
   mr_put(out, "\"", 1);
   size_t written = 0;
   for (size_t at = 0; at < text.length; at++) {
@@ -87,8 +88,9 @@ mr_value mr_number(double number) {
 
 mr_value mr_string(mr_str text) {
   size_t plain = 0;
-  while (plain < text.length && !needs_escape(text.data[plain])) plain++;
-  if (plain == text.length) {
+  unsigned char all_bits = 0;
+  while (plain < text.length && !needs_escape(text.data[plain])) all_bits |= (unsigned char)text.data[plain++];
+  if (plain == text.length && (all_bits < 0x80 || mr_check_utf8(text))) {
     char *quoted = mr_allocate(text.length + 3);
     quoted[0] = quoted[text.length + 1] = '"';
     memcpy(quoted + 1, text.data, text.length);
