@@ -76,6 +76,9 @@ func encoded(request *http.Request) ([]byte, error) {
 		}
 		sent.Body = append(sent.Body, body...)
 	}
+	if request.Host != "" && !strings.EqualFold(request.Host, request.URL.Host) {
+		return nil, fmt.Errorf("the request's Host is %q, but a component can only send that of the URL, %q; leave Host empty", request.Host, request.URL.Host)
+	}
 	if err := request.Context().Err(); err != nil {
 		return nil, err
 	}

@@ -44,6 +44,13 @@ var checks = map[string]func(server string) string{
 	},
 }
 
+func withOtherHost(server string) string {
+	request := must(http.NewRequest(http.MethodGet, server+"/moved", nil))
+	request.Host = "shop.invalid"
+	_, err := http.DefaultClient.Do(request)
+	return fmt.Sprint(err)
+}
+
 // churn asks for states at many depths of the stack while the collector runs: the answers enter Go in the middle of both.
 func churn(_ string, c *userContext) {
 	const rounds, garbageBytes = 300, 256 << 10
@@ -69,6 +76,7 @@ func runtimeChecks(env *millrace.Environment, args *millrace.Args) error {
 	names := millrace.Read(env, millrace.ReadLines("in")).Name("names")
 	write(millrace.Map(names, func(name string) string { return name + " " + checks[name](server) }), "checks")
 	first := names.Filter(func(name string) bool { return name == "file" })
+	write(millrace.Map(first, func(string) string { return withOtherHost(server) }), "host")
 	write(millrace.Map(first.Broadcast(), func(string) string { return fmt.Sprint(oldrand.Uint64(), rand.Uint64(), " ", cryptorand.Text()) }), "random")
 	write(millrace.ProcessKeyed(millrace.KeyBySelf(first), millrace.KeyedFunction[string, string, string, string]{Record: churn, States: []millrace.State{items}}), "churn")
 	return nil

@@ -30,7 +30,7 @@ func TestBuiltComponentHasFilesRequestsAndItsOwnRandomNumbers(t *testing.T) {
 	rows := run(t, tests, millracetest.Options{
 		Args:   []string{"--case", "runtime", "--server", server.URL},
 		Inputs: map[string]millracetest.Input{"names": {Text: slices.Sorted(maps.Keys(checks))}},
-		Built:  &yes, Parallelism: 2, Origins: []string{server.URL}, Sinks: []string{"checks", "random", "churn"},
+		Built:  &yes, Parallelism: 2, Origins: []string{server.URL}, Sinks: []string{"checks", "random", "churn", "host"},
 	})
 	var expected []string
 	for name, check := range checks {
@@ -38,6 +38,9 @@ func TestBuiltComponentHasFilesRequestsAndItsOwnRandomNumbers(t *testing.T) {
 	}
 	expectRows(t, "checks", rows["checks"], expected)
 	expectRows(t, "churn", rows["churn"], []string{"300"})
+	if refusal := strings.Join(rows["host"], ""); !strings.Contains(refusal, `Host is "shop.invalid"`) {
+		t.Errorf("a request with another Host gave %q", refusal)
+	}
 	numbers := strings.Fields(strings.Join(rows["random"], " "))
 	if slices.Sort(numbers); len(slices.Compact(numbers)) != 6 {
 		t.Errorf("two subtasks did not draw three numbers of their own: %q", rows["random"])
