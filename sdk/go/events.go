@@ -53,8 +53,10 @@ type remembered[K, S any] struct {
 	key K
 	// text is the key's JSON, and inRequests the form in which requests about named states give it.
 	text, inRequests []byte
-	state            *S
-	isWritten        bool
+	// stored is the text of the state. It is up to date if the state is reread for each event; otherwise state is.
+	stored    []byte
+	state     *S
+	isWritten bool
 }
 
 // keyedOperator is an operator with a state for each key.
@@ -64,11 +66,13 @@ type keyedOperator[K, S, U any] struct {
 	readKey func([]byte) K
 	state   *stateCodec[S]
 	named   declaredStates
+	// hasFlatKeys is set if a function cannot change a key for later events, so that one reading serves them all.
+	hasFlatKeys bool
 }
 
 // addKeyed adds the operator's step. The map more holds the step's further inputs.
 func (h handlers[K, S, U]) addKeyed(p *plan, of map[string]any, ttl time.Duration, states []State, more map[string]any) Stream[U] {
-	o := &keyedOperator[K, S, U]{h, newEmitter[U](p), readerOf[K](), newStateCodec[S](p, behindPointer), declare(p, states)}
+	o := &keyedOperator[K, S, U]{h, newEmitter[U](p), readerOf[K](), newStateCodec[S](p, behindPointer), declare(p, states), isFlat(reflect.TypeFor[K]())}
 	more["ttlMs"], more["states"] = ttlMs(ttl), o.named
 	return o.emitter.add("processKeyed", of, o.call, more)
 }
@@ -88,7 +92,9 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 		}
 		c.place = readInt(place)
 		key := &keys[c.place]
-		c.Key, c.State, c.states.key = key.key, key.state, key.inRequests
+		c.Key, c.State = o.lend(key)
+		c.states.key = key.inRequests
+		lent := c.State
 		switch {
 		case cause == "":
 			o.first(record, c)
@@ -98,8 +104,8 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 			o.emitter.plan.functions.current = subject{"key of the timer", key.text}
 			o.timer(c, Clock(cause))
 		}
-		key.isWritten = key.isWritten || c.State != key.state
-		key.state = o.settled(c.State)
+		key.isWritten = key.isWritten || c.State != lent
+		o.keep(key, c.State)
 	}
 	// Extends the basic reply: states and timers replace its closing brace.
 	out := c.reply()
@@ -111,42 +117,77 @@ func (o *keyedOperator[K, S, U]) keysOf(texts []json.RawMessage) []remembered[K,
 	keys := make([]remembered[K, S], len(texts))
 	for place, text := range texts {
 		parts, key := itemsOf(text), &keys[place]
-		key.text = parts.next()
+		key.text, key.stored, key.inRequests = parts.next(), parts.next(), parts.next()
 		o.emitter.plan.functions.current = subject{"key of the state", key.text}
-		key.key = o.readKey(key.text)
-		if state := parts.next(); !isNull(state) {
-			value := o.state.read(state)
-			key.state = &value
+		if o.hasFlatKeys {
+			key.key = o.readKey(key.text)
 		}
-		key.inRequests = parts.next()
+		if !o.state.isReread {
+			key.state = o.readState(key.stored)
+		}
 	}
 	return keys
 }
 
-// settled returns a state as the next event would get it in another call.
-func (o *keyedOperator[K, S, U]) settled(state *S) *S {
-	switch {
-	case state == nil || o.emitter.plan.functions.isExact:
-		return state
-	case isNil(reflect.ValueOf(state).Elem()):
-		return nil
-	case o.state.isLossy:
-		value := o.state.settled(*state)
-		return &value
+// lend returns the key and the state for one event.
+func (o *keyedOperator[K, S, U]) lend(key *remembered[K, S]) (K, *S) {
+	current := &o.emitter.plan.functions.current
+	event, value, state := *current, key.key, key.state
+	*current = subject{"key of the state", key.text}
+	if !o.hasFlatKeys {
+		value = o.readKey(key.text)
 	}
-	return state
+	if o.state.isReread {
+		state = o.readState(key.stored)
+	}
+	*current = event
+	return value, state
+}
+
+// keep takes the state back after an event.
+func (o *keyedOperator[K, S, U]) keep(key *remembered[K, S], state *S) {
+	switch {
+	case o.state.isReread:
+		key.stored = o.appendState(nil, state)
+	case state == nil || isNil(reflect.ValueOf(state).Elem()):
+		key.state = nil
+	case o.emitter.plan.functions.isExact:
+		// A copy, because the function may use the same variable for another key.
+		value := o.state.settled(*state)
+		key.state = &value
+	default:
+		key.state = state
+	}
+}
+
+func (o *keyedOperator[K, S, U]) readState(text []byte) *S {
+	if isNull(text) {
+		return nil
+	}
+	value := o.state.read(text)
+	return &value
+}
+
+func (o *keyedOperator[K, S, U]) appendState(out []byte, state *S) []byte {
+	if state == nil {
+		return append(out, null...)
+	}
+	start := len(out)
+	if out = o.state.write(out, *state); o.emitter.plan.functions.isExact && isNull(out[start:]) {
+		// To the core, null means that there is no state.
+		return appendMendedTag(out[:start], null, &mend{})
+	}
+	return out
 }
 
 func (o *keyedOperator[K, S, U]) appendStates(out []byte, keys []remembered[K, S]) []byte {
-	functions := o.emitter.plan.functions
 	for place, key := range keys {
-		functions.current = subject{"key of the state", key.text}
+		o.emitter.plan.functions.current = subject{"key of the state", key.text}
 		out = append(writeInt(append(separate(out), '['), place), ',')
-		if start := len(out); key.state == nil {
-			out = append(out, null...)
-		} else if out = o.state.write(out, *key.state); functions.isExact && isNull(out[start:]) {
-			// To the core, null means that there is no state.
-			out = appendMendedTag(out[:start], null, &mend{})
+		if o.state.isReread {
+			out = append(out, key.stored...)
+		} else {
+			out = o.appendState(out, key.state)
 		}
 		if key.isWritten {
 			out = append(out, ",true"...)

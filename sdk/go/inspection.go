@@ -3,26 +3,20 @@
 package millrace
 
 import (
-	"bytes"
 	"encoding"
-	"encoding/json"
 	"fmt"
+	"math"
 	"reflect"
 	"strconv"
 	"time"
 	"unicode/utf8"
 )
 
-var (
-	timeType = reflect.TypeFor[time.Time]()
-	rawType  = reflect.TypeFor[json.RawMessage]()
-
-	// typesInAny are those that encoding/json puts into an interface.
-	typesInAny = map[reflect.Type]bool{
-		reflect.TypeFor[bool](): true, reflect.TypeFor[float64](): true, reflect.TypeFor[string](): true,
-		reflect.TypeFor[[]any](): true, reflect.TypeFor[map[string]any](): true,
-	}
-)
+// typesInAny are those that encoding/json puts into an interface.
+var typesInAny = map[reflect.Type]bool{
+	reflect.TypeFor[bool](): true, reflect.TypeFor[float64](): true, reflect.TypeFor[string](): true,
+	reflect.TypeFor[[]any](): true, reflect.TypeFor[map[string]any](): true,
+}
 
 func refused(format string, values ...any) *mend {
 	return &mend{refusal: fmt.Sprintf(format, values...)}
@@ -38,6 +32,9 @@ func (o *outlet) inspect(v reflect.Value) *mend {
 		if o.mustComeBack() && isNil(v.Elem()) {
 			return refused("points to nil, and would come back as a nil pointer")
 		}
+		if o.mustComeBack() && v.CanInterface() && v.Type().Elem() != timeType && marshals(v.Type()) && isWrittenAs(v, null) {
+			return o.inspect(v.Elem()).allocated()
+		}
 		return o.inspect(v.Elem())
 	case reflect.Interface:
 		return o.inspectDynamic(v.Elem())
@@ -50,12 +47,16 @@ func (o *outlet) inspect(v reflect.Value) *mend {
 	}
 	s := shapeOf(v.Type())
 	if writesItself := s.writesItself(v.CanAddr()); writesItself || s.unmarshals {
-		if needed := o.inspectMarshalled(v, s); needed != nil || writesItself {
+		if needed := o.inspectMarshalled(v); needed != nil || writesItself {
 			return needed
 		}
 	}
 	switch v.Kind() {
 	case reflect.String:
+		if v.Type() == numberType && v.Len() == 0 && o.keepsSpelling() {
+			// It is written as 0.
+			return &mend{IsNil: true}
+		}
 		return inspectText(v.String())
 	case reflect.Struct:
 		return o.inspectStruct(v, s)
@@ -98,42 +99,6 @@ func (o *outlet) inspectDynamic(v reflect.Value) *mend {
 	return o.inspect(v)
 }
 
-// inspectMarshalled inspects a value whose type has methods for JSON or text. What they keep is their author's choice,
-// but they have to agree with each other.
-func (o *outlet) inspectMarshalled(v reflect.Value, s *shape) *mend {
-	if !v.CanInterface() || !o.mustComeBack() && !o.has(asKey) {
-		return nil
-	}
-	if v.Type() == rawType && v.IsNil() && !o.has(asKey) {
-		return &mend{IsNil: true}
-	}
-	text, err := marshalValue(v)
-	for _, f := range s.fields {
-		if f.Anonymous && f.IsExported() && len(s.fields) > 1 && marshals(reflect.PointerTo(pointee(f.Type))) {
-			if alone, _ := marshalValue(v.FieldByIndex(f.Index)); bytes.Equal(alone, text) {
-				return refused("has the marshaller of its embedded %v, which drops the other fields; give that field a name", f.Type)
-			}
-		}
-	}
-	if !o.mustComeBack() {
-		return nil
-	}
-	back := reflect.New(v.Type()).Elem()
-	if err == nil && !isNull(text) {
-		err = json.Unmarshal(text, back.Addr().Interface())
-	}
-	if err != nil {
-		return refused("cannot be read from its own JSON: %v", err)
-	}
-	if !v.CanAddr() {
-		back = back.Convert(back.Type())
-	}
-	if again, _ := marshalValue(back); !bytes.Equal(again, text) {
-		return refused("is written as %.100s, but would come back as %.100s; give it a marshaller and an unmarshaller that agree", text, again)
-	}
-	return nil
-}
-
 func (o *outlet) inspectStruct(v reflect.Value, s *shape) (all *mend) {
 	for at := range s.fields {
 		f := &s.fields[at]
@@ -142,8 +107,15 @@ func (o *outlet) inspectStruct(v reflect.Value, s *shape) (all *mend) {
 		case f.isSkipped && o.mustComeBack() && !value.IsZero():
 			needed = refused("is set, but would be lost because of its tag `json:\"-\"`")
 		case f.isSkipped || f.isHidden:
-		case f.omitsEmpty && o.mustComeBack() && !o.has(asKey) && isEmptyButNotNil(value):
+		case f.omitsEmpty && o.keepsSpelling() && isEmptyButNotNil(value):
 			needed = &mend{IsEmpty: true}
+		case o.keepsSpelling() && (f.omitsZero && !f.asksIsZero || f.omitsEmpty && value.CanFloat()) && value.IsZero():
+			needed = negativeZeros(value)
+		case f.asksIsZero && o.mustComeBack() && f.Type != timeType && !value.IsZero() && saysIsZero(value):
+			needed = refused("is set, but would be lost because of its method IsZero; remove omitzero from its tag")
+		case f.name == "" && o.mustComeBack() && value.Kind() == reflect.Pointer && !value.IsNil() && isWrittenAs(value, []byte("{}")):
+			// Only one of its fields would make encoding/json allocate an embedded struct.
+			needed = o.inspect(value).allocated()
 		default:
 			needed = o.inspect(value)
 		}
@@ -152,6 +124,40 @@ func (o *outlet) inspectStruct(v reflect.Value, s *shape) (all *mend) {
 		}
 	}
 	return all
+}
+
+// negativeZeros returns the mend for a value that is left out as zero, although some of its floats may be -0.
+func negativeZeros(v reflect.Value) (all *mend) {
+	switch {
+	case v.CanFloat() && math.Signbit(v.Float()):
+		return &mend{IsNegativeZero: true}
+	case v.Kind() == reflect.Struct:
+		for _, f := range shapeOf(v.Type()).fields {
+			if needed := negativeZeros(v.Field(f.Index[0])); needed != nil {
+				all = all.with(f.Name, ".%s", needed)
+			}
+		}
+	case v.Kind() == reflect.Array:
+		for at := range v.Len() {
+			if needed := negativeZeros(v.Index(at)); needed != nil {
+				all = all.with(strconv.Itoa(at), "[%s]", needed)
+			}
+		}
+	}
+	return all
+}
+
+// saysIsZero calls the method IsZero of a value, or of a pointer to it.
+func saysIsZero(v reflect.Value) bool {
+	if !v.CanInterface() {
+		return false
+	}
+	if !v.Type().Implements(zeroerType) {
+		pointer := reflect.New(v.Type())
+		pointer.Elem().Set(v)
+		v = pointer
+	}
+	return v.Interface().(zeroer).IsZero()
 }
 
 func isEmptyButNotNil(v reflect.Value) bool {

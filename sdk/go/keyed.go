@@ -84,17 +84,22 @@ func Fold[K, T, S any](keyed KeyedStream[K, T], f func(state S, record T) S) Str
 		*current = subject{"state", parts.next()}
 		state := states.read(current.text)
 		out, current.what = append(out, '['), "record"
+		var written []byte
 		for records := itemsOf(parts.next()); ; {
 			record := records.next()
 			if record == nil {
 				return append(out, ']')
 			}
-			current.text = record
-			if state = f(state, read(record)); states.isLossy {
-				state = states.settled(state)
+			if states.isReread && written != nil {
+				state = states.read(written)
 			}
+			current.text = record
+			state = f(state, read(record))
 			// The state is written at once, because the next call may change it in place.
-			out = states.write(separate(out), state)
+			out = separate(out)
+			start := len(out)
+			out = states.write(out, state)
+			written = out[start:]
 		}
 	})
 	return next[Folded[K, S]](keyed.plan, "fold", keyed.keyed, call, &outlet{}, nil)

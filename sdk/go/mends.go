@@ -1,9 +1,10 @@
-// Restores what encoding/json drops from common values: the zone of a time, and the difference between nil and empty.
+// Restores what encoding/json drops from common values: the zone of a time, the difference between nil and empty, and the like.
 
 package millrace
 
 import (
 	"fmt"
+	"math"
 	"reflect"
 	"strconv"
 	"sync"
@@ -17,6 +18,11 @@ type mend struct {
 	Zone    *zone            `json:"zone,omitempty"`
 	IsEmpty bool             `json:"empty,omitempty"`
 	IsNil   bool             `json:"nil,omitempty"`
+	// IsAllocated is set for a pointer that would come back nil.
+	IsAllocated    bool `json:"allocated,omitempty"`
+	IsNegativeZero bool `json:"negative,omitempty"`
+	// Bytes is the content of a slice of bytes, or the binary form of a big.Float.
+	Bytes []byte `json:"bytes,omitempty"`
 
 	// refusal says why the part of the value at path cannot be mended.
 	refusal, path string
@@ -44,6 +50,15 @@ func (m *mend) with(name, format string, part *mend) *mend {
 	return m
 }
 
+// allocated makes the mend of a value, which may be nil, that of a pointer to it.
+func (m *mend) allocated() *mend {
+	if m == nil {
+		m = &mend{}
+	}
+	m.IsAllocated = true
+	return m
+}
+
 func (o *outlet) inspectTime(t time.Time) *mend {
 	location := t.Location()
 	// The component's local time is UTC, so an instant is one key in both.
@@ -53,7 +68,10 @@ func (o *outlet) inspectTime(t time.Time) *mend {
 	abbreviation, offset := t.Zone()
 	start, end := t.ZoneBounds()
 	z := &zone{location.String(), offset, abbreviation == location.String() && start.IsZero() && end.IsZero()}
-	if z.IsFixed = z.IsFixed && location != time.Local; z.IsFixed && z.Name == "" && offset%60 == 0 {
+	z.IsFixed = z.IsFixed && location != time.Local
+	// A mere offset comes back by itself, unless it is taken for UTC or the local time.
+	_, local := t.Local().Zone()
+	if z.IsFixed && z.Name == "" && offset%60 == 0 && (offset != 0 && offset != local || o.has(asKey)) {
 		return nil
 	}
 	if _, err := z.location(); err != nil {
@@ -93,6 +111,9 @@ func (m *mend) apply(v reflect.Value) {
 	}
 	switch kind := v.Kind(); {
 	case kind == reflect.Pointer:
+		if m.IsAllocated && v.IsNil() && v.CanSet() {
+			v.Set(reflect.New(v.Type().Elem()))
+		}
 		m.apply(v.Elem())
 	case m.Zone != nil && v.Type() == timeType && v.CanSet():
 		location, err := m.Zone.location()
@@ -103,6 +124,16 @@ func (m *mend) apply(v reflect.Value) {
 		v.Set(reflect.ValueOf(v.Interface().(time.Time).Add(-dropped).In(location)))
 	case m.IsNil && v.CanSet():
 		v.SetZero()
+	case m.IsNegativeZero && v.CanFloat() && v.CanSet():
+		v.SetFloat(math.Copysign(0, -1))
+	case m.Bytes != nil && kind == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
+		v.SetBytes(m.Bytes)
+	case m.Bytes != nil && isBigFloat(v.Type()) && v.CanSet():
+		// Otherwise the number would be rounded to the precision that it has now.
+		v.SetZero()
+		if err := v.Addr().Interface().(binary).GobDecode(m.Bytes); err != nil {
+			panic(err)
+		}
 	case m.IsEmpty && kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	case m.IsEmpty && kind == reflect.Map:

@@ -64,8 +64,13 @@ func (a *Application) Build(context []byte) (plan []byte, err error) {
 		return nil, err
 	}
 	a.functions = functions
+	// Without a name, the job gets the default one.
+	var name *string
+	if env.name != "" {
+		name = &env.name
+	}
 	return json.Marshal(map[string]any{
-		"name": env.name, "args": args.names(), "steps": env.plan.steps, "operators": env.operators,
+		"name": name, "args": args.names(), "steps": env.plan.steps, "operators": env.operators,
 		"hasExactValues": told.HasExactValues,
 	})
 }

@@ -4,7 +4,6 @@ package millrace
 
 import (
 	"fmt"
-	"os"
 	"reflect"
 )
 
@@ -43,6 +42,10 @@ func (o *outlet) has(uses use) bool { return o.uses&uses == uses }
 // mustComeBack reports whether values have to come back as they went in.
 func (o *outlet) mustComeBack() bool { return o.isExact && o.has(readAgain) }
 
+// keepsSpelling reports whether values that mean the same, such as nil and empty, have to stay different. As keys they do
+// not, because they would be two keys.
+func (o *outlet) keepsSpelling() bool { return o.mustComeBack() && !o.has(asKey) }
+
 // isByPointer reports whether encoding/json gets a pointer to each value. A key has the same text with either setting,
 // because state is stored by that text.
 func (o *outlet) isByPointer() bool { return o.has(behindPointer) || o.isExact && !o.has(asKey) }
@@ -73,24 +76,3 @@ func (o *outlet) demand(uses use) {
 func keyWriter[K any](p *plan) func([]byte, K) []byte {
 	return writerOf[K](newOutlet[K](p, readAgain|asKey))
 }
-
-// stateCodec reads and writes a state that a function holds for several records in a row.
-type stateCodec[S any] struct {
-	read  func([]byte) S
-	write func([]byte, S) []byte
-	// isLossy is set if storing drops fields, which only values = "json" allows.
-	isLossy bool
-}
-
-func newStateCodec[S any](p *plan, uses use) *stateCodec[S] {
-	o := newOutlet[S](p, uses|readAgain)
-	flaw := flawOf(o.of, o.isByPointer(), false)
-	if flaw != "" {
-		fmt.Fprintf(os.Stderr, "warning: the state %v loses data after each record: %s\n", o.of, flaw)
-	}
-	return &stateCodec[S]{readerOf[S](), writerOf[S](o), flaw != ""}
-}
-
-// settled returns a lossy state as the next record would get it in another call, so that it does not matter where a
-// batch ends.
-func (c *stateCodec[S]) settled(state S) S { return c.read(c.write(nil, state)) }

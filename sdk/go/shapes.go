@@ -10,25 +10,31 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 )
 
 // shape is what encoding/json makes of a type.
 type shape struct {
 	marshals, marshalsByPointer, unmarshals bool
-	// fields are those of a struct that hold data.
+	// fields are those of a struct that hold data or have a name in JSON.
 	fields []field
 }
 
 type field struct {
 	reflect.StructField
 	// name is the field's name in JSON; empty for an embedded struct whose fields take its place.
-	name                            string
-	isHidden, isSkipped, omitsEmpty bool
+	name                                       string
+	isHidden, isSkipped, omitsEmpty, omitsZero bool
+	// asksIsZero is set if the field's method IsZero decides whether it is left out.
+	asksIsZero bool
 }
+
+type zeroer interface{ IsZero() bool }
 
 var (
 	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
 	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
+	zeroerType      = reflect.TypeFor[zeroer]()
 
 	kindsWithoutForm = []reflect.Kind{reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer}
 
@@ -58,7 +64,8 @@ func shapeOf(t reflect.Type) *shape {
 		s.unmarshals = pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(textUnmarshaler)
 	}
 	for at := 0; t.Kind() == reflect.Struct && at < t.NumField(); at++ {
-		if declared := t.Field(at); declared.Name != "_" && declared.Type.Size() > 0 {
+		// A field without data still matters if it takes a name in JSON.
+		if declared := t.Field(at); declared.Name != "_" && (declared.Type.Size() > 0 || declared.IsExported() && !declared.Anonymous) {
 			s.fields = append(s.fields, fieldOf(declared))
 		}
 	}
@@ -71,12 +78,25 @@ func fieldOf(declared reflect.StructField) field {
 	options := strings.Split(tag, ",")
 	f := field{StructField: declared, name: options[0], isSkipped: tag == "-"}
 	f.omitsEmpty = slices.Contains(options[1:], "omitempty")
+	f.omitsZero = slices.Contains(options[1:], "omitzero")
+	f.asksIsZero = f.omitsZero && (f.Type.Implements(zeroerType) || reflect.PointerTo(f.Type).Implements(zeroerType))
+	if strings.ContainsFunc(f.name, spoilsName) {
+		f.name = ""
+	}
 	isEmbedded := f.Anonymous && pointee(f.Type).Kind() == reflect.Struct
 	f.isHidden = !f.IsExported() && !isEmbedded
 	if f.name == "" && !isEmbedded {
 		f.name = f.Name
 	}
 	return f
+}
+
+// spoilsName reports whether encoding/json ignores the name in a tag that has this character.
+func spoilsName(r rune) bool {
+	if r <= unicode.MaxASCII {
+		return unicode.IsControl(r) || strings.ContainsRune("\"'`\\", r)
+	}
+	return !unicode.IsLetter(r) && !unicode.IsDigit(r)
 }
 
 func pointee(t reflect.Type) reflect.Type {
@@ -137,6 +157,8 @@ func (c *typeCheck) flawOfStruct(t reflect.Type, hasAddress bool) string {
 			return fmt.Sprintf("only a pointer to %v has a marshaller; use *%[1]v", t)
 		case f.isHidden, c.isStrict && !f.IsExported() && f.Type.Kind() == reflect.Pointer:
 			return fmt.Sprintf("the field %s of %v is not exported; export it, or give the type MarshalJSON and UnmarshalJSON", f.Name, t)
+		case c.isStrict && f.name == "" && shapeOf(pointee(f.Type)).writesItself(hasAddress || f.Type.Kind() == reflect.Pointer):
+			return fmt.Sprintf("the marshaller of %v is not used where it is embedded in %v; give that field a name", f.Type, t)
 		}
 		if flaw := c.flaw(f.Type, hasAddress); flaw != "" {
 			return flaw

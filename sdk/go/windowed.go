@@ -61,7 +61,8 @@ func AggregateWindow[K, T, S any](w WindowedStream[K, T], add func(state S, reco
 		more["merge"] = p.register(func(input []byte) []byte {
 			both := itemsOf(input)
 			first, second := itemsOf(both.next()), itemsOf(both.next())
-			one, other := fold(first.next(), first.next()), fold(second.next(), second.next())
+			one := states.settled(fold(first.next(), first.next()))
+			other := states.settled(fold(second.next(), second.next()))
 			p.functions.current = subject{"states and records to merge", input}
 			return states.write(nil, merge(one, other))
 		})
@@ -74,23 +75,30 @@ func AggregateWindow[K, T, S any](w WindowedStream[K, T], add func(state S, reco
 	})
 }
 
-// folder returns a function that folds a list of records into a state.
+// rereadBytesMax is the size up to which the state of a window is written and read between two records. Without a limit,
+// a state that grows with each record would take quadratic time.
+const rereadBytesMax = 1024
+
+// folder returns a function that folds a list of records into a state. Its caller writes or settles the result.
 func folder[T, S any](p *plan, states *stateCodec[S], add func(S, T) S) func(state, records []byte) S {
 	read, current := readerOf[T](), &p.functions.current
 	return func(text, records []byte) S {
 		*current = subject{"state", text}
-		state := states.read(text)
+		state, items := states.read(text), itemsOf(records)
 		current.what = "record"
-		for items := itemsOf(records); ; {
-			record := items.next()
-			if record == nil {
-				return state
-			}
+		for record := items.next(); record != nil; {
 			current.text = record
-			if state = add(state, read(record)); states.isLossy {
-				state = states.settled(state)
+			state = add(state, read(record))
+			switch record = items.next(); {
+			case record == nil:
+			case states.isLossy || states.isReread && len(text) <= rereadBytesMax:
+				text = states.write(nil, state)
+				state = states.read(text)
+			case states.checked != nil:
+				states.check(state)
 			}
 		}
+		return state
 	}
 }
 

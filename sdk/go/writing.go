@@ -56,7 +56,9 @@ func isPlainUnicode(text string) bool {
 }
 
 func (o *outlet) writeRaw(out []byte, value json.RawMessage) []byte {
-	if json.Valid(value) && utf8.Valid(value) && !bytes.Contains(value, tagStart) {
+	// White space needs a mend to come back.
+	isSpaced := o.keepsSpelling() && bytes.ContainsAny(value, " \t\r\n")
+	if !isSpaced && json.Valid(value) && utf8.Valid(value) && !bytes.Contains(value, tagStart) {
 		return append(out, value...)
 	}
 	return o.write(out, reflect.ValueOf(value))

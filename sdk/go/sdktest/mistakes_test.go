@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"math"
 	"math/big"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,11 @@ type (
 	}
 	// cents reads euros, but writes cents.
 	cents int
+	// shouted cannot tell how it was spelled.
+	shouted string
 )
+
+func (s shouted) MarshalText() ([]byte, error) { return []byte(strings.ToUpper(string(s))), nil }
 
 func (c *cents) UnmarshalJSON(text []byte) error {
 	defer func() { *c *= 100 }()
@@ -100,8 +105,25 @@ func TestValuesThatWouldChangeAreRefused(t *testing.T) {
 	type secret struct {
 		Token string `json:"-"`
 	}
+	type misnamed struct {
+		A int `json:"a'b"`
+		B int `json:"A"`
+	}
+	type ambiguous struct {
+		time.Time
+		*big.Int
+	}
+	type optional struct {
+		At *time.Time `json:",omitzero"`
+	}
 	check(t, true, map[string]func(lines){
-		"the field count of main.hidden is not exported": asRecord([]*hidden{}),
+		`have the name "A"`:                                asRecord(misnamed{}),
+		"is not used where it is embedded":                 asRecord(ambiguous{}),
+		"because of its method IsZero":                     asRecord(optional{&time.Time{}}),
+		"without POSIX or Longest":                         asRecord(regexp.MustCompilePOSIX("a|ab")),
+		`would come back as "ABC"`:                         asRecord(shouted("abc")),
+		"its JSON lacks its precision":                     asKey(big.NewFloat(0.1)),
+		"the field count of main.hidden is not exported":   asRecord([]*hidden{}),
 		"use *big.Int":                                     asRecord(map[string]big.Int{}),
 		"which type is in the interface error":             asRecord[error](nil),
 		"no form for the keys of map[float64]int":          asRecord(map[float64]int{}),

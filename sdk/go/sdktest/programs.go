@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"database/sql"
 	"encoding/binary"
+	"encoding/json"
 	"math/big"
 	"net/netip"
 	"slices"
@@ -84,6 +85,7 @@ func randomOf(e event) *sample { return randomSample(e.random()) }
 var programs = []program{
 	mapped("random record", randomOf),
 	mapped("random any", func(e event) any { return randomAny(e.random(), 4) }),
+	mapped("raw", func(e event) json.RawMessage { return randomRaw(e.random()) }),
 	mapped("text", func(e event) string { return strings.ToUpper(e.Text) }),
 	mapped("bytes", func(e event) []byte { return pick(e.random(), nil, binary.AppendUvarint(nil, e.ID), []byte{}) }),
 	mapped("digest", func(e event) [32]byte { return sha256.Sum256([]byte(e.Text)) }),

@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/big"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -54,9 +55,20 @@ type origin struct {
 	Since   *time.Time `json:"since,omitempty"`
 }
 
+type (
+	// Extra has no JSON while it is zero.
+	Extra struct {
+		Weight float64    `json:",omitempty"`
+		Point  [2]float32 `json:",omitzero"`
+	}
+	stamp        struct{ time.Time }
+	wrappedStamp struct{ stamp }
+)
+
 // sample has a field for each kind of value.
 type sample struct {
 	origin
+	*Extra
 	Text     string
 	Signed   int64 `json:"signed,string"`
 	Unsigned uint64
@@ -70,13 +82,18 @@ type sample struct {
 	Times    map[string][]time.Time
 	Loose    any
 	Raw      json.RawMessage
+	Pointed  *json.RawMessage
+	Number   json.Number
+	Stamp    wrappedStamp
+	IP       net.IP
+	Precise  *big.Float
 	Next     *sample
 }
 
 func randomTime(r *rand.Rand) time.Time {
 	// Before 1893, the offsets of both cities had seconds.
 	at := time.Unix(r.Int64N(8e9)-4e9, r.Int64N(1e9))
-	return at.In(pick(r, time.UTC, berlin, newYork, time.FixedZone("CET", 3600), time.FixedZone("odd", -3723)))
+	return at.In(pick(r, time.UTC, berlin, newYork, time.FixedZone("CET", 3600), time.FixedZone("odd", -3723), time.FixedZone("", 0), time.FixedZone("", 7200)))
 }
 
 func randomAny(r *rand.Rand, depth int) any {
@@ -87,18 +104,26 @@ func randomAny(r *rand.Rand, depth int) any {
 	return pick[any](r, nil, true, r.NormFloat64(), randomText(r), []any{}, map[string]any{})
 }
 
+func randomRaw(r *rand.Rand) json.RawMessage {
+	return json.RawMessage(pick(r, `{"a":[1.0]}`, "null", `"a b"`, " {\"a\": 1}\n"))
+}
+
 func randomSample(r *rand.Rand) *sample {
-	since := randomTime(r)
+	since, raw, minusZero := randomTime(r), randomRaw(r), math.Copysign(0, -1)
 	s := &sample{
 		origin: origin{pick(r, netip.Addr{}, netip.MustParseAddr("2001:db8::1")), pick(r, nil, &since)},
 		Text:   randomText(r), Signed: int64(r.Uint64()), Unsigned: r.Uint64(), Small: r.Float32(),
-		Float: pick(r, math.Ldexp(r.Float64(), r.IntN(2000)-1000), math.Copysign(0, -1), math.MaxFloat64, 1e21),
+		Float: pick(r, math.Ldexp(r.Float64(), r.IntN(2000)-1000), minusZero, math.MaxFloat64, 1e21),
 		Big:   pick(r, nil, new(big.Int).Lsh(big.NewInt(int64(r.Uint64())), r.UintN(300))),
 		Bytes: pick(r, nil, []byte{}, []byte{0xff, 0, byte(r.Uint32())}), Digest: [4]byte{1: byte(r.Uint32())},
 		Tags:   pick(r, nil, []string{}, []string{randomText(r)}),
 		Counts: pick(r, nil, map[int8]int64{}, map[int8]int64{-128: math.MinInt64, 7: 1}),
 		Times:  map[string][]time.Time{randomText(r): {randomTime(r), {}}, "\ufdd0": {randomTime(r)}},
-		Loose:  randomAny(r, 3), Raw: pick(r, nil, json.RawMessage(`{"a":[1.0]}`)),
+		Loose:  randomAny(r, 3), Raw: pick(r, nil, randomRaw(r)),
+		Pointed: pick(r, nil, &raw), Number: pick[json.Number](r, "", "1.10"), Stamp: wrappedStamp{stamp{randomTime(r)}},
+		Extra:   pick(r, nil, &Extra{}, &Extra{Weight: 1}, &Extra{minusZero, [2]float32{0, float32(minusZero)}}),
+		IP:      pick(r, nil, net.IP{}, net.IP{10, 0, 0, 1}, net.IPv4(10, 0, 0, 1)),
+		Precise: pick(r, nil, big.NewFloat(0.1), new(big.Float).SetPrec(200).SetRat(big.NewRat(1, 3))),
 	}
 	if r.IntN(4) == 0 {
 		s.Next = randomSample(r)
@@ -120,6 +145,8 @@ func shown(v reflect.Value) string {
 		case time.Time:
 			// A zone that has become a mere offset shows half a year later.
 			return fmt.Sprint(value.Unix(), value, value.Location(), value.AddDate(0, 6, 0))
+		case *big.Float:
+			return fmt.Sprint(value.Prec(), value.Text('p', 0))
 		case *big.Int, *big.Rat, netip.Addr:
 			return fmt.Sprint(value)
 		}

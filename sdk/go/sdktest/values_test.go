@@ -50,6 +50,27 @@ func TestALocalTimeComesBackEqualButIsTheSameKeyWithEitherSetting(t *testing.T) 
 	}
 }
 
+func TestANewFieldWithOmitzeroLeavesAKeyAsItWas(t *testing.T) {
+	type later struct {
+		Name   string `json:"User"`
+		Status int
+		Region string          `json:",omitzero"`
+		Since  time.Time       `json:",omitzero"`
+		Raw    json.RawMessage `json:",omitzero"`
+	}
+	keysOf := func(pipeline func(lines)) string {
+		app := millrace.NewApplication(func(env *millrace.Environment, _ *millrace.Args) error {
+			pipeline(millrace.Read(env, millrace.ReadLines("in")))
+			return nil
+		})
+		must(app.Build([]byte(`{"hasExactValues":true}`)))
+		return string(must(app.Call(0, []byte(`["a"]`))))
+	}
+	if before, after := keysOf(asKey(route{"ann", 200})), keysOf(asKey(later{Name: "ann", Status: 200})); before != after {
+		t.Errorf("the keys %s have become %s", before, after)
+	}
+}
+
 func TestWithoutExactValuesOnlyExportedFieldsAreKeptWhereverABatchEnds(t *testing.T) {
 	for _, batch := range []int{1, 1024} {
 		expectLines(t, func(s lines) {
@@ -88,6 +109,9 @@ func TestPlansNameTheRegistryAndTheClocks(t *testing.T) {
 		millrace.FoldWindow(millrace.KeyBySelf(orders).Window(windows), addCount)
 		return nil
 	}).Build([]byte("{}")))
+	if !strings.Contains(string(plan), `"name":null,"operators"`) {
+		t.Errorf("an application without a name does not leave it to the core: %s", plan)
+	}
 	for _, part := range []string{
 		`"format":"avro-confluent"`, `"schema-registry":{"url":"http://registry","username":"ann"}`, `"records":"json"`,
 		`{"timestamps":{"delayMs":1000,"of":0}}`, `"fires":{"processingTime":1000}`,
