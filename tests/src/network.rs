@@ -75,11 +75,13 @@ impl Drop for Network {
 
 async fn relay(listener: TcpListener, target: String, index: usize, cuts: watch::Receiver<Cuts>) {
     while let Ok((incoming, from)) = listener.accept().await {
-        let Some(process) = incoming.local_addr().ok().and_then(|here| process_of(from, here)) else { continue };
-        let link = (process, index);
+        let Ok(here) = incoming.local_addr() else { continue };
         let target = target.clone();
         let cuts = cuts.clone();
         tokio::spawn(async move {
+            // The search is slow on a busy machine, and must not hold up the other links.
+            let Ok(Some(process)) = tokio::task::spawn_blocking(move || process_of(from, here)).await else { return };
+            let link = (process, index);
             let Ok(outgoing) = TcpStream::connect(&target).await else { return };
             let _ = (incoming.set_nodelay(true), outgoing.set_nodelay(true));
             let ((from_client, to_client), (from_server, to_server)) = (incoming.into_split(), outgoing.into_split());

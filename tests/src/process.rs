@@ -75,6 +75,10 @@ impl Process {
         let output = folder.join(format!("{name}.out"));
         let log = folder.join(format!("{name}.log"));
         let mut command = bound_to_this_thread(program);
+        // Unoptimised processes of several tests share the processors, and a leader would lose its lease all the time.
+        if cfg!(debug_assertions) {
+            command.env("MILLRACE_HIGH_AVAILABILITY_RAFT_ELECTION_TIMEOUT", "1500 ms");
+        }
         command
             .args(arguments)
             .env(COMPILE_WRAPPER, repository::root().join("tests/compile-once"))

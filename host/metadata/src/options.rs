@@ -122,15 +122,16 @@ pub struct Timing {
 
 impl Default for Timing {
     fn default() -> Self {
-        Self {
-            heartbeat_interval: Duration::from_millis(70),
-            election_timeout_min: Duration::from_millis(200),
-            election_timeout_max: Duration::from_millis(400),
-        }
+        Self::with_election_timeout(Duration::from_millis(400))
     }
 }
 
 impl Timing {
+    /// Returns the timing with this [`Timing::election_timeout_max`], and the other values in proportion.
+    pub fn with_election_timeout(timeout: Duration) -> Self {
+        Self { heartbeat_interval: timeout * 7 / 40, election_timeout_min: timeout / 2, election_timeout_max: timeout }
+    }
+
     /// Returns how long a leader may act after a quorum last accepted its call. The lease is 20% shorter than
     /// [`Timing::election_timeout_max`], to allow for clock drift.
     pub fn lease(&self) -> Duration {

@@ -71,6 +71,7 @@ pub(crate) const ADOPTION_TIMEOUT: &str = "jobmanager.adoption.timeout";
 pub(crate) const RPC_PEERS: &str = "jobmanager.rpc.peers";
 pub(crate) const RAFT_ID: &str = "high-availability.raft.id";
 pub(crate) const RAFT_PEERS: &str = "high-availability.raft.peers";
+pub(crate) const RAFT_ELECTION_TIMEOUT: &str = "high-availability.raft.election-timeout";
 pub(crate) const RAFT_JOIN: &str = "high-availability.raft.join";
 pub(crate) const SKIPPED_ENTRIES: &str = millrace_metadata::SKIPPED_ENTRIES_OPTION;
 pub(crate) const HA_STORAGE_DIR: &str = "high-availability.storageDir";
@@ -147,6 +148,12 @@ const PROCESS_OPTIONS: &[OptionSpec] = &[
         "initial members of a group of JobManagers, ID=HOST:RPC_PORT:REST_PORT separated by ','",
     ),
     option(RAFT_JOIN, Kind::Flag, "", "whether a JobManager waits to be added to an existing group"),
+    option(
+        RAFT_ELECTION_TIMEOUT,
+        Kind::Duration,
+        "400 ms",
+        "how long a leader may be silent before it is replaced; must be the same on all members",
+    ),
     option(SKIPPED_ENTRIES, Kind::Text, "", "indexes of unreadable entries to skip in the metadata log"),
     option(REGISTRATION_TIMEOUT, Kind::Duration, "5 min", "how long a TaskManager tries to register before it exits"),
     option(ORPHAN_TIMEOUT, Kind::Duration, "30 s", "how long tasks keep running without a leading JobManager"),

@@ -1,11 +1,12 @@
 //! Membership of a JobManager in a group, from its flags and options.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use millrace_metadata::{Formation, MemberAddresses, MemberId, MetadataOptions};
+use millrace_metadata::{Formation, MemberAddresses, MemberId, MetadataOptions, Timing};
 use millrace_storage::{StorageAccess, StorageError};
 
 use crate::config::{self, Configuration};
@@ -14,6 +15,9 @@ use crate::roles::machine;
 /// How long a starting member waits for the shared storage to note its run.
 const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The election timeouts that a group may have.
+const ELECTION_TIMEOUTS_MS: RangeInclusive<u64> = 100..=10_000;
+
 /// Returns the options of the metadata service, whose data is below the data folder.
 pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -> Result<MetadataOptions> {
     let mut options = MetadataOptions::new(data_dir.join("metadata.redb"));
@@ -21,6 +25,7 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
         .context(config::RAFT_PEERS)?;
     let joins = configuration.flag(config::RAFT_JOIN)?.unwrap_or(false);
     options.tls = configuration.peer_tls()?;
+    options.timing = timing(configuration.duration_ms(config::RAFT_ELECTION_TIMEOUT)?)?;
     options.skipped_entries = skipped_entries(configuration.text(config::SKIPPED_ENTRIES))?;
     let id = configuration.text(config::RAFT_ID);
     options.member = match id {
@@ -52,6 +57,17 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
         options.formation = Formation::Bootstrap(BTreeMap::from([(options.member, addresses)]));
     }
     Ok(options)
+}
+
+fn timing(election_timeout_ms: u64) -> Result<Timing> {
+    ensure!(
+        ELECTION_TIMEOUTS_MS.contains(&election_timeout_ms),
+        "{} is {election_timeout_ms} ms: choose between {} and {} ms",
+        config::RAFT_ELECTION_TIMEOUT,
+        ELECTION_TIMEOUTS_MS.start(),
+        ELECTION_TIMEOUTS_MS.end()
+    );
+    Ok(Timing::with_election_timeout(Duration::from_millis(election_timeout_ms)))
 }
 
 /// Notes in the shared storage that a member of a group runs. Returns whether it is certain that it never has before.
@@ -197,6 +213,10 @@ mod tests {
         let skipped = of(&["high-availability.raft.skipped-entries=7, 9"]).unwrap().skipped_entries;
         assert_eq!(skipped, BTreeSet::from([7, 9]));
         assert!(error(&["high-availability.raft.skipped-entries=seven"]).contains("seven"));
+        assert_eq!(of(&[]).unwrap().timing, Timing::default());
+        let slow = of(&["high-availability.raft.election-timeout=2 s"]).unwrap().timing;
+        assert_eq!(slow.lease(), Duration::from_millis(1_600));
+        assert!(error(&["high-availability.raft.election-timeout=1 h"]).contains("between 100 and 10000 ms"));
         let alone = of(&[]).unwrap().formation;
         let own = MemberAddresses { rpc: "127.0.0.1:6123".to_owned(), rest: "127.0.0.1:8081".to_owned() };
         assert_eq!(alone, Formation::Bootstrap(BTreeMap::from([(1, own)])));
