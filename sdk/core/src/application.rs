@@ -136,9 +136,11 @@ impl Builder<'_> {
 
     fn keys(&self, keyed: Keyed) -> impl Fn(&[Json]) -> Result<Vec<Json>> + use<> {
         let select = keyed.by.map(|function| plain::keys(self.function(function)));
-        move |records| match &select {
-            Some(select) => select(records),
-            None => records.iter().map(|key| canonical(key)).collect(),
+        let select_tagged = keyed.tagged_by.map(|function| plain::keys(self.function(function)));
+        move |records| match (&select, &select_tagged) {
+            (Some(select), _) => select(records),
+            (None, Some(select)) => plain::own_keys(records, select),
+            (None, None) => records.iter().map(|key| canonical(key)).collect(),
         }
     }
 

@@ -9,7 +9,7 @@ use std::marker::PhantomData;
 use millrace::data::DecodeError;
 use millrace::graph::Format;
 use millrace::{Decode, Encode, Error, ExactKafkaFields, ExactKafkaRecord, Result};
-use millrace_services::values::{Level, plain};
+use millrace_services::values::{Level, MARKER, plain};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -79,8 +79,9 @@ fn untagged(json: &str) -> Result<&str> {
 }
 
 fn encoded(value: &str, format: Part) -> Result<Option<Vec<u8>>> {
+    let is_undefined = value.contains(MARKER) && matches!(Level::of(value)?.tag(), Some(("undefined", _)));
     Ok(match format {
-        _ if value == "null" => None,
+        _ if value == "null" || is_undefined => None,
         Part::Json => Some(plain(value)?.into_owned().into_bytes()),
         Part::Text | Part::Bytes => Some(bytes_of(value)?.into_owned()),
     })
@@ -90,12 +91,26 @@ fn encoded(value: &str, format: Part) -> Result<Option<Vec<u8>>> {
 fn headers(json: &str) -> Result<Vec<(Raw<'_>, Raw<'_>)>> {
     let wrong = || Error::msg("the headers of a Kafka record must be a list of names with values");
     match Level::of(untagged(json)?)? {
+        Level::Word("null") => Ok(Vec::new()),
         Level::Object(fields) => Ok(fields),
         Level::List(pairs) => {
             pairs.into_iter().map(|pair| serde_json::from_str(untagged(pair.get())?).map_err(|_| wrong())).collect()
         }
         _ => Err(wrong()),
     }
+}
+
+/// Returns the field `headers` of a row: names and values, and last the positions of the values that are null.
+pub fn headers_field(json: &str) -> Result<Vec<u8>> {
+    let mut all = Vec::new();
+    let mut nulls = Vec::new();
+    for (position, (name, value)) in headers(json)?.into_iter().enumerate() {
+        let value = encoded(value.get(), Part::Bytes)?;
+        nulls.extend(value.is_none().then(|| position.to_string()));
+        all.extend([bytes_of(name.get())?.into_owned(), value.unwrap_or_default()]);
+    }
+    all.extend((!nulls.is_empty()).then(|| nulls.join(",").into_bytes()));
+    Ok(fields(&all))
 }
 
 /// Returns the row of a record, with the fields [`WRITTEN`].
@@ -111,18 +126,8 @@ pub fn row(record: &str, formats: Parts, has_topic: bool) -> Result<Vec<u8>> {
     let nulls = [("key", &key), ("value", &value)].into_iter().filter(|(_, part)| part.is_none());
     let nulls = nulls.map(|(name, _)| name).collect::<Vec<_>>().join(",");
 
-    let mut of_headers = Vec::new();
-    let mut null_headers = Vec::new();
-    for (position, (name, value)) in
-        headers(written.headers.map_or("[]", |headers| headers.get()))?.into_iter().enumerate()
-    {
-        let value = encoded(value.get(), Part::Bytes)?;
-        null_headers.extend(value.is_none().then(|| position.to_string()));
-        of_headers.extend([bytes_of(name.get())?.into_owned(), value.unwrap_or_default()]);
-    }
-    of_headers.extend((!null_headers.is_empty()).then(|| null_headers.join(",").into_bytes()));
-
-    let mut all = vec![key.unwrap_or_default(), value.unwrap_or_default(), nulls.into_bytes(), fields(&of_headers)];
+    let headers = headers_field(written.headers.map_or("[]", |headers| headers.get()))?;
+    let mut all = vec![key.unwrap_or_default(), value.unwrap_or_default(), nulls.into_bytes(), headers];
     if has_topic {
         let topic = written.topic.ok_or_else(|| Error::msg("neither the sink nor the Kafka record names a `topic`"))?;
         all.push(topic.into_bytes());
@@ -161,5 +166,21 @@ impl Encode<Vec<u8>> for Joined {
     fn encode(row: &Vec<u8>, out: &mut Vec<u8>) -> Result<()> {
         out.extend_from_slice(row);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn undefined_parts_of_a_record_are_null() {
+        let row_with = |part: &str| {
+            let record = format!(r#"{{"key":{part},"value":{part},"headers":[["name",{part}]]}}"#);
+            row(&record, Parts { key: Part::Text, value: Part::Json }, false).unwrap()
+        };
+        assert_eq!(row_with("{\"\u{fdd0}\":[\"undefined\",null]}"), row_with("null"));
+        assert_ne!(row_with("{\"\u{fdd0}\":[\"float\",null,\"NaN\"]}"), row_with("null"));
     }
 }

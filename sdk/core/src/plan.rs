@@ -102,6 +102,9 @@ pub struct Keyed {
     /// The key selector; `None`: each record is its own key.
     #[serde(default)]
     pub by: Option<u32>,
+    /// Without `by`: the selector for those records that have tags, since only their language knows which are equal.
+    #[serde(default)]
+    pub tagged_by: Option<u32>,
 }
 
 /// The record format of a connector or of another component.

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { application, files } from "../index.js";
+import { application, files, kafka } from "../index.js";
 import { run } from "../testing.js";
 import { functions } from "./app.js";
 import { IN_COMPONENT, LOSSES, MISTAKES } from "./mistakes.js";
@@ -92,4 +92,15 @@ test("a timer may be at a fraction of a millisecond", async () => {
     await rows((numbers) => numbers.keyBy().process((number, context) => context.setTimer(number + 0.5), { onTimer })),
     ["1", "2"],
   );
+});
+
+test("a test can give a header that has no value", async () => {
+  const job = application((env) =>
+    env
+      .read(kafka.records("broker:9092", "in"), { name: "in" })
+      .map(({ headers }) => headers)
+      .write(files.writeJson("out"), { name: "out" }),
+  );
+  const { out } = await run(job, { inputs: { in: { kafka: [{ headers: [["a", null]] }] } }, sinks: ["out"] });
+  assert.deepEqual(out, ['[["a",null]]']);
 });

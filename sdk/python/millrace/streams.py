@@ -142,6 +142,8 @@ class Stream(Generic[T]):
         keyed: dict[str, Any] = {"of": self._step}
         if function is not None:
             keyed["by"] = self._plan.register(calls.each(function, self._plan.values.key))
+        elif self._plan.values.is_exact:
+            keyed["taggedBy"] = self._plan.register(calls.each(lambda record: record, self._plan.values.key))
         return KeyedStream(self._plan, keyed)
 
     def via(

@@ -60,12 +60,13 @@ def test_sinks_write_the_plain_form():
     ]
 
 
-def test_equal_keys_meet_and_long_numbers_do_not():
+@pytest.mark.parametrize("is_own_key", [False, True])
+def test_equal_keys_meet_and_long_numbers_do_not(is_own_key):
     keys = [Decimal("1.10"), Decimal("1.1"), 1, 1.0, 10**20, 10**20 + 1, frozenset("ab"), frozenset("ba")]
 
     def count(places):
-        counted = places.key_by(keys.__getitem__).window(windows.end_of_input()).fold(lambda total, _: (total or 0) + 1)
-        return counted.map(lambda window: window[1])
+        keyed = places.map(keys.__getitem__).key_by() if is_own_key else places.key_by(keys.__getitem__)
+        return keyed.window(windows.end_of_input()).fold(lambda total, _: (total or 0) + 1).map(lambda window: window[1])
 
     assert sorted(rows(count, range(len(keys)))) == ["1", "1", "2", "2", "2"]
 

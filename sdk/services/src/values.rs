@@ -11,6 +11,7 @@
 //! | `map` | a list of `[key, value]` | sorted | an object, if the keys are distinct texts, numbers or the like |
 //! | `number` | a JSON number, in a string | as it is | the number |
 //! | `bytes` | base64 | as it is | base64, or the bytes where a sink takes bytes |
+//! | `undefined` | `null` | as it is | `null`, also as a part of a Kafka record |
 //! | `opaque` | the name of the type | refused | refused |
 //!
 //! An object whose only field has the name of the marker is written as a `map`, so data from outside is never a tag.

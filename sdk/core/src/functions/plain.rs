@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use millrace::bulk::Records;
 use millrace::{OutputTag, ProcessContext, Result};
-use millrace_services::values::canonical;
+use millrace_services::values::{MARKER, canonical};
 
 use super::{Accumulators, Emitted, Reply, accumulate, check_count};
 use crate::json::{self, Json, Raw};
@@ -123,4 +123,13 @@ pub(crate) fn keys(function: Function) -> impl Fn(&[Json]) -> Result<Vec<Json>> 
 /// Wraps a function that returns the timestamp of each record.
 pub(crate) fn timestamps(function: Function) -> impl Fn(&[Json]) -> Result<Vec<i64>> {
     move |records| json::read(&function.call(&json::array(records))?)
+}
+
+/// Returns the keys of records that are their own keys. Those with tags go through a selector.
+pub(crate) fn own_keys(records: &[Json], select: impl Fn(&[Json]) -> Result<Vec<Json>>) -> Result<Vec<Json>> {
+    let is_tagged = |record: &Json| !record.starts_with('"') && record.contains(MARKER);
+    let tagged: Vec<Json> = records.iter().filter(|record| is_tagged(record)).cloned().collect();
+    let mut selected = if tagged.is_empty() { Vec::new() } else { select(&tagged)? }.into_iter();
+    let key = |record| is_tagged(record).then(|| selected.next()).flatten().map_or_else(|| canonical(record), Ok);
+    records.iter().map(key).collect()
 }

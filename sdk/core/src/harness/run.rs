@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::formats::{bytes_of, from_base64};
-use crate::kafka::fields;
+use crate::kafka::{fields, headers_field};
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -60,8 +60,7 @@ enum Input {
 struct KafkaRecord {
     key: Option<Box<RawValue>>,
     value: Option<Box<RawValue>>,
-    #[serde(default)]
-    headers: Vec<(String, Box<RawValue>)>,
+    headers: Option<Box<RawValue>>,
     #[serde(default)]
     topic: String,
     #[serde(default)]
@@ -75,11 +74,8 @@ impl KafkaRecord {
         let bytes = |part: Option<&RawValue>| part.map_or(Ok(Vec::new()), |part| bytes_of(part.get()).map(Vec::from));
         let nulls = [("key", &self.key), ("value", &self.value)].into_iter().filter(|(_, part)| part.is_none());
         let nulls = nulls.map(|(name, _)| name).collect::<Vec<_>>().join(",");
-        let mut headers = Vec::new();
-        for (name, value) in &self.headers {
-            headers.extend([name.clone().into_bytes(), bytes(Some(value))?]);
-        }
-        let parts = [bytes(self.key.as_deref())?, bytes(self.value.as_deref())?, nulls.into_bytes(), fields(&headers)];
+        let headers = headers_field(self.headers.as_deref().map_or("[]", RawValue::get))?;
+        let parts = [bytes(self.key.as_deref())?, bytes(self.value.as_deref())?, nulls.into_bytes(), headers];
         let place = [self.topic.clone(), self.partition.to_string(), offset.to_string(), self.timestamp.to_string()];
         Ok(fields(&[parts, place.map(String::into_bytes)].concat()))
     }
