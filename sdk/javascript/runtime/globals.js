@@ -59,6 +59,15 @@ define(globalThis, { Promise, queueMicrotask, setTimeout, setInterval, clearTime
 define(globalThis, { console, crypto, structuredClone, Intl, TextDecoder, TextEncoder, URL, URLSearchParams });
 define(globalThis, { fetch, Headers, Response, AbortController, AbortSignal });
 define(Math, { random });
+// The engine's returns negative numbers if the width is a multiple of 32.
+const { asUintN } = BigInt;
+define(BigInt, {
+  /** @param {number} bits @param {bigint} value */
+  asUintN(bits, value) {
+    const result = asUintN(bits, value);
+    return result < 0n ? result + (1n << BigInt(Math.trunc(bits))) : result;
+  },
+});
 localize(Date.prototype, dateMethods);
 localize(Number.prototype, numberMethods);
 localize(BigInt.prototype, numberMethods);

@@ -155,6 +155,13 @@ export const USES = {
     const copy = structuredClone({ twice: [value, value], pattern: /a/g, more: random.pick([1, 2, 3, Math.max]) });
     return [spelled(copy).replace(/,"groups":.*?\)/g, ""), Object.is(...copy.twice)];
   },
+  longIntegers({ below, pick }) {
+    const integer = () => pick([1n, -1n]) * ((1n << BigInt(pick([0, 31, 32, 63, 64, below(200)]))) - BigInt(below(3)));
+    const [one, other, bits] = [integer(), integer() || 1n, pick([0, 8, 31, 32, 33, 64, 128])];
+    const [cut, shift] = [[BigInt.asUintN(bits, one), BigInt.asIntN(bits, one)], BigInt(bits)];
+    const rounded = BigInt(Number(one));
+    return [...cut, one * other, one / other, one % other, one ^ other, one & other, one >> shift, rounded].map(String);
+  },
   digest: (random) =>
     crypto.subtle.digest(random.pick(["SHA-1", "sha-256", "SHA-512", "MD5"]), new TextEncoder().encode(text(random, ["a", "é"]))),
   async promises(random) {

@@ -16,7 +16,7 @@ process.env.TZ = "UTC";
 const SEED = Number(process.env.MILLRACE_SEED ?? 1);
 const ROUNDS = process.env.MILLRACE_ACCEPTANCE ? 300 : 30;
 /** The uses with the most combinations get more rounds. */
-const WEIGHTS = { dateFormat: 20, numbers: 5, order: 3, decoding: 5, dateMethods: 3 };
+const WEIGHTS = { dateFormat: 20, numbers: 5, longIntegers: 10, order: 3, decoding: 5, dateMethods: 3 };
 
 const seedsOf = (name) => Array.from({ length: ROUNDS * (WEIGHTS[name] ?? 1) }, (_, round) => SEED * 1_000_003 + round * 7_919);
 
