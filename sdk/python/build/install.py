@@ -2,8 +2,8 @@
 
 usage: install.py FOLDER
 
-Native code cannot run in a component. A package that has some is replaced by its pure wheel, or does without. Otherwise
-the build fails.
+Native code cannot run in a component. A package that has some is replaced by its wheel for WASI or its pure wheel, or
+does without. Otherwise the build fails.
 """
 
 import hashlib
@@ -40,8 +40,8 @@ STAND_INS = {"rpds-py": "rpds"}
 """Packages that a module beside this script replaces."""
 
 ADVICE = {
-    "pydantic-core": "pydantic 1 is pure Python: pydantic<2",
-    "numpy": "use math, statistics and array",
+    "pydantic-core": "build its wheel with .millrace/sdk/python/wheels/build.py, or use pydantic<2",
+    "numpy": "build its wheel with .millrace/sdk/python/wheels/build.py",
     "pandas": "use csv, collections and statistics",
     "orjson": "use json",
     "ujson": "use json",
@@ -71,11 +71,11 @@ def pip(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
-def use_pure_wheel(package: Distribution, folder: Path) -> bool:
-    """Unpacks a package's wheel for all platforms over it, if it has one."""
+def use_other_wheel(package: Distribution, folder: Path) -> bool:
+    """Unpacks a package's wheel for WASI or for all platforms over it, if the project or the index has one."""
     with tempfile.TemporaryDirectory() as wheels:
-        pure = ["--platform=any", "--implementation=py", "--abi=none", "--only-binary=:all:"]
-        pip("download", "--no-deps", *pure, "--dest", wheels, f"{package.name}=={package.version}")
+        fitting = ["--platform=wasi_0_0_0_wasm32", "--python-version=3.14", "--only-binary=:all:", "--find-links=wheels"]
+        pip("download", "--no-deps", *fitting, "--dest", wheels, f"{package.name}=={package.version}")
         for wheel in Path(wheels).glob("*.whl"):
             with zipfile.ZipFile(wheel) as archive:
                 archive.extractall(folder)
@@ -94,15 +94,16 @@ def remove_native_code(folder: Path) -> None:
         if native and name in STAND_INS:
             shutil.rmtree(folder / STAND_INS[name])
             shutil.copy(Path(__file__).with_name(f"{STAND_INS[name]}.py"), folder)
-        elif native and name not in HAVE_FALLBACKS and not use_pure_wheel(package, folder):
+        elif native and name not in HAVE_FALLBACKS and not use_other_wheel(package, folder):
             refused.append(
                 f"  {package.name} {package.version} ({native[0].name}){'; ' + ADVICE[name] if name in ADVICE else ''}"
             )
     if refused:
         raise Failed(
             "these packages have native code, which cannot run in WebAssembly:\n" + "\n".join(sorted(refused)) + "\n"
-            "Use packages in pure Python instead, and list those that only tests need in another file. If a package can do "
-            "without its native code, run `pip install --target packages NAME` and add `packages` to `files` in millrace.toml"
+            "Use packages in pure Python, or put wheels for WASI of exactly these versions into the folder `wheels`. List "
+            "packages that only tests need in another file. If a package can do without its native code, run "
+            "`pip install --target packages NAME` and add `packages` to `files` in millrace.toml"
         )
 
 
@@ -127,7 +128,8 @@ def main(folder: Path) -> None:
     """Installs the dependencies, unless the folder has them already."""
     wanted = requirements()
     stamp = folder.with_name(f"{folder.name}.installed")
-    digest = hashlib.sha256(wanted.encode() + Path(__file__).read_bytes()).hexdigest()
+    inputs = [Path(__file__), *sorted(Path("wheels").glob("*.whl"))]
+    digest = hashlib.sha256(b"".join([wanted.encode(), *map(Path.read_bytes, inputs)])).hexdigest()
     # The same line may stand for something else next time if it names a file or a folder.
     is_local = re.search(r"^[-.]|file:|^[^:#\n]*(/|\.(whl|zip|tar\.gz)\b)", wanted, re.MULTILINE)
     if folder.is_dir() and stamp.is_file() and stamp.read_text() == digest and not is_local:

@@ -17,9 +17,11 @@ from importlib.util import spec_from_loader
 from pathlib import Path
 from types import CodeType, ModuleType
 
+import millrace_extensions
 import millrace_http
 import millrace_random
 import millrace_ssl
+import millrace_time
 from componentize_py_types import Err
 from wit_world.imports import services as imported
 
@@ -103,6 +105,7 @@ def _request(text: str) -> str:
     return answer
 
 
+millrace_time.install()
 for _name in _USUAL:
     importlib.import_module(_name)
 sys.meta_path.insert(sys.meta_path.index(PathFinder), _StandardLibrary(_standard_library()))
@@ -119,6 +122,7 @@ def _load() -> Application:
     if not os.path.isfile("/app.py"):
         raise ValueError("there is no app.py among the component's files: list it in `files` of millrace.toml")
     sys.path[:] = _FOLDERS
+    millrace_extensions.install()
     sys.path_importer_cache.clear()
     sys.dont_write_bytecode = True
     import app

@@ -6,6 +6,7 @@ import random
 import urllib.error
 import urllib.request
 import uuid
+from datetime import UTC, datetime
 from pathlib import Path
 
 from millrace import files
@@ -23,6 +24,12 @@ def read_files(_url):
         found = [text.read(), (Path(__file__).parent / "tables/bytes.bin").read_bytes(), tools.NAME]
     found.append(importlib.resources.files("tables").joinpath("de.txt").read_text())
     return [*found, sorted(name for name in os.listdir("tables") if name != "__pycache__"), os.path.exists("tables/none")]
+
+
+def format_times(_url):
+    formats = [f"%{flag}{code}" for flag in ("", "-", "_", "0", "^", "#", "5") for code in "aAbBdeHIjklmMpPSuy"]
+    moments = [datetime(2024, 1, 2, 3, 4, tzinfo=UTC), datetime(1999, 12, 31, 23, 59, 58, tzinfo=UTC)]
+    return [moment.strftime(f"{each} %%k %f") for each in [*formats, "%Q", "%Ey", "%c %x %X %r %Z %z"] for moment in moments]
 
 
 def write_file(_url):

@@ -28,11 +28,11 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def test_the_component_has_files_requests_and_its_own_random_numbers():
-    names = ["read_files", "post", "get_missing", "write_file", "get_forbidden", "draw"]
+    names = ["read_files", "post", "get_missing", "format_times", "write_file", "get_forbidden", "draw"]
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         Thread(target=server.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{server.server_port}"
-        expected = {name: str(getattr(runtime_checks, name)(url)) for name in names[:3]}
+        expected = {name: str(getattr(runtime_checks, name)(url)) for name in names[:4]}
         args = ["--case", "runtime_checks", "--url", url]
         rows = run(tests, args=args, inputs={"names": {"text": names}}, parallelism=2, built=True, origins=[url], sinks=["rows"])[
             "rows"

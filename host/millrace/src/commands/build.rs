@@ -85,10 +85,11 @@ fn component(
         }
         artifact = call.artifact;
     }
+    let mut files = attached(&folder, spec, test)?;
     let mut bytes = if let Some(runtime) = spec.runtime {
         let progress = Progress::new(false);
         progress.set_step("building the runtime");
-        runtimes::make(&folder, runtime)?
+        runtimes::make(&folder, runtime, &mut files)?
     } else {
         let bytes = std::fs::read(&artifact).with_context(|| {
             format!(
@@ -100,7 +101,6 @@ fn component(
         inspect_component(&bytes, &InspectLimits::default())?;
         bytes
     };
-    let files = attached(&folder, spec, test)?;
     if !files.is_empty() {
         add_files(&mut bytes, &files)?;
     }

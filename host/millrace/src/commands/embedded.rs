@@ -51,6 +51,8 @@ pub(super) struct JavascriptBuild;
 #[include = "README.md"]
 #[include = "millrace/*.py"]
 #[include = "millrace/py.typed"]
+#[include = "wheels/*.py"]
+#[include = "wheels/requirements.txt"]
 pub(super) struct SdkPython;
 
 /// The source from which `millrace build` makes the Python runtime.

@@ -45,19 +45,23 @@ fn read_folder(folder: &Path, name: &str, only_texts: bool, files: &mut BTreeMap
                 only_texts || within.starts_with('.') || OF_TOOLS.contains(&within.as_str()),
                 files,
             )?;
-        } else if path.extension().is_some_and(|end| NATIVE.iter().any(|native| end == *native)) {
+            continue;
+        }
+        let content = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        if path.extension().is_some_and(|end| NATIVE.iter().any(|native| end == *native)) && !is_wasm(&content) {
             eprintln!(
                 "warning: {name} is native code, which cannot run in WebAssembly. It is left out: its package works only if \
                  it can do without"
             );
-        } else {
-            let content = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
-            if !only_texts || std::str::from_utf8(&content).is_ok() {
-                files.insert(name, content);
-            }
+        } else if !only_texts || std::str::from_utf8(&content).is_ok() {
+            files.insert(name, content);
         }
     }
     Ok(())
+}
+
+pub(super) fn is_wasm(content: &[u8]) -> bool {
+    content.starts_with(b"\0asm")
 }
 
 /// Writes a temporary file next to the target first, so that nobody reads an incomplete bundle.
@@ -82,9 +86,10 @@ mod tests {
         for path in ["app.py", "tool/table.bin", "tool/fast.so", "tool/__pycache__/a.pyc"] {
             fs::write(folder.path().join(path), b"\xff").unwrap();
         }
+        fs::write(folder.path().join("tool/wasi.so"), b"\0asm").unwrap();
         let read = |paths: &[&str]| read(folder.path(), &paths.iter().map(ToString::to_string).collect::<Vec<_>>());
         for paths in [&["./app.py", "tool/"][..], &["."]] {
-            assert_eq!(read(paths).unwrap().keys().collect::<Vec<_>>(), ["app.py", "tool/table.bin"]);
+            assert_eq!(read(paths).unwrap().keys().collect::<Vec<_>>(), ["app.py", "tool/table.bin", "tool/wasi.so"]);
         }
         assert!(read(&["none.py"]).unwrap_err().to_string().contains("none.py"));
     }

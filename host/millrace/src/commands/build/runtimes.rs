@@ -1,7 +1,8 @@
 //! Runtimes: the Python and JavaScript interpreters as components, composed with the core. All applications of a
 //! language share one runtime and add only their own files. Each machine builds a runtime once, and each cluster
-//! compiles it once.
+//! compiles it once. Python's extension modules are linked into the runtime, so each set of them has its own.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,6 +13,9 @@ use millrace_storage::{Runtime, digest_of};
 
 use super::{component, files, programs};
 use crate::commands::embedded::{CoreWit, JavascriptRuntime, PythonRuntime, copy};
+
+/// The folder of Python's extension modules among the compiler's input.
+const EXTENSIONS: &str = "extensions";
 
 /// How to call the compiler of an interpreter. Its input is in the current folder.
 struct Compiler {
@@ -29,6 +33,9 @@ const PYTHON: Compiler = Compiler {
         "--world",
         "language",
         "componentize",
+        // The runtime expects this path to be the first.
+        "--python-path",
+        EXTENSIONS,
         "--python-path",
         "sdk",
         "--python-path",
@@ -45,8 +52,9 @@ const JAVASCRIPT: Compiler = Compiler {
     arguments: &["--sync", "--wit", "wit", "--world", "language", "--js", "sdk/runtime.js", "--output", "runtime.wasm"],
 };
 
-/// Returns the component of a runtime. If it is not cached, builds it with the project's compiler.
-pub(super) fn make(project: &Path, runtime: Runtime) -> Result<Vec<u8>> {
+/// Returns the component of a runtime. If it is not cached, builds it with the project's compiler. Takes the
+/// extension modules out of the application's files.
+pub(super) fn make(project: &Path, runtime: Runtime, attached: &mut BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>> {
     let compiler = match runtime {
         Runtime::Python => &PYTHON,
         Runtime::Javascript => &JAVASCRIPT,
@@ -59,7 +67,10 @@ pub(super) fn make(project: &Path, runtime: Runtime) -> Result<Vec<u8>> {
     copy::<CoreWit>(&work.path().join("wit"), "")?;
     let sdk = work.path().join("sdk");
     match runtime {
-        Runtime::Python => copy::<PythonRuntime>(&sdk, "")?,
+        Runtime::Python => {
+            copy::<PythonRuntime>(&sdk, "")?;
+            take_extensions(attached, &work.path().join(EXTENSIONS))?;
+        }
         Runtime::Javascript => copy::<JavascriptRuntime>(&sdk, "")?,
     }
     let kept = cache()?.join(format!("{program}-{}.wasm", key(&path, work.path())?));
@@ -70,6 +81,18 @@ pub(super) fn make(project: &Path, runtime: Runtime) -> Result<Vec<u8>> {
     inspect_component(&component, &InspectLimits::default())?;
     files::write(&kept, &component).with_context(|| format!("cannot write {}", kept.display()))?;
     Ok(component)
+}
+
+/// Moves the extension modules that were built for WASI to a folder. Empty files stay, by which Python finds them.
+fn take_extensions(attached: &mut BTreeMap<String, Vec<u8>>, folder: &Path) -> Result<()> {
+    fs::create_dir(folder)?;
+    for (name, content) in attached {
+        if Path::new(name).extension().is_some_and(|end| end == "so") && files::is_wasm(content) {
+            ensure!(!name.split('/').any(|part| part == ".."), "{name} is outside the project: move it inside");
+            files::write(&folder.join(name), &std::mem::take(content))?;
+        }
+    }
+    Ok(())
 }
 
 fn compile(compiler: &Compiler, path: &Path, folder: &Path) -> Result<Vec<u8>> {
@@ -108,6 +131,7 @@ fn key(compiler: &Path, work: &Path) -> Result<String> {
             if entry.is_dir() {
                 folders.push(entry);
             } else {
+                parts.extend_from_slice(entry.strip_prefix(work)?.as_os_str().as_encoded_bytes());
                 parts.extend_from_slice(digest_of(&fs::read(entry)?).as_bytes());
             }
         }

@@ -1,0 +1,48 @@
+"""Gives ``time.strftime`` the flags and directives of glibc, such as ``%l`` and ``%^b``. ``datetime`` calls it too.
+
+The component's C library returns an empty string for the whole format if it does not know one directive.
+"""
+
+import re
+import time
+from typing import Any
+
+_KNOWN = "aAbBcCdDeFgGhHIjmMnprRsStTuUVwWxXyYzZ%"
+_UNUSUAL = re.compile(f"%([^{_KNOWN}]|$)")
+_DIRECTIVE = re.compile(r"%([-_0^#]*)(\d*)[EO]?(.?)", re.DOTALL)
+
+_ADDED = {"k": "H", "l": "I", "P": "p"}
+"""Directives that the library lacks, with the one that has the same value."""
+
+_PADDING = {"-": "", "_": " ", "0": "0"}
+
+_original = time.strftime
+
+
+def _formatted(directive: re.Match[str], moment: Any) -> str:
+    flags, width, code = directive.groups()
+    source = _ADDED.get(code, code)
+    if not source or source not in _KNOWN:
+        return directive[0]
+    text = _original(f"%{source}", moment)
+    paddings = [_PADDING[flag] for flag in flags if flag in _PADDING]
+    if text.strip().isdigit():
+        padding = paddings[-1] if paddings else " " if code in "ekl" else "0"
+        return str(int(text)).rjust(max(int(width or 0), len(text) if padding else 0), padding or " ")
+    if code == "P" or ("#" in flags and code in "pZ"):
+        text = text.lower()
+    elif "^" in flags or ("#" in flags and code in "aAbBh"):
+        text = text.upper()
+    return text.rjust(int(width or 0), "0" if paddings[-1:] == ["0"] else " ")
+
+
+def _strftime(format: str, moment: Any = None, /) -> str:
+    moment = time.localtime() if moment is None else moment
+    if not _UNUSUAL.search(format):
+        return _original(format, moment)
+    return _DIRECTIVE.sub(lambda directive: _formatted(directive, moment), format)
+
+
+def install() -> None:
+    """Replaces ``time.strftime``."""
+    vars(time)["strftime"] = _strftime
