@@ -429,8 +429,9 @@ pub(crate) struct Stop {
 #[command(after_help = "Example:\n  millrace upgrade 5d1c0c3b target/bundles/wordcount.mrb
 
 The code is replaced at a barrier, without a restart, if the new graph differs in code and names alone; else the job is
-stopped with a savepoint and the new bundle resumes from it. Code that the job's state does not fit is refused, and the
-job continues. Arguments and options of the running job are reused, unless they are overridden.")]
+stopped with a savepoint and the new bundle resumes from it. Code whose operators or Rust types do not fit the state is
+refused, and the job continues. Other languages check a value only when they read it: take a savepoint first, to return to.
+Arguments and options of the running job are reused, unless they are overridden.")]
 pub(crate) struct Upgrade {
     /// The job's id, or its first characters if these are unique.
     pub(crate) job: String,
