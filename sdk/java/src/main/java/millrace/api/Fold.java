@@ -1,5 +1,6 @@
 package millrace.api;
 
+import millrace.values.Copies;
 import millrace.values.ValueReader;
 
 import java.util.ArrayList;
@@ -38,7 +39,8 @@ record Fold<T, A, V>(
 
     void merge(Batch batch) throws Exception {
         Object both = ValueReader.read(batch.input);
-        List<A> state = folded(batch, Batch.item(both, 0));
+        // The function may use one object for the results of both.
+        List<A> state = Copies.of(folded(batch, Batch.item(both, 0)));
         state.addAll(folded(batch, Batch.item(both, 1)));
         if (state.size() == 2) {
             A second = state.remove(1);
@@ -49,6 +51,9 @@ record Fold<T, A, V>(
 
     List<V> result(Batch batch, List<?> row) throws Exception {
         List<A> state = folded(batch, Batch.item(row, 2), Batch.item(row, 3));
-        return state.isEmpty() ? List.of() : Collections.singletonList(end.map(state.get(0)));
+        // Only a large window stores its accumulator, but a small one has to behave the same.
+        return state.isEmpty()
+                ? List.of()
+                : Collections.singletonList(end.map(Copies.of(state.get(0))));
     }
 }

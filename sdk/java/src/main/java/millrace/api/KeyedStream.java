@@ -1,5 +1,7 @@
 package millrace.api;
 
+import millrace.values.Copies;
+
 import java.util.List;
 import java.util.Map;
 
@@ -63,7 +65,8 @@ public final class KeyedStream<T, K> extends DataStream<T> {
                             before == null
                                     ? scope.record()
                                     : function.reduce(before, scope.record());
-                    scope.setKeyState(after);
+                    // The function may keep its result, and change it for another key.
+                    scope.setKeyState(Copies.of(after));
                     scope.batch.emit(after, null);
                 });
     }

@@ -6,8 +6,10 @@ import org.teavm.model.ElementModifier;
 import org.teavm.model.Instruction;
 import org.teavm.model.MethodHolder;
 import org.teavm.model.MethodReference;
+import org.teavm.model.Program;
 import org.teavm.model.Variable;
 import org.teavm.model.emit.ProgramEmitter;
+import org.teavm.model.instructions.BinaryInstruction;
 import org.teavm.model.instructions.InvocationType;
 import org.teavm.model.instructions.InvokeInstruction;
 
@@ -39,11 +41,25 @@ final class Bodies {
 
     /** Returns a copy of a method's instructions, so that the caller may change them. */
     static List<Instruction> instructions(MethodHolder method) {
+        return method.getProgram() == null ? List.of() : instructions(method.getProgram());
+    }
+
+    static List<Instruction> instructions(Program program) {
         List<Instruction> instructions = new ArrayList<>();
-        if (method.getProgram() != null) {
-            method.getProgram().getBasicBlocks().forEach(block -> block.forEach(instructions::add));
-        }
+        program.getBasicBlocks().forEach(block -> block.forEach(instructions::add));
         return instructions;
+    }
+
+    /** Calls a static method instead of an operator. */
+    static void replace(BinaryInstruction binary, MethodReference method) {
+        InvokeInstruction call =
+                call(
+                        method,
+                        binary.getReceiver(),
+                        binary.getFirstOperand(),
+                        binary.getSecondOperand());
+        call.setLocation(binary.getLocation());
+        binary.replace(call);
     }
 
     static InvokeInstruction call(

@@ -27,6 +27,7 @@ import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Properties;
 import java.util.stream.Stream;
 
 /**
@@ -45,7 +46,7 @@ public final class Compiler {
         for (URL entry : ((URLClassLoader) Compiler.class.getClassLoader()).getURLs()) {
             classPath.add(new File(entry.toURI()));
         }
-        String inputs = args[1] + " " + digest(classPath);
+        String inputs = args[1] + " " + Runtime.version() + " " + digest(classPath);
         if (Files.exists(output) && Files.exists(stamp) && Files.readString(stamp).equals(inputs)) {
             return;
         }
@@ -86,15 +87,22 @@ public final class Compiler {
                             .setResourceProvider(resources)
                             .setClassSource(
                                     new PreOptimizingClassHolderSource(
-                                            new ClasspathClassHolderSource(
-                                                    resources, references, loader)))
+                                            new JdkClasses(
+                                                    new ClasspathClassHolderSource(
+                                                            resources, references, loader),
+                                                    references)))
                             .setStrict(true)
                             .build();
             vm.setOptimizationLevel(TeaVMOptimizationLevel.ADVANCED);
+            Properties properties = new Properties();
+            properties.setProperty("java.util.Locale.default", "en_US");
+            vm.setProperties(properties);
             // All plugins but the one for JavaScript's objects.
             new org.teavm.platform.plugin.PlatformPlugin().install(vm);
             new org.teavm.classlib.impl.JCLPlugin().install(vm);
             vm.add(new LibraryPatches(project));
+            vm.add(RecordMethods.BOOTSTRAP, new RecordMethods());
+            vm.add(new JdkTables());
             vm.add(new Tables());
             vm.add(new Instrumentation(project));
             vm.add(new ShapeGenerator(project.shapes()));

@@ -1,6 +1,7 @@
 package millrace.compiler;
 
 import millrace.wasm.Arithmetic;
+import millrace.wasm.Internals;
 import millrace.wasm.Lines;
 
 import org.teavm.model.ClassHolder;
@@ -12,22 +13,32 @@ import org.teavm.model.MethodHolder;
 import org.teavm.model.MethodReference;
 import org.teavm.model.TextLocation;
 import org.teavm.model.ValueType;
+import org.teavm.model.Variable;
+import org.teavm.model.instructions.ArrayElementType;
 import org.teavm.model.instructions.BinaryInstruction;
 import org.teavm.model.instructions.BinaryOperation;
+import org.teavm.model.instructions.IntegerConstantInstruction;
 import org.teavm.model.instructions.InvokeInstruction;
+import org.teavm.model.instructions.LongConstantInstruction;
+import org.teavm.model.instructions.NegateInstruction;
 import org.teavm.model.instructions.NumericOperandType;
+import org.teavm.model.instructions.PutElementInstruction;
 import org.teavm.model.instructions.PutFieldInstruction;
 import org.teavm.model.instructions.StringConstantInstruction;
+import org.teavm.model.instructions.UnwrapArrayInstruction;
 
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * Makes code fail as on the JVM: with the user's line, and with an exception for a division by
- * zero.
+ * Makes code fail as on the JVM: with the user's line, and with an exception for a division by zero
+ * or a wrong element of an array.
  */
 final class Instrumentation implements ClassHolderTransformer {
-    private static final Pattern OF_RUNTIME =
-            Pattern.compile("(org\\.teavm|millrace|java(?!\\.lang\\.Math$))\\..*");
+    private static final Pattern OF_RUNTIME = Pattern.compile("(org\\.teavm|millrace)\\..*");
 
     private final Project project;
 
@@ -41,30 +52,74 @@ final class Instrumentation implements ClassHolderTransformer {
             return;
         }
         for (MethodHolder method : type.getMethods()) {
-            Bodies.instructions(method).forEach(Instrumentation::checkDivision);
+            Set<Variable> safeDivisors = new HashSet<>();
+            for (Instruction instruction : Bodies.instructions(method)) {
+                if (instruction instanceof IntegerConstantInstruction number
+                        && number.getConstant() > 0) {
+                    safeDivisors.add(number.getReceiver());
+                } else if (instruction instanceof LongConstantInstruction number
+                        && number.getConstant() > 0) {
+                    safeDivisors.add(number.getReceiver());
+                } else if (instruction instanceof BinaryInstruction binary
+                        && !safeDivisors.contains(binary.getSecondOperand())) {
+                    checkDivision(binary);
+                } else if (instruction instanceof NegateInstruction negation) {
+                    keepSignOfZero(negation);
+                }
+            }
             if (project.has(type.getName())) {
+                checkElements(method);
                 noteLines(method);
             }
         }
     }
 
-    private static void checkDivision(Instruction instruction) {
-        if (instruction instanceof BinaryInstruction binary
-                && (binary.getOperation() == BinaryOperation.DIVIDE
+    private static void checkDivision(BinaryInstruction binary) {
+        if ((binary.getOperation() == BinaryOperation.DIVIDE
                         || binary.getOperation() == BinaryOperation.MODULO)
                 && (binary.getOperandType() == NumericOperandType.INT
                         || binary.getOperandType() == NumericOperandType.LONG)) {
             Class<?> type =
                     binary.getOperandType() == NumericOperandType.INT ? int.class : long.class;
             String name = binary.getOperation() == BinaryOperation.DIVIDE ? "divide" : "modulo";
+            Bodies.replace(binary, new MethodReference(Arithmetic.class, name, type, type, type));
+        }
+    }
+
+    /** TeaVM subtracts from zero, which never gives -0.0. */
+    private static void keepSignOfZero(NegateInstruction negation) {
+        Class<?> type =
+                switch (negation.getOperandType()) {
+                    case DOUBLE -> double.class;
+                    case FLOAT -> float.class;
+                    default -> null;
+                };
+        if (type != null) {
             InvokeInstruction call =
                     Bodies.call(
-                            new MethodReference(Arithmetic.class, name, type, type, type),
-                            binary.getReceiver(),
-                            binary.getFirstOperand(),
-                            binary.getSecondOperand());
-            call.setLocation(binary.getLocation());
-            binary.replace(call);
+                            new MethodReference(Arithmetic.class, "negate", type, type),
+                            negation.getReceiver(),
+                            negation.getOperand());
+            call.setLocation(negation.getLocation());
+            negation.replace(call);
+        }
+    }
+
+    /** TeaVM stores anything in an array of objects, and traps when it is read. */
+    private static void checkElements(MethodHolder method) {
+        MethodReference check =
+                new MethodReference(
+                        Internals.class, "checkElement", Object.class, Object.class, void.class);
+        Map<Variable, Variable> arrays = new HashMap<>();
+        for (Instruction instruction : Bodies.instructions(method)) {
+            if (instruction instanceof UnwrapArrayInstruction unwrap) {
+                arrays.put(unwrap.getReceiver(), unwrap.getArray());
+            } else if (instruction instanceof PutElementInstruction put
+                    && put.getType() == ArrayElementType.OBJECT
+                    && arrays.containsKey(put.getArray())) {
+                put.insertPrevious(
+                        Bodies.call(check, null, arrays.get(put.getArray()), put.getValue()));
+            }
         }
     }
 

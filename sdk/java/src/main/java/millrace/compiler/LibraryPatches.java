@@ -1,14 +1,20 @@
 package millrace.compiler;
 
-import millrace.wasm.Amounts;
 import millrace.wasm.Arithmetic;
+import millrace.wasm.Builders;
+import millrace.wasm.Cases;
 import millrace.wasm.CompiledShape;
-import millrace.wasm.Decimals;
+import millrace.wasm.DateLocales;
+import millrace.wasm.Internals;
 import millrace.wasm.Lines;
+import millrace.wasm.NumberLocales;
 import millrace.wasm.Randomness;
 import millrace.wasm.Replaces;
+import millrace.wasm.Strings;
+import millrace.wasm.Utf8;
 import millrace.wasm.Uuids;
 import millrace.wasm.Wasi;
+import millrace.wasm.Zones;
 
 import org.teavm.model.ClassHierarchy;
 import org.teavm.model.ClassHolder;
@@ -26,23 +32,32 @@ import org.teavm.model.instructions.DoubleConstantInstruction;
 import org.teavm.model.instructions.ExitInstruction;
 import org.teavm.model.instructions.InvokeInstruction;
 
+import java.io.DataInput;
+import java.io.Serializable;
 import java.lang.reflect.Method;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /** Adapts TeaVM's class library and the SDK to a host without JavaScript. */
 final class LibraryPatches implements ClassHolderTransformer {
     private static final List<Class<?>> REPLACEMENTS =
             List.of(
-                    Amounts.class,
-                    Amounts.Periods.class,
                     Arithmetic.class,
                     CompiledShape.class,
-                    Decimals.class,
+                    Builders.class,
+                    Cases.class,
+                    DateLocales.class,
                     Lines.class,
+                    NumberLocales.class,
+                    Strings.class,
+                    Internals.class,
+                    Utf8.class,
+                    Zones.class,
                     Randomness.class,
                     Uuids.class,
                     Wasi.class);
@@ -51,6 +66,9 @@ final class LibraryPatches implements ClassHolderTransformer {
      * The native methods of these classes have JavaScript, but TeaVM turns them into instructions.
      */
     private static final List<String> BUILT_IN = List.of("java.lang.Float", "java.lang.Double");
+
+    private static final Pattern DURATION = Pattern.compile("java/time/Duration");
+    private static final Pattern CALENDAR = Pattern.compile("java/time/(?!Duration)");
 
     private final Project project;
     private final Map<String, List<Method>> replacements =
@@ -91,10 +109,13 @@ final class LibraryPatches implements ClassHolderTransformer {
             }
             case "millrace.wasm.Randomness" -> {
                 ProgramEmitter code = Bodies.rewrite(type, "reseed", hierarchy);
-                code.var(1, Random.class).setField("seed", code.var(2, long.class)).exit();
+                code.var(1, Random.class).setField("seed", code.var(2, AtomicLong.class)).exit();
             }
             case "millrace.values.Scalar" -> {
-                if (!project.usesCalendar()) {
+                if (!project.uses(DURATION)) {
+                    Bodies.rewrite(type, "addDuration", hierarchy).exit();
+                }
+                if (!project.uses(CALENDAR)) {
                     Bodies.rewrite(type, "addCalendar", hierarchy).exit();
                 }
             }
@@ -104,18 +125,20 @@ final class LibraryPatches implements ClassHolderTransformer {
                 code.construct("millrace.wasm.HttpConnection", code.var(1, java.net.URL.class))
                         .returnValue();
             }
-            case "java.util.UUID" -> {
-                ProgramEmitter code = Bodies.rewrite(type, "<init>", hierarchy);
-                ValueEmitter text =
-                        code.invoke(
-                                Uuids.class, "checked", String.class, code.var(1, String.class));
-                code.var(0, type).setField("value", text).exit();
+            case "millrace.wasm.Strings" ->
+                    Bodies.rewrite(type, "characters", hierarchy)
+                            .var(1, String.class)
+                            .getField("characters", char[].class)
+                            .returnValue();
+            case "millrace.wasm.Zones" -> {
+                ProgramEmitter code = Bodies.rewrite(type, "decode", hierarchy);
+                code.invoke(
+                                "java.time.zone.Ser",
+                                "read",
+                                ValueType.parse(Serializable.class),
+                                code.var(1, DataInput.class))
+                        .returnValue();
             }
-            case "java.util.Formatter$FormatWriter" ->
-                    formatExactly(
-                            type.getMethod(
-                                    new MethodDescriptor(
-                                            "formatFloat", char.class, boolean.class, void.class)));
             case "java.util.Random" ->
                     track(type.getMethod(new MethodDescriptor("<init>", void.class)));
             case "org.apache.commons.math3.util.FastMath" ->
@@ -138,6 +161,7 @@ final class LibraryPatches implements ClassHolderTransformer {
         for (MethodHolder method : type.getMethods()) {
             int receivers = method.hasModifier(ElementModifier.STATIC) ? 0 : 1;
             if (method.getName().equals(replacement.getName())
+                    && method.getResultType().equals(ValueType.parse(replacement.getReturnType()))
                     && parameters.length >= receivers
                     && Arrays.equals(
                             method.getParameterTypes(),
@@ -159,7 +183,8 @@ final class LibraryPatches implements ClassHolderTransformer {
                 return;
             }
         }
-        throw new IllegalStateException("this version of TeaVM has no method for " + replacement);
+        throw new IllegalStateException(
+                "the class library has no method for " + replacement + ". " + Problems.aboutJdk());
     }
 
     private static void track(MethodHolder constructor) {
@@ -169,27 +194,6 @@ final class LibraryPatches implements ClassHolderTransformer {
             if (instruction instanceof ExitInstruction) {
                 instruction.insertPrevious(
                         Bodies.call(track, null, constructor.getProgram().variableAt(0)));
-            }
-        }
-    }
-
-    private static void formatExactly(MethodHolder method) {
-        MethodReference format =
-                new MethodReference(
-                        Decimals.class,
-                        "format",
-                        java.text.DecimalFormat.class,
-                        Object.class,
-                        String.class);
-        for (Instruction instruction : Bodies.instructions(method)) {
-            if (instruction instanceof InvokeInstruction call
-                    && call.getMethod().getName().equals("format")) {
-                call.replace(
-                        Bodies.call(
-                                format,
-                                call.getReceiver(),
-                                call.getInstance(),
-                                call.getArguments().get(0)));
             }
         }
     }

@@ -19,6 +19,8 @@ final class Problems {
     /** Maximum number of problems that are shown. */
     private static final int SHOWN_MAX = 20;
 
+    private static final List<Integer> TESTED_JDKS = List.of(17, 25);
+
     private Problems() {}
 
     static String describe(
@@ -30,8 +32,17 @@ final class Problems {
             texts.add(text.getText() + origin(problem.getLocation(), calls, project));
         }
         return texts.stream().limit(SHOWN_MAX).collect(Collectors.joining("\n", "", "\n"))
-                + "TeaVM has only a part of Java's class library: see the limits in the README of"
-                + " the SDK.";
+                + "WebAssembly has only a part of Java's class library: see the limits in the"
+                + " README of the SDK."
+                + (TESTED_JDKS.contains(Runtime.version().feature()) ? "" : " " + aboutJdk());
+    }
+
+    static String aboutJdk() {
+        return "The SDK takes classes from your JDK, which is "
+                + Runtime.version().feature()
+                + ". If that is the cause, set JAVA_HOME to one of the versions "
+                + TESTED_JDKS
+                + ".";
     }
 
     /** Searches the callers for the nearest line of the project. */

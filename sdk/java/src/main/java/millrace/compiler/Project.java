@@ -22,8 +22,6 @@ import java.util.stream.Stream;
 
 /** The classes of a project that its main class refers to, directly or not. */
 final class Project {
-    private static final Pattern CALENDAR = Pattern.compile("java/time/(?!Duration)");
-
     final String mainClass;
 
     /** The content of each class file, as Latin-1, by the name of its class. */
@@ -67,13 +65,14 @@ final class Project {
         return used.containsKey(name);
     }
 
-    boolean usesCalendar() {
-        return used.values().stream().anyMatch(content -> CALENDAR.matcher(content).find())
+    /** Returns whether the project or a field of its values names one of these classes. */
+    boolean uses(Pattern classes) {
+        return used.values().stream().anyMatch(content -> classes.matcher(content).find())
                 || shapes().stream()
                         .flatMap(shape -> shape.fields().stream())
                         .anyMatch(
                                 field ->
-                                        CALENDAR.matcher(
+                                        classes.matcher(
                                                         field.getGenericType()
                                                                 .getTypeName()
                                                                 .replace('.', '/'))

@@ -1,6 +1,9 @@
 package millrace.testing;
 
 import millrace.api.Application;
+import millrace.values.Tuple2;
+import millrace.values.ValueReader;
+import millrace.values.ValueWriter;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -62,10 +65,44 @@ public final class TestRun {
     /**
      * Gives a source whole Kafka records: maps with any of {@code key}, {@code value}, {@code
      * headers}, {@code topic}, {@code partition} and {@code timestamp}. A string stands for its
-     * bytes, and any other value for its JSON.
+     * bytes, and any other value but {@code byte[]} for its JSON. Headers are a map, or a list of
+     * pairs.
      */
     public TestRun kafka(String source, List<? extends Map<String, ?>> records) {
-        return input(source, "kafka", records);
+        return input(source, "kafka", records.stream().map(TestRun::kafkaRecord).toList());
+    }
+
+    private static Map<String, Object> kafkaRecord(Map<String, ?> given) {
+        Map<String, Object> record = new LinkedHashMap<>(given);
+        if (record.get("headers") instanceof Map<?, ?> headers) {
+            record.put(
+                    "headers",
+                    headers.entrySet().stream()
+                            .map(header -> Tuple2.of(header.getKey(), header.getValue()))
+                            .toList());
+        }
+        if (record.get("headers") instanceof List<?> headers) {
+            record.put("headers", headers.stream().map(TestRun::header).toList());
+        }
+        record.replaceAll((name, part) -> keepingBytes(part));
+        return record;
+    }
+
+    private static Object header(Object header) {
+        if (header instanceof Tuple2<?, ?> pair) {
+            return Tuple2.of(pair.f0, keepingBytes(pair.f1));
+        } else if (header instanceof List<?> pair && pair.size() == 2) {
+            return Tuple2.of(pair.get(0), keepingBytes(pair.get(1)));
+        }
+        throw new IllegalArgumentException(
+                "the header " + header + " is no pair: use Tuple2.of(name, value)");
+    }
+
+    /** Without their tag, bytes would arrive as the text of their base64. */
+    private static Object keepingBytes(Object part) {
+        return part instanceof byte[]
+                ? new ValueReader.Literal(ValueWriter.text(part, ValueWriter.Mode.VALUE))
+                : part;
     }
 
     /** States what a look-up gets for a record. Other records get 404. */

@@ -23,6 +23,9 @@ import java.util.TreeSet;
 final class Containers {
     private static final String UTIL = "java.util.";
 
+    /** The name of a LinkedHashMap that is in the order of access. */
+    private static final String BY_ACCESS = "LinkedHashMap by access";
+
     private Containers() {}
 
     /** Returns an empty collection of a class or interface of java.util, or null. */
@@ -44,6 +47,7 @@ final class Containers {
         return switch (name) {
             case "HashMap" -> new HashMap<>();
             case "LinkedHashMap", "Map" -> new LinkedHashMap<>();
+            case BY_ACCESS -> new LinkedHashMap<>(16, 0.75f, true);
             case "TreeMap", "SortedMap", "NavigableMap" -> new TreeMap<>();
             default -> null;
         };
@@ -73,9 +77,9 @@ final class Containers {
             return null;
         }
         if (collection(name) != null || map(name) != null) {
-            return name;
+            return value instanceof LinkedHashMap<?, ?> map && isByAccess(map) ? BY_ACCESS : name;
         }
-        if (name.indexOf('$') < 0 && !name.startsWith("LinkedHashMap")) {
+        if (name.indexOf('$') < 0) {
             return null;
         }
         if (value instanceof Map) {
@@ -84,6 +88,17 @@ final class Containers {
         return value instanceof SortedSet
                 ? "TreeSet"
                 : value instanceof Set ? "LinkedHashSet" : "ArrayList";
+    }
+
+    /** No method tells the order, but a clone has it too. */
+    private static boolean isByAccess(LinkedHashMap<?, ?> map) {
+        @SuppressWarnings("unchecked")
+        Map<Object, Object> probe = (Map<Object, Object>) map.clone();
+        probe.clear();
+        probe.put(false, null);
+        probe.put(true, null);
+        probe.get(false);
+        return probe.keySet().iterator().next().equals(true);
     }
 
     /** Returns the class of an array's elements, or null if arrays cannot have it. */

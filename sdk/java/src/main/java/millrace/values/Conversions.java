@@ -90,7 +90,11 @@ public final class Conversions {
             Shape shape = Shape.named(kind.name());
             return shape != null && shape.type.isEnum() ? shape.constant(json.toString()) : null;
         } catch (RuntimeException error) {
-            throw new IllegalArgumentException(place + " is no " + kind, error);
+            String advice =
+                    json instanceof Long && kind.name().startsWith("java.time.")
+                            ? ", but a number: declare it as long, and convert it in a function"
+                            : "";
+            throw new IllegalArgumentException(place + " is no " + kind + advice, error);
         }
     }
 

@@ -42,8 +42,13 @@ record Scalar(String name, Class<?> type, Function<String, Object> parser) {
         add("BigInteger", BigInteger.class, BigInteger::new);
         add("BigDecimal", BigDecimal.class, BigDecimal::new);
         add("UUID", UUID.class, UUID::fromString);
-        add("Duration", Duration.class, Duration::parse);
+        addDuration();
         addCalendar();
+    }
+
+    /** Its parser needs regular expressions, so the compiler leaves it out where it can. */
+    private static void addDuration() {
+        add("Duration", Duration.class, Duration::parse);
     }
 
     /**
@@ -60,7 +65,7 @@ record Scalar(String name, Class<?> type, Function<String, Object> parser) {
         add("ZonedDateTime", ZonedDateTime.class, ZonedDateTime::parse);
         add("Period", Period.class, Period::parse);
         add("Year", Year.class, text -> Year.of(Integer.parseInt(text)));
-        add("YearMonth", YearMonth.class, YearMonth::parse);
+        add("YearMonth", YearMonth.class, Scalar::yearMonth);
         add("MonthDay", MonthDay.class, MonthDay::parse);
         add("DayOfWeek", DayOfWeek.class, DayOfWeek::valueOf);
         add("Month", Month.class, Month::valueOf);
@@ -103,19 +108,29 @@ record Scalar(String name, Class<?> type, Function<String, Object> parser) {
         return scalar == null ? null : PRIMITIVES.getOrDefault(name, scalar.type);
     }
 
+    /** Returns the value that a primitive field has at first. */
+    Object zero() {
+        return parser.apply(type == Boolean.class ? "false" : type == Character.class ? "\0" : "0");
+    }
+
     /**
      * Returns the value of a primitive field. Whole numbers are written there without a tag, and so
      * read as Long.
      */
     Object ofField(Object value) {
         if (value == null) {
-            return parser.apply(
-                    type == Boolean.class ? "false" : type == Character.class ? "\0" : "0");
+            return zero();
         }
         if (value instanceof Long whole && type == Integer.class) {
             return Math.toIntExact(whole);
         }
         return value.getClass() == type ? value : parser.apply(value.toString());
+    }
+
+    /** YearMonth prints a year of five digits without the sign that its parser demands. */
+    private static Object yearMonth(String text) {
+        boolean lacksSign = text.indexOf('-') > 4 && !text.startsWith("+");
+        return YearMonth.parse(lacksSign ? "+" + text : text);
     }
 
     private static Object truth(String text) {

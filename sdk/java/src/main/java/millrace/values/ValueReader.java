@@ -14,8 +14,8 @@ public final class ValueReader {
     /** Maximum depth of JSON, so that a hostile record cannot overflow the stack. */
     private static final int DEPTH_MAX = 500;
 
-    /** A number as it was written, until its type is known. */
-    record Literal(String text) {
+    /** JSON as it was written, such as a number whose type is not known yet. */
+    public record Literal(String text) {
         @Override
         public String toString() {
             return text;

@@ -1,13 +1,12 @@
 package millrace.values;
 
-import java.math.BigDecimal;
-import java.math.MathContext;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 
@@ -80,6 +79,8 @@ public final class ValueWriter {
             open("Optional");
             write(optional.orElse(null), depth + 1);
             close(null);
+        } else if (value instanceof ValueReader.Literal json) {
+            out.append(json.text());
         } else if (value instanceof byte[] bytes) {
             tagged("bytes", Base64.getEncoder().encodeToString(bytes), null);
         } else if (value.getClass().isArray()) {
@@ -115,19 +116,35 @@ public final class ValueWriter {
         if (value instanceof Enum<?> constant) {
             quote(constant.name());
         } else {
-            Object[] fields = shape.read(value);
-            out.append('{');
-            for (int i = 0; i < fields.length; i++) {
-                out.append(i == 0 ? "\"" : ",\"").append(shape.names[i]).append("\":");
-                if (shape.primitives[i] != null && fields[i] instanceof Integer whole) {
-                    out.append(whole.intValue());
-                } else {
-                    write(fields[i], depth + 1);
-                }
-            }
-            out.append('}');
+            fields(shape, value, depth);
         }
         close(null);
+    }
+
+    private void fields(Shape shape, Object value, int depth) {
+        Object[] fields = shape.read(value);
+        out.append('{');
+        String separator = "\"";
+        for (int i = 0; i < fields.length; i++) {
+            // A key stays the same when its class gets a new field.
+            if (mode == Mode.KEY && Objects.equals(fields[i], shape.defaults[i])) {
+                continue;
+            }
+            out.append(separator).append(shape.names[i]).append("\":");
+            separator = ",\"";
+            if (shape.primitives[i] != null && fields[i] instanceof Integer whole) {
+                out.append(whole.intValue());
+            } else {
+                write(fields[i], depth + 1);
+            }
+        }
+        out.append('}');
+        if (mode != Mode.PLAIN) {
+            shape.checkConstructor(fields);
+        }
+        if (mode == Mode.KEY) {
+            shape.checkEquals(value, fields);
+        }
     }
 
     private void scalar(Scalar scalar, Object value) {
@@ -136,13 +153,6 @@ public final class ValueWriter {
         if (!(value instanceof Number) || text.charAt(text.length() - 1) > '9') {
             tagged(scalar.name(), text, null);
             return;
-        }
-        // In rare cases TeaVM prints a digit too few.
-        if ((value instanceof Double || value instanceof Float)
-                && !scalar.parser().apply(text).equals(value)) {
-            BigDecimal exact =
-                    new BigDecimal(((Number) value).doubleValue()).round(new MathContext(17));
-            text = exact.unscaledValue() + "E" + -exact.scale();
         }
         if (mode == Mode.PLAIN || (mode == Mode.VALUE && value instanceof Double)) {
             out.append(text);

@@ -21,17 +21,6 @@ public final class Arithmetic {
     }
 
     @Replaces(MATH)
-    public static long round(double a) {
-        double floor = Math.floor(a);
-        return (long) (a - floor >= 0.5 ? floor + 1 : floor);
-    }
-
-    @Replaces(MATH)
-    public static int round(float a) {
-        return (int) (double) round((double) a);
-    }
-
-    @Replaces(MATH)
     public static double sin(double a) {
         return FastMath.sin(a);
     }
@@ -168,6 +157,15 @@ public final class Arithmetic {
     @Replaces("org.teavm.backend.wasm.WasmRuntime")
     public static float remainder(float a, float b) {
         return (float) remainder((double) a, (double) b);
+    }
+
+    /** The compiler calls these two instead of the operator. */
+    public static double negate(double a) {
+        return Double.longBitsToDouble(Double.doubleToRawLongBits(a) ^ Long.MIN_VALUE);
+    }
+
+    public static float negate(float a) {
+        return Float.intBitsToFloat(Float.floatToRawIntBits(a) ^ Integer.MIN_VALUE);
     }
 
     /**

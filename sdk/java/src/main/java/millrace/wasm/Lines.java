@@ -12,6 +12,8 @@ public final class Lines {
 
     @Replaces("java.lang.Throwable")
     public static Throwable fillInStackTrace(Throwable error) {
+        // TeaVM keeps a class's name only if it sees the class come here.
+        error.getClass().getName();
         String line = current;
         if (line != null) {
             int method = line.indexOf(';') + 1;

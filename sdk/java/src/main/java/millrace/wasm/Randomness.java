@@ -3,7 +3,7 @@ package millrace.wasm;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
-import java.util.random.RandomGenerator;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Random numbers that differ by subtask and attempt. The host's are constant while the builder
@@ -18,7 +18,7 @@ public final class Randomness {
      * The compiler makes this set the generator's field, since a subclass may refuse {@code
      * setSeed}.
      */
-    private static native void reseed(Random random, long seed);
+    private static native void reseed(Random random, AtomicLong seed);
 
     /** The compiler makes {@code new Random()} call this. */
     public static void track(Random random) {
@@ -30,38 +30,39 @@ public final class Randomness {
     static void leaveBuilder() {
         if (ofBuilder != null) {
             for (Random random : ofBuilder) {
-                reseed(random, Wasi.randomLong() >>> 16);
+                reseed(random, new AtomicLong(Wasi.randomLong() >>> 16));
             }
             ofBuilder = null;
         }
     }
 
-    /**
-     * The algorithm that {@link Random#nextInt(int)} specifies, so that a seed gives the numbers of
-     * the JVM.
-     */
-    @Replaces("java.util.random.RandomGenerator")
-    public static int nextInt(RandomGenerator random, int bound) {
-        if (bound <= 0) {
-            throw new IllegalArgumentException("bound must be positive");
-        }
-        long draws = 1L << 31;
-        long drawn = random.nextInt() >>> 1;
-        if (Integer.bitCount(bound) == 1) {
-            return (int) (drawn * bound / draws);
-        }
-        while (drawn >= draws - draws % bound) {
-            drawn = random.nextInt() >>> 1;
-        }
-        return (int) (drawn % bound);
-    }
-
-    @Replaces("java.util.random.RandomGenerator")
-    public static boolean nextBoolean(RandomGenerator random) {
-        return random.nextInt() < 0;
-    }
-
     /** {@code new Random()} takes its seed from this. */
+    @StandsIn("java.util.Random")
+    public static long seedUniquifier() {
+        return Wasi.randomLong();
+    }
+
+    @StandsIn("jdk.internal.util.random.RandomSupport")
+    public static long initialSeed() {
+        return Wasi.randomLong();
+    }
+
+    @StandsIn("jdk.internal.util.random.RandomSupport")
+    public static boolean secureRandomSeedRequested() {
+        return false;
+    }
+
+    /** Random asks for the place of its seed, which only deserialisation needs. */
+    @StandsIn("java.lang.Class")
+    public static Object getDeclaredField(Class<?> type, String name) {
+        return null;
+    }
+
+    @StandsIn("jdk.internal.misc.Unsafe")
+    public static long objectFieldOffset(Object unsafe, Object field) {
+        return 0;
+    }
+
     @Replaces("java.lang.Math")
     public static double random() {
         return (Wasi.randomLong() >>> 11) * 0x1p-53;

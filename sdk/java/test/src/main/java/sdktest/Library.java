@@ -16,14 +16,16 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Random;
 import java.util.UUID;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/**
- * Expressions for which TeaVM's class library, as the SDK patches it, has to agree with the JVM's.
- */
+/** Expressions for which the component's class library has to agree with the JVM's. */
 final class Library {
+    record Real(double value) {}
+
     static final Map<String, MapFunction<Integer, Object>> PROBES = new LinkedHashMap<>();
 
     static {
@@ -147,6 +149,43 @@ final class Library {
                     synchronized (PROBES) {
                         return new StringBuffer().append(zero).toString().intern();
                     }
+                });
+        PROBES.put("unsigned", zero -> Integer.divideUnsigned(5, zero));
+        PROBES.put("negate", zero -> List.of(-(0.0 * zero), -(0f * zero)));
+        PROBES.put(
+                "store", zero -> ((Object[]) List.<Object>of(new String[1], 0).get(0))[0] = zero);
+        PROBES.put("empty substring", zero -> "abc".substring(zero + 9, 9));
+        PROBES.put(
+                "record of doubles",
+                zero ->
+                        List.of(
+                                new Real(0.0 / zero).equals(new Real(Double.NaN)),
+                                new Real(zero).equals(new Real(-0.0)),
+                                new Real(zero + 1.5).hashCode()));
+        PROBES.put("address", zero -> "10.0.0.1".matches("(\\d{1,3}\\.){3}\\d{1,3}"));
+        PROBES.put("named group", zero -> "\u00e9-1".replaceAll("(?U)(?<a>\\w)-(\\d)", "$2${a}"));
+        PROBES.put(
+                "joining",
+                zero ->
+                        Stream.of("", "", "a").collect(Collectors.joining(","))
+                                + Optional.of(zero));
+        PROBES.put("parallel", zero -> Stream.of(3, 1, 2).parallel().sorted().toList());
+        PROBES.put("sigma", zero -> "\u039f\u03a3 \u03a3 \u03a3\u039f".toLowerCase(Locale.ROOT));
+        PROBES.put("offset", zero -> Instant.parse("2024-01-01T10:00:00+02:00"));
+        PROBES.put(
+                "arrays",
+                zero ->
+                        List.of(
+                                Arrays.equals(new long[] {1, 2}, new long[] {1, zero}),
+                                Arrays.mismatch(
+                                        new byte[20], Arrays.copyOf(new byte[] {0, 1}, 20))));
+        PROBES.put(
+                "length",
+                zero -> {
+                    StringBuilder text = new StringBuilder("abc");
+                    text.setLength(1);
+                    text.setLength(2);
+                    return text.append(1e23).toString();
                 });
         PROBES.put("buffer", zero -> ByteBuffer.allocate(8).putInt(258).putInt(zero).getShort(2));
         PROBES.put(

@@ -1,5 +1,6 @@
 package sdktest;
 
+import millrace.api.AggregateFunction;
 import millrace.api.DataStream;
 import millrace.api.FileSink;
 import millrace.api.FileSource;
@@ -25,6 +26,34 @@ final class Mistakes {
         }
     }
 
+    record Doubled(int number) {
+        Doubled {
+            number *= 2;
+        }
+    }
+
+    static final class Cached {
+        String text;
+        int hash;
+
+        static Cached of(String text) {
+            Cached cached = new Cached();
+            cached.text = text;
+            cached.hash = text.hashCode();
+            return cached;
+        }
+
+        @Override
+        public boolean equals(Object other) {
+            return other instanceof Cached cached && cached.text.equals(text);
+        }
+
+        @Override
+        public int hashCode() {
+            return hash;
+        }
+    }
+
     private Mistakes() {}
 
     static void describe(StreamExecutionEnvironment env, String mistake) {
@@ -44,6 +73,10 @@ final class Mistakes {
                                         list.add(list);
                                         return list;
                                     });
+                    case "constructor" -> lines.map(line -> new Doubled(1));
+                    case "equals" -> lines.keyBy(Cached::of).reduce((a, b) -> a);
+                    case "accumulator" ->
+                            lines.keyBy(line -> line).countWindow(1).aggregate(new Concatenation());
                     case "null key" -> lines.keyBy(line -> null).reduce((a, b) -> a);
                     case "sum" -> lines.union(lines.map(line -> line)).keyBy(line -> line).sum(1);
                     case "window" -> lines.keyBy(line -> line).countWindow(0).sum(1);
@@ -60,6 +93,29 @@ final class Mistakes {
                     default -> throw new IllegalArgumentException("no case " + mistake);
                 };
         result.sinkTo(FileSink.json("out")).name("rows");
+    }
+
+    private static final class Concatenation
+            implements AggregateFunction<String, StringBuilder, String> {
+        @Override
+        public StringBuilder createAccumulator() {
+            return new StringBuilder();
+        }
+
+        @Override
+        public StringBuilder add(String line, StringBuilder text) {
+            return text.append(line);
+        }
+
+        @Override
+        public String getResult(StringBuilder text) {
+            return text.toString();
+        }
+
+        @Override
+        public StringBuilder merge(StringBuilder a, StringBuilder b) {
+            return a.append(b);
+        }
     }
 
     private static final class Counter extends RichMapFunction<String, Long> {

@@ -64,6 +64,8 @@ final class Samples {
 
     record Box<T>(T content, int size, double weight, char mark, boolean isOpen) {}
 
+    record Sorted(TreeSet<String> tags, List<LinkedList<Long>> runs, TreeMap<String, Long> sums) {}
+
     static class Animal {
         private short legs;
     }
@@ -123,7 +125,7 @@ final class Samples {
                                     DayOfWeek.FRIDAY,
                                     Month.MAY,
                                     Year.of(33),
-                                    YearMonth.of(2024, 2),
+                                    YearMonth.of(random.nextInt(-20_000, 20_000), 2),
                                     MonthDay.of(2, 29),
                                     Period.of(1, -2, 3),
                                     LocalTime.NOON,
@@ -149,7 +151,7 @@ final class Samples {
         }
         Object a = value(random, depth - 1);
         Object b = value(random, depth - 1);
-        return switch (random.nextInt(15)) {
+        return switch (random.nextInt(16)) {
             case 0 -> new ArrayList<>(Arrays.asList(a, b));
             case 1 -> new LinkedList<>(Arrays.asList(a, b));
             case 2 -> new HashSet<>(Arrays.asList(scalar(random), text(random)));
@@ -180,6 +182,11 @@ final class Samples {
                         new Colour[] {Colour.GREEN}
                     };
             case 13 -> filled(new LinkedHashMap<>(), text(random), a);
+            case 14 ->
+                    new Sorted(
+                            new TreeSet<>(List.of(text(random), text(random))),
+                            List.of(new LinkedList<>(List.of(random.nextLong()))),
+                            new TreeMap<>(Map.of(text(random), 1L, "z", 2L)));
             default -> new ArrayDeque<>(List.of(text(random), random.nextLong()));
         };
     }
@@ -206,49 +213,7 @@ final class Samples {
         if (value == null) {
             return "null";
         }
-        List<?> parts =
-                value instanceof Collection<?> items
-                        ? new ArrayList<>(items)
-                        : value instanceof Map<?, ?> map
-                                ? map.entrySet().stream()
-                                        .map(entry -> Tuple2.of(entry.getKey(), entry.getValue()))
-                                        .toList()
-                                : value instanceof Object[] items
-                                        ? Arrays.asList(items)
-                                        : value instanceof Tuple2<?, ?> pair
-                                                ? Arrays.asList(pair.f0, pair.f1)
-                                                : value instanceof Tuple3<?, ?, ?> triple
-                                                        ? Arrays.asList(
-                                                                triple.f0, triple.f1, triple.f2)
-                                                        : value instanceof Optional<?> optional
-                                                                ? Collections.singletonList(
-                                                                        optional.orElse(null))
-                                                                : value instanceof Box<?> box
-                                                                        ? Arrays.asList(
-                                                                                box.content,
-                                                                                box.size,
-                                                                                box.weight,
-                                                                                box.mark,
-                                                                                box.isOpen)
-                                                                        : value instanceof Dog dog
-                                                                                ? Arrays.asList(
-                                                                                        ((Animal)
-                                                                                                        dog)
-                                                                                                .legs,
-                                                                                        dog.toy,
-                                                                                        dog.age,
-                                                                                        dog.rank)
-                                                                                : value
-                                                                                                instanceof
-                                                                                                double
-                                                                                                                        []
-                                                                                                                doubles
-                                                                                        ? Arrays
-                                                                                                .stream(
-                                                                                                        doubles)
-                                                                                                .boxed()
-                                                                                                .toList()
-                                                                                        : null;
+        List<?> parts = parts(value);
         boolean isEqualOnly =
                 isKey && (value instanceof List || value instanceof Set || value instanceof Map);
         String type = isEqualOnly ? "" : value.getClass().getName();
@@ -262,6 +227,32 @@ final class Samples {
                         || (isEqualOnly && !(value instanceof List));
         return type
                 + (hasNoOrder ? shown.sorted() : shown).collect(Collectors.joining(",", "(", ")"));
+    }
+
+    /** Returns null for a value without parts. */
+    private static List<?> parts(Object value) {
+        if (value instanceof Collection<?> items) {
+            return new ArrayList<>(items);
+        } else if (value instanceof Map<?, ?> map) {
+            return map.entrySet().stream()
+                    .map(entry -> Tuple2.of(entry.getKey(), entry.getValue()))
+                    .toList();
+        } else if (value instanceof Object[] items) {
+            return Arrays.asList(items);
+        } else if (value instanceof Tuple2<?, ?> pair) {
+            return Arrays.asList(pair.f0, pair.f1);
+        } else if (value instanceof Tuple3<?, ?, ?> triple) {
+            return Arrays.asList(triple.f0, triple.f1, triple.f2);
+        } else if (value instanceof Optional<?> optional) {
+            return Collections.singletonList(optional.orElse(null));
+        } else if (value instanceof Box<?> box) {
+            return Arrays.asList(box.content, box.size, box.weight, box.mark, box.isOpen);
+        } else if (value instanceof Dog dog) {
+            return Arrays.asList(((Animal) dog).legs, dog.toy, dog.age, dog.rank);
+        } else if (value instanceof Sorted sorted) {
+            return List.of(sorted.tags, sorted.runs.get(0).getFirst(), sorted.sums);
+        }
+        return value instanceof double[] doubles ? Arrays.stream(doubles).boxed().toList() : null;
     }
 
     private static String showScalar(Object value) {

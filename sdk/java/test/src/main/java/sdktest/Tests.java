@@ -27,6 +27,8 @@ public final class Tests {
                 case "programs" -> Programs.describe(env);
                 case "values" -> Samples.describe(env);
                 case "library" -> write(lines(env, "probes").map(Library::probe), "probed");
+                case "trials" -> write(lines(env, "trials").map(Trials::run), "tried");
+                case "sharing" -> Sharing.describe(env);
                 case "platform" -> Platform.describe(env);
                 default -> Mistakes.describe(env, part);
             }

@@ -25,7 +25,8 @@ import java.util.stream.Stream;
 class BuiltTest {
     @Test
     void rowsAreThoseOfTheJvmThroughASavepoint() throws IOException {
-        Cases cases = new Cases("application", "operators", "programs", "values", "library");
+        Cases cases =
+                new Cases("application", "operators", "programs", "values", "library", "trials");
         cases.run.built(true).batch(7).discardInstances(1);
         cases.check();
     }

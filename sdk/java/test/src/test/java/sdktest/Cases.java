@@ -47,6 +47,11 @@ final class Cases {
                 case "programs" -> programs();
                 case "values" -> values();
                 case "library" -> library();
+                case "trials" -> trials();
+                case "sharing" -> {
+                    run.text("letters", List.of("a", "a", "b", "b", "b", "a"));
+                    expected.put("reused", List.of("a1", "a2", "a3", "b1", "b2", "b3"));
+                }
                 default -> {}
             }
         }
@@ -185,6 +190,19 @@ final class Cases {
                                     return Samples.row(seed, value, value, value, value, value);
                                 })
                         .toList());
+    }
+
+    private void trials() {
+        List<String> lines =
+                Trials.ALL.keySet().stream()
+                        .flatMap(
+                                name ->
+                                        new Random(SEED)
+                                                .longs(100L * SCALE)
+                                                .mapToObj(seed -> name + " " + seed))
+                        .toList();
+        run.text("trials", lines);
+        expected.put("tried", lines.stream().map(Trials::run).toList());
     }
 
     private void library() {

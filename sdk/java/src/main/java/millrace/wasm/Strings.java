@@ -1,0 +1,155 @@
+package millrace.wasm;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.StringReader;
+import java.io.UncheckedIOException;
+import java.nio.CharBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import java.util.Base64;
+import java.util.Objects;
+import java.util.stream.Stream;
+
+/**
+ * The methods of strings that TeaVM gets wrong or lacks. The JDK's cannot be taken, since its
+ * strings hold bytes.
+ */
+public final class Strings {
+    private static final String STRING = "java.lang.String";
+
+    private Strings() {}
+
+    @Replaces(STRING)
+    public static boolean isBlank(String text) {
+        return text.stripLeading().isEmpty();
+    }
+
+    @StandsIn(STRING)
+    public static int indexOfNonWhitespace(String text) {
+        return text.length() - text.stripLeading().length();
+    }
+
+    @StandsIn(STRING)
+    public static int lastIndexOfNonWhitespace(String text) {
+        return text.stripTrailing().length();
+    }
+
+    @StandsIn(STRING)
+    public static String valueOfCodePoint(int c) {
+        return new String(Character.toChars(c));
+    }
+
+    @Replaces(STRING)
+    public static Stream<String> lines(String text) {
+        return lines(new BufferedReader(new StringReader(text)));
+    }
+
+    @Replaces("java.io.BufferedReader")
+    public static Stream<String> lines(BufferedReader reader) {
+        return Stream.generate(
+                        () -> {
+                            try {
+                                return reader.readLine();
+                            } catch (IOException error) {
+                                throw new UncheckedIOException(error);
+                            }
+                        })
+                .takeWhile(Objects::nonNull);
+    }
+
+    @Replaces(STRING)
+    public static String join(CharSequence between, CharSequence[] parts) {
+        return String.join(between, Arrays.asList(parts));
+    }
+
+    @Replaces(STRING)
+    public static boolean startsWith(String text, String prefix, int at) {
+        return text.regionMatches(at, prefix, 0, prefix.length());
+    }
+
+    @Replaces(STRING)
+    public static int indexOf(String text, String part, int from) {
+        int last = text.length() - part.length();
+        for (int at = Math.min(Math.max(from, 0), text.length()); at <= last; at++) {
+            int same = 0;
+            while (same < part.length() && text.charAt(at + same) == part.charAt(same)) {
+                same++;
+            }
+            if (same == part.length()) {
+                return at;
+            }
+        }
+        return -1;
+    }
+
+    @StandsIn(STRING)
+    public static int indexOf(String text, int c, int from, int to) {
+        int at = text.substring(from, to).indexOf(c);
+        return at < 0 ? at : from + at;
+    }
+
+    @StandsIn(STRING)
+    public static int indexOf(String text, String part, int from, int to) {
+        int at = text.substring(from, to).indexOf(part);
+        return at < 0 ? at : from + at;
+    }
+
+    @Replaces(STRING)
+    public static String substring(String text, int from, int to) {
+        if (from < 0 || from > to || to > text.length()) {
+            throw new StringIndexOutOfBoundsException(
+                    "begin " + from + ", end " + to + ", length " + text.length());
+        }
+        return to - from == text.length() ? text : new String(characters(text), from, to - from);
+    }
+
+    /** The compiler makes this return the string's own array. */
+    private static native char[] characters(String text);
+
+    @Replaces(STRING)
+    public static int compareToIgnoreCase(String a, String b) {
+        for (int at = 0; at < a.length() && at < b.length(); ) {
+            int c = a.codePointAt(at);
+            int difference = fold(c) - fold(b.codePointAt(at));
+            if (difference != 0) {
+                return difference;
+            }
+            at += Character.charCount(c);
+        }
+        return a.length() - b.length();
+    }
+
+    @Replaces(STRING)
+    public static boolean equalsIgnoreCase(String a, String b) {
+        return b != null && a.length() == b.length() && compareToIgnoreCase(a, b) == 0;
+    }
+
+    @Replaces(STRING)
+    public static boolean regionMatches(
+            String a, boolean ignoresCase, int aFrom, String b, int bFrom, int length) {
+        if (!ignoresCase || length <= 0) {
+            return a.regionMatches(aFrom, b, bFrom, length);
+        }
+        return aFrom >= 0
+                && bFrom >= 0
+                && length <= Math.min(a.length() - aFrom, b.length() - bFrom)
+                && equalsIgnoreCase(
+                        a.substring(aFrom, aFrom + length), b.substring(bFrom, bFrom + length));
+    }
+
+    private static int fold(int c) {
+        return Character.toLowerCase(Character.toUpperCase(c));
+    }
+
+    /** TeaVM's method does not count from the buffer's position. */
+    @Replaces("java.nio.CharBuffer")
+    public static char charAt(CharBuffer buffer, int index) {
+        return buffer.get(buffer.position() + Objects.checkIndex(index, buffer.remaining()));
+    }
+
+    @Replaces("java.util.Base64$Encoder")
+    public static String encodeToString(Base64.Encoder encoder, byte[] bytes) {
+        return new String(encoder.encode(bytes), StandardCharsets.ISO_8859_1);
+    }
+}
