@@ -7,6 +7,8 @@ import millrace.wasm.NumberLocales;
 import millrace.wasm.Randomness;
 import millrace.wasm.StandsIn;
 import millrace.wasm.Strings;
+import millrace.wasm.Uris;
+import millrace.wasm.Utf8;
 import millrace.wasm.ZoneNames;
 
 import org.teavm.asm.Opcodes;
@@ -38,6 +40,8 @@ final class JdkCalls {
                             NumberLocales.class,
                             Randomness.class,
                             Strings.class,
+                            Uris.class,
+                            Utf8.class,
                             ZoneNames.class)
                     .flatMap(type -> Arrays.stream(type.getMethods()))
                     .filter(method -> method.isAnnotationPresent(StandsIn.class))
@@ -107,9 +111,7 @@ final class JdkCalls {
             // Math has the JDK's scalb, but TeaVM's fields.
             code.set(field, new LdcInsnNode(field.name.endsWith("Up") ? 0x1p512 : 0x1p-512));
         } else if (field.owner.startsWith("sun/nio/cs/") && field.name.equals("INSTANCE")) {
-            field.name = field.owner.substring("sun/nio/cs/".length());
-            field.owner = "java/nio/charset/StandardCharsets";
-            field.desc = "Ljava/nio/charset/Charset;";
+            code.set(field, charset(field.owner.substring("sun/nio/cs/".length())));
         } else {
             throwIfEmpty(code, field, field.owner, "." + field.name);
         }
@@ -134,12 +136,29 @@ final class JdkCalls {
                 return;
             }
         }
-        if (call.owner.startsWith("java/util/stream/") && call.name.contains("valuateParallel")) {
+        if (name.equals("java.lang.String.<init>") && call.desc.equals("([BIII)V")) {
+            // TeaVM lacks this constructor. Its second argument is always zero, which means
+            // Latin-1.
+            code.insertBefore(call, new InsnNode(Opcodes.DUP2_X1));
+            code.insertBefore(call, new InsnNode(Opcodes.POP2));
+            code.insertBefore(call, new InsnNode(Opcodes.POP));
+            code.insertBefore(call, charset("ISO_8859_1"));
+            call.desc = "([BIILjava/nio/charset/Charset;)V";
+        } else if (call.owner.startsWith("java/util/stream/")
+                && call.name.contains("valuateParallel")) {
             // No stream is parallel, so this only keeps the code out of the component.
             throwBefore(code, call, name);
         } else {
             throwIfEmpty(code, call, call.owner, "." + call.name);
         }
+    }
+
+    private static FieldInsnNode charset(String name) {
+        return new FieldInsnNode(
+                Opcodes.GETSTATIC,
+                "java/nio/charset/StandardCharsets",
+                name,
+                "Ljava/nio/charset/Charset;");
     }
 
     private static boolean fits(Method standIn, MethodInsnNode call) {

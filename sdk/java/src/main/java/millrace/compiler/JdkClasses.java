@@ -28,6 +28,8 @@ final class JdkClasses implements ClassHolderSource {
                     "java.util.(Locale\\$Category|concurrent.atomic.AtomicReferenceArray)",
                     "java.lang.(CharSequence|CharacterData\\w*|Iterable|NumberFormatException)",
                     "java.io.(InvalidObjectException|ObjectInput|ObjectOutput|StreamCorruptedException)",
+                    "java.net.URI(SyntaxException)?",
+                    "java.util.concurrent.TimeUnit",
                     "jdk.internal.math..*",
                     "jdk.internal.util.(ArraysSupport|DateTimeHelper|DecimalDigits|HexDigits"
                             + "|Preconditions|random..*)");
@@ -39,6 +41,7 @@ final class JdkClasses implements ClassHolderSource {
     private static final Pattern EMPTY =
             classes(
                     "(sun|jdk.internal(?!.(math|util)\\b))..*",
+                    "jdk.internal.util.Exceptions",
                     "java.lang.invoke.VarHandle",
                     "java.io.Object(InputStream|OutputStream|StreamField)",
                     "java.lang.Character(Name|\\$UnicodeScript|\\$UnicodeBlock)",

@@ -11,6 +11,7 @@ import millrace.wasm.NumberLocales;
 import millrace.wasm.Randomness;
 import millrace.wasm.Replaces;
 import millrace.wasm.Strings;
+import millrace.wasm.Uris;
 import millrace.wasm.Utf8;
 import millrace.wasm.Uuids;
 import millrace.wasm.Wasi;
@@ -21,15 +22,18 @@ import org.teavm.model.ClassHolder;
 import org.teavm.model.ClassHolderTransformer;
 import org.teavm.model.ClassHolderTransformerContext;
 import org.teavm.model.ElementModifier;
+import org.teavm.model.FieldReference;
 import org.teavm.model.Instruction;
 import org.teavm.model.MethodDescriptor;
 import org.teavm.model.MethodHolder;
 import org.teavm.model.MethodReference;
+import org.teavm.model.Program;
 import org.teavm.model.ValueType;
 import org.teavm.model.emit.ProgramEmitter;
 import org.teavm.model.emit.ValueEmitter;
 import org.teavm.model.instructions.DoubleConstantInstruction;
 import org.teavm.model.instructions.ExitInstruction;
+import org.teavm.model.instructions.GetFieldInstruction;
 import org.teavm.model.instructions.InvokeInstruction;
 
 import java.io.DataInput;
@@ -55,6 +59,7 @@ final class LibraryPatches implements ClassHolderTransformer {
                     Lines.class,
                     NumberLocales.class,
                     Strings.class,
+                    Uris.class,
                     Internals.class,
                     Utf8.class,
                     Zones.class,
@@ -66,6 +71,9 @@ final class LibraryPatches implements ClassHolderTransformer {
      * The native methods of these classes have JavaScript, but TeaVM turns them into instructions.
      */
     private static final List<String> BUILT_IN = List.of("java.lang.Float", "java.lang.Double");
+
+    private static final String NO_UTF_16 =
+            "WebAssembly has no charset for UTF-16: use UTF-8, or ByteBuffer.getChar";
 
     private static final Pattern DURATION = Pattern.compile("java/time/Duration");
     private static final Pattern CALENDAR = Pattern.compile("java/time/(?!Duration)");
@@ -94,12 +102,9 @@ final class LibraryPatches implements ClassHolderTransformer {
                     && !BUILT_IN.contains(type.getName())
                     && (type.getName().startsWith("org.teavm.jso.")
                             || method.getAnnotations().get("org.teavm.jso.JSBody") != null)) {
-                ProgramEmitter code = Bodies.rewrite(method, hierarchy);
-                code.construct(
-                                UnsupportedOperationException.class,
-                                code.constant(
-                                        needsJavaScript(type.getName() + "." + method.getName())))
-                        .raise();
+                refuse(
+                        Bodies.rewrite(method, hierarchy),
+                        needsJavaScript(type.getName() + "." + method.getName()));
             }
         }
         switch (type.getName()) {
@@ -139,6 +144,16 @@ final class LibraryPatches implements ClassHolderTransformer {
                                 code.var(1, DataInput.class))
                         .returnValue();
             }
+            case "java.nio.charset.impl.UTF16Charset" -> {
+                // TeaVM loses surrogates where its buffer ends.
+                refuse(Bodies.rewrite(type, "newDecoder", hierarchy), NO_UTF_16);
+                refuse(Bodies.rewrite(type, "newEncoder", hierarchy), NO_UTF_16);
+            }
+            case "java.lang.AbstractStringBuilder" ->
+                    checkPlace(
+                            type.getMethod(
+                                    new MethodDescriptor(
+                                            "insertSpace", int.class, int.class, void.class)));
             case "java.util.Random" ->
                     track(type.getMethod(new MethodDescriptor("<init>", void.class)));
             case "org.apache.commons.math3.util.FastMath" ->
@@ -151,6 +166,10 @@ final class LibraryPatches implements ClassHolderTransformer {
         return "TeaVM's class library needs JavaScript for this ("
                 + name
                 + "): see the limits in the README of the SDK";
+    }
+
+    private static void refuse(ProgramEmitter code, String message) {
+        code.construct(UnsupportedOperationException.class, code.constant(message)).raise();
     }
 
     private static void replace(ClassHolder type, Method replacement, ClassHierarchy hierarchy) {
@@ -185,6 +204,23 @@ final class LibraryPatches implements ClassHolderTransformer {
         }
         throw new IllegalStateException(
                 "the class library has no method for " + replacement + ". " + Problems.aboutJdk());
+    }
+
+    private static void checkPlace(MethodHolder insertion) {
+        Program program = insertion.getProgram();
+        GetFieldInstruction length = new GetFieldInstruction();
+        length.setInstance(program.variableAt(0));
+        length.setField(new FieldReference(insertion.getOwnerName(), "length"));
+        length.setFieldType(ValueType.INTEGER);
+        length.setReceiver(program.createVariable());
+        MethodReference check =
+                new MethodReference(Builders.class, "checkPlace", int.class, int.class, void.class);
+        program.basicBlockAt(0)
+                .addFirstAll(
+                        List.of(
+                                length,
+                                Bodies.call(
+                                        check, null, program.variableAt(1), length.getReceiver())));
     }
 
     private static void track(MethodHolder constructor) {

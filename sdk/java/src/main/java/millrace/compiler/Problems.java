@@ -19,7 +19,7 @@ final class Problems {
     /** Maximum number of problems that are shown. */
     private static final int SHOWN_MAX = 20;
 
-    private static final List<Integer> TESTED_JDKS = List.of(17, 25);
+    private static final List<Integer> TESTED_JDKS = List.of(17, 21, 25);
 
     private Problems() {}
 

@@ -159,6 +159,18 @@ public final class Arithmetic {
         return (float) remainder((double) a, (double) b);
     }
 
+    /** The remainder of the nearest quotient, which is the even one in a tie. */
+    @Replaces(MATH)
+    public static double IEEEremainder(double a, double b) {
+        double divisor = Math.abs(b);
+        double rest = Math.abs(a) % (2 * divisor);
+        if (2 * rest > divisor) {
+            rest -= divisor;
+            rest -= 2 * rest >= divisor ? divisor : 0;
+        }
+        return Double.doubleToRawLongBits(a) < 0 ? negate(rest) : rest;
+    }
+
     /** The compiler calls these two instead of the operator. */
     public static double negate(double a) {
         return Double.longBitsToDouble(Double.doubleToRawLongBits(a) ^ Long.MIN_VALUE);

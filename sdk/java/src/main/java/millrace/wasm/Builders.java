@@ -1,5 +1,7 @@
 package millrace.wasm;
 
+import java.util.Objects;
+
 /** The methods of StringBuilder that TeaVM gets wrong or lacks. */
 public final class Builders {
     private static final String BUILDER = "java.lang.StringBuilder";
@@ -7,16 +9,14 @@ public final class Builders {
 
     private Builders() {}
 
-    @Replaces(BUILDER)
-    public static StringBuilder append(StringBuilder text, double number) {
-        return text.append(Double.toString(number));
+    /** The compiler makes every insertion call this. TeaVM would accept a place beyond the end. */
+    public static void checkPlace(int at, int length) {
+        if (at > length) {
+            throw new StringIndexOutOfBoundsException(at);
+        }
     }
 
-    @Replaces(BUILDER)
-    public static StringBuilder append(StringBuilder text, float number) {
-        return text.append(Float.toString(number));
-    }
-
+    /** TeaVM's {@code append} inserts at the end, so it gets the JDK's digits too. */
     @Replaces(BUILDER)
     public static StringBuilder insert(StringBuilder text, int at, double number) {
         return text.insert(at, Double.toString(number));
@@ -27,14 +27,34 @@ public final class Builders {
         return text.insert(at, Float.toString(number));
     }
 
-    @Replaces(BUFFER)
-    public static StringBuffer append(StringBuffer text, double number) {
-        return text.append(Double.toString(number));
+    @Replaces(BUILDER)
+    public static void setCharAt(StringBuilder text, int at, char c) {
+        text.replace(Objects.checkIndex(at, text.length()), at + 1, String.valueOf(c));
+    }
+
+    @Replaces(BUILDER)
+    public static int indexOf(StringBuilder text, String part, int from) {
+        int last = text.length() - part.length();
+        for (int at = Math.min(Math.max(from, 0), text.length()); at <= last; at++) {
+            int same = 0;
+            while (same < part.length() && text.charAt(at + same) == part.charAt(same)) {
+                same++;
+            }
+            if (same == part.length()) {
+                return at;
+            }
+        }
+        return -1;
     }
 
     @Replaces(BUFFER)
-    public static StringBuffer append(StringBuffer text, float number) {
-        return text.append(Float.toString(number));
+    public static StringBuffer insert(StringBuffer text, int at, double number) {
+        return text.insert(at, Double.toString(number));
+    }
+
+    @Replaces(BUFFER)
+    public static StringBuffer insert(StringBuffer text, int at, float number) {
+        return text.insert(at, Float.toString(number));
     }
 
     @Replaces(BUILDER)

@@ -5,9 +5,7 @@ import java.io.IOException;
 import java.io.StringReader;
 import java.io.UncheckedIOException;
 import java.nio.CharBuffer;
-import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
-import java.util.Base64;
 import java.util.Objects;
 import java.util.stream.Stream;
 
@@ -146,10 +144,5 @@ public final class Strings {
     @Replaces("java.nio.CharBuffer")
     public static char charAt(CharBuffer buffer, int index) {
         return buffer.get(buffer.position() + Objects.checkIndex(index, buffer.remaining()));
-    }
-
-    @Replaces("java.util.Base64$Encoder")
-    public static String encodeToString(Base64.Encoder encoder, byte[] bytes) {
-        return new String(encoder.encode(bytes), StandardCharsets.ISO_8859_1);
     }
 }

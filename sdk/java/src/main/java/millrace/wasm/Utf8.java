@@ -13,10 +13,12 @@ import java.nio.charset.CoderResult;
  */
 public final class Utf8 {
     private static final String CHARSET = "java.nio.charset.impl.UTF8Charset";
+    private static final String OF_JDK = "sun.nio.cs.UTF_8";
 
     private Utf8() {}
 
     @Replaces(CHARSET)
+    @StandsIn(OF_JDK)
     public static CharsetDecoder newDecoder(Charset charset) {
         return new CharsetDecoder(charset, 1, 1) {
             @Override
@@ -27,6 +29,7 @@ public final class Utf8 {
     }
 
     @Replaces(CHARSET)
+    @StandsIn(OF_JDK)
     public static CharsetEncoder newEncoder(Charset charset) {
         return new CharsetEncoder(charset, 3, 3) {
             @Override

@@ -3,6 +3,7 @@ package sdktest;
 import millrace.api.MapFunction;
 
 import java.math.BigDecimal;
+import java.net.URI;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -19,6 +20,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.UUID;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -103,7 +105,13 @@ final class Library {
                                 .toList());
         PROBES.put(
                 "remainder",
-                zero -> List.of((zero - 7.5) % 2, (zero + 1e18) % 7, (zero + 5.5f) % 2f));
+                zero ->
+                        List.of(
+                                (zero - 7.5) % 2,
+                                (zero + 1e18) % 7,
+                                (zero + 5.5f) % 2f,
+                                Math.IEEEremainder(zero + 7, 2),
+                                Math.IEEEremainder(zero - 5, 2)));
         PROBES.put(
                 "seeded",
                 zero ->
@@ -187,6 +195,10 @@ final class Library {
                     text.setLength(2);
                     return text.append(1e23).toString();
                 });
+        PROBES.put("insert", zero -> new StringBuilder("a").insert(zero + 2, 'b'));
+        PROBES.put("URI", zero -> URI.create("http://a/b/c").resolve("..//%C3%A9?q").getPath());
+        PROBES.put("bad URI", zero -> new URI("a b"));
+        PROBES.put("saturate", zero -> TimeUnit.DAYS.toNanos(Long.MAX_VALUE / 2 + zero));
         PROBES.put("buffer", zero -> ByteBuffer.allocate(8).putInt(258).putInt(zero).getShort(2));
         PROBES.put(
                 "summer time",
