@@ -119,6 +119,16 @@ final class Instrumentation implements ClassHolderTransformer {
                     && arrays.containsKey(put.getArray())) {
                 put.insertPrevious(
                         Bodies.call(check, null, arrays.get(put.getArray()), put.getValue()));
+            } else if (instruction instanceof InvokeInstruction call
+                    && call.getReceiver() != null
+                    && call.getMethod()
+                            .getDescriptor()
+                            .toString()
+                            .matches("toArray\\(.+\\)\\[Ljava/lang/Object;")) {
+                MethodReference checkAll =
+                        new MethodReference(
+                                Internals.class, "checkElements", Object[].class, void.class);
+                call.insertNext(Bodies.call(checkAll, null, call.getReceiver()));
             }
         }
     }

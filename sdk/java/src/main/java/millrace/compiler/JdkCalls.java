@@ -4,6 +4,7 @@ import millrace.wasm.Builders;
 import millrace.wasm.DateLocales;
 import millrace.wasm.Internals;
 import millrace.wasm.NumberLocales;
+import millrace.wasm.OneThread;
 import millrace.wasm.Randomness;
 import millrace.wasm.StandsIn;
 import millrace.wasm.Strings;
@@ -38,6 +39,7 @@ final class JdkCalls {
                             DateLocales.class,
                             Internals.class,
                             NumberLocales.class,
+                            OneThread.class,
                             Randomness.class,
                             Strings.class,
                             Uris.class,
@@ -61,6 +63,16 @@ final class JdkCalls {
                     "ENABLED",
                     "$assertionsDisabled");
 
+    /** The fields that ConcurrentHashMap sets with Unsafe, by the constants for their places. */
+    private static final Map<String, String> SWAPPED =
+            Map.of(
+                    "SIZECTL",
+                    "sizeCtl",
+                    "TRANSFERINDEX",
+                    "transferIndex",
+                    "BASECOUNT",
+                    "baseCount");
+
     private static final Type OBJECT = Type.getType(Object.class);
 
     private JdkCalls() {}
@@ -72,6 +84,10 @@ final class JdkCalls {
                     && field.getOpcode() == Opcodes.PUTSTATIC
                     && UNSET.contains(field.name)) {
                 removeStatement(code, field);
+            } else if (instruction instanceof FieldInsnNode field
+                    && field.getOpcode() == Opcodes.GETSTATIC
+                    && SWAPPED.containsKey(field.name)) {
+                assignInsteadOfSwap(code, field);
             }
         }
         for (AbstractInsnNode instruction : code.toArray()) {
@@ -97,6 +113,30 @@ final class JdkCalls {
             }
             at = previous;
         } while (at != null && at.getOpcode() != Opcodes.PUTSTATIC);
+    }
+
+    /** With one thread, the compare-and-set that follows a field's place always succeeds. */
+    private static void assignInsteadOfSwap(InsnList code, FieldInsnNode place) {
+        for (AbstractInsnNode at = place; at != null; at = at.getNext()) {
+            if (at instanceof MethodInsnNode call && call.name.startsWith("compareAndSet")) {
+                String type = call.name.endsWith("Long") ? "J" : "I";
+                InsnList assign = new InsnList();
+                assign.add(
+                        new MethodInsnNode(
+                                Opcodes.INVOKESTATIC,
+                                Type.getInternalName(OneThread.class),
+                                "newValue",
+                                "(J" + type + type + ")" + type));
+                assign.add(
+                        new FieldInsnNode(
+                                Opcodes.PUTFIELD, place.owner, SWAPPED.get(place.name), type));
+                assign.add(new InsnNode(Opcodes.POP));
+                assign.add(new InsnNode(Opcodes.ICONST_1));
+                code.insert(call, assign);
+                code.remove(call);
+                return;
+            }
+        }
     }
 
     private static void adaptField(InsnList code, FieldInsnNode field) {

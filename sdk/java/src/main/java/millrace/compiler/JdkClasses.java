@@ -23,13 +23,14 @@ final class JdkClasses implements ClassHolderSource {
     private static final Pattern TAKEN =
             classes(
                     "java.(math|text|time|util.(function|random|regex|stream))..*",
-                    "java.util.(?!(Currency|Date|Locale|Properties|\\w*ResourceBundle|ServiceLoader"
+                    "java.util.(?!(Date|Locale|Properties|\\w*ResourceBundle|ServiceLoader"
                             + "|Timer\\w*|WeakHashMap)\\b)\\w+",
                     "java.util.(Locale\\$Category|concurrent.atomic.AtomicReferenceArray)",
                     "java.lang.(CharSequence|CharacterData\\w*|Iterable|NumberFormatException)",
+                    "java.lang.(FdLibm|(Byte|Long|Short)\\$\\w+Cache)",
                     "java.io.(InvalidObjectException|ObjectInput|ObjectOutput|StreamCorruptedException)",
                     "java.net.URI(SyntaxException)?",
-                    "java.util.concurrent.TimeUnit",
+                    "java.util.concurrent.(Concurrent(Hash)?Map|CopyOnWriteArray\\w+|TimeUnit)",
                     "jdk.internal.math..*",
                     "jdk.internal.util.(ArraysSupport|DateTimeHelper|DecimalDigits|HexDigits"
                             + "|Preconditions|random..*)");
@@ -59,7 +60,7 @@ final class JdkClasses implements ClassHolderSource {
     /** TeaVM's classes that get the JDK's methods which they lack. */
     private static final Pattern MIXED =
             Pattern.compile(
-                    "java.lang.(Byte|Character|Double|Float|Integer|Long|Math|Short|String)");
+                    "java.lang.(Byte|Character|Double|Float|Integer|Long|(Strict)?Math|Short|String)");
 
     /** Methods of these that TeaVM has, but that come from the JDK all the same. */
     private static final Pattern TAKEN_METHODS =
@@ -67,6 +68,8 @@ final class JdkClasses implements ClassHolderSource {
                     String.join(
                             "|",
                             "(Byte|Short|Integer|Long).(parse|decode|\\w+Unsigned\\().*",
+                            "(Byte|Short|Long).valueOf\\([BSJ]\\).*",
+                            "StrictMath.(a?(sin|cos|tan)|exp|log|pow|cbrt|hypot).*",
                             "(Double|Float).(parse|toString\\([DF]|toHexString).*",
                             "Character.(?!<|valueOf|toString|hashCode|equals|compare|charValue).*",
                             "Math.(\\w+Exact|floor(Div|Mod)|round|next|ulp|scalb|getExponent|to).*",
@@ -84,6 +87,9 @@ final class JdkClasses implements ClassHolderSource {
                             "java.text.DecimalFormatSymbols.getCurrency\\(.*",
                             "java.time.zone.ZoneRulesProvider.(<clinit>|register|getVersions).*",
                             "java.util.(Currency|Locale).(getDisplay|getSymbol|getAvailableLocales).*",
+                            "java.util.Currency.(<clinit>|\\w+Currencies).*",
+                            // It only finds the places of fields for Unsafe.
+                            "java.util.concurrent.ConcurrentHashMap(\\$TreeBin)?.<clinit>.*",
                             // It would draw the same numbers in every subtask.
                             "java.util.SplittableRandom.<init>\\(\\)V"));
 
@@ -111,6 +117,9 @@ final class JdkClasses implements ClassHolderSource {
                         : TAKEN.matcher(name).matches() ? taken(name) : ofTeaVm.get(name);
         if (type == null) {
             return null;
+        }
+        if (name.startsWith("java.") && !isEmpty(name)) {
+            markSerializable(type);
         }
         if (MIXED.matcher(name).matches()) {
             mix(type, taken(name));
@@ -142,6 +151,14 @@ final class JdkClasses implements ClassHolderSource {
         type.access = original.access & ~Opcodes.ACC_ENUM;
         type.superName = "java/lang/Object";
         return parser.parseClass(type);
+    }
+
+    /** Java infers this interface for mixed values, and casts to it. TeaVM often leaves it out. */
+    private static void markSerializable(ClassHolder type) {
+        ClassNode ofJdk = read(type.getName());
+        if (ofJdk != null && ofJdk.interfaces.contains("java/io/Serializable")) {
+            type.getInterfaces().add("java.io.Serializable");
+        }
     }
 
     private static void mix(ClassHolder type, ClassHolder ofJdk) {

@@ -5,6 +5,7 @@ import org.teavm.model.ClassHolderTransformer;
 import org.teavm.model.ClassHolderTransformerContext;
 
 import java.io.IOException;
+import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,6 +25,8 @@ import java.time.temporal.IsoFields;
 import java.time.temporal.TemporalField;
 import java.time.temporal.WeekFields;
 import java.util.Arrays;
+import java.util.Comparator;
+import java.util.Currency;
 import java.util.List;
 import java.util.Locale;
 import java.util.TimeZone;
@@ -50,6 +53,8 @@ final class JdkTables implements ClassHolderTransformer {
     public void transformClass(ClassHolder type, ClassHolderTransformerContext context) {
         switch (type.getName()) {
             case "millrace.wasm.Cases" -> cases();
+            case "millrace.wasm.Charsets" -> charsets();
+            case "millrace.wasm.Currencies" -> currencies();
             case "millrace.wasm.DateLocales" -> LOCALES.forEach(this::dates);
             case "millrace.wasm.NumberLocales" -> LOCALES.forEach(this::numbers);
             case "millrace.wasm.ZoneNames" ->
@@ -80,6 +85,28 @@ final class JdkTables implements ClassHolderTransformer {
             if (upper.length() > 1) {
                 row(String.valueOf(c), upper);
             }
+        }
+    }
+
+    private void charsets() {
+        for (String name : "UTF-8 US-ASCII ISO-8859-1 UTF-16 UTF-16BE UTF-16LE".split(" ")) {
+            Stream.concat(Stream.of(name), Charset.forName(name).aliases().stream().sorted())
+                    .forEach(alias -> row(alias.toLowerCase(Locale.ROOT), name));
+        }
+    }
+
+    private void currencies() {
+        Currency.getAvailableCurrencies().stream()
+                .sorted(Comparator.comparing(Currency::getCurrencyCode))
+                .forEach(
+                        money ->
+                                row(
+                                        "currency " + money,
+                                        money.getDefaultFractionDigits(),
+                                        money.getNumericCode()));
+        for (String country : Locale.getISOCountries()) {
+            Currency money = Currency.getInstance(new Locale.Builder().setRegion(country).build());
+            row("country " + country, money == null ? "" : money);
         }
     }
 

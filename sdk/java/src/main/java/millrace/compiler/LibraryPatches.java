@@ -3,7 +3,9 @@ package millrace.compiler;
 import millrace.wasm.Arithmetic;
 import millrace.wasm.Builders;
 import millrace.wasm.Cases;
+import millrace.wasm.Charsets;
 import millrace.wasm.CompiledShape;
+import millrace.wasm.Currencies;
 import millrace.wasm.DateLocales;
 import millrace.wasm.Internals;
 import millrace.wasm.Lines;
@@ -17,6 +19,7 @@ import millrace.wasm.Uuids;
 import millrace.wasm.Wasi;
 import millrace.wasm.Zones;
 
+import org.teavm.model.AccessLevel;
 import org.teavm.model.ClassHierarchy;
 import org.teavm.model.ClassHolder;
 import org.teavm.model.ClassHolderTransformer;
@@ -29,17 +32,25 @@ import org.teavm.model.MethodHolder;
 import org.teavm.model.MethodReference;
 import org.teavm.model.Program;
 import org.teavm.model.ValueType;
+import org.teavm.model.Variable;
 import org.teavm.model.emit.ProgramEmitter;
 import org.teavm.model.emit.ValueEmitter;
 import org.teavm.model.instructions.DoubleConstantInstruction;
 import org.teavm.model.instructions.ExitInstruction;
 import org.teavm.model.instructions.GetFieldInstruction;
 import org.teavm.model.instructions.InvokeInstruction;
+import org.teavm.model.instructions.PutFieldInstruction;
 
 import java.io.DataInput;
 import java.io.Serializable;
+import java.io.Writer;
 import java.lang.reflect.Method;
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.nio.charset.CharsetEncoder;
+import java.nio.charset.CoderResult;
 import java.util.Arrays;
+import java.util.Currency;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
@@ -55,6 +66,8 @@ final class LibraryPatches implements ClassHolderTransformer {
                     CompiledShape.class,
                     Builders.class,
                     Cases.class,
+                    Charsets.class,
+                    Currencies.class,
                     DateLocales.class,
                     Lines.class,
                     NumberLocales.class,
@@ -135,6 +148,18 @@ final class LibraryPatches implements ClassHolderTransformer {
                             .var(1, String.class)
                             .getField("characters", char[].class)
                             .returnValue();
+            case "millrace.wasm.Currencies" -> {
+                ProgramEmitter code = Bodies.rewrite(type, "create", hierarchy);
+                code.construct(
+                                Currency.class,
+                                code.var(1, String.class),
+                                code.var(2, int.class),
+                                code.var(3, int.class))
+                        .returnValue();
+            }
+            case "java.io.OutputStreamWriter" ->
+                    type.getMethods().forEach(LibraryPatches::joinPairs);
+            case "java.util.Locale" -> type.getMethods().forEach(LibraryPatches::normaliseCodes);
             case "millrace.wasm.Zones" -> {
                 ProgramEmitter code = Bodies.rewrite(type, "decode", hierarchy);
                 code.invoke(
@@ -154,6 +179,8 @@ final class LibraryPatches implements ClassHolderTransformer {
                             type.getMethod(
                                     new MethodDescriptor(
                                             "insertSpace", int.class, int.class, void.class)));
+            case "java.lang.StringBuilder", "java.lang.StringBuffer" ->
+                    makeComparable(type, hierarchy);
             case "java.util.Random" ->
                     track(type.getMethod(new MethodDescriptor("<init>", void.class)));
             case "org.apache.commons.math3.util.FastMath" ->
@@ -221,6 +248,71 @@ final class LibraryPatches implements ClassHolderTransformer {
                                 length,
                                 Bodies.call(
                                         check, null, program.variableAt(1), length.getReceiver())));
+    }
+
+    private static void makeComparable(ClassHolder builder, ClassHierarchy hierarchy) {
+        MethodHolder compare =
+                new MethodHolder("compareTo", ValueType.parse(Object.class), ValueType.INTEGER);
+        compare.setLevel(AccessLevel.PUBLIC);
+        builder.addMethod(compare);
+        builder.getInterfaces().add(Comparable.class.getName());
+        ProgramEmitter code = Bodies.rewrite(compare, hierarchy);
+        code.invoke(
+                        Builders.class,
+                        "compare",
+                        int.class,
+                        code.var(0, Object.class),
+                        code.var(1, Object.class))
+                .returnValue();
+    }
+
+    private static void joinPairs(MethodHolder ofWriter) {
+        MethodReference encode =
+                new MethodReference(
+                        Charsets.class,
+                        "encode",
+                        Writer.class,
+                        CharsetEncoder.class,
+                        CharBuffer.class,
+                        ByteBuffer.class,
+                        CoderResult.class);
+        Program program = ofWriter.getProgram();
+        for (Instruction instruction : Bodies.instructions(ofWriter)) {
+            if (instruction instanceof InvokeInstruction call
+                    && call.getMethod().getName().equals("encode")) {
+                call.replace(
+                        Bodies.call(
+                                encode,
+                                call.getReceiver(),
+                                program.variableAt(0),
+                                call.getInstance(),
+                                call.getArguments().get(0),
+                                call.getArguments().get(1)));
+            }
+        }
+        if (ofWriter.getName().equals("close")) {
+            MethodReference finish =
+                    new MethodReference(Charsets.class, "finish", Writer.class, void.class);
+            program.basicBlockAt(0).addFirst(Bodies.call(finish, null, program.variableAt(0)));
+        }
+    }
+
+    /** TeaVM's Locale keeps the case of its arguments. */
+    private static void normaliseCodes(MethodHolder ofLocale) {
+        for (Instruction instruction : Bodies.instructions(ofLocale)) {
+            if (instruction instanceof PutFieldInstruction put
+                    && put.getField().getFieldName().matches("(language|country)Code")) {
+                MethodReference normalise =
+                        new MethodReference(
+                                Internals.class,
+                                put.getField().getFieldName(),
+                                String.class,
+                                String.class);
+                Variable code = ofLocale.getProgram().createVariable();
+                put.insertPrevious(Bodies.call(normalise, code, put.getValue()));
+                put.setValue(code);
+            }
+        }
     }
 
     private static void track(MethodHolder constructor) {

@@ -13,9 +13,11 @@ import java.util.LinkedList;
 import java.util.List;
 import java.util.Map;
 import java.util.PriorityQueue;
+import java.util.Queue;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
+import java.util.Spliterator;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
@@ -79,15 +81,28 @@ final class Containers {
         if (collection(name) != null || map(name) != null) {
             return value instanceof LinkedHashMap<?, ?> map && isByAccess(map) ? BY_ACCESS : name;
         }
-        if (name.indexOf('$') < 0) {
+        if (name.indexOf('$') < 0 || value instanceof Queue) {
             return null;
         }
-        if (value instanceof Map) {
-            return value instanceof SortedMap ? "TreeMap" : "LinkedHashMap";
+        Set<?> keys =
+                value instanceof Map<?, ?> map
+                        ? map.keySet()
+                        : value instanceof Set<?> set ? set : null;
+        if (keys == null) {
+            return "ArrayList";
         }
-        return value instanceof SortedSet
-                ? "TreeSet"
-                : value instanceof Set ? "LinkedHashSet" : "ArrayList";
+        // A wrapper hides how its keys are compared, but hands out the spliterator of what it
+        // wraps.
+        Spliterator<?> inner = keys.spliterator();
+        boolean isSorted = inner.hasCharacteristics(Spliterator.SORTED);
+        if ((isSorted && inner.getComparator() != null)
+                || inner.getClass().getName().startsWith(UTIL + "IdentityHashMap")) {
+            return null;
+        }
+        return (isSorted || keys instanceof SortedSet || value instanceof SortedMap
+                        ? "Tree"
+                        : "LinkedHash")
+                + (value instanceof Map ? "Map" : "Set");
     }
 
     /** No method tells the order, but a clone has it too. */

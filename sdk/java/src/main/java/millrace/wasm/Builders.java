@@ -16,6 +16,11 @@ public final class Builders {
         }
     }
 
+    /** The compiler makes this the {@code compareTo} of both builders. */
+    public static int compare(Object text, Object other) {
+        return text.toString().compareTo(text.getClass().cast(other).toString());
+    }
+
     /** TeaVM's {@code append} inserts at the end, so it gets the JDK's digits too. */
     @Replaces(BUILDER)
     public static StringBuilder insert(StringBuilder text, int at, double number) {
@@ -62,6 +67,16 @@ public final class Builders {
         return text.append(String.valueOf(more));
     }
 
+    @Replaces(BUFFER)
+    public static StringBuffer append(StringBuffer text, CharSequence more) {
+        return text.append(String.valueOf(more));
+    }
+
+    @Replaces(BUFFER)
+    public static StringBuffer append(StringBuffer text, StringBuffer more) {
+        return text.append(String.valueOf(more));
+    }
+
     @Replaces(BUILDER)
     public static StringBuilder reverse(StringBuilder text) {
         return text.replace(0, text.length(), reversed(text.toString()));
@@ -84,6 +99,17 @@ public final class Builders {
     /** TeaVM's method would bring back characters that were deleted. */
     @Replaces(BUILDER)
     public static void setLength(StringBuilder text, int length) {
+        if (length <= text.length()) {
+            text.delete(length, text.length());
+        } else {
+            text.append(new char[length - text.length()]);
+        }
+    }
+
+    /** Only StringBuffer inherits this method. */
+    @Replaces("java.lang.AbstractStringBuilder")
+    public static void setLength(Object buffer, int length) {
+        StringBuffer text = (StringBuffer) buffer;
         if (length <= text.length()) {
             text.delete(length, text.length());
         } else {

@@ -206,11 +206,53 @@ public final class Internals {
         return product;
     }
 
-    /** The compiler makes the project's code call this before it stores an object in an array. */
+    /**
+     * The compiler makes the project's code call this before it stores an object in an array. The
+     * library's interfaces are not checked, since TeaVM's classes and arrays lack some that the
+     * JVM's have.
+     */
     public static void checkElement(Object array, Object element) {
-        if (element != null && !array.getClass().getComponentType().isInstance(element)) {
+        Class<?> type = array.getClass().getComponentType();
+        if (element != null
+                && !type.isInstance(element)
+                && !(type.isInterface() && type.getName().startsWith("java."))) {
             throw new ArrayStoreException(element.getClass().getName());
         }
+    }
+
+    /** The project's code calls this for the result of {@code toArray}. */
+    public static void checkElements(Object[] array) {
+        for (int i = 0; array != null && i < array.length; i++) {
+            checkElement(array, array[i]);
+        }
+    }
+
+    /** TeaVM's method returns only the sign. */
+    @Replaces("java.lang.Enum")
+    public static int compareTo(Enum<?> a, Enum<?> b) {
+        if (a.getClass() != b.getClass() && a.getDeclaringClass() != b.getDeclaringClass()) {
+            throw new ClassCastException();
+        }
+        return a.ordinal() - b.ordinal();
+    }
+
+    /** Locale's constructor calls these two. String's methods would need a Locale. */
+    public static String languageCode(String code) {
+        return shifted(code, 'A', 'a');
+    }
+
+    public static String countryCode(String code) {
+        return shifted(code, 'a', 'A');
+    }
+
+    private static String shifted(String code, char from, char to) {
+        char[] letters = code.toCharArray();
+        for (int i = 0; i < letters.length; i++) {
+            if (letters[i] >= from && letters[i] <= from + 'z' - 'a') {
+                letters[i] = (char) (letters[i] - from + to);
+            }
+        }
+        return new String(letters);
     }
 
     /** As in a JVM without {@code -ea}. */

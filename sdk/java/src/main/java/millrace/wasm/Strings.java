@@ -81,6 +81,26 @@ public final class Strings {
         return -1;
     }
 
+    /** TeaVM's method takes -1, the end of a Reader, for a character. */
+    @Replaces(STRING)
+    public static int indexOf(String text, int c, int from) {
+        if (Character.isSupplementaryCodePoint(c)) {
+            return text.indexOf(valueOfCodePoint(c), from);
+        }
+        char[] all = characters(text);
+        for (int at = Math.max(from, 0); at < all.length; at++) {
+            if (all[at] == c) {
+                return at;
+            }
+        }
+        return -1;
+    }
+
+    @Replaces(STRING)
+    public static int lastIndexOf(String text, int c, int from) {
+        return Character.isValidCodePoint(c) ? text.lastIndexOf(valueOfCodePoint(c), from) : -1;
+    }
+
     @StandsIn(STRING)
     public static int indexOf(String text, int c, int from, int to) {
         int at = text.substring(from, to).indexOf(c);
@@ -144,5 +164,23 @@ public final class Strings {
     @Replaces("java.nio.CharBuffer")
     public static char charAt(CharBuffer buffer, int index) {
         return buffer.get(buffer.position() + Objects.checkIndex(index, buffer.remaining()));
+    }
+
+    @Replaces("java.lang.Long")
+    public static String toString(long number, int radix) {
+        return (number < 0 ? "-" : "").concat(toUnsignedString(Math.abs(number), radix));
+    }
+
+    /** A radix that is out of range means ten. */
+    @Replaces("java.lang.Long")
+    public static String toUnsignedString(long number, int radix) {
+        int base = radix < Character.MIN_RADIX || radix > Character.MAX_RADIX ? 10 : radix;
+        char[] digits = new char[Long.SIZE];
+        int at = digits.length;
+        do {
+            digits[--at] = Character.forDigit((int) Long.remainderUnsigned(number, base), base);
+            number = Long.divideUnsigned(number, base);
+        } while (number != 0);
+        return new String(digits, at, digits.length - at);
     }
 }

@@ -41,4 +41,15 @@ public final class Uris {
     public static String formatMsg(String format, Object subjects) {
         return format.replace("%s", subject);
     }
+
+    /** TeaVM's method takes HTTPS for HTTP. */
+    @Replaces("java.net.URL")
+    public static int getDefaultPort(URL url) {
+        return switch (url.getProtocol()) {
+            case "http" -> 80;
+            case "https" -> 443;
+            case "ftp" -> 21;
+            default -> -1;
+        };
+    }
 }

@@ -1,25 +1,40 @@
 package sdktest;
 
 import millrace.api.MapFunction;
+import millrace.values.Copies;
 
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.OutputStreamWriter;
+import java.io.Serializable;
+import java.io.Writer;
 import java.math.BigDecimal;
 import java.net.URI;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.LocalDate;
+import java.time.Month;
 import java.time.Period;
 import java.time.ZoneId;
 import java.time.ZonedDateTime;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
+import java.util.Currency;
+import java.util.Date;
 import java.util.HashMap;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
+import java.util.TreeMap;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -27,6 +42,26 @@ import java.util.stream.Stream;
 /** Expressions for which the component's class library has to agree with the JVM's. */
 final class Library {
     record Real(double value) {}
+
+    private static final List<String> INITIALISED = new ArrayList<>();
+
+    static class Parent {
+        static {
+            INITIALISED.add("parent");
+        }
+    }
+
+    static class Middle extends Parent {}
+
+    static final class Child extends Middle {
+        static {
+            INITIALISED.add("child");
+        }
+
+        static List<String> order() {
+            return INITIALISED;
+        }
+    }
 
     static final Map<String, MapFunction<Integer, Object>> PROBES = new LinkedHashMap<>();
 
@@ -227,9 +262,131 @@ final class Library {
                         Math.abs(System.currentTimeMillis() - Instant.now().toEpochMilli()) < 60_000
                                 && System.currentTimeMillis() > 1.7e12
                                 && System.nanoTime() <= System.nanoTime());
+        PROBES.put("enum", zero -> Month.of(zero + 5).compareTo(Month.DECEMBER));
+        PROBES.put(
+                "boxes",
+                zero ->
+                        List.of(
+                                Long.valueOf(zero) == Long.valueOf(0),
+                                Short.valueOf(zero.shortValue()) == Short.valueOf((short) 0),
+                                Byte.valueOf(zero.byteValue()) == Byte.valueOf((byte) 0)));
+        PROBES.put(
+                "mixed",
+                zero ->
+                        Arrays.asList("a", 'c', new int[0], new StringBuilder()).size()
+                                + Arrays.asList("a", new StringBuilder()).toString());
+        PROBES.put(
+                "serializable",
+                zero ->
+                        Stream.<Object>of('c', new Date(0), new Exception(), Optional.empty())
+                                .map(value -> value instanceof Serializable)
+                                .toList());
+        PROBES.put(
+                "comparable",
+                zero -> Stream.of("b", "ab", "a").map(StringBuilder::new).sorted().toList());
+        PROBES.put("narrow", zero -> "\u00e9\u20ac\ud83d\ude00\ude00a\ud83d".getBytes("l1"));
+        PROBES.put("toArray", zero -> List.<Object>of("a", zero).toArray(new String[0]).length);
+        PROBES.put(
+                "wrapped order",
+                zero ->
+                        Copies.of(
+                                Collections.unmodifiableMap(
+                                        new TreeMap<>(String.CASE_INSENSITIVE_ORDER))));
+        PROBES.put("wrapped identity", zero -> Copies.of(new IdentityHashMap<>().keySet()));
+        PROBES.put("concurrent null", zero -> new ConcurrentHashMap<>().put("a", null));
+        PROBES.put(
+                "concurrent map",
+                zero -> {
+                    Map<Long, Long> map = new ConcurrentHashMap<>();
+                    for (long i = 0; i < 200; i++) {
+                        // Half of the keys have one hash code, so that they form a tree.
+                        map.merge(i % 2 == 0 ? i * 37 : i << 32 | i, i, Long::sum);
+                    }
+                    map.computeIfAbsent(-1L, key -> null);
+                    for (long key : map.keySet()) {
+                        if (map.get(key) % 3 == 0) {
+                            map.remove(key);
+                        }
+                    }
+                    return map.size() + " " + map.values();
+                });
+        PROBES.put(
+                "copy on write",
+                zero -> {
+                    List<Integer> list = new CopyOnWriteArrayList<>(List.of(3, zero, 2));
+                    list.forEach(list::add);
+                    list.sort(null);
+                    return list.subList(1, 4);
+                });
+        PROBES.put("writer", zero -> List.of(written("UTF8"), written("latin1"), written("ascii")));
+        PROBES.put(
+                "radix",
+                zero ->
+                        Long.toString(77, zero + 1)
+                                + Long.toString(Long.MIN_VALUE, zero + 36)
+                                + Long.toUnsignedString(-1, zero + 99));
+        PROBES.put("initialisers", zero -> Child.order());
+        PROBES.put(
+                "strict",
+                zero ->
+                        List.of(
+                                StrictMath.exp(zero + 1),
+                                StrictMath.pow(1.05, zero + 30),
+                                StrictMath.cbrt(zero + 5),
+                                StrictMath.hypot(zero + 0.1, 7)));
+        PROBES.put(
+                "currency",
+                zero ->
+                        Stream.of("lt", "BY", "JP", "AQ")
+                                .map(
+                                        country ->
+                                                Optional.ofNullable(
+                                                                Currency.getInstance(
+                                                                        new Locale("", country)))
+                                                        .map(
+                                                                money ->
+                                                                        money
+                                                                                + " "
+                                                                                + money
+                                                                                        .getNumericCode()
+                                                                                + " "
+                                                                                + money
+                                                                                        .getDefaultFractionDigits()))
+                                .toList());
+        PROBES.put("bad currency", zero -> Currency.getInstance("eur"));
+        PROBES.put("locale", zero -> new Locale("EN", "us").equals(Locale.US));
+        PROBES.put("port", zero -> URI.create("https://a.example").toURL().getDefaultPort());
+        PROBES.put(
+                "string buffer",
+                zero -> {
+                    StringBuffer text = new StringBuffer("abc");
+                    text.setLength(1);
+                    text.setLength(3);
+                    return text.append((CharSequence) null).toString();
+                });
+        PROBES.put(
+                "no character",
+                zero ->
+                        List.of(
+                                "a\uffff".indexOf(zero - 1),
+                                "a\uffff".lastIndexOf(zero - 1),
+                                "aba".lastIndexOf('a', zero + 9),
+                                "aba".lastIndexOf('a', zero - 1),
+                                "a\ud83d\ude00".indexOf(zero + 0x1f600)));
     }
 
     private Library() {}
+
+    /** Writes whole and broken surrogate pairs, one half at a time. */
+    private static byte[] written(String charset) throws IOException {
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+        try (Writer writer = new OutputStreamWriter(bytes, charset)) {
+            for (char c : "\u00e9\ud83d\ude00\ud83da\ud83d\ud83d\ude00\ud83d".toCharArray()) {
+                writer.write(c);
+            }
+        }
+        return bytes.toByteArray();
+    }
 
     static String probe(String name) {
         try {

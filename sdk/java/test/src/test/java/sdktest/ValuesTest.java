@@ -13,9 +13,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
 import java.time.Instant;
+import java.util.ArrayDeque;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 
 /** The stored form of values, where no job is needed to see it. */
 class ValuesTest {
@@ -71,6 +75,20 @@ class ValuesTest {
         copy.put("b", 2);
         copy.get("a");
         assertEquals(List.of("b", "a"), List.copyOf(copy.keySet()));
+    }
+
+    @Test
+    void aWrapperDoesNotHideWhatWouldBeLost() {
+        for (Object wrapper :
+                List.of(
+                        Collections.unmodifiableMap(new TreeMap<>(String.CASE_INSENSITIVE_ORDER)),
+                        new IdentityHashMap<>().keySet(),
+                        Collections.newSetFromMap(new IdentityHashMap<>()),
+                        Collections.asLifoQueue(new ArrayDeque<>()))) {
+            assertFails("cannot be a record, a key or a state", () -> Copies.of(wrapper));
+        }
+        assertEquals(
+                TreeMap.class, Copies.of(Collections.synchronizedMap(new TreeMap<>())).getClass());
     }
 
     @Test
