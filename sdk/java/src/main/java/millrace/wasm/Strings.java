@@ -85,7 +85,7 @@ public final class Strings {
     @Replaces(STRING)
     public static int indexOf(String text, int c, int from) {
         if (Character.isSupplementaryCodePoint(c)) {
-            return text.indexOf(valueOfCodePoint(c), from);
+            return text.indexOf(textOf(c), from);
         }
         char[] all = characters(text);
         for (int at = Math.max(from, 0); at < all.length; at++) {
@@ -98,7 +98,14 @@ public final class Strings {
 
     @Replaces(STRING)
     public static int lastIndexOf(String text, int c, int from) {
-        return Character.isValidCodePoint(c) ? text.lastIndexOf(valueOfCodePoint(c), from) : -1;
+        return Character.isValidCodePoint(c) ? text.lastIndexOf(textOf(c), from) : -1;
+    }
+
+    /** {@code Character.toChars} would bring all of {@code String.format} into every component. */
+    private static String textOf(int c) {
+        return Character.isBmpCodePoint(c)
+                ? String.valueOf((char) c)
+                : new String(new char[] {Character.highSurrogate(c), Character.lowSurrogate(c)});
     }
 
     @StandsIn(STRING)
