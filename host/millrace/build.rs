@@ -28,7 +28,9 @@ const PROFILE: [(&str, &str); 4] = [
 fn main() -> Result<()> {
     // Watch only parts of the SDKs whose tools write to other folders in them.
     let whole = ["c", "core", "go", "javascript", "rust", "rust-macros", "services", "wit"];
-    for part in whole.into_iter().chain(["java/src", "python/millrace", "python/runtime", "python/build"]) {
+    for part in
+        whole.into_iter().chain(["java/src", "python/millrace", "python/runtime", "python/build", "python/wheels"])
+    {
         println!("cargo::rerun-if-changed=../../sdk/{part}");
     }
     for part in ["templates", "src/commands/toolchain.rs"] {

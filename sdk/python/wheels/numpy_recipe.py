@@ -22,17 +22,6 @@ OPTIONS = [
 OPTIONS += [f"-Ddisable-{part}=true" for part in ("optimization", "threading", "highway", "svml", "intel-sort")]
 
 
-EXCEPTIONS = """\
-#include <stdio.h>
-#include <stdlib.h>
-void *__cxa_allocate_exception(size_t bytes) { return malloc(bytes); }
-void __cxa_throw(void *exception, void *type, void (*destroy)(void *)) {
-  fputs("NumPy has thrown a C++ exception, which its build for WASI cannot catch\\n", stderr);
-  abort();
-}
-"""
-
-
 def run(work: Path, *command: str | Path) -> None:
     """Runs a tool, which finds the programs of this interpreter's packages."""
     path = f"{sysconfig.get_path('scripts')}{os.pathsep}{os.environ['PATH']}"
@@ -45,10 +34,9 @@ def compiler(work: Path, language: str) -> list[str]:
 
 
 def write_support(work: Path) -> None:
-    """Builds what the runtime's libraries lack: arithmetic of 128 bits, and parts of Zig's version of libc++."""
+    """Builds what the runtime's libraries lack: exceptions, arithmetic of 128 bits, and parts of Zig's version of libc++."""
     zig = Path(str(importlib.resources.files("ziglang")))
-    (work / "exceptions.c").write_text(EXCEPTIONS)
-    run(work, *compiler(work, "cc"), "-Os", "-c", "exceptions.c")
+    run(work, *compiler(work, "cc"), "-Os", "-c", HERE / "numpy_support.c")
     of_library = ["-std=c++23", "-D_LIBCPP_BUILDING_LIBRARY", f"-I{zig}/lib/libcxx/src"]
     for name in ("functional", "hash", "memory", "verbose_abort"):
         run(work, *compiler(work, "c++"), "-Os", *of_library, "-c", zig / f"lib/libcxx/src/{name}.cpp")

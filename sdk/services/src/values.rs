@@ -244,7 +244,11 @@ fn plain_at(json: &str, depth: usize) -> Result<Cow<'_, str>> {
         (Some((_, parts)), _) => inner(parts[0])?,
         (None, Level::List(values)) => joined('[', values.into_iter().map(inner), ']')?,
         (None, Level::Object(fields)) => {
-            joined('{', fields.into_iter().map(|(name, value)| Ok(format!("{name}:{}", inner(value)?))), '}')?
+            let field = |(name, value)| {
+                let value = inner(value).map_err(|error| error.context(format_args!("in the field {name}")))?;
+                Ok(format!("{name}:{value}"))
+            };
+            joined('{', fields.into_iter().map(field), '}')?
         }
         (None, _) => json.to_owned(),
     }))

@@ -52,6 +52,7 @@ pub(super) struct JavascriptBuild;
 #[include = "millrace/*.py"]
 #[include = "millrace/py.typed"]
 #[include = "wheels/*.py"]
+#[include = "wheels/*.c"]
 #[include = "wheels/requirements.txt"]
 pub(super) struct SdkPython;
 

@@ -30,12 +30,22 @@ def problems(given):
         return [(found["loc"], found["type"]) for found in error.errors()]
 
 
+def failure(function, *arguments):
+    try:
+        with np.errstate(all="raise"):
+            function(*arguments)
+    except (np.linalg.LinAlgError, FloatingPointError) as error:
+        return str(error)
+
+
 def row(order, matrix):
     floats = [matrix.mean(), matrix.std(axis=0), np.percentile(matrix, 95), matrix @ matrix.T, np.linalg.inv(matrix)]
     floats += [np.abs(np.fft.rfft(matrix[0])), np.exp(matrix), np.polyfit(np.arange(6), matrix[1], 2), np.sort(matrix, axis=None)]
     whole = (matrix * 3).astype(np.int64)
     exact = [np.unique(whole), np.histogram(matrix, 5)[0], (whole * 2**40).sum(), np.datetime64("2026-01-31") + whole[0]]
     found = [order.model_dump_json(), problems({"id": 0, "at": "noon", "code": "A"})]
+    singular = [[1, 2], [2, 4]]
+    found += [failure(np.linalg.inv, singular), failure(np.linalg.cholesky, singular), failure(np.floor_divide, whole, 0)]
     return repr([*found, *(np.round(each, 8).tolist() for each in floats), *(each.tolist() for each in exact), f"{matrix[0]}"])
 
 
