@@ -72,12 +72,21 @@ localize(Date.prototype, dateMethods);
 localize(Number.prototype, numberMethods);
 localize(BigInt.prototype, numberMethods);
 localize(String.prototype, stringMethods);
-define(Array.prototype, {
-  /** @this {any[]} @param {unknown[]} given */
-  toLocaleString(...given) {
-    return Array.from(this, (item) => item?.toLocaleString(...given) ?? "").join(",");
-  },
-});
+/** @this {any[]} @param {unknown[]} given */
+function toLocaleString(...given) {
+  return Array.from(this, (item) => item?.toLocaleString(...given) ?? "").join(",");
+}
+define(Array.prototype, { toLocaleString });
+define(Object.getPrototypeOf(Int8Array.prototype), { toLocaleString });
+// The engine lacks these, and `undefined` would pass for a group that has not matched.
+for (const name of [..."123456789&+`'_"].map((end) => `$${end}`).concat("lastMatch", "lastParen", "leftContext", "rightContext")) {
+  Object.defineProperty(RegExp, name, {
+    configurable: true,
+    get() {
+      throw new TypeError(`the component has no RegExp.${name}: use the result of exec() or match()`);
+    },
+  });
+}
 // It would return a promise of the engine's. Node.js 20 lacks it too.
 Reflect.deleteProperty(Array, "fromAsync");
 Error.stackTraceLimit = FRAMES_MAX;

@@ -155,6 +155,7 @@ export const USES = {
     const copy = structuredClone({ twice: [value, value], pattern: /a/g, more: random.pick([1, 2, 3, Math.max]) });
     return [spelled(copy).replace(/,"groups":.*?\)/g, ""), Object.is(...copy.twice)];
   },
+  typedNumbers: ({ below, pick }) => Float64Array.of(below(1e6) / 8, 1).toLocaleString(pick(LOCALES)),
   longIntegers({ below, pick }) {
     const integer = () => pick([1n, -1n]) * ((1n << BigInt(pick([0, 31, 32, 63, 64, below(200)]))) - BigInt(below(3)));
     const [one, other, bits] = [integer(), integer() || 1n, pick([0, 8, 31, 32, 33, 64, 128])];
@@ -234,6 +235,7 @@ export const REFUSALS = {
   oldName: [/shortOffset/, () => new Date(0).toLocaleString("en", { timeZone: "Europe/London", timeZoneName: "long" })],
   compact: [/does not support notation/, () => (1e6).toLocaleString("en", { notation: "compact" })],
   alphabet: [/where "山" is in the alphabet/, () => "山".localeCompare("川")],
+  lastGroup: [/use the result of exec/, () => /(\d)/.test("1") && RegExp.$1],
   plurals: [/no Intl.PluralRules/, () => new Intl.PluralRules("en")],
 };
 
