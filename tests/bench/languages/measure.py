@@ -1,17 +1,20 @@
 """Measures what records cost in each language, in one run.
 
-Usage: tests/bench/languages/measure.py MILLRACE [LANGUAGE...]
+Usage: tests/bench/languages/measure.py [--against EARLIER] MILLRACE [LANGUAGE...]
 
 Each language runs the word count of `millrace new`, then a map and a keyed count over generated numbers, whose source is in this folder: first
-as fast as it can, then with so few records a second that each is a batch of its own. `native` is the word count as a plain program in Rust.
-`pyflink` and `pyflink-thread` run it on Apache Flink, where its package for Python is installed.
+as fast as it can, then with so few records a second that each is a batch of its own. Last it updates a small and a large map state. `native` is
+the word count as a plain program in Rust. `pyflink` and `pyflink-thread` run it on Apache Flink, where its package for Python is installed.
+EARLIER is the binary of another release, which builds and runs its own word count in turns with MILLRACE.
 
 For a word, the processor time is that of all processes that take part, compilers of WebAssembly left out: one run before has these done. For
 the map and the count it is the time for which their tasks were busy.
 """
 
+import argparse
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -20,14 +23,21 @@ import time
 import urllib.request
 import zipfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
-SOURCES = {"rust": "src/lib.rs", "c": "app.c", "go": "main.go", "js": "app.js", "python": "app.py"}
+SOURCES = {
+    "rust": "src/lib.rs",
+    "c": "app.c",
+    "go": "main.go",
+    "java": "src/main/java/app/WordCount.java",
+    "js": "app.js",
+    "python": "app.py",
+}
 """Where an application's source is in a project of each language."""
 FLINK = {"pyflink": "process", "pyflink-thread": "thread"}
 TEXT_COPIES = 2
@@ -37,6 +47,13 @@ FEW = "to be or not to be\n"
 FAST = (3_000_000, 1_000_000_000)
 """How many numbers, and how many a second."""
 SLOW = (5_000, 500)
+ENTRIES = (100, 100_000)
+"""The sizes of the map state."""
+UPDATES = (200_000, 1_000_000_000)
+ROUNDS = 5
+"""How often the words are counted. The fastest round counts."""
+COLUMNS = ["", "component", "first start", "later start", "memory", "a word", "× earlier"]
+COLUMNS += ["map, count", "batches of one", "map state"]
 TICKS = os.sysconf("SC_CLK_TCK")
 
 
@@ -48,9 +65,11 @@ class Measured:
     first_start_s: float
     later_start_s: float
     memory_mb: float
-    us_per_word: float
+    us_per_word: list[float]
+    """Of this release, and of the earlier one if it has the language."""
     us_fast: list[float]
     us_slow: list[float]
+    us_per_update: list[float]
 
 
 def cpu_seconds(process: int) -> float:
@@ -93,6 +112,7 @@ def cluster(millrace: Path, folder: Path) -> Iterator[tuple[int, str]]:
 def project(millrace: Path, folder: Path, language: str) -> Path:
     """Makes the word count in a language, and returns its bundle."""
     name = f"words-{language}"
+    folder.mkdir(parents=True, exist_ok=True)
     subprocess.run([millrace, "new", "--lang", language, name], cwd=folder, check=True, stdout=subprocess.DEVNULL)
     made = folder / name
     if made.joinpath("package.json").exists():
@@ -110,11 +130,11 @@ def run(millrace: Path, address: str, bundle: Path, *arguments: str | Path) -> f
     return time.monotonic() - began
 
 
-def busy(millrace: Path, address: str, bundle: Path, rows: int, rate: int) -> list[float]:
+def busy(millrace: Path, address: str, bundle: Path, rows: int, rate: int, entries: int = 0) -> list[float]:
     """Runs the map and the count over so many numbers, and returns how long each was busy with a number, in microseconds."""
     options = ["-D", "execution.buffer-timeout.interval=0 ms"]
     command: list[str | Path] = [millrace, "run", "-m", address, *options, bundle, "--", "--rows", str(rows), "--rate", str(rate)]
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([*command, "--entries", str(entries)], check=True, stdout=subprocess.DEVNULL)
 
     def get(path: str) -> dict[str, list[dict[str, Any]]]:
         with urllib.request.urlopen(address + path) as answer:
@@ -126,7 +146,29 @@ def busy(millrace: Path, address: str, bundle: Path, rows: int, rate: int) -> li
     return [vertex["metrics"]["accumulated-busy-time"] / rows * 1e3 for vertex in vertices]
 
 
-def measure(millrace: Path, folder: Path, language: str, text: Path, words: int) -> Measured:
+@dataclass
+class WordCount:
+    """A word count on its cluster."""
+
+    millrace: Path
+    process: int
+    address: str
+    bundle: Path
+
+    def run(self, text: Path) -> tuple[float, float]:
+        """Counts the words of a text. Returns the elapsed seconds, and those of processor time."""
+        before = cpu_seconds(self.process)
+        output = tempfile.mkdtemp(dir=text.parent)
+        elapsed = run(self.millrace, self.address, self.bundle, "--input", text, "--output", output)
+        return elapsed, cpu_seconds(self.process) - before
+
+
+def has_language(millrace: Path, language: str) -> bool:
+    """Returns whether a release has a template for a language."""
+    return language in re.findall(r"\w+", subprocess.check_output([millrace, "new", "--help"], text=True))
+
+
+def measure(millrace: Path, earlier: Path | None, folder: Path, language: str, text: Path, words: int) -> Measured:
     """Measures a language."""
     bundle = project(millrace, folder, language)
     with zipfile.ZipFile(bundle) as archive:
@@ -137,16 +179,21 @@ def measure(millrace: Path, folder: Path, language: str, text: Path, words: int)
     kept = bundle.rename(folder / bundle.name)
     shutil.copy(HERE / Path(SOURCES[language]).name, made / SOURCES[language])
     subprocess.run([millrace, "build", made], check=True, stdout=subprocess.DEVNULL)
-    with cluster(millrace, folder / language) as (process, address):
+    with ExitStack() as clusters:
+        process, address = clusters.enter_context(cluster(millrace, folder / language))
+        counts = [WordCount(millrace, process, address, kept)]
         idle = resident_mb(process)
-        first = run(millrace, address, kept, "--input", few, "--output", folder / f"first-{language}")
-        later = run(millrace, address, kept, "--input", few, "--output", folder / f"later-{language}")
-        before = cpu_seconds(process)
-        run(millrace, address, kept, "--input", text, "--output", folder / f"rows-{language}")
-        used = cpu_seconds(process) - before
+        (first, _), (later, _), _ = (counts[0].run(each) for each in (few, few, text))
         memory = resident_mb(process) - idle
+        if earlier and has_language(earlier, language):
+            other = clusters.enter_context(cluster(earlier, folder / "earlier" / language))
+            counts.append(WordCount(earlier, *other, project(earlier, folder / "earlier", language)))
+            counts[1].run(few)
+        rounds = [[count.run(text)[1] for count in counts] for _ in range(ROUNDS)]
+        per_word = [min(seconds) / words * 1e6 for seconds in zip(*rounds, strict=True)]
         fast, slow = (busy(millrace, address, bundle, *numbers) for numbers in (FAST, SLOW))
-    return Measured(component / 1e6, first, later, memory, used / words * 1e6, fast, slow)
+        updates = [busy(millrace, address, bundle, *UPDATES, size)[-1] for size in ENTRIES]
+    return Measured(component / 1e6, first, later, memory, per_word, fast, slow, updates)
 
 
 def measure_native(folder: Path, text: Path, words: int) -> float:
@@ -181,30 +228,51 @@ def measure_flink(mode: str, text: Path) -> float:
     return (used[1] - used[0]) / len(part.read_text(encoding="utf-8").split()) * 1e6
 
 
+def row(*cells: str) -> None:
+    """Prints a row of the table."""
+    print(f"| {' | '.join([*cells, *[''] * (len(COLUMNS) - len(cells))])} |", flush=True)
+
+
+def microseconds(times: list[float], digits: int = 2) -> str:
+    """Formats times."""
+    return ", ".join(f"{time:.{digits}f}" for time in times) + " µs"
+
+
 def main() -> None:
     """Prints a table."""
-    millrace, wanted = Path(sys.argv[1]).resolve(), sys.argv[2:] or ["native", *SOURCES]
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("--against", type=lambda path: Path(path).resolve())
+    parser.add_argument("millrace", type=lambda path: Path(path).resolve())
+    parser.add_argument("languages", nargs="*", default=["native", *SOURCES])
+    arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as place:
         folder = Path(place)
         text = folder / "text.txt"
         novels = "".join(path.read_text(encoding="utf-8") for path in sorted(ROOT.glob("data/text/*.txt")))
         text.write_text(novels * TEXT_COPIES, encoding="utf-8")
         words = len(novels.split()) * TEXT_COPIES
-        columns = ["", "component", "first start", "later start", "memory", "a word", "map, count", "batches of one"]
-        print(f"{words:,} words\n\n| {' | '.join(columns)} |\n{'| --- ' * len(columns)}|", flush=True)
-        for language in wanted:
+        print(f"{words:,} words\n")
+        row(*COLUMNS)
+        row(*["---"] * len(COLUMNS))
+        for language in arguments.languages:
             if language not in SOURCES:
-                is_native = language == "native"
-                cost = measure_native(folder, text, words) if is_native else measure_flink(FLINK[language], text)
-                print(f"| {language} | | | | | {cost:.2f} µs | | |", flush=True)
+                cost = measure_native(folder, text, words) if language == "native" else measure_flink(FLINK[language], text)
+                row(language, "", "", "", "", microseconds([cost]))
                 continue
-            found = measure(millrace, folder, language, text, words)
-            start = f"{found.first_start_s:.1f} s | {found.later_start_s * 1000:.0f} ms"
-            word = f"{found.memory_mb:.0f} MB | {found.us_per_word:.2f} µs"
-            fast, slow = (
-                ", ".join(f"{each:.{digits}f}" for each in times) for times, digits in ((found.us_fast, 2), (found.us_slow, 0))
+            found = measure(arguments.millrace, arguments.against, folder, language, text, words)
+            now, *earlier = found.us_per_word
+            row(
+                language,
+                f"{found.component_mb:.1f} MB",
+                f"{found.first_start_s:.1f} s",
+                f"{found.later_start_s * 1000:.0f} ms",
+                f"{found.memory_mb:.0f} MB",
+                microseconds([now]),
+                f"{now / earlier[0]:.2f}" if earlier else "",
+                microseconds(found.us_fast),
+                microseconds(found.us_slow, 0),
+                microseconds(found.us_per_update),
             )
-            print(f"| {language} | {found.component_mb:.1f} MB | {start} | {word} | {fast} µs | {slow} µs |", flush=True)
 
 
 if __name__ == "__main__":
