@@ -95,7 +95,10 @@ test-sdks:
     {{packages}} {{harness}} make --silent --directory sdk/c/test
     cd sdk/go && {{harness}} go test -count=1 ./...
     cd sdk/java/test && {{harness}} mvn --batch-mode --quiet test
-    cd sdk/python && PATH=$(../../scripts/python --packages)/bin:$PATH {{harness}} ../../scripts/python -m pytest -q
+    @just _test-python
+
+_test-python *FILES:
+    cd sdk/python && PATH=$(../../scripts/python --packages)/bin:$PATH {{harness}} ../../scripts/python -m pytest -q {{FILES}}
 
 # Run the dashboard's tests, also those in a browser.
 test-dashboard:
@@ -134,11 +137,11 @@ _lint-wasm:
     cd guest-examples && lint --workspace
 
 _rustdoc:
-    RUSTDOCFLAGS='--deny warnings --allow rustdoc::private_intra_doc_links' cargo doc --quiet --keep-going --locked --workspace --lib --no-deps
+    RUSTDOC="$PWD/scripts/rustdoc-pages" {{linted}} cargo test --quiet --no-fail-fast --locked --workspace --doc
 
-# Reuses what rustdoc has checked.
+# Selects the same packages as `_compile`, so that no dependency is compiled again.
 _fuzz-targets:
-    cargo check --quiet --locked --workspace --bins --features millrace-fuzz/targets
+    {{linted}} cargo build --quiet --locked --workspace --all-targets --features millrace-fuzz/targets
 
 _lint-others:
     npm --prefix web-ui run check --silent
