@@ -63,16 +63,15 @@ impl Group {
 
     /// Fails if this member does not consider itself the leader. The proposal then never reaches Raft or the disk.
     pub(crate) fn may_propose(&self) -> Result<(), MetadataError> {
-        if let Some(cause) = self.fault.cause() {
-            return Err(cause);
-        }
-        match &*self.leadership.borrow() {
+        let leads = match &*self.leadership.borrow() {
             Leadership::Leader { .. } => Ok(()),
             Leadership::Follower { leader, addresses } => {
                 Err(MetadataError::NotLeader { leader: Some((*leader, addresses.clone())) })
             }
             Leadership::NoLeader => Err(MetadataError::NotLeader { leader: None }),
-        }
+        };
+        // Checked second: a fault also ends the leadership, and the caller has to learn the cause.
+        self.fault.cause().map_or(leads, Err)
     }
 
     /// Returns why Raft has stopped.
