@@ -68,7 +68,10 @@ func (o *outlet) inspectTime(t time.Time) *mend {
 	abbreviation, offset := t.Zone()
 	start, end := t.ZoneBounds()
 	z := &zone{location.String(), offset, abbreviation == location.String() && start.IsZero() && end.IsZero()}
-	z.IsFixed = z.IsFixed && location != time.Local
+	if location == time.Local {
+		// With TZ set, it has the name of another zone.
+		z.Name, z.IsFixed = "Local", false
+	}
 	// A mere offset comes back by itself, unless it is taken for UTC or the local time.
 	_, local := t.Local().Zone()
 	if z.IsFixed && z.Name == "" && offset%60 == 0 && (offset != 0 && offset != local || o.has(asKey)) {

@@ -136,7 +136,7 @@ func TestValuesThatWouldChangeAreRefused(t *testing.T) {
 		".Token is set, but would be lost":                 asRecord(secret{"x"}),
 		"would come back as 500":                           asRecord(cents(5)),
 		"drops the other fields":                           asRecord(stamped{Count: 1}),
-		"a time needs UTC()":                               asRecord(map[time.Time]int{time.UnixMilli(0): 1}),
+		"a time needs UTC()":                               asRecord(map[time.Time]int{time.UnixMilli(0).In(berlin): 1}),
 		`is read as string, but got the type int`: func(s lines) {
 			sided := millrace.Process(s, func(_ string, c *lineContext) { c.Output("side", 1) })
 			write(millrace.Map(millrace.SideOutput[string](sided, "side"), strings.ToUpper), "rows")
