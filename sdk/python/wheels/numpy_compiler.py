@@ -11,9 +11,8 @@ import sysconfig
 ZIG = str(importlib.resources.files("ziglang") / "zig")
 
 FLAGS = ["-target", "wasm32-wasi", "-fPIC", "-g0", "-fno-sanitize=all", "-fvisibility=default", "-D_WASI_EMULATED_SIGNAL"]
-# numpy_support.c implements these.
+# numpy_support.c keeps these flags.
 FLAGS += ["-DFE_INVALID=1", "-DFE_DIVBYZERO=2", "-DFE_OVERFLOW=4", "-DFE_UNDERFLOW=8"]
-FLAGS += [f"-D{name}=numpy_{name}" for name in ("feraiseexcept", "feclearexcept", "fetestexcept")]
 
 
 def command(work: str, language: str, arguments: list[str]) -> list[str]:

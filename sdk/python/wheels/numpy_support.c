@@ -14,14 +14,17 @@ void __cxa_throw(void *exception, void *type, void (*destroy)(void *)) {
    integer's division by zero that way. One module raises a flag and another tests it, so the linker has to share this. */
 __attribute__((weak)) int numpy_flags;
 
-int numpy_feraiseexcept(int flags) {
+/* Each module calls its own functions, and not those of the C library. */
+#define HIDDEN __attribute__((visibility("hidden")))
+
+HIDDEN int feraiseexcept(int flags) {
   numpy_flags |= flags;
   return 0;
 }
 
-int numpy_feclearexcept(int flags) {
+HIDDEN int feclearexcept(int flags) {
   numpy_flags &= ~flags;
   return 0;
 }
 
-int numpy_fetestexcept(int flags) { return numpy_flags & flags; }
+HIDDEN int fetestexcept(int flags) { return numpy_flags & flags; }
