@@ -39,17 +39,7 @@ public final class Builders {
 
     @Replaces(BUILDER)
     public static int indexOf(StringBuilder text, String part, int from) {
-        int last = text.length() - part.length();
-        for (int at = Math.min(Math.max(from, 0), text.length()); at <= last; at++) {
-            int same = 0;
-            while (same < part.length() && text.charAt(at + same) == part.charAt(same)) {
-                same++;
-            }
-            if (same == part.length()) {
-                return at;
-            }
-        }
-        return -1;
+        return text.toString().indexOf(part, from);
     }
 
     @Replaces(BUFFER)
