@@ -1,6 +1,7 @@
 //! Why a request failed.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
@@ -11,6 +12,9 @@ pub enum ClientError {
          HOST:PORT or MILLRACE_JOBMANAGER selects another cluster."
     )]
     Unreachable { address: String, reason: String },
+    /// A transfer broke off or fell silent.
+    #[error("the transfer with the cluster at {address} was interrupted: {reason}; try again")]
+    Interrupted { address: String, reason: String },
     /// The server answered with an error status.
     #[error("{}", errors.join("\n"))]
     Refused {
@@ -39,6 +43,12 @@ pub enum ClientError {
     /// A local file cannot be read.
     #[error("cannot read {}: {source}", path.display())]
     LocalFile { path: PathBuf, source: std::io::Error },
+    /// A local file cannot be written.
+    #[error("cannot write {}: {source}", path.display())]
+    LocalTarget { path: PathBuf, source: std::io::Error },
+    /// A name or path cannot be part of a request, or names the wrong kind of thing.
+    #[error("cannot use \"{name}\": {reason}")]
+    BadName { name: String, reason: &'static str },
 }
 
 impl ClientError {
@@ -49,6 +59,14 @@ impl ClientError {
             reason = source;
         }
         Self::Unreachable { address: address.to_owned(), reason: reason.to_string() }
+    }
+
+    pub(crate) fn interrupted(address: &str, error: &reqwest::Error) -> Self {
+        Self::Interrupted { address: address.to_owned(), reason: millrace_http::explain(error) }
+    }
+
+    pub(crate) fn silent(address: &str, limit: Duration) -> Self {
+        Self::Interrupted { address: address.to_owned(), reason: format!("nothing was transferred for {limit:?}") }
     }
 
     /// Returns whether the server answered with this HTTP status.

@@ -1,25 +1,33 @@
 //! A typed client of the REST API, used by the command line and by the tests.
 //!
 //! Invariants:
-//! - Every request has a deadline ([`ClientOptions`]).
+//! - Every request has a deadline ([`ClientOptions`]). A transfer has one for each pause instead.
 //! - An error status becomes a [`ClientError::Refused`] with the server's own messages.
 //! - During a JobManager failover, the client retries requests that are safe to repeat (`transport.rs`).
 
+mod access;
+mod download;
 mod error;
+mod files;
+mod names;
+mod savepoints;
+mod secrets;
+mod streams;
 mod transport;
+mod upload;
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
 pub use error::ClientError;
 pub use millrace_rest_api as api;
-use millrace_types::Quota;
+pub use names::file_path;
 use reqwest::{Method, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Call, Transport, fresh_id};
+pub use transport::fresh_id;
+use transport::{Call, Transport};
 
 /// Timeout of a request that makes the cluster compile a bundle's components. By default, the cluster stops a compiler
 /// after ten minutes.
@@ -29,7 +37,8 @@ const COMPILED_WITHIN: Duration = Duration::from_secs(11 * 60);
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
     pub connect_timeout_ms: u64,
-    /// Timeout of a whole request. A request that compiles components may take longer.
+    /// Timeout of a whole request. A request that compiles components may take longer. A transfer may take any time,
+    /// but no pause in it may be longer.
     pub request_timeout_ms: u64,
     /// How long requests are retried while no JobManager leads.
     pub retry_timeout_ms: u64,
@@ -101,56 +110,6 @@ impl Client {
     /// `GET /session`: how the cluster identifies this client.
     pub async fn session(&self) -> Result<api::SessionInfo, ClientError> {
         self.transport.get("/session").await
-    }
-
-    /// `GET /tokens`.
-    pub async fn tokens(&self) -> Result<api::TokenList, ClientError> {
-        self.transport.get("/tokens").await
-    }
-
-    /// `POST /tokens`.
-    pub async fn create_token(&self, wanted: &api::NewToken) -> Result<api::TokenCreated, ClientError> {
-        self.transport.json(Call::new(Method::POST, "/tokens"), wanted).await
-    }
-
-    /// `DELETE /tokens/:id`.
-    pub async fn revoke_token(&self, id: &str) -> Result<api::Empty, ClientError> {
-        self.transport.answer(&Call::new(Method::DELETE, &format!("/tokens/{id}")), |request| request).await
-    }
-
-    /// `GET /tenants`.
-    pub async fn tenants(&self) -> Result<api::TenantList, ClientError> {
-        self.transport.get("/tenants").await
-    }
-
-    /// `POST /tenants`.
-    pub async fn add_tenant(&self, name: &str) -> Result<api::Empty, ClientError> {
-        let tenant = api::NewTenant { name: name.to_owned() };
-        self.transport.json(Call::new(Method::POST, "/tenants"), &tenant).await
-    }
-
-    /// `DELETE /tenants/:tenant`.
-    pub async fn remove_tenant(&self, name: &str) -> Result<api::Empty, ClientError> {
-        self.transport.answer(&Call::new(Method::DELETE, &format!("/tenants/{name}")), |request| request).await
-    }
-
-    /// `PATCH /tenants/:tenant/quotas`; `None` lifts a limit.
-    pub async fn set_quotas(
-        &self,
-        name: &str,
-        quotas: &BTreeMap<Quota, Option<u64>>,
-    ) -> Result<api::Empty, ClientError> {
-        self.transport.json(Call::new(Method::PATCH, &format!("/tenants/{name}/quotas")), quotas).await
-    }
-
-    /// `PUT /tenants/:tenant/grants`.
-    pub async fn set_grants(&self, tenant: &str, grants: &api::TenantGrants) -> Result<api::Empty, ClientError> {
-        self.transport.json(Call::new(Method::PUT, &format!("/tenants/{tenant}/grants")), grants).await
-    }
-
-    /// `GET /tenants/:tenant/usage`.
-    pub async fn usage(&self, tenant: &str) -> Result<api::TenantUsage, ClientError> {
-        self.transport.get(&format!("/tenants/{tenant}/usage")).await
     }
 
     /// `GET /overview`.

@@ -36,17 +36,21 @@ pub(crate) struct Call<'a> {
     pub(crate) path: &'a str,
     /// Whether the request is idempotent.
     pub(crate) repeatable: bool,
+    /// Whether the request is repeated after any 503, which may mean that its outcome is unknown.
+    pub(crate) insists: bool,
+    /// Whether the request may take any time. Its sender then limits the pauses.
+    pub(crate) is_transfer: bool,
 }
 
 impl<'a> Call<'a> {
     pub(crate) fn new(method: Method, path: &'a str) -> Self {
         let repeatable = method != Method::POST;
-        Self { method, path, repeatable }
+        Self { method, path, repeatable, insists: false, is_transfer: false }
     }
 
     /// Creates an idempotent `POST`: it carries an id by which the server recognizes a repeated request.
     pub(crate) fn keyed_post(path: &'a str) -> Self {
-        Self { method: Method::POST, path, repeatable: true }
+        Self { repeatable: true, ..Self::new(Method::POST, path) }
     }
 }
 
@@ -59,6 +63,7 @@ pub(crate) struct Transport {
     preferred: Arc<AtomicUsize>,
     /// Whether any JobManager has ever answered.
     answered: Arc<AtomicBool>,
+    request_timeout: Duration,
     retry_timeout: Duration,
     http: reqwest::Client,
 }
@@ -70,11 +75,21 @@ impl Transport {
             .redirect(Policy::default())
             .default_headers(headers(options)?)
             .connect_timeout(Duration::from_millis(options.connect_timeout_ms))
-            .timeout(Duration::from_millis(options.request_timeout_ms))
             .build()
             .map_err(|error| ClientError::unreachable(addresses, &error))?;
-        let retry_timeout = Duration::from_millis(options.retry_timeout_ms);
-        Ok(Self { bases: bases.into(), preferred: Arc::default(), answered: Arc::default(), retry_timeout, http })
+        Ok(Self {
+            bases: bases.into(),
+            preferred: Arc::default(),
+            answered: Arc::default(),
+            request_timeout: Duration::from_millis(options.request_timeout_ms),
+            retry_timeout: Duration::from_millis(options.retry_timeout_ms),
+            http,
+        })
+    }
+
+    /// Returns the longest pause in a transfer.
+    pub(crate) fn silence_max(&self) -> Duration {
+        self.request_timeout
     }
 
     /// Returns the address of the JobManager to try first.
@@ -96,13 +111,16 @@ impl Transport {
             for _ in 0..self.bases.len() {
                 let at = self.preferred.load(Ordering::Relaxed);
                 let base = self.base();
-                let request = add(self.http.request(call.method.clone(), format!("{base}/v1{}", call.path)));
-                let outcome = request.send().await;
+                let request = self.http.request(call.method.clone(), format!("{base}/v1{}", call.path));
+                let request = if call.is_transfer { request } else { request.timeout(self.request_timeout) };
+                let outcome = add(request).send().await;
                 let retry = match &outcome {
                     Ok(response) => {
                         self.answered.store(true, Ordering::Relaxed);
                         match response.status() {
-                            StatusCode::SERVICE_UNAVAILABLE => response.headers().contains_key("retry-after"),
+                            StatusCode::SERVICE_UNAVAILABLE => {
+                                call.insists || response.headers().contains_key("retry-after")
+                            }
                             StatusCode::BAD_GATEWAY => call.repeatable,
                             _ => false,
                         }
@@ -149,13 +167,23 @@ impl Transport {
         call: &Call<'_>,
         add: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<T, ClientError> {
-        let response = self.send(call, add).await?;
-        if !response.status().is_success() {
-            return Err(refused(response).await);
-        }
-        let path = response.url().path().to_owned();
-        response.json().await.map_err(|error| ClientError::UnexpectedAnswer { path, reason: error.to_string() })
+        parsed(accepted(self.send(call, add).await?).await?).await
     }
+
+    pub(crate) async fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<T, ClientError> {
+        self.answer(&Call::new(Method::DELETE, path), |request| request).await
+    }
+}
+
+/// Returns a response if its status is a success, and else the server's messages.
+pub(crate) async fn accepted(response: Response) -> Result<Response, ClientError> {
+    if response.status().is_success() { Ok(response) } else { Err(refused(response).await) }
+}
+
+/// Reads a response's JSON.
+pub(crate) async fn parsed<T: DeserializeOwned>(response: Response) -> Result<T, ClientError> {
+    let path = response.url().path().to_owned();
+    response.json().await.map_err(|error| ClientError::UnexpectedAnswer { path, reason: error.to_string() })
 }
 
 /// Returns a JobManager's address with its scheme; `http://` is the default.
@@ -197,13 +225,13 @@ fn headers(options: &ClientOptions) -> Result<HeaderMap, ClientError> {
 }
 
 async fn refused(response: Response) -> ClientError {
-    let status = response.status().as_u16();
-    let text = response.text().await.unwrap_or_default();
+    let status = response.status();
+    let text = response.text().await.ok().filter(|text| !text.is_empty()).unwrap_or_else(|| status.to_string());
     let errors = serde_json::from_str::<api::Errors>(&text).map(|body| body.errors);
-    ClientError::Refused { status, errors: errors.unwrap_or_else(|_| vec![text]) }
+    ClientError::Refused { status: status.as_u16(), errors: errors.unwrap_or_else(|_| vec![text]) }
 }
 
 /// Returns a random id in Flink's format.
-pub(crate) fn fresh_id() -> String {
+pub fn fresh_id() -> String {
     format!("{:032x}", rand::random::<u128>())
 }

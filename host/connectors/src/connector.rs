@@ -63,6 +63,11 @@ pub trait SourceConnector: Send + Sync {
     /// Returns the format of the rows' payloads.
     fn format(&self) -> Format;
 
+    /// Returns whether the source can emit this format. The reader is [told](SourceReader::emit_as) which.
+    fn emits(&self, format: Format) -> bool {
+        format == self.format()
+    }
+
     /// Returns whether the source never ends by itself.
     fn is_endless(&self) -> bool {
         false
@@ -149,6 +154,11 @@ pub trait SinkConnector: Send + Sync {
 
     /// Returns whether rows become visible only with a checkpoint, or when the sink ends.
     fn publishes_with_checkpoints(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the sink is exactly-once with checkpoints, and without them may repeat rows.
+    fn repeats_without_checkpoints(&self) -> bool {
         false
     }
 

@@ -10,11 +10,10 @@ mod http;
 mod http_poll;
 mod kafka;
 mod rows;
+mod stream;
 
 use crate::connector::{OperatorConnector, SinkConnector, SourceConnector};
 use crate::entry::Entry;
-
-pub use http::HttpOrigins;
 
 /// The sources, in the order of the manual.
 pub const SOURCES: &[Entry<dyn SourceConnector>] = &[
@@ -22,6 +21,7 @@ pub const SOURCES: &[Entry<dyn SourceConnector>] = &[
     Entry::new::<file::FileSourceOptions>("file", |options| Ok(Box::new(file::FileSourcePlan::parse(options)?))),
     Entry::new::<http_poll::Options>("http-poll", |options| Ok(Box::new(http_poll::Options::parse(options)?))),
     Entry::new::<kafka::SourceOptions>("kafka", |options| Ok(Box::new(kafka::KafkaSource::parse(options)?))),
+    Entry::new::<stream::SourceOptions>("stream", |options| Ok(Box::new(stream::StreamSource::parse(options)?))),
 ];
 
 pub const OPERATORS: &[Entry<dyn OperatorConnector>] =
@@ -33,4 +33,5 @@ pub const SINKS: &[Entry<dyn SinkConnector>] = &[
     Entry::new::<file::FileSinkOptions>("file", |options| Ok(Box::new(file::FileSinkPlan::parse(options)?))),
     Entry::new::<kafka::SinkOptions>("kafka", |options| Ok(Box::new(kafka::KafkaSink::parse(options)?))),
     Entry::new::<rows::PrintOptions>("print", |options| Ok(Box::new(rows::PrintOptions::parse(options)?))),
+    Entry::new::<stream::SinkOptions>("stream", |options| Ok(Box::new(stream::StreamSink::parse(options)?))),
 ];

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use millrace_types::{Failure, FailureKind};
+use millrace_types::{Failure, FailureKind, Grant, GrantError};
 
 /// Why a connector cannot be used, or failed.
 #[derive(Debug, thiserror::Error)]
@@ -120,13 +120,21 @@ pub enum ConnectorError {
         /// The time limit.
         after: Duration,
     },
-    /// The address lies outside the origins that connectors may reach.
-    #[error("the origin \"{origin}\" is not allowed for HTTP connectors ({allowed})")]
-    OutsideOrigins {
-        origin: String,
-        /// The allowed origins.
+    /// No grant covers an endpoint.
+    #[error("the endpoint \"{wanted}\" is not allowed ({allowed})")]
+    NotGranted {
+        wanted: Box<Grant>,
+        /// The allowed endpoints of the same kind.
         allowed: String,
     },
+    #[error(transparent)]
+    Endpoint(#[from] GrantError),
+    /// The leader refuses a call.
+    #[error("{}", .0.message)]
+    Refused(Box<Failure>),
+    /// No leader has answered a call.
+    #[error("the leading JobManager is not available: {0}")]
+    NoLeader(String),
     /// The text is not an origin.
     #[error("\"{text}\" cannot be allowed as an HTTP origin: {reason}")]
     Origin { text: String, reason: String },
@@ -180,7 +188,7 @@ impl ConnectorError {
             | Self::Service { remedy, .. } => remedy,
             Self::Options { .. } => "correct the options where the application's graph is built",
             Self::OutsideRoots { .. } => {
-                "use a path inside one of these folders, or start the process with --file-root DIR for another one"
+                "use files://PATH or a path inside one of these folders, or start the process with --file-root DIR for another one"
             }
             Self::NotFound { .. } => "check the path; it is looked up on the machine that the cluster runs on",
             Self::Path { .. } => "give another path",
@@ -200,11 +208,10 @@ impl ConnectorError {
             Self::Compression { .. } => {
                 "check the file with `gzip -t` or `zstd -t`; set \"compression\" to \"none\" if it is not compressed"
             }
-            Self::OutsideOrigins { .. } => {
-                "use one of these origins, ask an admin to allow it with `millrace tenant allow TENANT \
-                 http=https://HOST`, or start all processes of the cluster with --http-origin https://HOST"
-            }
-            Self::Origin { .. } => "write https://HOST or http://HOST:PORT",
+            Self::NotGranted { wanted, .. } => return Some(how_to_grant(wanted)),
+            Self::Refused(failure) => return failure.remedy.clone(),
+            Self::NoLeader(_) => "check `millrace cluster status`, and the cluster's storage",
+            Self::Origin { .. } | Self::Endpoint(_) => "write https://HOST or http://HOST:PORT",
             Self::Request { .. } => "check that the service responds; the job resumes from its last checkpoint",
             Self::BadRow { .. } => "correct the record before the request, or the URL's placeholders",
             Self::Timeout { .. } => {
@@ -224,9 +231,18 @@ impl ConnectorError {
     }
 }
 
+fn how_to_grant(wanted: &Grant) -> String {
+    let (grant, or_else) = match wanted.is_http() {
+        true => (format!("http={wanted}"), ", or start all processes of the cluster with --http-origin"),
+        false => (format!("{}={}", wanted.scheme, wanted.authority()), ""),
+    };
+    format!("use one of these, or ask an admin to allow it with `millrace tenant allow TENANT {grant}`{or_else}")
+}
+
 impl From<ConnectorError> for Failure {
     fn from(error: ConnectorError) -> Self {
         let kind = match error {
+            ConnectorError::Refused(failure) => return *failure,
             // A restart would not help.
             ConnectorError::UnknownConnector { .. }
             | ConnectorError::Options { .. }

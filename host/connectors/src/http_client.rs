@@ -82,7 +82,7 @@ impl HttpClient {
     /// Sends a request with the configured headers, and reads the whole response. The caller limits the time.
     pub async fn send(&self, request: &Request<Bytes>) -> Result<Response<Bytes>, NoResponse> {
         let url = request.uri().to_string();
-        self.reach.http.check_url(&url)?;
+        self.reach.endpoints.check_url(&url)?;
         let (client, headers) = self.prepare(SECRETS_CACHED_FOR).await?;
         let response = self.exchange(&client, &url, request, &headers).await?;
         if response.status() != StatusCode::UNAUTHORIZED || headers.is_empty() {

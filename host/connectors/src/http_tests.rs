@@ -7,7 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWrite
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
-use crate::{HttpOrigins, Reach, Secrets};
+use crate::{Endpoints, Reach, Secrets};
 
 /// A server that stores its requests, and a folder of secrets for its clients.
 pub struct Server {
@@ -67,7 +67,7 @@ impl Server {
     /// Allows this server and its secrets.
     pub fn reach(&self) -> Reach {
         let secrets = Secrets::new(Some(self.secrets.path().to_owned()));
-        Reach { http: HttpOrigins::only([self.origin.as_str()]).unwrap(), secrets, ..Reach::none() }
+        Reach { endpoints: Endpoints::none().naming([self.origin.as_str()]).unwrap(), secrets, ..Reach::none() }
     }
 }
 

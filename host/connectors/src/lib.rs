@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! - Connectors only open what [`Reach`] covers: no path outside the file roots, even through symbolic links or `..`,
-//!   and no origin or broker that was not allowed by name.
+//!   and no endpoint that was not granted.
 //! - File IO runs in blocking threads, in big chunks, so that a disk never holds up an async worker.
 //! - Memory is limited to one chunk, or the longest allowed record.
 //! - Reading a split can resume from every offset that a reader returned, and gives the same rows.
@@ -18,6 +18,7 @@ mod clock;
 mod connector;
 mod connectors;
 mod describe;
+mod endpoints;
 mod entry;
 mod error;
 mod formats;
@@ -26,6 +27,7 @@ mod http_headers;
 #[cfg(test)]
 mod http_tests;
 mod keystore;
+mod leader;
 mod manual;
 mod oauth;
 mod operator;
@@ -41,19 +43,21 @@ mod source;
 mod tls_options;
 
 pub use async_io::{AsyncEvent, AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ResultOrder};
+pub use blocking::{BLOCKING_NS, thread_processor_ns};
 pub use connector::{Arrived, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector, SplitOrder};
-pub use connectors::HttpOrigins;
 pub use describe::{ChoiceDescription, ConnectorDescription, OptionDescription, connectors};
+pub use endpoints::{Endpoints, Permit};
 pub use error::ConnectorError;
+pub use leader::{Leader, LeaderLink};
 // For the fuzz targets.
 #[doc(hidden)]
 pub use formats::{Decoder, Form, Language, ReadOptions, Schema, ValueFormat, WriteOptions};
 pub use manual::manual;
 pub use operator::AsyncOperator;
-pub use reach::{KafkaBrokers, Reach};
+pub use reach::Reach;
 pub use registry::{operator, sink, source};
 pub use reserved::{Contents, Reserved};
-pub use roots::FileRoots;
-pub use secrets::Secrets;
+pub use roots::{FileRoots, OWN_FOLDER_SCHEME};
+pub use secrets::{SecretName, Secrets};
 pub use sink::{CollectSender, RestoredSink, Sink, SinkContext, TaskLog};
 pub use source::{PollStatus, Polled, SourceContext, SourceReader};

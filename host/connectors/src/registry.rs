@@ -58,7 +58,7 @@ mod tests {
     use millrace_types::{Failure, FailureKind};
 
     use super::*;
-    use crate::{FileRoots, HttpOrigins, Reach};
+    use crate::{Endpoints, FileRoots, Reach};
 
     #[derive(Clone, Copy)]
     enum Kind {
@@ -97,8 +97,8 @@ mod tests {
     #[tokio::test]
     async fn options_and_paths_are_checked_at_submission() {
         let temp = tempfile::tempdir().unwrap();
-        let origins = HttpOrigins::only(["http://127.0.0.1:8080"]).unwrap();
-        let reach = Reach { files: FileRoots::only([temp.path()]).unwrap(), http: origins, ..Reach::none() };
+        let origins = Endpoints::none().naming(["http://127.0.0.1:8080"]).unwrap();
+        let reach = Reach { files: FileRoots::only([temp.path()]).unwrap(), endpoints: origins, ..Reach::none() };
         let inside = temp.path().join("not/yet").display().to_string();
         let check = async |kind, name, options: &str| check(kind, &connector(name, options), &reach).await;
         for name in ["print", "discard", "collect"] {
@@ -111,7 +111,7 @@ mod tests {
         check(Kind::Sink, "file", &format!(r#"{{"path": "{inside}"}}"#)).await.unwrap();
         let lookup = async |url: &str| check(Kind::Operator, "http-lookup", &format!(r#"{{"url": "{url}"}}"#)).await;
         lookup("http://127.0.0.1:8080/{}").await.unwrap();
-        assert!(matches!(lookup("http://127.0.0.1:8081/{}").await, Err(ConnectorError::OutsideOrigins { .. })));
+        assert!(matches!(lookup("http://127.0.0.1:8081/{}").await, Err(ConnectorError::NotGranted { .. })));
         for path in ["/etc", "/none", "/etc/*"] {
             let source = check(Kind::Source, "file", &format!(r#"{{"paths": ["{path}"]}}"#)).await;
             let sink = check(Kind::Sink, "file", &format!(r#"{{"path": "{path}"}}"#)).await;

@@ -12,12 +12,16 @@ use std::io;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
+use millrace_protocol::OwnFolder;
 use millrace_types::TenantId;
 use rustix::fd::{AsRawFd, OwnedFd};
 use rustix::fs::{Mode, OFlags};
 
 use crate::ConnectorError;
 use crate::reserved::{Contents, Reserved};
+
+/// The beginning of paths in the tenant's own folder.
+pub const OWN_FOLDER_SCHEME: &str = "files://";
 
 /// The folders that file connectors may reach. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -27,6 +31,8 @@ pub struct FileRoots {
     reserved: Arc<[Reserved]>,
     /// A tenant that may use its part of the reserved folders with these contents.
     admitted: Option<(TenantId, &'static [Contents])>,
+    /// The canonical path of the tenant's own folder, and whether it lies in the cluster's storage.
+    own: Option<(Arc<Path>, bool)>,
 }
 
 #[derive(Debug, Clone)]
@@ -39,7 +45,7 @@ enum Roots {
 
 impl FileRoots {
     fn new(roots: Roots) -> Self {
-        Self { roots, reserved: Arc::from([]), admitted: None }
+        Self { roots, reserved: Arc::from([]), admitted: None, own: None }
     }
 
     /// Allows everything that the process's user may read and write.
@@ -69,6 +75,41 @@ impl FileRoots {
         Self { roots, ..self.clone() }
     }
 
+    /// Returns the same roots, with this folder for `files://`. Resolves its links, which takes a few system calls.
+    #[must_use]
+    pub fn with_own(&self, folder: Option<&OwnFolder>) -> Self {
+        let own = folder.map(|own| (Reserved::whole(&own.path).canonical().path.into(), own.is_stored));
+        Self { own, ..self.clone() }
+    }
+
+    /// Returns the tenant's own folder.
+    pub fn own_folder(&self) -> Option<&Path> {
+        self.own.as_ref().map(|(path, _)| &**path)
+    }
+
+    /// Returns the folders that are named as roots.
+    pub fn folders(&self) -> &[PathBuf] {
+        match &self.roots {
+            Roots::Unrestricted => &[],
+            Roots::Only(roots) => roots,
+        }
+    }
+
+    /// Returns whether a canonical path lies in an own folder that the cluster keeps for the tenant.
+    fn is_stored(&self, canonical: &Path) -> bool {
+        self.own.as_ref().is_some_and(|(own, is_stored)| *is_stored && canonical.starts_with(own))
+    }
+
+    /// Splits a path from an option into the folder that its scheme stands for, if any, and the rest.
+    pub(crate) fn split_scheme<'a>(&self, path: &'a str) -> Result<(PathBuf, &'a str), ConnectorError> {
+        let Some(rest) = path.strip_prefix(OWN_FOLDER_SCHEME) else {
+            return Ok((PathBuf::new(), without_scheme(path)));
+        };
+        let none = "this cluster has no folder for tenants' files; its operator can set one with --file-root";
+        let own = self.own_folder().ok_or_else(|| refuse(Path::new(path), none))?;
+        Ok((own.to_owned(), rest.trim_start_matches('/')))
+    }
+
     /// Returns the same roots without the cluster's own folders. Does blocking IO.
     #[must_use]
     pub fn without(&self, reserved: impl IntoIterator<Item = Reserved>) -> Self {
@@ -96,7 +137,7 @@ impl FileRoots {
             let admitted = self.admitted.as_ref().filter(|(_, contents)| contents.contains(&reserved.contents));
             admitted.is_some_and(|(tenant, _)| reserved.is_part_of(tenant, path))
         };
-        self.reserved.iter().any(|reserved| reserved.holds(path) && !admits(reserved))
+        !self.is_stored(path) && self.reserved.iter().any(|reserved| reserved.holds(path) && !admits(reserved))
     }
 
     /// Returns whether deleting a folder would delete one of the cluster's.
@@ -125,7 +166,7 @@ impl FileRoots {
     fn contains(&self, canonical: &Path) -> bool {
         match &self.roots {
             Roots::Unrestricted => true,
-            Roots::Only(roots) => roots.iter().any(|root| canonical.starts_with(root)),
+            Roots::Only(roots) => self.is_stored(canonical) || roots.iter().any(|root| canonical.starts_with(root)),
         }
     }
 
@@ -143,14 +184,17 @@ impl FileRoots {
         ConnectorError::OutsideRoots { path: path.display().to_string(), roots }
     }
 
-    /// Canonicalizes a path from an option: a local path, `file:/path` or `file:///path`. A relative path starts at the
+    /// Canonicalizes a path from an option: a local path, `file:/path`, `file:///path` or `files://path`. A relative path starts at the
     /// process's working folder. If the path does not exist, resolves its nearest existing ancestor and appends the
     /// rest. Does blocking IO.
     ///
     /// # Errors
     /// [`ConnectorError::OutsideRoots`], or the error of a path that cannot be followed.
     pub fn resolve(&self, path: &str) -> Result<PathBuf, ConnectorError> {
-        let local = without_scheme(path);
+        let (own, local) = self.split_scheme(path)?;
+        if own.is_absolute() && !local.contains('\0') {
+            return self.resolve_path(&own.join(local));
+        }
         let scheme = local.split_once("://").map_or("", |(scheme, _)| scheme);
         if !scheme.is_empty() && scheme.bytes().all(|c| c.is_ascii_alphanumeric()) {
             return Err(refuse(Path::new(path), "only local files can be read and written"));
@@ -191,7 +235,10 @@ impl FileRoots {
     }
 
     /// Opens a regular file for reading. Fails instead of blocking if the path is a named pipe.
-    pub(crate) fn open_file(&self, path: &Path) -> Result<File, ConnectorError> {
+    ///
+    /// # Errors
+    /// If it is outside the roots, or cannot be opened.
+    pub fn open_file(&self, path: &Path) -> Result<File, ConnectorError> {
         let canonical = self.resolve_path(path)?;
         let file = self.open_checked(&canonical, OFlags::RDONLY | OFlags::NONBLOCK)?;
         let metadata = file.metadata().map_err(ConnectorError::io("open", path))?;
@@ -199,12 +246,18 @@ impl FileRoots {
     }
 
     /// Creates a file that must not exist, in a canonical folder.
-    pub(crate) fn create_file(&self, path: &Path) -> Result<File, ConnectorError> {
+    ///
+    /// # Errors
+    /// If it is outside the roots, or cannot be created.
+    pub fn create_file(&self, path: &Path) -> Result<File, ConnectorError> {
         self.open_checked(path, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)
     }
 
     /// Creates a folder and its parents durably. Returns its canonical path.
-    pub(crate) fn create_folder(&self, path: &str) -> Result<PathBuf, ConnectorError> {
+    ///
+    /// # Errors
+    /// If it is outside the roots, or cannot be created.
+    pub fn create_folder(&self, path: &str) -> Result<PathBuf, ConnectorError> {
         let planned = self.resolve(path)?;
         let created: Vec<&Path> = planned.ancestors().take_while(|folder| !folder.exists()).collect();
         std::fs::create_dir_all(&planned).map_err(ConnectorError::io("create the folder", &planned))?;
@@ -246,7 +299,7 @@ fn refuse(path: &Path, reason: &str) -> ConnectorError {
 }
 
 /// Returns the local path of `file:///a`, and of `file:/a` as Flink writes it.
-pub(crate) fn without_scheme(path: &str) -> &str {
+fn without_scheme(path: &str) -> &str {
     match path.strip_prefix("file:") {
         Some(rest) if rest.starts_with("///") => &rest[2..],
         Some(rest) if rest.starts_with('/') && !rest.starts_with("//") => rest,

@@ -1,7 +1,13 @@
 //! Secrets. Graphs contain only their names, since graphs are stored, shown and logged.
 
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
+use bytes::Bytes;
+use millrace_protocol::{LeaderAnswer, LeaderCall};
 use millrace_types::TenantId;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, Deserialize, Deserializer};
@@ -9,9 +15,13 @@ use serde_json::Value;
 
 use crate::ConnectorError;
 use crate::blocking::blocking;
+use crate::leader::{LeaderLink, unexpected_answer};
 
 /// Maximum length of a secret's name, in bytes.
 const NAME_BYTES_MAX: usize = 100;
+
+/// How long a task waits for the current value of a secret that it has fetched before.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Prefix of the environment variables that hold secrets of the default tenant.
 const VARIABLE: &str = "MILLRACE_SECRET_";
@@ -34,6 +44,15 @@ impl JsonSchema for SecretName {
 }
 
 impl SecretName {
+    /// Returns whether the options of a connector may name this secret.
+    pub fn is_named_in(&self, options: &str) -> bool {
+        options.contains(&format!("\"{}\"", self.0)) || options.contains(&format!("{PLACEHOLDER}{}}}", self.0))
+    }
+
+    /// Checks a name.
+    ///
+    /// # Errors
+    /// What a name may consist of.
     pub fn new(name: &str) -> Result<Self, String> {
         let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         if !is_plain || name.is_empty() || name.len() > NAME_BYTES_MAX || name.starts_with('.') {
@@ -46,14 +65,14 @@ impl SecretName {
     }
 
     /// Reads the value of an option. The error omits the value, since it may be the password.
-    pub fn of_option(value: &Value) -> Result<Self, String> {
+    pub(crate) fn of_option(value: &Value) -> Result<Self, String> {
         let name = match value {
             Value::Object(table) => table.get("secret").and_then(Value::as_str).filter(|_| table.len() == 1),
             other => other.as_str().and_then(|text| text.strip_prefix(PLACEHOLDER)?.strip_suffix('}')),
         };
         Self::new(name.ok_or(
-            "a secret must not be written inline: write { secret = \"NAME\" } or \"${secret:NAME}\", and store it as \
-             the file NAME in the folder secrets.dir",
+            "a secret must not be written inline: write { secret = \"NAME\" } or \"${secret:NAME}\", and store it with \
+             `millrace secret set NAME`",
         )?)
     }
 }
@@ -65,26 +84,39 @@ impl<'de> Deserialize<'de> for SecretName {
 }
 
 /// Looks up secrets. Cheap to clone.
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub struct Secrets {
     /// A folder with a file for each secret, as Kubernetes mounts them. Other tenants have subfolders with their names.
     folder: Option<PathBuf>,
     /// `None` for the default tenant, which alone may use the environment.
     tenant: Option<TenantId>,
+    /// Has the secrets that the tenant has stored itself.
+    leader: LeaderLink,
+    /// The leader's last answers, for the time in which there is none.
+    fetched: Arc<Mutex<BTreeMap<String, Bytes>>>,
+}
+
+impl std::fmt::Debug for Secrets {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Secrets").field("folder", &self.folder).finish_non_exhaustive()
+    }
 }
 
 impl Secrets {
     /// Looks up secrets in the environment, and in a folder if there is one.
     pub fn new(folder: Option<PathBuf>) -> Self {
-        Self { folder, tenant: None }
+        Self { folder, ..Self::default() }
     }
 
-    pub(crate) fn of_tenant(&self, tenant: &TenantId) -> Self {
-        if *tenant == TenantId::default_tenant() {
-            return self.clone();
-        }
-        let folder = self.folder.as_ref().map(|folder| folder.join(tenant.as_str()));
-        Self { folder, tenant: Some(tenant.clone()) }
+    pub(crate) fn of_tenant(&self, tenant: &TenantId, leader: LeaderLink) -> Self {
+        let other = Some(tenant.clone()).filter(|tenant| *tenant != TenantId::default_tenant());
+        let folder = if other.is_some() { self.folder_of(tenant) } else { self.folder.clone() };
+        Self { folder, tenant: other, leader, fetched: Arc::default() }
+    }
+
+    /// Returns the folder in which the operator keeps the secrets of a tenant other than the default one.
+    pub fn folder_of(&self, tenant: &TenantId) -> Option<PathBuf> {
+        self.folder.as_ref().map(|folder| folder.join(tenant.as_str()))
     }
 
     /// Returns the current value of a secret.
@@ -110,29 +142,67 @@ impl Secrets {
         self.read(name, false).await
     }
 
+    /// Returns whether the operator has provided a secret. It takes precedence over one that the tenant stores.
+    pub async fn is_provided(&self, SecretName(name): &SecretName) -> bool {
+        self.in_environment(name).is_some() || matches!(self.in_folder(name).await, Ok(Some(_)))
+    }
+
     async fn read(&self, SecretName(name): &SecretName, is_text: bool) -> Result<Vec<u8>, ConnectorError> {
-        let variable = format!("{VARIABLE}{}", name.to_ascii_uppercase().replace(['-', '.'], "_"));
-        if self.tenant.is_none()
-            && let Ok(secret) = std::env::var(&variable)
-        {
+        if let Some(secret) = self.in_environment(name) {
             return Ok(secret.into_bytes());
         }
-        let missing = |reason: String| ConnectorError::Service {
-            message: format!("there is no secret \"{name}\" here: {reason}"),
-            remedy: "store it on all machines of the cluster: as a file of that name in the folder secrets.dir, or for the \
-                     default tenant as MILLRACE_SECRET_NAME in the environment",
+        let found = match self.in_folder(name).await? {
+            None if self.leader.is_connected() => self.fetch(name).await?.map(Vec::from),
+            found => found,
         };
-        let Some(folder) = &self.folder else {
-            return Err(missing(format!("{variable} is not set, and neither is secrets.dir")));
-        };
-        let path = folder.join(name);
-        let read = blocking(move || Ok(std::fs::read(path))).await?;
-        let mut bytes = read.map_err(|error| missing(error.to_string()))?;
+        let mut bytes = found.ok_or_else(|| missing(name, "it is not stored, and the operator has not provided it"))?;
         // Editors end files with a line break.
         if is_text && bytes.pop_if(|last| *last == b'\n').is_some() {
             bytes.pop_if(|last| *last == b'\r');
         }
         Ok(bytes)
+    }
+
+    fn in_environment(&self, name: &str) -> Option<String> {
+        let variable = format!("{VARIABLE}{}", name.to_ascii_uppercase().replace(['-', '.'], "_"));
+        std::env::var(variable).ok().filter(|_| self.tenant.is_none())
+    }
+
+    async fn in_folder(&self, name: &str) -> Result<Option<Vec<u8>>, ConnectorError> {
+        let Some(path) = self.folder.as_ref().map(|folder| folder.join(name)) else { return Ok(None) };
+        match blocking(move || Ok(std::fs::read(path))).await? {
+            Ok(bytes) => Ok(Some(bytes)),
+            // The folder of another tenant may have the name.
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory) => Ok(None),
+            Err(error) => Err(missing(name, &error.to_string())),
+        }
+    }
+
+    async fn fetch(&self, name: &str) -> Result<Option<Bytes>, ConnectorError> {
+        let fetched = || self.fetched.lock().unwrap_or_else(PoisonError::into_inner);
+        let call = LeaderCall::Secret { name: name.to_owned() };
+        let known = fetched().get(name).cloned();
+        let answer = match known {
+            None => self.leader.call(call).await?,
+            Some(known) => match tokio::time::timeout(REFRESH_TIMEOUT, self.leader.call(call)).await {
+                Ok(answer) => answer?,
+                Err(_) => return Ok(Some(known)),
+            },
+        };
+        let LeaderAnswer::Secret(value) = answer else { return Err(unexpected_answer()) };
+        match &value {
+            Some(value) => fetched().insert(name.to_owned(), value.clone()),
+            None => fetched().remove(name),
+        };
+        Ok(value)
+    }
+}
+
+fn missing(name: &str, reason: &str) -> ConnectorError {
+    ConnectorError::Service {
+        message: format!("there is no secret \"{name}\" here: {reason}"),
+        remedy: "store it with `millrace secret set NAME`; or on all machines of the cluster as a file of that name in the \
+                 folder secrets.dir, or for the default tenant as MILLRACE_SECRET_NAME in the environment",
     }
 }
 
@@ -154,8 +224,16 @@ mod tests {
         let secrets = Secrets::new(Some(folder.path().to_owned()));
         let password = name(r#"{"secret": "password"}"#).unwrap();
         assert_eq!(secrets.get(&password).await.unwrap(), "ours");
-        assert_eq!(secrets.of_tenant(&TenantId::new("acme").unwrap()).get(&password).await.unwrap(), "theirs");
-        let error = secrets.of_tenant(&TenantId::new("other").unwrap()).get(&password).await.unwrap_err().to_string();
+        assert_eq!(
+            secrets.of_tenant(&TenantId::new("acme").unwrap(), LeaderLink::default()).get(&password).await.unwrap(),
+            "theirs"
+        );
+        let error = secrets
+            .of_tenant(&TenantId::new("other").unwrap(), LeaderLink::default())
+            .get(&password)
+            .await
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("\"password\"") && !error.contains("ours"), "{error}");
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_graph::Format;
 use millrace_wire::{BatchBuilder, BatchFlags};
 
 use crate::connector::Arrived;
@@ -48,6 +49,9 @@ pub trait SourceReader: Send {
     fn flags(&self) -> BatchFlags {
         BatchFlags::default()
     }
+
+    /// Tells the reader the format that the graph declares for its rows, before the first poll.
+    fn emit_as(&mut self, _format: Format) {}
 
     /// Returns the reader's notifier, if it has one. The notifier wakes the task early when an idle split gets input.
     fn arrived(&self) -> Option<Arrived> {

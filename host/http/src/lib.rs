@@ -7,6 +7,7 @@
 //! - No request to a loopback or link-local address goes to a proxy.
 
 mod proxies;
+mod public;
 mod relay;
 mod tls;
 mod verifier;
@@ -14,6 +15,7 @@ mod verifier;
 use std::error::Error;
 
 pub use proxies::Proxies;
+pub use public::{NoPublicAddress, PublicNames};
 pub use relay::{Relay, relay};
 pub use tls::{Identity, SetupError, Tls};
 

@@ -12,6 +12,10 @@ impl AdminToken {
         Self(digest_of(text.as_bytes()))
     }
 
+    pub(crate) fn id(&self) -> TokenId {
+        self.0.into()
+    }
+
     /// Returns whether this is the digest of the token's text.
     pub(crate) fn has_digest(&self, digest: &Digest) -> bool {
         self.0 == *digest

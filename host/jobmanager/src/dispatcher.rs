@@ -1,8 +1,10 @@
 //! The Dispatcher, which serves the requests of clients. Its operations are in the submodules.
 
 pub(crate) mod access;
+pub(crate) mod alerts;
 pub(crate) mod bundles;
 pub(crate) mod claims;
+pub(crate) mod files;
 pub(crate) mod flame_requests;
 pub(crate) mod flows;
 pub(crate) mod jobs;
@@ -11,6 +13,10 @@ pub(crate) mod quotas;
 pub(crate) mod replacing;
 pub(crate) mod rescaling;
 pub(crate) mod savepoints;
+pub(crate) mod secrets;
+pub(crate) mod stored_savepoints;
+pub(crate) mod streams;
+pub(crate) mod tenants;
 pub(crate) mod trial;
 pub(crate) mod triggers;
 pub(crate) mod upgrades;

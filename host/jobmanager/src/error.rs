@@ -2,14 +2,18 @@
 
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::Rejection;
-use millrace_types::{Failure, FailureKind};
+use millrace_storage::{ArchiveError, CheckpointStoreError};
+use millrace_types::{Failure, FailureKind, Quota};
 
 /// Why the Dispatcher refused or failed a request. REST maps each variant to a status code.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum DispatcherError {
     /// The resource does not exist, or belongs to another tenant.
     #[error("{0}")]
     NotFound(String),
+    /// The resource has existed, and is lost or has expired.
+    #[error("{0}")]
+    Gone(String),
     /// The request is wrong; the text says how to correct it.
     #[error("{0}")]
     Invalid(String),
@@ -36,10 +40,34 @@ pub enum DispatcherError {
     Internal(String),
 }
 
+impl DispatcherError {
+    /// Returns the error for a quota that is in the way. `remedy` says how the tenant can make room.
+    pub(crate) fn over_quota(quota: Quota, limit: u64, remedy: &str) -> Self {
+        Self::OverQuota(format!("{}: {remedy}, or ask an admin of the cluster for more", quota.reached(limit)))
+    }
+}
+
+impl From<CheckpointStoreError> for DispatcherError {
+    fn from(error: CheckpointStoreError) -> Self {
+        Self::Unavailable(format!("the cluster's storage has failed: {error}"))
+    }
+}
+
+impl From<ArchiveError> for DispatcherError {
+    fn from(error: ArchiveError) -> Self {
+        match error {
+            ArchiveError::Invalid(_) => Self::Invalid(error.to_string()),
+            ArchiveError::Scratch(_) => Self::Unavailable(error.to_string()),
+            ArchiveError::Store(error) => error.into(),
+        }
+    }
+}
+
 impl From<Failure> for DispatcherError {
     fn from(failure: Failure) -> Self {
         match failure.kind {
             FailureKind::Internal => Self::Internal(failure.to_string()),
+            FailureKind::Quota => Self::OverQuota(failure.to_string()),
             FailureKind::Storage => Self::Unavailable(failure.to_string()),
             _ => Self::Application(Box::new(failure)),
         }
@@ -54,6 +82,9 @@ impl From<MetadataError> for DispatcherError {
             MetadataError::OutcomeUnknown(_) | MetadataError::Closed => Self::Unavailable(error.to_string()),
             MetadataError::Membership(_) => Self::Conflict(error.to_string()),
             MetadataError::Rejected(rejection @ Rejection::OverQuota { .. }) => Self::OverQuota(rejection.to_string()),
+            MetadataError::Rejected(rejection @ Rejection::TenantSuspended(_)) => {
+                Self::Forbidden(rejection.to_string())
+            }
             MetadataError::Rejected(rejection) if rejection.is_not_found() => Self::NotFound(rejection.to_string()),
             MetadataError::Rejected(rejection) if rejection.is_retryable() => Self::Unavailable(rejection.to_string()),
             MetadataError::Rejected(rejection) => Self::Conflict(rejection.to_string()),
@@ -71,4 +102,11 @@ impl From<millrace_storage::StorageError> for DispatcherError {
 /// Converts the error of a lost blocking task: it panicked, or the runtime is shutting down.
 pub(crate) fn lost_task(error: &tokio::task::JoinError) -> DispatcherError {
     DispatcherError::Internal(format!("a background task of the JobManager was aborted: {error}"))
+}
+
+/// Runs file IO on a blocking thread.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, DispatcherError> + Send + 'static,
+) -> Result<T, DispatcherError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| lost_task(&error))?
 }

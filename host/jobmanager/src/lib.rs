@@ -12,12 +12,14 @@
 //! - A tenant's data is reached only through a [`TenantDispatcher`], which sees nothing of other tenants.
 
 mod admin_token;
+mod alerts;
 mod checkpoints;
 mod clock;
 mod dispatcher;
 mod error;
 #[doc(hidden)]
 pub mod fuzzing;
+mod housekeeping;
 mod job;
 mod job_master;
 mod leadership;
@@ -27,12 +29,16 @@ mod planning;
 mod processes;
 mod records;
 mod resources;
+mod secret_keys;
 mod services;
 mod shell;
+mod streams;
+mod tenancy;
 
 pub use admin_token::AdminToken;
 pub use clock::now;
 pub use dispatcher::access::{NewToken, Principal};
+pub use dispatcher::files::{FileEntry, FileListing, FileUpload, ListOptions, OpenedPath};
 pub use dispatcher::flows::{JobFlow, VertexFlow, input_watermark, time_share};
 pub use dispatcher::jobs::{JobInfo, RunRequest};
 pub use dispatcher::peeks::PeekedRecords;
@@ -66,3 +72,6 @@ pub use planning::planner::{Plan, PlanInput, Planner};
 pub use processes::{MemberNote, MemberSupervisor, ProcessDriver, ProcessOptions};
 pub use resources::driver::{DriverError, ResourceDriver};
 pub use resources::gateway::{GatewayError, TaskManagerGateway};
+pub use secret_keys::SecretKeys;
+pub use streams::stream::{Appended, Stream};
+pub use tenancy::savepoint_list::StoredSavepoint;

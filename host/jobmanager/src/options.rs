@@ -18,6 +18,7 @@ use crate::monitoring::flame_graphs::FlameOptions;
 use crate::monitoring::traces::TraceOptions;
 use crate::processes::MemberSupervisor;
 use crate::resources::driver::ResourceDriver;
+use crate::secret_keys::SecretKeys;
 
 #[derive(Debug, Clone)]
 pub struct JobManagerOptions {
@@ -44,6 +45,16 @@ pub struct JobManagerOptions {
     pub storage: StorageAccess,
     /// The folder for checkpoints, which all processes share: Flink's `execution.checkpointing.dir`.
     pub checkpoint_dir: StorageLocation,
+    /// The folder with a subfolder for each tenant, for its streams, savepoints and perhaps files.
+    pub tenants_dir: StorageLocation,
+    /// Encrypts the secrets that tenants store.
+    pub secret_keys: SecretKeys,
+    /// How long a new stream keeps records, in milliseconds.
+    pub stream_retention_ms: u64,
+    /// Maximum size of a savepoint that is uploaded or downloaded, in bytes.
+    pub archive_bytes_max: u64,
+    /// Minimum time without a checkpoint before an alert, in milliseconds.
+    pub checkpoint_alert_delay_ms: u64,
     /// The default folder for savepoints: Flink's `execution.checkpointing.savepoint-dir`.
     pub savepoint_dir: Option<StorageLocation>,
     /// Maximum size of state that is stored in a checkpoint's metadata instead of a file, in bytes: Flink's
@@ -142,6 +153,24 @@ impl JobManagerOptions {
             setter: Setter::Text(|options, text| options.traces.service_name = text),
         },
         Setting {
+            key: "streams.retention",
+            default: "7 d",
+            description: "how long a new stream keeps records",
+            setter: Setter::Duration(|options, ms| options.stream_retention_ms = ms),
+        },
+        Setting {
+            key: "rest.savepoint-archive.size-max",
+            default: "4 gb",
+            description: "maximum size of a savepoint that is uploaded or downloaded; it passes through data.dir",
+            setter: Setter::Memory(|options, bytes| options.archive_bytes_max = bytes),
+        },
+        Setting {
+            key: "alerts.checkpoint-delay",
+            default: "5 min",
+            description: "minimum time without a checkpoint before a job raises an alert",
+            setter: Setter::Duration(|options, ms| options.checkpoint_alert_delay_ms = ms),
+        },
+        Setting {
             key: "jobstore.max-capacity",
             default: "1000",
             description: "maximum number of ended jobs kept for each tenant",
@@ -220,6 +249,11 @@ impl Default for JobManagerOptions {
             from_local: false,
             storage: StorageAccess::default(),
             checkpoint_dir: StorageLocation::Local("/var/lib/millrace/checkpoints".into()),
+            tenants_dir: StorageLocation::Local("/var/lib/millrace/_tenants".into()),
+            secret_keys: SecretKeys::default(),
+            stream_retention_ms: 7 * 86_400_000,
+            archive_bytes_max: 4 << 30,
+            checkpoint_alert_delay_ms: 300_000,
             savepoint_dir: None,
             inline_bytes_max: CheckpointSettings::default().inline_bytes_max,
             state_backend: StateBackendKind::default(),

@@ -9,12 +9,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use millrace_metadata::{MetadataError, MetadataHandle, StateWatch};
-use millrace_metadata_core::{Applied, Command, JobRetention, MetadataState, Rejection, Response};
+use millrace_metadata_core::{Applied, Command, JobRetention, MetadataState, Rejection, Response, TenantChange};
 use millrace_storage::BlobStore;
 use millrace_types::{BlobKey, LeaderEpoch, TenantId};
 use tokio::sync::OwnedMutexGuard;
 
 use crate::clock;
+use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
 
 /// How often an upload tries to begin while its blobs are marked for deletion.
@@ -69,6 +70,11 @@ impl Records {
         }
         self.delete_blobs(condemned).await;
         Ok(response)
+    }
+
+    pub(crate) async fn change_tenant(&self, tenant: &TenantId, change: TenantChange) -> Result<(), DispatcherError> {
+        self.write(Command::ChangeTenant { tenant: tenant.clone(), change: Box::new(change) }).await?;
+        Ok(())
     }
 
     /// Deletes ended jobs beyond the retention.

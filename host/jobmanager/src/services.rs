@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use millrace_sandbox::ProcessLoad;
+use millrace_types::Timestamp;
 use tokio::runtime::Handle;
 
+use crate::alerts::raising::Alerts;
 use crate::checkpoints::users::FolderUsers;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
@@ -20,6 +22,7 @@ use crate::planning::planner::Planner;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
+use crate::tenancy::calls::Calls;
 
 /// The parts of a leading JobManager. All of them run on the runtime of its tenure.
 pub(crate) struct Services {
@@ -36,6 +39,13 @@ pub(crate) struct Services {
     pub(crate) operations: Operations,
     pub(crate) launcher: Arc<Launcher>,
     pub(crate) monitoring: Monitoring,
+    /// The tenants' streams, files and secrets.
+    pub(crate) calls: Calls,
+    pub(crate) alerts: Alerts,
+    /// Held while a removed tenant's data is deleted.
+    pub(crate) purging: tokio::sync::Mutex<()>,
+    /// When this tenure began.
+    pub(crate) began_at: Timestamp,
     /// Tasks that are spawned here end with the tenure.
     pub(crate) runtime: Handle,
 }

@@ -80,6 +80,7 @@ struct Spare {
 
 impl Connection {
     pub(crate) async fn open(address: &str, settings: &Settings) -> Result<Self, KafkaError> {
+        settings.guard.as_ref().map_or(Ok(()), |guard| guard.check(address))?;
         let login = match &settings.credentials {
             Some(credentials) => credentials.current().await?,
             None => Login::default(),

@@ -46,6 +46,9 @@ pub enum KafkaError {
     /// A connection failed for this reason, which usually is permanent but may pass here.
     #[error("{0}")]
     ForNow(Box<KafkaError>),
+    /// The client may not connect to a broker.
+    #[error("{0}")]
+    Forbidden(String),
     /// The settings are wrong.
     #[error("{0}")]
     Settings(String),

@@ -36,5 +36,5 @@ pub use partitioner::partition_of_key;
 pub use position::{Cause, LogId, Lost, Position};
 pub use producer::{Producer, ProducerSettings, Writer};
 pub use records::{Compression, Fetched, Headers, Record};
-pub use settings::Settings;
+pub use settings::{Guard, Settings};
 pub use transactions::{OpenTransaction, Outcome, Prepared, Span, SpanReader, Transaction};

@@ -1,16 +1,93 @@
-//! Tenants that were added, their quotas, and the tokens of their users.
+//! Tenants, and the tokens of their users.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
+use std::str::FromStr;
 use std::sync::Arc;
 
-use millrace_types::{Digest, Quota, Role, TenantId, Timestamp};
+use bytes::Bytes;
+use millrace_types::{Grants, Quota, Role, StreamName, TenantId, Timestamp, TokenId};
 use serde::{Deserialize, Serialize};
 
+use crate::alert::{Alert, Webhook};
+use crate::stream::StreamRecord;
+use crate::usage::TenantUsage;
+
+/// All that is recorded about a tenant, apart from its bundles, jobs and tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TenantRecord {
     pub added_at: Timestamp,
+    pub is_suspended: bool,
     /// Limits of this tenant, in addition to those of the cluster.
     pub quotas: BTreeMap<Quota, u64>,
+    pub grants: Grants,
+    pub usage: Arc<TenantUsage>,
+    pub secrets: BTreeMap<String, SealedSecret>,
+    pub streams: BTreeMap<StreamName, StreamRecord>,
+    pub webhook: Option<Webhook>,
+    /// The newest last.
+    pub alerts: VecDeque<Arc<Alert>>,
+    /// Jobs that failed before this time had an alert, which has made room for newer ones.
+    pub failures_reported_until: Timestamp,
+}
+
+/// An encrypted secret. This crate cannot read it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SealedSecret {
+    pub updated_at: Timestamp,
+    pub sealed: Bytes,
+}
+
+/// A removed tenant. It is kept as long as it has data or usage.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemovedTenant {
+    pub name: TenantId,
+    pub removed_at: Timestamp,
+    /// Whether its data is deleted. Data is found by the tenant's name, so the name is taken until then.
+    pub is_purged: bool,
+    pub usage: Arc<TenantUsage>,
+}
+
+/// Who has made a token.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Creator {
+    Token(TokenId),
+    /// A subject of the identity provider.
+    User(String),
+}
+
+impl fmt::Display for Creator {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Token(id) => write!(f, "token:{id}"),
+            Self::User(subject) => write!(f, "user:{subject}"),
+        }
+    }
+}
+
+impl FromStr for Creator {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let creator = match text.split_once(':') {
+            Some(("token", id)) => id.parse().ok().map(Self::Token),
+            Some(("user", subject)) => Some(Self::User(subject.to_owned())),
+            _ => None,
+        };
+        creator.ok_or("write token:ID or user:SUBJECT, as the list of tokens shows it")
+    }
+}
+
+/// What a token is for.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum TokenScope {
+    /// All that its role allows.
+    #[default]
+    Role,
+    /// The same, for a browser that has signed in through the identity provider. It acts as that user.
+    Session,
+    /// Only appending to this stream.
+    Stream(StreamName),
 }
 
 /// The rights of a token. Only the token's digest is stored, never the token itself.
@@ -24,6 +101,10 @@ pub struct TokenRecord {
     pub created_at: Timestamp,
     /// `None` if the token never expires.
     pub expires_at: Option<Timestamp>,
+    pub scope: TokenScope,
+    pub created_by: Option<Creator>,
+    /// Its creator, or that one's parent once it is revoked. So revoking a token does not hide what it has made.
+    pub parent: Option<Creator>,
 }
 
 impl TokenRecord {
@@ -41,12 +122,4 @@ pub enum TokenRule {
     /// The cluster is from a release without tokens and has never had one, so its clients have none.
     Waived,
     Required,
-}
-
-/// The added tenants and all tokens.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub(crate) struct Access {
-    pub(crate) tenants: BTreeMap<TenantId, Arc<TenantRecord>>,
-    /// Tokens by their SHA-256.
-    pub(crate) tokens: BTreeMap<Digest, Arc<TokenRecord>>,
 }

@@ -1,10 +1,12 @@
 //! Applies commands to the state.
 
-mod access;
 mod bundles;
+mod changes;
 mod checkpoints;
 mod history;
 mod jobs;
+mod tenants;
+mod tokens;
 mod usage;
 
 use std::sync::Arc;
@@ -12,6 +14,7 @@ use std::sync::Arc;
 use millrace_types::{BlobKey, LeaderEpoch, TenantId};
 
 use crate::command::{Applied, Command, Response, UploadId};
+use crate::legacy;
 use crate::limits::IDS_PER_BLOCK_MAX;
 use crate::rejection::Rejection;
 use crate::state::{MetadataState, TenantState};
@@ -41,7 +44,10 @@ impl MetadataState {
             Command::BeginEpoch => Ok(self.begin_epoch()),
             Command::ReserveIds { count } => self.reserve_ids(count),
             Command::BeginUpload { tenant, blobs } => self.begin_upload(tenant, blobs),
-            Command::AddBundle { tenant, upload, bundle } => self.add_bundle(&tenant, upload, bundle),
+            Command::AddBundle { tenant, upload, bundle } => {
+                self.check_active(&tenant)?;
+                self.add_bundle(&tenant, upload, bundle)
+            }
             Command::AbandonUpload { tenant, upload } => self.abandon_upload(&tenant, upload),
             Command::RemoveBundle { tenant, bundle } => self.remove_bundle(&tenant, bundle),
             Command::AddJob { tenant, job } => self.add_job(&tenant, *job),
@@ -66,14 +72,26 @@ impl MetadataState {
                 self.complete_upgrade(&tenant, job, epoch, *add, &retained, *code)
             }
             Command::AddTenant { tenant, at } => self.add_tenant(tenant, at),
-            Command::RemoveTenant { tenant } => self.remove_tenant(tenant),
+            Command::RemoveTenant { tenant, at } => self.remove_tenant(tenant, Some(at)),
+            Command::TenantPurged { tenant } => self.change_removed(tenant, |removed| removed.is_purged = true),
+            Command::ForgetUsage { tenant } => self.change_removed(tenant, |removed| removed.usage = Arc::default()),
             Command::SetQuotas { tenant, quotas } => self.set_quotas(tenant, quotas),
-            Command::AddToken { digest, token } => self.add_token(digest, token),
+            Command::ChangeTenant { tenant, change } => self.change_tenant(tenant, *change),
+            Command::AddToken { digest, token, asked_by } => self.add_token(digest, *token, asked_by),
             Command::RevokeToken { tenant, token } => self.revoke_token(&tenant, token),
-            Command::SetGrants { tenant, grants } => self.set_grants(tenant, grants),
-            Command::SetBrokers { tenant, brokers } => self.set_brokers(tenant, brokers),
+            Command::RevokeTokenTrees { roots } => Ok(self.revoke_token_trees(roots)),
             Command::DecideTokens { may_waive } => Ok(self.decide_tokens(may_waive)),
             Command::RecordUsage { at, used } => Ok(self.record_usage(at, used)),
+            Command::RemoveTenantV7 { tenant } => self.remove_tenant(tenant, None),
+            Command::AddTokenV7 { digest, token } => self.add_token(digest, token.into(), None),
+            Command::SetGrantsV8 { tenant, grants } => self.change_grants(tenant, |known| grants.replace_in(known)),
+            Command::SetBrokersV9 { tenant, brokers } => {
+                self.change_grants(tenant, |known| legacy::replace_brokers(&brokers, known))
+            }
+            Command::RecordUsageV8 { at, used } => {
+                let used = used.into_iter().map(|(tenant, job, used)| (tenant, Some(job), legacy::usage(used)));
+                Ok(self.record_usage(at, used.collect()))
+            }
         }
     }
 

@@ -16,7 +16,7 @@ impl MetadataState {
     /// # Errors
     /// Which invariant is broken, and for which tenant.
     pub fn check(&self) -> Result<(), String> {
-        if let Some(token) = self.access.tokens.values().find(|token| !self.knows_tenant(&token.tenant)) {
+        if let Some(token) = self.tokens.values().find(|token| !self.knows_tenant(&token.tenant)) {
             return Err(format!("a token of {}, a tenant that was not added", token.tenant));
         }
         if self.tenants.len() > TENANTS_MAX {

@@ -6,13 +6,16 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use millrace_types::{
-    BlobKey, BrokerAddress, BundleId, CheckpointId, Digest, Failure, Grants, JobId, JobStatus, LeaderEpoch, Quota,
-    Takeover, TenantId, Timestamp, TokenId, Usage,
+    BlobKey, BundleId, CheckpointId, Digest, Failure, Grants, JobId, JobStatus, LeaderEpoch, Quota, StreamId, Takeover,
+    TenantId, Timestamp, TokenId, Usage,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::access::TokenRecord;
+use crate::access::{SealedSecret, TokenRecord};
+use crate::alert::{Alert, Delivery, Webhook};
+use crate::legacy::{GrantsV8, TokenV7, UsageV8};
 use crate::record::{BundleRecord, CheckpointPointer, JobCode, JobRetention, JobSubmission};
+use crate::stream::StreamPosition;
 
 /// An upload in progress, which protects its blobs from deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -140,8 +143,8 @@ pub enum Command {
         tenant: TenantId,
         at: Timestamp,
     },
-    /// Removes a tenant and its tokens. It must have no bundles and no running jobs.
-    RemoveTenant {
+    /// In older logs: removes a tenant, and frees its name at once.
+    RemoveTenantV7 {
         tenant: TenantId,
     },
     /// Changes the quotas of a tenant.
@@ -150,34 +153,114 @@ pub enum Command {
         /// The new limits; `None` removes a limit. Other quotas are unchanged.
         quotas: BTreeMap<Quota, Option<u64>>,
     },
-    AddToken {
-        /// The SHA-256 of the token.
+    /// In older logs.
+    AddTokenV7 {
         digest: Digest,
-        token: TokenRecord,
+        token: TokenV7,
     },
     RevokeToken {
         tenant: TenantId,
         token: TokenId,
     },
-    /// Replaces a tenant's grants: the HTTP origins and environment variables that its code may access.
-    SetGrants {
+    /// In older logs.
+    SetGrantsV8 {
         tenant: TenantId,
-        grants: Grants,
+        grants: GrantsV8,
     },
-    /// Adds the resource usage of jobs since the last such command.
-    RecordUsage {
-        /// The end of the period.
+    /// In older logs.
+    RecordUsageV8 {
         at: Timestamp,
-        used: Vec<(TenantId, JobId, Usage)>,
+        used: Vec<(TenantId, JobId, UsageV8)>,
     },
-    /// Replaces the Kafka brokers that a tenant's connectors may reach.
-    SetBrokers {
+    /// In older logs.
+    SetBrokersV9 {
         tenant: TenantId,
-        brokers: BTreeSet<BrokerAddress>,
+        brokers: BTreeSet<String>,
     },
     /// Sets the [`crate::TokenRule`]. Tokens are waived only if they have never been required or created.
     DecideTokens {
         may_waive: bool,
+    },
+    AddToken {
+        /// The SHA-256 of the token.
+        digest: Digest,
+        token: Box<TokenRecord>,
+        /// The recorded token that asks for this. Otherwise a token could make another while it is being revoked.
+        asked_by: Option<TokenId>,
+    },
+    /// Revokes these tokens, those that they have made, and so on. Answers [`Response::Revoked`].
+    RevokeTokenTrees {
+        roots: Vec<TokenId>,
+    },
+    /// Adds the resource usage of tenants and their jobs since the last such command.
+    RecordUsage {
+        /// The end of the period.
+        at: Timestamp,
+        used: Vec<(TenantId, Option<JobId>, Usage)>,
+    },
+    /// Removes a tenant and its tokens. It must have no bundles and no running jobs. Its name stays taken.
+    RemoveTenant {
+        tenant: TenantId,
+        at: Timestamp,
+    },
+    /// Confirms that a removed tenant has no data any more, which frees its name.
+    TenantPurged {
+        tenant: TenantId,
+    },
+    /// Deletes the usage of the removed tenants of this name.
+    ForgetUsage {
+        tenant: TenantId,
+    },
+    ChangeTenant {
+        tenant: TenantId,
+        change: Box<TenantChange>,
+    },
+}
+
+/// A change of a tenant's record. As with [`Command`], add new variants only at the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TenantChange {
+    SetSuspended(bool),
+    SetGrants(Grants),
+    SetSecret {
+        name: String,
+        secret: SealedSecret,
+    },
+    /// Replaces a secret by the same value under another key, unless it has changed meanwhile.
+    ResealSecret {
+        name: String,
+        before: Bytes,
+        sealed: Bytes,
+    },
+    RemoveSecret {
+        name: String,
+    },
+    /// Does nothing if there is a stream of that name.
+    AddStream {
+        stream: StreamId,
+        at: Timestamp,
+        retention_ms: u64,
+    },
+    SetRetention {
+        stream: StreamId,
+        retention_ms: u64,
+    },
+    /// Lets the records before `start` expire. Neither number ever moves back.
+    TrimStream {
+        stream: StreamId,
+        start: StreamPosition,
+        deleted_until: u64,
+    },
+    RemoveStream {
+        stream: StreamId,
+    },
+    SetWebhook(Option<Webhook>),
+    /// Does nothing if the tenant has an alert of that id.
+    RaiseAlert(Alert),
+    SetDelivery {
+        alert: u128,
+        delivery: Delivery,
+        error: Option<String>,
     },
 }
 
@@ -192,6 +275,7 @@ pub enum Response {
         /// False if the bundle already existed.
         new: bool,
     },
+    Revoked(Vec<TokenId>),
 }
 
 /// The effects of a command.

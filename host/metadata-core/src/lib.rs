@@ -17,19 +17,24 @@
 //! This crate knows nothing of Raft, logs or disks. `millrace-metadata` runs the state machine.
 
 mod access;
+mod alert;
 mod apply;
 mod blobs;
 mod check;
 mod command;
+pub mod legacy;
 pub mod limits;
 mod record;
 mod rejection;
 mod state;
+mod stream;
 mod usage;
 
-pub use access::{TenantRecord, TokenRecord, TokenRule};
-pub use command::{Applied, Command, Response, UploadId};
+pub use access::{Creator, RemovedTenant, SealedSecret, TenantRecord, TokenRecord, TokenRule, TokenScope};
+pub use alert::{Alert, AlertKind, Delivery, Webhook};
+pub use command::{Applied, Command, Response, TenantChange, UploadId};
 pub use record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
 pub use rejection::Rejection;
 pub use state::MetadataState;
+pub use stream::{StreamPosition, StreamRecord};
 pub use usage::TenantUsage;

@@ -7,8 +7,33 @@ pub const TENANTS_MAX: usize = 1_000;
 /// Maximum number of valid tokens of a tenant.
 pub const TOKENS_PER_TENANT_MAX: usize = 1_000;
 
-/// Maximum number of a tenant's grants of each kind: origins, variables and Kafka brokers.
+/// Maximum number of a tenant's grants of each kind: origins, other endpoints, and variables.
 pub const GRANTS_MAX: usize = 100;
+
+/// Maximum number of removed tenants whose data or usage is kept.
+pub const REMOVED_TENANTS_MAX: usize = 10_000;
+
+/// Maximum number of a tenant's secrets.
+pub const SECRETS_MAX: usize = 100;
+
+/// Maximum length of a secret's value, in bytes.
+pub const SECRET_BYTES_MAX: usize = 64 * 1024;
+
+/// Maximum length of an encrypted secret, with its nonce and tag.
+pub const SEALED_SECRET_BYTES_MAX: u64 = SECRET_BYTES_MAX as u64 + 256;
+
+/// Maximum number of a tenant's streams.
+pub const STREAMS_MAX: usize = 256;
+
+/// Number of a tenant's alerts that are kept. Pending ones are kept up to [`ALERTS_MAX`].
+pub const ALERTS_KEPT: usize = 100;
+pub const ALERTS_MAX: usize = 1_000;
+
+/// Longest message or error of an alert, in bytes. Longer ones are cut.
+pub const ALERT_TEXT_BYTES_MAX: usize = 2_048;
+
+/// Longest URL of a webhook, in bytes.
+pub const URL_BYTES_MAX: u64 = 4_096;
 
 /// Number of months for which a tenant's usage is kept.
 pub const USAGE_MONTHS_MAX: usize = 36;

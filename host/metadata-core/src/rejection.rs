@@ -1,6 +1,8 @@
 //! Reasons to refuse a command.
 
-use millrace_types::{BlobKey, BundleId, CheckpointId, JobId, JobStatus, LeaderEpoch, Quota, TenantId, TokenId};
+use millrace_types::{
+    BlobKey, BundleId, CheckpointId, JobId, JobStatus, LeaderEpoch, Quota, StreamName, TenantId, TokenId,
+};
 
 use crate::command::UploadId;
 
@@ -34,8 +36,21 @@ pub enum Rejection {
     TenantExists(TenantId),
     #[error("the tenant {0} has running jobs or bundles: cancel and delete them first")]
     TenantInUse(TenantId),
-    /// The default tenant cannot be removed, because it owns the tokens of the first admins.
-    #[error("the tenant {0} is built in and cannot be removed")]
+    #[error(
+        "a removed tenant {0} has left data, which a new one would inherit: choose another name, or delete that data \
+         with `millrace tenant purge {0}`"
+    )]
+    TenantNotPurged(TenantId),
+    #[error("there is no removed tenant {0}: `millrace tenant list` shows them")]
+    NoSuchRemovedTenant(TenantId),
+    #[error("the tenant {0} is suspended: ask an admin of the cluster")]
+    TenantSuspended(TenantId),
+    #[error("there is no secret \"{0}\": `millrace secret list` lists the secrets")]
+    NoSuchSecret(String),
+    #[error("there is no stream \"{0}\": GET /streams lists the streams")]
+    NoSuchStream(StreamName),
+    /// The default tenant cannot be removed or suspended, because it owns the tokens of the first admins.
+    #[error("the tenant {0} is built in and cannot be removed or suspended")]
     TenantStays(TenantId),
     #[error("there is no token {0}: `millrace token list` lists the tokens")]
     NoSuchToken(TokenId),
@@ -73,6 +88,9 @@ impl Rejection {
                 | Self::NoSuchUpload(_)
                 | Self::NoSuchTenant(_)
                 | Self::NoSuchToken(_)
+                | Self::NoSuchRemovedTenant(_)
+                | Self::NoSuchSecret(_)
+                | Self::NoSuchStream(_)
         )
     }
 

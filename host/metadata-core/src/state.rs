@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use millrace_types::{BlobKey, BrokerAddress, BundleId, Digest, Grants, JobId, LeaderEpoch, Quota, TenantId, TokenId};
+use millrace_types::{BlobKey, BundleId, Digest, Grants, JobId, LeaderEpoch, Quota, TenantId, TokenId};
 use serde::{Deserialize, Serialize};
 
-use crate::access::{Access, TenantRecord, TokenRecord, TokenRule};
+use crate::access::{RemovedTenant, TenantRecord, TokenRecord, TokenRule};
 use crate::command::UploadId;
+use crate::legacy::LegacyState;
 use crate::record::{BundleRecord, JobRecord};
 use crate::usage::TenantUsage;
 
@@ -19,16 +20,15 @@ pub struct MetadataState {
     pub(crate) next_upload: u64,
     /// Tenants that own bundles or jobs.
     pub(crate) tenants: BTreeMap<TenantId, Arc<TenantState>>,
-    /// Added in record version 7. Empty when read from an older state.
-    pub(crate) access: Access,
-    /// Added in record version 8.
-    pub(crate) usage: BTreeMap<TenantId, Arc<TenantUsage>>,
-    /// The HTTP origins and environment variables that tenants' code may access. The last field in record version 8.
-    pub(crate) grants: BTreeMap<TenantId, Arc<Grants>>,
-    /// The Kafka brokers that tenants' connectors may reach. Added in record version 9.
-    pub(crate) brokers: BTreeMap<TenantId, Arc<BTreeSet<BrokerAddress>>>,
-    /// Added in record version 10. The last field.
+    /// The fields that record versions 7 to 9 added.
+    legacy: LegacyState,
+    /// Added in record version 10.
     pub(crate) token_rule: TokenRule,
+    /// The added tenants, and the default one once it needs a record. Record version 11 added this field and the rest.
+    pub(crate) records: BTreeMap<TenantId, Arc<TenantRecord>>,
+    /// Tokens by their SHA-256.
+    pub(crate) tokens: BTreeMap<Digest, Arc<TokenRecord>>,
+    pub(crate) removed: Vec<RemovedTenant>,
 }
 
 impl Default for MetadataState {
@@ -39,11 +39,11 @@ impl Default for MetadataState {
             next_id: 1,
             next_upload: 1,
             tenants: BTreeMap::new(),
-            access: Access::default(),
-            usage: BTreeMap::new(),
-            grants: BTreeMap::new(),
-            brokers: BTreeMap::new(),
+            legacy: LegacyState::default(),
             token_rule: TokenRule::Undecided,
+            records: BTreeMap::new(),
+            tokens: BTreeMap::new(),
+            removed: Vec::new(),
         }
     }
 }
@@ -74,6 +74,13 @@ impl TenantState {
 }
 
 impl MetadataState {
+    /// Converts what an older record version has stored. Call this on every state that was decoded.
+    #[must_use]
+    pub fn migrated(mut self) -> Self {
+        std::mem::take(&mut self.legacy).move_into(&mut self.records, &mut self.tokens);
+        self
+    }
+
     /// Returns the newest leader's epoch; 0 if there was no leader yet.
     pub fn epoch(&self) -> LeaderEpoch {
         self.epoch
@@ -119,45 +126,57 @@ impl MetadataState {
 
     /// Returns the record of the token with this SHA-256, even if the token has expired.
     pub fn token(&self, digest: &Digest) -> Option<&Arc<TokenRecord>> {
-        self.access.tokens.get(digest)
+        self.tokens.get(digest)
     }
 
     pub fn tokens(&self) -> impl Iterator<Item = (TokenId, &Arc<TokenRecord>)> {
-        self.access.tokens.iter().map(|(digest, token)| (TokenId::from(*digest), token))
+        self.tokens.iter().map(|(digest, token)| (TokenId::from(*digest), token))
     }
 
     pub fn token_rule(&self) -> TokenRule {
         self.token_rule
     }
 
-    /// Returns the tenants that were added. The default tenant is built in, and is included only if it has quotas.
+    /// Returns the tenants that were added. The default tenant is built in, and is included only if it has a record.
     pub fn added_tenants(&self) -> impl Iterator<Item = (&TenantId, &Arc<TenantRecord>)> {
-        self.access.tenants.iter()
+        self.records.iter()
+    }
+
+    pub fn tenant(&self, tenant: &TenantId) -> Option<&Arc<TenantRecord>> {
+        self.records.get(tenant)
     }
 
     /// Returns whether a tenant exists.
     pub fn knows_tenant(&self, tenant: &TenantId) -> bool {
-        *tenant == TenantId::default_tenant() || self.access.tenants.contains_key(tenant)
+        *tenant == TenantId::default_tenant() || self.records.contains_key(tenant)
     }
 
-    /// Returns the HTTP origins and environment variables that a tenant's code may access.
+    pub fn is_suspended(&self, tenant: &TenantId) -> bool {
+        self.records.get(tenant).is_some_and(|record| record.is_suspended)
+    }
+
+    /// Returns the removed tenants that have left data or usage, in the order of their removal.
+    pub fn removed_tenants(&self) -> &[RemovedTenant] {
+        &self.removed
+    }
+
+    /// Returns whether a removed tenant of this name has not been purged.
+    pub fn has_leftovers(&self, tenant: &TenantId) -> bool {
+        self.removed.iter().any(|removed| removed.name == *tenant && !removed.is_purged)
+    }
+
     pub fn grants(&self, tenant: &TenantId) -> Grants {
-        self.grants.get(tenant).map_or_else(Grants::default, |grants| Grants::clone(grants))
-    }
-
-    /// Returns the Kafka brokers that a tenant's connectors may reach.
-    pub fn brokers(&self, tenant: &TenantId) -> impl Iterator<Item = &BrokerAddress> {
-        self.brokers.get(tenant).into_iter().flat_map(|brokers| brokers.iter())
+        self.records.get(tenant).map_or_else(Grants::default, |record| record.grants.clone())
     }
 
     /// Returns a tenant's limit; `None` if it has none.
     pub fn quota(&self, tenant: &TenantId, quota: Quota) -> Option<u64> {
-        self.access.tenants.get(tenant)?.quotas.get(&quota).copied()
+        self.records.get(tenant)?.quotas.get(&quota).copied()
     }
 
     /// Returns the recorded usage of a tenant.
     pub fn usage(&self, tenant: &TenantId) -> Option<&Arc<TenantUsage>> {
-        self.usage.get(tenant)
+        self.records.get(tenant).map(|record| &record.usage)
     }
 
     /// Returns the tenant that owns a job.

@@ -14,11 +14,13 @@ pub struct TenantUsage {
 }
 
 impl TenantUsage {
-    /// Adds the usage of a job up to a point in time.
-    pub fn add(&mut self, job: JobId, at: Timestamp, used: Usage) {
+    /// Adds usage up to a point in time.
+    pub fn add(&mut self, job: Option<JobId>, at: Timestamp, used: Usage) {
         let (year, month, _) = at.date();
         let month = u32::try_from(year * 100 + month).unwrap_or(u32::MAX);
         *self.months.entry(month).or_default() += used;
-        *self.jobs.entry(job).or_default() += used;
+        if let Some(job) = job {
+            *self.jobs.entry(job).or_default() += used;
+        }
     }
 }

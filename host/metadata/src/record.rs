@@ -9,20 +9,22 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The version that is written. Early versions did not store members, job requirements, or which watermarks depend on
 /// time.
-pub(crate) const VERSION: u8 = 10;
+pub(crate) const VERSION: u8 = 11;
 
 /// The oldest version that can be read. Its log entries need no conversion, but its state lacks the newest fields
 /// ([`missing_fields`]).
 const VERSION_MIN: u8 = 6;
 
 /// Returns the bytes to append to a state of an older version: the defaults of the missing fields. Version 7 added
-/// access data, version 8 usage and grants, version 9 brokers, and version 10 the rule for tokens.
+/// access data, version 8 usage and grants, version 9 brokers, version 10 the rule for tokens, and version 11 new records
+/// of tenants, tokens and removed tenants.
 pub(crate) fn missing_fields(record: &[u8]) -> &'static [u8] {
     match record.first() {
-        Some(6) => &[0, 0, 0, 0, 0, 0],
-        Some(7) => &[0, 0, 0, 0],
-        Some(8) => &[0, 0],
-        Some(9) => &[0],
+        Some(6) => &[0; 9],
+        Some(7) => &[0; 7],
+        Some(8) => &[0; 5],
+        Some(9) => &[0; 4],
+        Some(10) => &[0; 3],
         _ => &[],
     }
 }

@@ -3,8 +3,10 @@
 mod access;
 mod cluster;
 mod hidden;
+mod hosted;
 mod manual;
 mod project;
+mod run;
 mod top;
 
 use std::collections::BTreeMap;
@@ -15,11 +17,13 @@ use millrace_jobmanager::recovery_options;
 use millrace_types::CrashAt;
 
 use crate::paths::make_absolute;
-pub(crate) use access::{Certs, Grant, Login, Logout, Tenant, TenantAction, Token, TokenAction};
+pub(crate) use access::{Certs, Grant, Login, Logout, NamedTenant, Tenant, TenantAction, Token, TokenAction};
 pub(crate) use cluster::{Cluster, ClusterAction, MemberArgs};
 pub(crate) use hidden::parse;
+pub(crate) use hosted::{Files, FilesAction, Savepoints, SavepointsAction, Secret, SecretAction};
 pub(crate) use manual::{Completions, Man};
 pub(crate) use project::{Build, Dev, Language, New, UpdateSdk};
+pub(crate) use run::Run;
 pub(crate) use top::Top;
 
 /// A stream processor with the architecture of Apache Flink whose user code is WebAssembly.
@@ -60,6 +64,8 @@ pub(crate) enum Command {
     Cancel(Cancel),
     /// Take a savepoint of a running job, or delete one.
     Savepoint(Savepoint),
+    /// List, download, upload and remove stored savepoints.
+    Savepoints(Savepoints),
     /// Stop a job with a savepoint.
     Stop(Stop),
     /// Replace the code of a running job, keeping its state.
@@ -70,6 +76,10 @@ pub(crate) enum Command {
     Logs(Logs),
     /// Watch the cluster, its jobs and their tasks.
     Top(Top),
+    /// Copy, list and remove the tenant's files on the cluster.
+    Files(Files),
+    /// Set, list and remove the secrets that connectors use.
+    Secret(Secret),
     /// Show or change the group of JobManagers.
     Cluster(Cluster),
     /// Save a cluster's address and token, and use this cluster from now on.
@@ -78,7 +88,7 @@ pub(crate) enum Command {
     Logout(Logout),
     /// Create, list and revoke tokens.
     Token(Token),
-    /// Add, list, limit and remove tenants.
+    /// Add, list, limit, suspend and remove tenants.
     Tenant(Tenant),
     /// Create the certificates of a cluster.
     Certs(Certs),
@@ -282,37 +292,6 @@ pub(crate) struct Application {
     pub(crate) state: StateArgs,
     #[command(flatten)]
     pub(crate) common: JobManagerArgs,
-    /// The application's arguments, after `--`.
-    #[arg(last = true)]
-    pub(crate) args: Vec<String>,
-}
-
-#[derive(Debug, Args)]
-#[command(after_help = "Examples:
-  millrace run target/bundles/wordcount.mrb -- --input book.txt --output counts
-  millrace run -p 4 -d target/bundles/flights.mrb -- --input flights.csv --output delays
-
-Values of arguments named input, output, path, dir or file that are paths of this machine are made absolute before
-they are sent; so is every value that begins with ./ or ../")]
-pub(crate) struct Run {
-    /// The bundle, or a single Wasm component.
-    pub(crate) bundle: PathBuf,
-    /// The parallelism of operators that do not set their own.
-    #[arg(short = 'p', long)]
-    pub(crate) parallelism: Option<u32>,
-    /// Return as soon as the job is accepted.
-    #[arg(short = 'd', long)]
-    pub(crate) detached: bool,
-    /// The job's name.
-    #[arg(long)]
-    pub(crate) name: Option<String>,
-    /// An option of this run; may be repeated.
-    #[arg(short = 'D', value_name = "KEY=VALUE")]
-    pub(crate) define: Vec<String>,
-    #[command(flatten)]
-    pub(crate) state: StateArgs,
-    #[command(flatten)]
-    pub(crate) cluster: ClusterArgs,
     /// The application's arguments, after `--`.
     #[arg(last = true)]
     pub(crate) args: Vec<String>,

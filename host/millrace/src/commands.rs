@@ -6,9 +6,11 @@ pub(crate) mod certs;
 pub(crate) mod checkpoints;
 pub(crate) mod cluster;
 pub(crate) mod config;
+mod copying;
 pub(crate) mod dev;
 mod embedded;
 mod failures;
+pub(crate) mod files;
 pub(crate) mod harness;
 pub(crate) mod info;
 pub(crate) mod list;
@@ -17,14 +19,19 @@ pub(crate) mod logs;
 pub(crate) mod manual;
 pub(crate) mod new;
 mod own_cluster;
+mod prompt;
 pub(crate) mod run;
 pub(crate) mod savepoint;
+pub(crate) mod savepoints;
+pub(crate) mod secret;
+mod staging;
 pub(crate) mod stop;
 pub(crate) mod tenant;
 pub(crate) mod token;
 mod toolchain;
 pub(crate) mod top;
 pub(crate) mod upgrade;
+mod usage;
 
 use std::future::Future;
 use std::path::Path;
@@ -38,7 +45,7 @@ use serde::Serialize;
 use crate::cli::ClusterArgs;
 use crate::clusters;
 use crate::paths::make_absolute;
-use crate::progress::{Progress, print_json_text};
+use crate::progress::{Progress, print_json_text, println_stdout};
 
 /// Interval between queries for the result of an operation.
 const POLL: Duration = Duration::from_millis(50);
@@ -71,6 +78,15 @@ async fn outcome<T>(ask: impl AsyncFn() -> Result<OperationStatus<T>, ClientErro
 
 fn print_json(value: &impl Serialize) -> Result<()> {
     print_json_text(&serde_json::to_string_pretty(value)?);
+    Ok(())
+}
+
+/// Prints what a command has done: a sentence, or a value for scripts.
+fn print_done(cluster: &ClusterArgs, value: &impl Serialize, sentence: &str) -> Result<()> {
+    if cluster.json {
+        return print_json(value);
+    }
+    println_stdout(sentence);
     Ok(())
 }
 

@@ -31,6 +31,23 @@ impl Progress {
         self.0.set_message(text::one_line(&text.into()).into_owned());
     }
 
+    /// Begins a transfer as the current step, and returns the function that shows its bytes so far. `before` bytes of
+    /// `total` belong to earlier steps.
+    pub(crate) fn transfer(
+        &self,
+        step: &str,
+        before: u64,
+        total: Option<u64>,
+    ) -> impl Fn(u64) + Send + Sync + Clone + use<> {
+        let (bar, step) = (self.0.clone(), text::one_line(step).into_owned());
+        let total = total.map(|total| format!(" of {}", format_bytes(total))).unwrap_or_default();
+        let show = move |bytes: u64| {
+            bar.set_message(format!("{step} · {}{total}", format_bytes(before.saturating_add(bytes))));
+        };
+        show(0);
+        show
+    }
+
     /// Prints a line of output above the progress line.
     pub(crate) fn output(&self, line: &str) {
         self.0.suspend(|| println_stdout(line));
@@ -114,6 +131,21 @@ pub(crate) fn span(ms: i64) -> String {
     }
 }
 
+/// Formats a duration in milliseconds by its largest unit: `12 s`, `5 h`, `90 days`.
+pub(crate) fn rough_span(ms: u64) -> String {
+    match ms / 1_000 {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ 120..7_200 => format!("{} min", seconds / 60),
+        seconds @ 7_200..172_800 => format!("{} h", seconds / 3_600),
+        seconds => format!("{} days", seconds / 86_400),
+    }
+}
+
+/// Formats a time in milliseconds since 1970 as its age: `5 min ago`.
+pub(crate) fn ago(at_ms: u64) -> String {
+    format!("{} ago", rough_span(millrace_jobmanager::now().0.saturating_sub(at_ms)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,5 +154,6 @@ mod tests {
     fn numbers_and_spans_read_well() {
         assert_eq!((grouped(0), grouped(1_234_567)), ("0".to_owned(), "1,234,567".to_owned()));
         assert_eq!((span(12), span(1_250), span(61_000)), ("12 ms".into(), "1.2 s".into(), "1 min 1 s".into()));
+        assert_eq!([119_999, 120_000, 7_200_000, 172_800_000].map(rough_span), ["119 s", "2 min", "2 h", "2 days"]);
     }
 }

@@ -13,7 +13,8 @@ use millrace_network::control::{
     ControlServerOptions, LeaderHandler, TaskManagerLink,
 };
 use millrace_protocol::{
-    Answer, LogRequest, LogWanted, Question, TaskManagerHeartbeat, TaskManagerRegistration, ToJobManager, ToTaskManager,
+    Answer, CallError, LeaderAnswer, LogRequest, LogWanted, Question, TaskManagerHeartbeat, TaskManagerRegistration,
+    ToJobManager, ToTaskManager,
 };
 use millrace_tls::PeerTls;
 use millrace_types::{AllocationId, Digest, Failure, FailureKind, JobId, LeaderEpoch, TaskManagerId, TenantId};
@@ -75,6 +76,10 @@ impl LeaderHandler for Handler {
         self.known.lock().unwrap().remove(id);
         // The test may be over.
         let _ = self.seen.send(Seen::Disconnected(reason.to_owned())).await;
+    }
+
+    async fn call(&self, _: millrace_protocol::LeaderRequest) -> Result<LeaderAnswer, CallError> {
+        Ok(LeaderAnswer::Done)
     }
 
     async fn component(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure> {

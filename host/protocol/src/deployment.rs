@@ -1,11 +1,11 @@
 //! Everything that a TaskManager needs to run one subtask.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_graph::{Format, JobVertex, Partitioning};
 use millrace_types::{
-    AUTO_WATERMARK_INTERVAL_MS, AllocationId, AttemptId, BUFFER_TIMEOUT_MS, ConnectorGrants, Digest, ExecutionState,
-    JobId, NodeId, SandboxLimits, StateBackendKind, TaskManagerId, TenantId, Timestamp,
+    AUTO_WATERMARK_INTERVAL_MS, AllocationId, AttemptId, BUFFER_TIMEOUT_MS, Digest, ExecutionState, Grant, JobId,
+    NodeId, SandboxLimits, StateBackendKind, TaskManagerId, TenantId, Timestamp,
 };
 use serde::{Deserialize, Serialize};
 
@@ -119,6 +119,32 @@ impl Default for CheckpointSettings {
     }
 }
 
+/// The folder that a tenant reaches through the REST API, too.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OwnFolder {
+    /// An absolute path.
+    pub path: String,
+    /// Whether it lies in the cluster's storage, and not in a file root.
+    pub is_stored: bool,
+}
+
+/// The grants and quotas that a job's tenant had when the job started.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct TenantSettings {
+    /// Where connectors may connect to.
+    pub endpoints: BTreeSet<Grant>,
+    /// What `files://` stands for.
+    pub own_folder: Option<OwnFolder>,
+    /// Whether sinks have to ask the leader for room before they write files.
+    pub has_file_quota: bool,
+    /// The quota `memory`.
+    pub memory_bytes_max: Option<u64>,
+    /// The quota `state-bytes`.
+    pub state_bytes_max: Option<u64>,
+    /// The quota `processor-percent`.
+    pub processor_percent: Option<u64>,
+}
+
 /// Settings that a run may choose for its tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskSettings {
@@ -131,8 +157,7 @@ pub struct TaskSettings {
     pub state_backend: StateBackendKind,
     /// Where checkpoints and savepoints are written.
     pub checkpoints: CheckpointSettings,
-    /// Targets that connectors may reach for this tenant.
-    pub granted: ConnectorGrants,
+    pub tenant: TenantSettings,
 }
 
 impl Default for TaskSettings {
@@ -143,7 +168,7 @@ impl Default for TaskSettings {
             discard_instances_seed: None,
             state_backend: StateBackendKind::default(),
             checkpoints: CheckpointSettings::default(),
-            granted: ConnectorGrants::default(),
+            tenant: TenantSettings::default(),
         }
     }
 }

@@ -76,6 +76,10 @@ numbers! {
         AlignmentNs,
         /// Time from the trigger of the newest checkpoint to its first barrier at this task, in nanoseconds.
         StartDelayNs,
+        /// State and timers in memory, in bytes.
+        StateMemoryBytes,
+        /// State on the local disk, in bytes.
+        StateDiskBytes,
     }
 }
 

@@ -12,6 +12,7 @@ mod deployment;
 mod figures;
 mod files;
 mod job_manager;
+mod leader_calls;
 mod peek;
 mod presence;
 mod task_manager;
@@ -22,8 +23,8 @@ pub use checkpoint::{
     SnapshotFigures, SplitPosition, StateBlob, StateSegment, SubtaskSnapshot, TaskRestore, WatermarkLimit,
 };
 pub use deployment::{
-    ChannelId, CheckpointSettings, ComponentRef, InputChannel, InputGate, OutputChannel, OutputEdge, TaskDeployment,
-    TaskSettings,
+    ChannelId, CheckpointSettings, ComponentRef, InputChannel, InputGate, OutputChannel, OutputEdge, OwnFolder,
+    TaskDeployment, TaskSettings, TenantSettings,
 };
 pub use figures::{
     Answer, Counts, FlameKind, FlameRequest, FlameSamples, FlameStack, OperatorCounter, OperatorDetail, Question,
@@ -34,6 +35,7 @@ pub use job_manager::{
     CollectedRows, SplitId, SplitRequest, TaskFigures, TaskManagerHeartbeat, TaskManagerRegistration, TaskReport,
     ToJobManager,
 };
+pub use leader_calls::{CallError, LeaderAnswer, LeaderCall, LeaderRequest, StagedPart, StreamRecords, StreamWriter};
 pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRequest, PeekedRecord};
 pub use presence::{PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, TaskPresence, split_digest};
 pub use task_manager::{LogRequest, LogWanted, SlotRequest, SplitAssignment, TaskOrder, ToTaskManager};

@@ -6,6 +6,8 @@ use millrace_types::{Quota, Role};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::jobs::JobSummary;
+
 /// `GET /session`: the caller's tenant and rights.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -21,6 +23,46 @@ pub struct SessionInfo {
     pub tokens_waived: bool,
 }
 
+/// `GET /session/provider`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct ProviderInfo {
+    /// Whether browsers can sign in through an identity provider.
+    pub enabled: bool,
+}
+
+/// Body of `POST /session/provider`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct ProviderSignIn {
+    /// The address of the page, to which the provider sends the browser back.
+    pub redirect_uri: String,
+}
+
+/// `POST /session/provider`: where the browser goes, and what the page keeps until it is back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct ProviderRedirect {
+    /// The provider's page.
+    pub url: String,
+    /// The page must refuse a return whose query parameter `state` differs from this.
+    pub state: String,
+    /// The proof that the page has begun this sign-in (PKCE).
+    pub verifier: String,
+}
+
+/// Body of `POST /session/code`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct ProviderCode {
+    /// The query parameter `code` with which the browser came back.
+    pub code: String,
+    /// As `POST /session/provider` returned it.
+    pub verifier: String,
+    /// As it was sent to `POST /session/provider`.
+    pub redirect_uri: String,
+}
+
 /// Body of `POST /session`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -30,11 +72,15 @@ pub struct SignIn {
 }
 
 /// Body of `POST /tokens`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct NewToken {
-    /// The token's role. It cannot exceed the role of the caller.
-    pub role: Role,
+    /// The token's role. It cannot exceed the role of the caller. State either this or `stream`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<Role>,
+    /// The token can append to this stream, and do nothing else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stream: Option<String>,
     /// A name for the token, chosen by its creator.
     #[serde(default)]
     pub name: String,
@@ -70,6 +116,21 @@ pub struct TokenInfo {
     pub created_at: u64,
     /// When it expires, in milliseconds since 1970. `null`: it is valid until it is revoked.
     pub expires_at: Option<u64>,
+    /// The stream that it is limited to appending to.
+    #[serde(default)]
+    pub stream: Option<String>,
+    /// Who made it: `token:ID`, or `user:SUBJECT` of the identity provider.
+    #[serde(default)]
+    pub created_by: Option<String>,
+}
+
+/// `DELETE /tokens/:tokenid` and `DELETE /tokens`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct TokensRevoked {
+    /// The ids of the tokens.
+    #[serde(default)]
+    pub revoked: Vec<String>,
 }
 
 /// `GET /tokens`: the valid tokens of the tenant.
@@ -99,6 +160,29 @@ pub struct TenantInfo {
     pub quotas: BTreeMap<Quota, u64>,
     /// The resources that the tenant's code may access.
     pub grants: TenantGrants,
+    /// Whether its tokens are refused and its jobs are stopped.
+    #[serde(default)]
+    pub suspended: bool,
+}
+
+/// Body of `PATCH /tenants/:tenant`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct TenantChange {
+    /// Refuses the tenant's tokens, and stops its jobs with savepoints. Its data stays.
+    pub suspended: bool,
+}
+
+/// A tenant that was removed, and has left data or usage.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct RemovedTenant {
+    /// Its name.
+    pub name: String,
+    /// When it was removed, in milliseconds since 1970.
+    pub removed_at: u64,
+    /// Whether its data is deleted. Until then, no new tenant can have its name.
+    pub purged: bool,
 }
 
 /// Body of `PUT /tenants/:tenant/grants`: the resources that a tenant's code may access. Guest code can use a resource
@@ -112,59 +196,12 @@ pub struct TenantGrants {
     /// Environment variables of the TaskManagers.
     #[serde(default)]
     pub env: Vec<String>,
-    /// Kafka brokers, `HOST:PORT`. Any brokers that they advertise are allowed too.
+    /// Kafka brokers, `HOST:PORT`, including all that they advertise. A host may begin with `*.`.
     #[serde(default)]
     pub kafka: Vec<String>,
-}
-
-/// Resources used in a month or by a job.
-#[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub struct UsedAmounts {
-    /// CPU time of guest code.
-    pub processor_seconds: f64,
-    /// Memory of guest code, in GiB-hours.
-    pub memory_gib_hours: f64,
-    /// Records that tasks received from other tasks or read from sources.
-    pub records: u64,
-    /// Size of these records in bytes.
-    pub bytes: u64,
-    /// State in checkpoints, in GiB-hours.
-    pub state_gib_hours: f64,
-}
-
-/// Resources used in a month.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub struct MonthUsage {
-    /// The month in UTC: `2026-12`.
-    pub month: String,
-    /// The resources used.
-    pub used: UsedAmounts,
-}
-
-/// Resources used by a job. The entry is removed when the job leaves the history.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub struct JobUsage {
-    /// The job.
-    pub jid: String,
-    /// Its name.
-    pub name: String,
-    /// The resources used.
-    pub used: UsedAmounts,
-}
-
-/// `GET /tenants/:tenant/usage`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub struct TenantUsage {
-    /// The tenant.
-    pub tenant: String,
-    /// Usage by month, the newest last.
-    pub months: Vec<MonthUsage>,
-    /// Usage by job.
-    pub jobs: Vec<JobUsage>,
+    /// Endpoints of other connectors, `CONNECTOR://HOST:PORT`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other: Vec<String>,
 }
 
 /// `GET /tenants`.
@@ -172,4 +209,25 @@ pub struct TenantUsage {
 pub struct TenantList {
     /// The tenants, sorted by name.
     pub tenants: Vec<TenantInfo>,
+    /// Removed tenants that have left data or usage.
+    #[serde(default)]
+    pub removed: Vec<RemovedTenant>,
+}
+
+/// A job and its owner.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct TenantJob {
+    /// The owner.
+    pub tenant: String,
+    /// The job, as in `GET /jobs/overview`.
+    pub job: JobSummary,
+}
+
+/// `GET /cluster/jobs`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct ClusterJobs {
+    /// The jobs of all tenants, newest first.
+    pub jobs: Vec<TenantJob>,
 }

@@ -5,10 +5,12 @@
 //! - Responses may gain fields, and clients ignore unknown fields.
 
 mod access;
+mod alerts;
 mod applications;
 mod bundles;
 mod checkpoints;
 mod cluster;
+mod files;
 mod group;
 mod job_details;
 mod jobs;
@@ -18,13 +20,17 @@ mod plan;
 mod processes;
 mod rescaling;
 mod savepoints;
+mod streams;
 mod upgrades;
+mod usage;
 mod vertices;
 
 pub use access::{
-    JobUsage, MonthUsage, NewTenant, NewToken, SessionInfo, SignIn, TenantGrants, TenantInfo, TenantList, TenantUsage,
-    TokenCreated, TokenInfo, TokenList, UsedAmounts,
+    ClusterJobs, NewTenant, NewToken, ProviderCode, ProviderInfo, ProviderRedirect, ProviderSignIn, RemovedTenant,
+    SessionInfo, SignIn, TenantChange, TenantGrants, TenantInfo, TenantJob, TenantList, TokenCreated, TokenInfo,
+    TokenList, TokensRevoked,
 };
+pub use alerts::{AlertInfo, AlertList, Webhook};
 pub use applications::{
     ApplicationDetails, ApplicationException, ApplicationExceptionHistory, ApplicationExceptions, ApplicationSummary,
     ApplicationsOverview, ExecutionResult, JobResult,
@@ -42,6 +48,7 @@ pub use cluster::{
     AllocatedSlot, ClusterConfig, ClusterOverview, Features, Hardware, MemoryConfiguration, Metric, Resource,
     TaskManagerDetails, TaskManagerFigures, TaskManagerInfo, TaskManagerList,
 };
+pub use files::{FileInfo, FileList, SavepointInfo, SavepointList, SecretInfo, SecretList};
 pub use group::{GroupInfo, MemberInfo, NewAddresses, NewMember};
 pub use job_details::{
     ExceptionEntry, ExceptionHistory, ExecutionConfig, IoFigures, JobConfig, JobDetails, JobExceptions, VertexSummary,
@@ -65,7 +72,9 @@ pub use savepoints::{
     CheckpointOutcome, CheckpointTriggerRequest, DisposalOutcome, DisposalRequest, FailureCause, OperationState,
     OperationStatus, SavepointOutcome, SavepointTriggerRequest, StopRequest, TriggerResponse,
 };
+pub use streams::{Appended, StreamInfo, StreamList, StreamSettings};
 pub use upgrades::{UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
+pub use usage::{ClusterUsage, JobUsage, MonthUsage, QuotaList, QuotaUse, TenantUsage, UsedAmounts};
 pub use vertices::{
     Aggregate, SubtaskAttempts, SubtaskDetails, SubtaskTimes, VertexDetails, VertexFigures, VertexSubtaskTimes,
     VertexTaskManager, VertexTaskManagers,

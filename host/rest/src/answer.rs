@@ -4,7 +4,7 @@ use aide::OperationOutput;
 use aide::generate::GenContext;
 use aide::openapi::{MediaType, Operation, Response as Described, SchemaObject};
 use axum::Json;
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use schemars::{JsonSchema, Schema, json_schema};
 
@@ -53,14 +53,6 @@ impl OperationOutput for Text {
     }
 }
 
-/// The content type of server-sent events.
-pub(crate) const EVENT_STREAM: HeaderValue = HeaderValue::from_static("text/event-stream");
-
-/// Returns whether a response is a stream of events.
-pub(crate) fn is_event_stream(answer: &Response) -> bool {
-    answer.headers().get(header::CONTENT_TYPE) == Some(&EVENT_STREAM)
-}
-
 /// Server-sent events.
 pub(crate) struct EventStream(pub(crate) Response);
 
@@ -83,11 +75,11 @@ impl OperationOutput for EventStream {
     }
 }
 
-fn text(media_type: &str, description: &str) -> Vec<(Option<u16>, Described)> {
+pub(crate) fn text(media_type: &str, description: &str) -> Vec<(Option<u16>, Described)> {
     answer(media_type, description, json_schema!({ "type": "string" }))
 }
 
-fn answer(media_type: &str, description: &str, json_schema: Schema) -> Vec<(Option<u16>, Described)> {
+pub(crate) fn answer(media_type: &str, description: &str, json_schema: Schema) -> Vec<(Option<u16>, Described)> {
     let schema = SchemaObject { json_schema, external_docs: None, example: None };
     let content = MediaType { schema: Some(schema), ..MediaType::default() };
     let answer = Described {

@@ -2,22 +2,65 @@
 //!
 //! Invariants:
 //! - A line has no query, no header and no body, since these may contain secrets.
-//! - The file is opened for each line, so that it can be rotated at any time.
+//! - The file is opened for each line, so that another program can rotate it, too.
 
-use std::fs::OpenOptions;
-use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::convert::Infallible;
+use std::fs::{self, OpenOptions};
+use std::io::{self, ErrorKind, Write};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use axum::extract::Request;
+use aide::OperationInput;
+use axum::extract::{FromRequestParts, Request};
+use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use millrace_jobmanager::Principal;
 use millrace_types::{Role, Timestamp};
 use serde::Serialize;
 
+/// Maximum number of characters of a path in the log. Anybody can send a request.
+const PATH_CHARS_MAX: usize = 4_096;
+
 /// The audit log. Clones write to the same file.
 #[derive(Debug, Clone)]
-pub struct AuditLog(Arc<Path>);
+pub struct AuditLog(Arc<Mutex<Files>>);
+
+#[derive(Debug)]
+struct Files {
+    path: PathBuf,
+    bytes_max: u64,
+    rotated_max: u32,
+}
+
+impl Files {
+    fn rotated(&self, number: u32) -> PathBuf {
+        let mut name = self.path.clone().into_os_string();
+        name.push(format!(".{number}"));
+        name.into()
+    }
+
+    fn rotate(&self) -> io::Result<()> {
+        for number in (1..self.rotated_max).rev() {
+            match fs::rename(self.rotated(number), self.rotated(number + 1)) {
+                Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+                _ => {}
+            }
+        }
+        fs::rename(&self.path, self.rotated(1))
+    }
+
+    fn append(&self, line: &[u8]) -> io::Result<()> {
+        // The path may be a link such as `/dev/stdout`, which must keep its name.
+        let length = fs::symlink_metadata(&self.path).ok().filter(fs::Metadata::is_file).map_or(0, |file| file.len());
+        if length > 0
+            && length + line.len() as u64 > self.bytes_max
+            && let Err(error) = self.rotate()
+        {
+            tracing::error!(%error, "the audit log could not be rotated");
+        }
+        OpenOptions::new().create(true).append(true).open(&self.path)?.write_all(line)
+    }
+}
 
 /// A request in the log.
 #[derive(Debug, Serialize)]
@@ -32,35 +75,77 @@ struct Line<'a> {
     subject: Option<&'a str>,
     method: &'a str,
     path: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    object: Option<&'a String>,
     status: u16,
 }
 
+/// Lets a handler name what a request creates or revokes, if its path does not.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Audit(Arc<OnceLock<String>>);
+
+impl Audit {
+    /// Names the objects, such as `token:ID`.
+    pub(crate) fn name<T: std::fmt::Display>(&self, kind: &str, ids: impl IntoIterator<Item = T>) {
+        self.0.get_or_init(|| ids.into_iter().map(|id| format!("{kind}:{id}")).collect::<Vec<_>>().join(","));
+    }
+}
+
+impl OperationInput for Audit {}
+
+impl<S: Send + Sync> FromRequestParts<S> for Audit {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(parts.extensions.get().cloned().unwrap_or_default())
+    }
+}
+
 /// A request that is not answered yet.
-pub(crate) struct Asked {
+pub(crate) struct Entry {
     log: AuditLog,
     method: Method,
     path: String,
+    object: Audit,
 }
 
 impl AuditLog {
-    /// Creates a log that appends to this file. A missing file is created.
-    pub fn new(path: PathBuf) -> Self {
-        Self(path.into())
+    /// Creates a log that appends to this file. At `bytes_max` the file becomes the first of `rotated_max` older ones.
+    pub fn new(path: PathBuf, bytes_max: u64, rotated_max: u32) -> Self {
+        Self(Arc::new(Mutex::new(Files { path, bytes_max, rotated_max })))
+    }
+
+    /// Returns the paths of the file and of the older ones.
+    pub fn files(&self) -> Vec<PathBuf> {
+        let files = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        (1..=files.rotated_max).map(|number| files.rotated(number)).chain([files.path.clone()]).collect()
     }
 
     /// Returns a log entry for a request that may change something.
-    pub(crate) fn asked(&self, request: &Request) -> Option<Asked> {
-        let method = request.method();
-        let path = request.uri().path();
+    pub(crate) fn begin(&self, request: &mut Request) -> Option<Entry> {
+        let (method, path) = (request.method().clone(), request.uri().path());
         // Flink can cancel jobs by GET, for tools that support nothing else.
-        let only_looks = matches!(*method, Method::GET | Method::HEAD) && !path.ends_with("/yarn-cancel");
-        (!only_looks).then(|| Asked { log: self.clone(), method: method.clone(), path: path.to_owned() })
+        if matches!(method, Method::GET | Method::HEAD) && !path.ends_with("/yarn-cancel") {
+            return None;
+        }
+        let entry = Entry {
+            log: self.clone(),
+            method,
+            path: path.chars().take(PATH_CHARS_MAX).collect(),
+            object: Audit::default(),
+        };
+        request.extensions_mut().insert(entry.object.clone());
+        Some(entry)
     }
 }
 
-impl Asked {
+impl Entry {
     /// Writes who made the request, and its result.
-    pub(crate) async fn answered(self, by: Option<Principal>, status: StatusCode, at: Timestamp) {
+    pub(crate) async fn write(self, by: Option<Principal>, status: StatusCode, at: Timestamp) {
+        // Appends would soon push everything else out of the log.
+        if status.is_success() && self.method == Method::POST && self.path.starts_with("/streams/") {
+            return;
+        }
         let written = tokio::task::spawn_blocking(move || {
             let line = Line {
                 at,
@@ -70,17 +155,15 @@ impl Asked {
                 subject: by.as_ref().and_then(|by| by.subject.as_deref()),
                 method: self.method.as_str(),
                 path: &self.path,
+                object: self.object.0.get(),
                 status: status.as_u16(),
             };
             let mut text = serde_json::to_vec(&line)?;
             text.push(b'\n');
-            // A single write, so that the lines of concurrent requests do not mix.
-            OpenOptions::new().create(true).append(true).open(&self.log.0)?.write_all(&text)
+            self.log.0.lock().unwrap_or_else(PoisonError::into_inner).append(&text)
         });
-        match written.await {
-            Ok(Ok(())) => (),
-            Ok(Err(error)) => tracing::error!(%error, "an audit log entry could not be written"),
-            Err(error) => tracing::error!(%error, "an audit log entry could not be written"),
+        if let Err(error) = written.await.unwrap_or_else(|error| Err(io::Error::other(error))) {
+            tracing::error!(%error, "an audit log entry could not be written");
         }
     }
 }

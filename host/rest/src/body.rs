@@ -9,30 +9,17 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
-use futures::StreamExt;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use crate::error::RestError;
+use crate::payload::announced_length;
+
+/// Maximum size of a JSON body.
+pub(crate) const JSON_BODY_BYTES_MAX: usize = 1024 * 1024;
 
 /// Time limit for receiving a body. The part received so far is held in memory.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Maximum number of bytes read from a refused body before its connection is closed.
-const REFUSED_BODY_BYTES_MAX: usize = 1024 * 1024 * 1024;
-
-/// Reads and discards the body of a refused request. A client would miss the response if the server closed the
-/// connection while the client is still sending.
-pub(crate) async fn drain(request: Request) {
-    let mut body = request.into_body().into_data_stream();
-    let mut drained = 0;
-    while let Some(Ok(chunk)) = body.next().await {
-        drained += chunk.len();
-        if drained > REFUSED_BODY_BYTES_MAX {
-            return;
-        }
-    }
-}
 
 /// A JSON body. An empty body counts as `{}`, as in Flink.
 pub(crate) struct Body<T>(pub(crate) T);
@@ -41,6 +28,10 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     type Rejection = RestError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, RestError> {
+        if announced_length(request.headers()).is_some_and(|length| length > JSON_BODY_BYTES_MAX as u64) {
+            let text = format!("The body cannot be read: its length limit is {JSON_BODY_BYTES_MAX} bytes");
+            return Err(RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
+        }
         let body = tokio::time::timeout(BODY_TIMEOUT, Bytes::from_request(request, state)).await;
         let late =
             |_| RestError::new(StatusCode::REQUEST_TIMEOUT, "The request body timed out: send it without pauses");

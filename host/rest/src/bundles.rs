@@ -18,6 +18,7 @@ use serde::Deserialize;
 
 use crate::answer::Accepted;
 use crate::arguments;
+use crate::audit::Audit;
 use crate::body::Body;
 use crate::error::RestError;
 use crate::form::Form;
@@ -27,7 +28,7 @@ use crate::plan::plan_of;
 use crate::state::RestState;
 use crate::tenant::{DEVELOPER, Tenant, VIEWER};
 
-pub(crate) fn routes(upload_bytes_max: usize) -> ApiRouter<RestState> {
+pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/jars", get(VIEWER, list, "List the uploaded bundles"))
         .api_route("/jars/{jarid}", delete(DEVELOPER, remove, "Delete a bundle"))
@@ -41,7 +42,8 @@ pub(crate) fn routes(upload_bytes_max: usize) -> ApiRouter<RestState> {
         )
         .api_route(
             "/jars/upload",
-            post(DEVELOPER, upload, "Upload a bundle").layer(DefaultBodyLimit::max(upload_bytes_max)),
+            // The handler has the limits.
+            post(DEVELOPER, upload, "Upload a bundle").layer(DefaultBodyLimit::disable()),
         )
 }
 
@@ -67,10 +69,16 @@ fn file_of(bundle: &BundleRecord) -> BundleFile {
 }
 
 /// `POST /jars/upload`: a multipart form with one file; the field may have any name.
-async fn upload(State(state): State<RestState>, Tenant(tenant): Tenant, form: Form) -> Answer<BundleUploaded> {
+async fn upload(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant,
+    audit: Audit,
+    form: Form,
+) -> Answer<BundleUploaded> {
     let quota = tenant.quota(Quota::Uploads);
     let upload = state.uploads.receive(tenant.tenant(), quota, form).await?;
     let bundle = tenant.upload_bundle(&upload.name, upload.bytes).await?;
+    audit.name("bundle", [&bundle.id]);
     Ok(Json(BundleUploaded {
         filename: format!("/bundles/{}/{}", tenant.tenant(), bundle.id),
         status: "success".to_owned(),
@@ -176,6 +184,7 @@ async fn plan_post(
 /// `POST /jars/:id/run`.
 async fn run(
     Tenant(tenant): Tenant,
+    audit: Audit,
     Path(id): Path<String>,
     Query(query): Query<RunQuery>,
     Body(request): Body<RunRequest>,
@@ -183,6 +192,7 @@ async fn run(
     let bundle = bundle_id(&id)?;
     let run = run_of(request, query)?;
     let job = tenant.run(&bundle, run).await?;
+    audit.name("job", [job]);
     let warnings = tenant.warnings(job).await?;
     Ok(Json(RunResponse { jobid: job.to_string(), application_id: job.to_string(), warnings }))
 }
@@ -191,12 +201,14 @@ async fn run(
 /// and Millrace always runs it there.
 async fn run_application(
     Tenant(tenant): Tenant,
+    audit: Audit,
     Path(id): Path<String>,
     Query(query): Query<RunQuery>,
     Body(request): Body<RunRequest>,
 ) -> Result<Accepted<ApplicationRunResponse>, RestError> {
     let bundle = bundle_id(&id)?;
     let job = tenant.run(&bundle, run_of(request, query)?).await?;
+    audit.name("job", [job]);
     Ok(Accepted(ApplicationRunResponse { applicationid: job.to_string() }))
 }
 

@@ -14,11 +14,15 @@ use millrace_rest_api::Errors;
 pub(crate) struct RestError {
     status: StatusCode,
     errors: Vec<String>,
-    /// Whether the request had no effect because there was no leader. If so, the client should retry.
+    /// Whether the request had no effect, and the client should retry.
     undone: bool,
 }
 
-/// Seconds that a client should wait before it retries if there is no leader. The header allows no shorter delay.
+/// The extension of a response that a quota has refused, with the reason.
+#[derive(Debug, Clone)]
+pub(crate) struct OverQuota(pub(crate) String);
+
+/// Seconds that a client should wait before it retries. The header allows no shorter delay.
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
 impl RestError {
@@ -26,14 +30,18 @@ impl RestError {
         Self { status, errors: vec![error.into()], undone: false }
     }
 
-    /// Returns the error for a request that had no effect because there is no leader.
-    pub(crate) fn no_leader(error: impl Into<String>) -> Self {
+    /// Returns the error for a request that had no effect, and can be repeated.
+    pub(crate) fn try_again(error: impl Into<String>) -> Self {
         Self { undone: true, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, error) }
     }
 
     /// Returns the error for a response that cannot be serialized as JSON.
     pub(crate) fn unserializable(error: &serde_json::Error) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the response cannot be serialized: {error}"))
+    }
+
+    pub(crate) fn into_body(self) -> Errors {
+        Errors { errors: self.errors }
     }
 
     pub(crate) fn bad_request(error: impl Into<String>) -> Self {
@@ -50,6 +58,7 @@ impl From<DispatcherError> for RestError {
         let status = match &error {
             DispatcherError::NotFound(_) => StatusCode::NOT_FOUND,
             DispatcherError::Invalid(_) | DispatcherError::Application(_) => StatusCode::BAD_REQUEST,
+            DispatcherError::Gone(_) => StatusCode::GONE,
             DispatcherError::Forbidden(_) => StatusCode::FORBIDDEN,
             DispatcherError::OverQuota(_) => StatusCode::TOO_MANY_REQUESTS,
             DispatcherError::Conflict(_) => StatusCode::CONFLICT,
@@ -66,7 +75,11 @@ impl From<DispatcherError> for RestError {
 
 impl IntoResponse for RestError {
     fn into_response(self) -> Response {
+        let over_quota = (self.status == StatusCode::TOO_MANY_REQUESTS).then(|| OverQuota(self.errors.concat()));
         let mut response = (self.status, Json(Errors { errors: self.errors })).into_response();
+        if let Some(over_quota) = over_quota {
+            response.extensions_mut().insert(over_quota);
+        }
         if self.undone {
             response.headers_mut().insert(header::RETRY_AFTER, RETRY_AFTER);
         }

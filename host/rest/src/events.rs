@@ -4,7 +4,7 @@
 //! - A topic's events are computed once for all its listeners, and only while it has listeners.
 //! - A listener first gets the complete state, and then only the changes. A slow listener skips intermediate states,
 //!   and nothing is queued for it.
-//! - There are at most [`hub::STREAMS_MAX`] streams. They all end when this JobManager loses leadership.
+//! - The number of streams is limited. They all end when this JobManager loses leadership.
 
 mod flow;
 pub(crate) mod hub;
@@ -45,7 +45,9 @@ async fn job(
 }
 
 fn listen(state: &RestState, topic: Topic) -> Result<EventStream, RestError> {
-    state.events.listen(topic, |topic, pictures| {
+    let (Topic::Cluster(tenant) | Topic::Job(tenant, _)) = &topic;
+    let share = state.limits.listeners.try_take(tenant, 1)?;
+    Ok(state.events.listen(topic, share, |topic, pictures| {
         state.dispatcher.spawn(topic::look_at(topic, state.clone(), pictures));
-    })
+    }))
 }

@@ -15,6 +15,7 @@ use futures::StreamExt;
 use schemars::json_schema;
 
 use crate::error::RestError;
+use crate::payload::announced_length;
 
 /// Maximum size of everything in a form but its file, in bytes. The parser holds the headers of a part, and whatever
 /// precedes the first part, in memory until they end.
@@ -24,6 +25,14 @@ const OVERHEAD_BYTES_MAX: u64 = 4 * 1024 * 1024;
 pub(crate) struct Form {
     pub(crate) parts: Multipart,
     pub(crate) overhead: Overhead,
+    length: Option<u64>,
+}
+
+impl Form {
+    /// Returns whether the announced length shows that the file has more bytes than these.
+    pub(crate) fn exceeds(&self, bytes: u64) -> bool {
+        self.length.is_some_and(|length| length.saturating_sub(OVERHEAD_BYTES_MAX) > bytes)
+    }
 }
 
 /// Counts the bytes of a form that have arrived and were not taken as its file. Clones share the count.
@@ -66,9 +75,9 @@ impl<S: Send + Sync> FromRequest<S> for Form {
     type Rejection = RestError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, RestError> {
-        let overhead = Overhead::default();
+        let (overhead, length) = (Overhead::default(), announced_length(request.headers()));
         let parts = Multipart::from_request(request.map(|body| overhead.watch(body)), state).await;
-        parts.map(|parts| Self { parts, overhead }).map_err(|rejection| {
+        parts.map(|parts| Self { parts, overhead, length }).map_err(|rejection| {
             let hint = "send a multipart form with the bundle as its file, such as curl -F jarfile=@app.mrb";
             RestError::bad_request(format!("The upload is not a multipart form ({}): {hint}", rejection.body_text()))
         })

@@ -6,8 +6,8 @@
 //!   never run, or a stored cancellation might never reach the JobMaster.
 //! - A request is forwarded at most once. Without a leader the response is 503 with `Retry-After`, and the request has
 //!   no effect. If the leader dies after the request was forwarded, the effect is unknown and the response is 502.
-//! - An event stream ends when its sender loses leadership or the server stops. The client then reconnects. Forwarded
-//!   events are not buffered.
+//! - An open-ended response stops when its sender loses leadership or the server stops. The client then reconnects.
+//!   Forwarded responses are not buffered.
 //! - The dashboard and the description of the API need no leader.
 //! - For every path, [`Pages`] first checks which web page sent the request. Following a link to the dashboard always
 //!   works.
@@ -19,10 +19,9 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::uri::PathAndQuery;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Uri, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::{Json, Router};
 use bytes::Bytes;
-use futures::StreamExt;
 use millrace_http::Relay;
 use millrace_jobmanager::{Dispatcher, Group, Lead};
 use millrace_types::LeaderEpoch;
@@ -30,15 +29,16 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tower::ServiceExt;
 
-use crate::answer::is_event_stream;
 use crate::error::RestError;
 use crate::events::hub::Hub;
 use crate::group::group_info;
+use crate::limits::Limits;
+use crate::open_ended::{self, is_open_ended};
 use crate::options::RestOptions;
 use crate::origin::{OF_PAGES, Pages};
 use crate::state::RestState;
 use crate::uploads::Uploads;
-use crate::{openapi, page, routes};
+use crate::{openapi, page, payload, routes};
 
 /// Marks a request that another member has forwarded.
 const FORWARDED: HeaderName = HeaderName::from_static("x-millrace-forwarded");
@@ -69,6 +69,7 @@ pub(crate) struct Gate {
     address: std::net::SocketAddr,
     pages: Arc<Pages>,
     uploads: Uploads,
+    limits: Arc<Limits>,
     /// The content of `/openapi.json`, created at the first request.
     document: Arc<OnceLock<Bytes>>,
     /// The handlers for the most recent epoch in which this process was the leader.
@@ -91,7 +92,8 @@ impl Gate {
             group,
             address,
             pages: Arc::new(Pages::new(options.allowed_origins.clone(), &options.listen, address)),
-            uploads: Uploads::new(&options),
+            uploads: Uploads::new(&options.scratch, options.upload_bytes_max),
+            limits: Arc::default(),
             options,
             document: Arc::default(),
             routes: Arc::default(),
@@ -126,9 +128,15 @@ impl Gate {
             _ => {
                 let options = self.options.clone();
                 let events = Hub::default();
-                let uploads = self.uploads.clone();
-                let state =
-                    RestState { dispatcher: dispatcher.clone(), options, address: self.address, events, uploads };
+                let (uploads, limits) = (self.uploads.clone(), self.limits.clone());
+                let state = RestState {
+                    dispatcher: dispatcher.clone(),
+                    options,
+                    address: self.address,
+                    events,
+                    uploads,
+                    limits,
+                };
                 let router = routes::router(state);
                 *routes = Some((epoch, router.clone()));
                 router
@@ -158,9 +166,9 @@ impl Gate {
         }
     }
 
-    /// Ends an event stream when the JobManager that produces it loses leadership, or when this server stops.
+    /// Ends an open-ended response when the JobManager that produces it loses leadership, or when this server stops.
     fn bounded(&self, answer: Response, is_led_still: impl Fn(&Lead) -> bool + Send + Sync + 'static) -> Response {
-        if !is_event_stream(&answer) {
+        if !is_open_ended(&answer) {
             return answer;
         }
         let mut lead = self.lead.clone();
@@ -172,7 +180,7 @@ impl Gate {
                 _ = stopping.wait_for(|stopping| *stopping) => (),
             }
         };
-        answer.map(|body| Body::from_stream(body.into_data_stream().take_until(Box::pin(over))))
+        open_ended::until(answer, over)
     }
 
     async fn forward(&self, leader: &str, request: Request) -> Response {
@@ -216,8 +224,20 @@ impl Gate {
 }
 
 async fn answer(State(gate): State<Gate>, request: Request) -> Response {
+    let mut request = payload::discarding_rest(request);
     if let Err(refused) = gate.pages.check_name(&request) {
         return refused.into_response();
+    }
+    let prefix = &gate.options.path_prefix;
+    if !prefix.is_empty() && !request.headers().contains_key(FORWARDED) {
+        // The dashboard's links are relative to its folder.
+        if request.uri().path() == prefix {
+            return Redirect::temporary(&format!("{prefix}/")).into_response();
+        }
+        let rest = request.uri().path_and_query().and_then(|path| path.as_str().strip_prefix(prefix.as_str()));
+        if let Some(uri) = rest.filter(|rest| rest.starts_with('/')).and_then(|rest| rest.parse().ok()) {
+            *request.uri_mut() = uri;
+        }
     }
     if let Some(answer) = page::answer(&request).or_else(|| openapi::answer(&request, || gate.document())) {
         return answer;
@@ -251,7 +271,7 @@ fn is_group_status(request: &Request) -> bool {
 /// Returns the response for a request that had no effect. The client should retry.
 fn unavailable(reason: &str) -> Response {
     let text = format!("{reason}: try again in a moment; `millrace cluster status` shows the members");
-    RestError::no_leader(text).into_response()
+    RestError::try_again(text).into_response()
 }
 
 /// Returns the response for a request whose effect is unknown.

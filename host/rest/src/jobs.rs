@@ -121,7 +121,10 @@ pub(crate) async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> A
     }
     let timestamp = |status: JobStatus| view.timestamps.get(&status).copied().map_or(0, millis);
     let waits = matches!(view.status, JobStatus::Created | JobStatus::Restarting);
-    let waiting_for = if waits { view.waiting.as_ref().map(ToString::to_string) } else { None };
+    let waiting_for = view.waiting.as_ref().filter(|_| waits).map(|waiting| match tenant.waits_for_quota(view) {
+        Some(quota) => format!("{waiting}; {quota}"),
+        None => waiting.to_string(),
+    });
     Ok(Json(JobDetails {
         jid: view.job.to_string(),
         application_id: view.job.to_string(),

@@ -8,6 +8,7 @@
 //!   gives roles.
 //! - Keys are fetched at most once in [`REFRESH_MIN`], however many unknown keys are requested.
 
+pub(crate) mod sign_in;
 mod signatures;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
 use millrace_http::{Proxies, SetupError, Tls};
 use millrace_jobmanager::{Dispatcher, Principal};
+use millrace_metadata_core::TokenScope;
 use millrace_types::{Role, TenantId, Timestamp};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -27,6 +29,7 @@ use serde_json::{Map, Value};
 use tokio::time::Instant;
 
 use crate::error::RestError;
+pub use sign_in::OidcClient;
 
 /// How long the provider's keys are used before they are fetched again.
 const REFRESH_AFTER: Duration = Duration::from_secs(600);
@@ -56,6 +59,8 @@ pub struct OidcOptions {
     pub role_claim: String,
     /// Maps values of the role claim to roles. If it is empty, the values are the names of roles.
     pub roles: BTreeMap<String, Role>,
+    /// The dashboard's registration at the provider, if it has one.
+    pub client: Option<OidcClient>,
 }
 
 /// The provider's metadata, with the address of its keys.
@@ -63,18 +68,39 @@ pub struct OidcOptions {
 struct Discovery {
     issuer: String,
     jwks_uri: String,
+    authorization_endpoint: Option<String>,
+    token_endpoint: Option<String>,
+    userinfo_endpoint: Option<String>,
+    token_endpoint_auth_methods_supported: Option<Vec<String>>,
+}
+
+/// What the provider publishes.
+#[derive(Debug)]
+struct Published {
+    discovery: Discovery,
+    keys: JwkSet,
+}
+
+type Claims = Map<String, Value>;
+
+/// Finds a claim by its name, or else by a path. Names may have dots themselves, such as URLs.
+fn claim<'a>(claims: &'a Claims, path: &str) -> Option<&'a Value> {
+    claims.get(path).or_else(|| {
+        let mut splits = path.match_indices('.').map(|(at, _)| (&path[..at], &path[at + 1..]));
+        splits.find_map(|(name, rest)| claim(claims.get(name)?.as_object()?, rest))
+    })
 }
 
 #[derive(Debug, Clone, Default)]
 struct Keys {
-    set: Option<Arc<JwkSet>>,
+    set: Option<Arc<Published>>,
     fetched_at: Option<Instant>,
 }
 
 impl Keys {
     /// Returns whether to fetch the keys again before looking for this key.
     fn is_stale_for(&self, kid: &str) -> bool {
-        let is_missing = self.set.as_ref().is_none_or(|set| !kid.is_empty() && set.find(kid).is_none());
+        let is_missing = self.set.as_ref().is_none_or(|set| !kid.is_empty() && set.keys.find(kid).is_none());
         let age = if is_missing { REFRESH_MIN } else { REFRESH_AFTER };
         self.fetched_at.is_none_or(|at| at.elapsed() >= age)
     }
@@ -88,6 +114,7 @@ pub struct Oidc {
     keys: Arc<Mutex<Keys>>,
     /// Held while keys are fetched. A request does not take this lock if its key is cached and fresh.
     asking: Arc<tokio::sync::Mutex<()>>,
+    sign_ins: Arc<tokio::sync::Semaphore>,
 }
 
 impl Oidc {
@@ -98,7 +125,14 @@ impl Oidc {
     pub fn new(options: OidcOptions) -> Result<Self, SetupError> {
         signatures::install();
         let builder = millrace_http::client(Tls::default(), &Proxies::from_environment())?.timeout(ANSWER_TIMEOUT);
-        Ok(Self { http: builder.build()?, options: Arc::new(options), keys: Arc::default(), asking: Arc::default() })
+        let sign_ins = Arc::new(tokio::sync::Semaphore::new(sign_in::SIGN_INS_MAX));
+        Ok(Self {
+            sign_ins,
+            http: builder.build()?,
+            options: Arc::new(options),
+            keys: Arc::default(),
+            asking: Arc::default(),
+        })
     }
 
     /// Returns whether a token looks like a JWT. A JWT has three parts, unlike the cluster's own tokens.
@@ -111,13 +145,20 @@ impl Oidc {
     /// # Errors
     /// 401, with the reason why the token is invalid.
     pub(crate) async fn principal(&self, token: &str, dispatcher: &Dispatcher) -> Result<Principal, RestError> {
-        let claims = self.claims(token).await?;
-        let role = self.role(&claims).ok_or_else(|| {
+        self.principal_of(&self.claims(token, &self.options.audience).await?, dispatcher)
+    }
+
+    fn principal_of(&self, claims: &Claims, dispatcher: &Dispatcher) -> Result<Principal, RestError> {
+        let role = self.role(claims).ok_or_else(|| {
             unauthorized(&format!("its claim \"{}\" names no role: see security.oidc.roles", self.options.role_claim))
         })?;
-        let stated = claims.get(&self.options.tenant_claim).and_then(Value::as_str);
-        let tenant = match stated {
-            Some(name) => {
+        let tenant = match claim(claims, &self.options.tenant_claim).filter(|stated| !stated.is_null()) {
+            Some(stated) => {
+                // Some providers send every attribute as a list.
+                let only = stated.as_array().filter(|list| list.len() == 1).and_then(|list| list.first());
+                let name = only.unwrap_or(stated).as_str().ok_or_else(|| {
+                    unauthorized(&format!("its claim \"{}\" is not one name", self.options.tenant_claim))
+                })?;
                 let known = TenantId::new(name).ok().filter(|id| dispatcher.tenants().contains_key(id));
                 known.ok_or_else(|| unauthorized(&format!("there is no tenant \"{name}\"")))?
             }
@@ -128,38 +169,38 @@ impl Oidc {
         let expires_at =
             claims.get("exp").and_then(Value::as_u64).map(|seconds| Timestamp(seconds.saturating_mul(1_000)));
         let subject = claims.get("sub").and_then(Value::as_str).map(str::to_owned);
-        Ok(Principal { tenant, role, token: None, subject, expires_at })
+        Ok(Principal { tenant, role, token: None, subject, expires_at, scope: TokenScope::Role })
     }
 
     /// Verifies a token and returns its claims.
-    async fn claims(&self, token: &str) -> Result<Map<String, Value>, RestError> {
+    async fn claims(&self, token: &str, audience: &str) -> Result<Claims, RestError> {
         let header = decode_header(token).map_err(|_| unauthorized("it is not a token of this cluster"))?;
         if !signatures::ALGORITHMS.contains(&header.alg) {
             return Err(unauthorized(&format!("its signature algorithm {:?} is not accepted", header.alg)));
         }
         let kid = header.kid.unwrap_or_default();
-        let keys = self.keys(&kid).await?;
+        let keys = &self.published(&kid).await?.keys;
         // A provider with a single key need not name it.
         let key = keys.find(&kid).or_else(|| keys.keys.first().filter(|_| kid.is_empty() && keys.keys.len() == 1));
         let key = key.ok_or_else(|| unauthorized("the provider has no such key"))?;
         let key = DecodingKey::from_jwk(key).map_err(|error| unauthorized(&error.to_string()))?;
-        let decoded = decode(token, &key, &self.validation(header.alg));
+        let decoded = decode(token, &key, &self.validation(header.alg, audience));
         decoded.map(|decoded| decoded.claims).map_err(|error| unauthorized(&error.to_string()))
     }
 
-    fn validation(&self, algorithm: Algorithm) -> Validation {
+    fn validation(&self, algorithm: Algorithm, audience: &str) -> Validation {
         let mut validation = Validation::new(algorithm);
         validation.set_issuer(&[&self.options.issuer]);
-        validation.set_audience(&[&self.options.audience]);
+        validation.set_audience(&[audience]);
         validation.set_required_spec_claims(&["exp", "iss", "aud"]);
         validation.validate_nbf = true;
         validation
     }
 
     /// Returns the highest role that the claims name.
-    fn role(&self, claims: &Map<String, Value>) -> Option<Role> {
+    fn role(&self, claims: &Claims) -> Option<Role> {
         let OidcOptions { role_claim, roles, .. } = &*self.options;
-        let names: Vec<&str> = match claims.get(role_claim)? {
+        let names: Vec<&str> = match claim(claims, role_claim)? {
             Value::String(text) if SCOPE_CLAIMS.contains(&role_claim.as_str()) => text.split(' ').collect(),
             Value::String(text) => vec![text.as_str()],
             Value::Array(values) => values.iter().filter_map(Value::as_str).collect(),
@@ -173,8 +214,8 @@ impl Oidc {
         self.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the provider's keys. Fetches them again if the cached keys are stale or lack `kid`.
-    async fn keys(&self, kid: &str) -> Result<Arc<JwkSet>, RestError> {
+    /// Returns the provider's keys and endpoints. Fetches them again if the cached keys are stale or lack `kid`.
+    async fn published(&self, kid: &str) -> Result<Arc<Published>, RestError> {
         let known = self.lock_keys().clone();
         if known.is_stale_for(kid) {
             let _turn = self.asking.lock().await;
@@ -199,28 +240,37 @@ impl Oidc {
         })
     }
 
-    async fn fetch(&self) -> Result<JwkSet, String> {
+    async fn fetch(&self) -> Result<Published, String> {
         let issuer = self.options.issuer.trim_end_matches('/');
         let found: Discovery = self.get(&format!("{issuer}/.well-known/openid-configuration")).await?;
         if found.issuer != self.options.issuer {
             return Err(format!("its issuer is {}: set security.oidc.issuer to that", found.issuer));
         }
-        self.get(&found.jwks_uri).await
+        let listed: Claims = self.get(&found.jwks_uri).await?;
+        let listed =
+            listed.get("keys").and_then(Value::as_array).ok_or_else(|| format!("{} lists no keys", found.jwks_uri))?;
+        // RFC 7517 has keys of unknown kinds ignored, such as those for encryption.
+        let keys = listed.iter().filter_map(|key| Deserialize::deserialize(key).ok()).collect();
+        Ok(Published { discovery: found, keys: JwkSet { keys } })
     }
 
     async fn get<T: DeserializeOwned>(&self, url: &str) -> Result<T, String> {
-        let describe = |error: reqwest::Error| format!("{url}: {}", error.without_url());
-        let mut answer =
-            self.http.get(url).send().await.and_then(reqwest::Response::error_for_status).map_err(describe)?;
-        let mut body = Vec::new();
-        while let Some(chunk) = answer.chunk().await.map_err(describe)? {
-            if body.len() + chunk.len() > ANSWER_BYTES_MAX {
-                return Err(format!("{url} answers with more than {ANSWER_BYTES_MAX} bytes"));
-            }
-            body.extend_from_slice(&chunk);
-        }
-        serde_json::from_slice(&body).map_err(|error| format!("{url}: {error}"))
+        let answer = self.http.get(url).send().await.and_then(reqwest::Response::error_for_status);
+        read_json(url, answer).await
     }
+}
+
+async fn read_json<T: DeserializeOwned>(url: &str, answer: reqwest::Result<reqwest::Response>) -> Result<T, String> {
+    let describe = |error: reqwest::Error| format!("{url}: {}", error.without_url());
+    let mut answer = answer.map_err(describe)?;
+    let mut body = Vec::new();
+    while let Some(chunk) = answer.chunk().await.map_err(describe)? {
+        if body.len() + chunk.len() > ANSWER_BYTES_MAX {
+            return Err(format!("{url} answers with more than {ANSWER_BYTES_MAX} bytes"));
+        }
+        body.extend_from_slice(&chunk);
+    }
+    serde_json::from_slice(&body).map_err(|error| format!("{url}: {error}"))
 }
 
 fn unauthorized(reason: &str) -> RestError {
@@ -241,6 +291,7 @@ mod tests {
             tenant_claim: "tenant".to_owned(),
             role_claim: claim.to_owned(),
             roles: roles.iter().map(|(name, role)| ((*name).to_owned(), *role)).collect(),
+            client: None,
         };
         Oidc::new(options).unwrap().role(json!({ claim: value }).as_object().unwrap())
     }
@@ -255,6 +306,14 @@ mod tests {
         for value in others.iter().chain(&[json!([]), json!(7), json!({ "sre": true })]) {
             assert_eq!(role("groups", &mapping, value), None, "{value}");
         }
+    }
+
+    #[test]
+    fn a_claim_is_found_by_its_name_before_its_path() {
+        let claims = json!({ "a.b": 1, "a": { "b": 2, "c": 3 }, "https://x.example/app": { "org.name": { "id": 4 } } });
+        let found = |path| claim(claims.as_object().unwrap(), path).and_then(Value::as_u64);
+        let paths = ["a.b", "a.c", "https://x.example/app.org.name.id", "a.b.c", "a.", ""];
+        assert_eq!(paths.map(found), [Some(1), Some(3), Some(4), None, None, None]);
     }
 
     #[test]

@@ -66,7 +66,8 @@ fn named<'a, H>(operation: TransformOperation<'a>, summary: &str) -> TransformOp
     let path = std::any::type_name::<H>();
     let path = path.split_once("::").map_or(path, |(_, path)| path);
     let module = path.split("::").next().unwrap_or_default();
-    operation.id(&path.replace("::", "_")).tag(module).summary(summary).default_response::<RestError>()
+    let handler = path.rsplit("::").next().unwrap_or_default();
+    operation.id(&format!("{module}_{handler}")).tag(module).summary(summary).default_response::<RestError>()
 }
 
 /// Returns the document as JSON.
@@ -97,9 +98,14 @@ fn described(api: ApiRouter<RestState>, options: &RestOptions) -> OpenApi {
     };
     let components = document.components.get_or_insert_default();
     components.security_schemes.insert(TOKEN_SCHEME.to_owned(), ReferenceOr::Item(scheme));
-    for (path, item) in document.paths.iter_mut().flat_map(|paths| &mut paths.paths) {
-        if let ReferenceOr::Item(item) = item {
-            describe_path(path, item);
+    if let Some(paths) = &mut document.paths {
+        for (path, mut item) in std::mem::take(&mut paths.paths) {
+            // OpenAPI has no notation for a parameter with slashes.
+            let path = path.replace("{*", "{").replace("+}", "}");
+            if let ReferenceOr::Item(item) = &mut item {
+                describe_path(&path, item);
+            }
+            paths.paths.insert(path, item);
         }
     }
     document
@@ -144,6 +150,10 @@ fn schema_of(name: &str) -> (Schema, &'static str) {
         "checkpointid" => of::<u64>("A checkpoint."),
         "tokenid" => of::<TokenId>("A token, by its `id` in the list."),
         "tenant" => of::<String>("A tenant, by its name."),
+        "stream" => of::<String>("A stream, by its name."),
+        "secret" => of::<String>("A secret, by its name."),
+        "path" => of::<String>("A path in the tenant's folder. Its slashes need no escaping."),
+        "savepointid" => of::<String>("A savepoint, by its `id` in the list."),
         "memberid" => of::<u64>("A member of the group, from 1."),
         "rescaleuuid" => of::<String>("A rescale, by its id in the history."),
         "taskmanagerid" => of::<String>("A TaskManager, by its `id` in the list."),
@@ -173,6 +183,7 @@ mod tests {
 
     fn document() -> Value {
         let options = RestOptions {
+            path_prefix: String::new(),
             listen: String::new(),
             authentication: true,
             has_credentials: false,

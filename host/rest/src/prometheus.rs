@@ -3,25 +3,26 @@
 //! Invariants:
 //! - As with Flink's reporter, everything is a gauge, and invalid characters in names and label values are replaced by
 //!   `_`.
-//! - The output is limited: ended jobs have no series, and there are at most [`SERIES_MAX`]. The number of omitted
+//! - The output is limited: of ended jobs only the failed ones have a series, and there are at most [`SERIES_MAX`]. The number of omitted
 //!   series is reported.
-//! - Only jobs of the requesting tenant are included.
+//! - Only an admin gets the series of other tenants.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use aide::axum::ApiRouter;
 use axum::extract::State;
-use millrace_jobmanager::JobInfo;
-use millrace_types::TaskManagerId;
+use axum::http::HeaderMap;
+use millrace_jobmanager::{ClusterFigures, JobInfo, TenantDispatcher};
+use millrace_types::{JobStatus, Quota, Role, TaskManagerId, TenantId};
 
 use crate::answer::Text;
 use crate::metrics::task::meaning;
-use crate::metrics::value::{Metrics, of_process};
+use crate::metrics::value::{Metrics, Value, of_process};
 use crate::metrics::{Tasks, metrics_of_job};
 use crate::openapi::get;
 use crate::state::RestState;
-use crate::tenant::{Tenant, VIEWER};
+use crate::tenant::{Caller, TENANT, VIEWER};
 use crate::usage;
 use millrace_jobmanager::now;
 
@@ -127,15 +128,12 @@ fn host_of(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host)
 }
 
-/// `GET /metrics`.
-async fn exposition(State(state): State<RestState>, Tenant(tenant): Tenant) -> Text {
+/// `GET /metrics`. An admin who names no tenant gets all.
+async fn exposition(State(state): State<RestState>, Caller(principal): Caller, headers: HeaderMap) -> Text {
     let figures = state.dispatcher.cluster_figures().await;
-    let now = now();
     let mut exposition = Exposition::new(SERIES_MAX);
     let here = Labels::default().with("host", &state.address.ip().to_string());
-    exposition.add("jobmanager", &here, &of_process(&tenant.metrics()));
-    let of_tenant = here.with("tenant", tenant.tenant().as_str());
-    exposition.add("jobmanager_tenant", &of_tenant, &usage::metrics(&tenant.usage()));
+    exposition.add("jobmanager", &here, &of_process(&state.dispatcher.as_tenant(principal.tenant.clone()).metrics()));
     let mut hosts = BTreeMap::<TaskManagerId, Labels>::new();
     for found in state.dispatcher.task_managers() {
         let address = found.registration.data_address.as_deref().unwrap_or_default();
@@ -144,31 +142,74 @@ async fn exposition(State(state): State<RestState>, Tenant(tenant): Tenant) -> T
         exposition.add("taskmanager", &labels, &of_process(&found.metrics));
         hosts.insert(found.registration.id, labels);
     }
-    let jobs: Vec<JobInfo> = tenant.jobs();
-    let running = || jobs.iter().filter(|job| !job.view.status.is_terminal());
-    for job in running() {
-        let labels = job_labels(&here, job);
-        exposition.add("jobmanager_job", &labels, &metrics_of_job(job, &figures, now));
+    let gets_all = principal.role == Role::Admin && !headers.contains_key(TENANT);
+    let tenants = if gets_all { state.dispatcher.tenants().into_keys().collect() } else { vec![principal.tenant] };
+    let mut running = Vec::new();
+    for tenant in tenants.into_iter().map(|tenant| state.dispatcher.as_tenant(tenant)) {
+        add_tenant(&mut exposition, &here, &tenant, &figures);
+        for job in tenant.jobs() {
+            add_job(&mut exposition, &here, &tenant, &job, &figures);
+            running.extend((!job.view.status.is_terminal()).then(|| (tenant.tenant().clone(), job)));
+        }
     }
     // Tasks come first, so that operator series are the first to be dropped at the limit.
     for of_operators in [false, true] {
-        for job in running() {
+        for (tenant, job) in &running {
             for vertex in 0..job.view.graph.vertices.len() {
                 let Some(tasks) = Tasks::new(job, &figures, vertex) else { continue };
-                add_tasks(&mut exposition, job, &tasks, &hosts, of_operators);
+                add_tasks(&mut exposition, tenant, job, &tasks, &hosts, of_operators);
             }
         }
     }
     Text(CONTENT_TYPE, exposition.write())
 }
 
-fn job_labels(labels: &Labels, job: &JobInfo) -> Labels {
-    labels.with("job_id", &job.view.job.to_string()).with("job_name", &job.view.name)
+fn add_tenant(exposition: &mut Exposition, here: &Labels, tenant: &TenantDispatcher, figures: &ClusterFigures) {
+    let labels = here.with("tenant", tenant.tenant().as_str());
+    exposition.add("jobmanager_tenant", &labels, &usage::metrics(&tenant.usage()));
+    let used = tenant.quota_use_of(figures);
+    for quota in Quota::ALL {
+        let amounts = [("limit", tenant.quota(quota)), ("used", used.get(&quota).copied())];
+        let metrics = amounts.into_iter().filter_map(|(name, amount)| Some((name.to_owned(), Value::count(amount?))));
+        exposition.add("jobmanager_tenant_quota", &labels.with("quota", quota.name()), &metrics.collect());
+    }
+}
+
+fn add_job(
+    exposition: &mut Exposition,
+    here: &Labels,
+    tenant: &TenantDispatcher,
+    job: &JobInfo,
+    figures: &ClusterFigures,
+) {
+    let (view, now) = (&job.view, now());
+    let flag = |name: &str, is_set: bool| (name.to_owned(), Value::count(u64::from(is_set)));
+    let metrics = match view.status {
+        JobStatus::Failed => Metrics::from([flag("failed", true)]),
+        status if status.is_terminal() => return,
+        _ => {
+            let mut metrics = metrics_of_job(job, figures, now);
+            metrics.extend([
+                flag("failed", false),
+                flag("waitsForQuota", tenant.waits_for_quota(view).is_some()),
+                flag("checkpointsStalled", tenant.checkpoints_stalled_ms(view, now).is_some()),
+            ]);
+            metrics
+        }
+    };
+    exposition.add("jobmanager_job", &job_labels(here, tenant.tenant(), job), &metrics);
+}
+
+/// The series of the default tenant have exactly Flink's labels.
+fn job_labels(labels: &Labels, tenant: &TenantId, job: &JobInfo) -> Labels {
+    let labels = labels.with("job_id", &job.view.job.to_string()).with("job_name", &job.view.name);
+    if *tenant == TenantId::default_tenant() { labels } else { labels.with("tenant", tenant.as_str()) }
 }
 
 /// Adds the tasks of a vertex that are running or have failed, or the operators of these tasks.
 fn add_tasks(
     exposition: &mut Exposition,
+    tenant: &TenantId,
     job: &JobInfo,
     tasks: &Tasks<'_>,
     hosts: &BTreeMap<TaskManagerId, Labels>,
@@ -177,7 +218,7 @@ fn add_tasks(
     for subject in tasks.subjects().filter(|subject| subject.detail.is_some() || subject.has_faults()) {
         let Some(at) = subject.subtask.task_manager.as_ref().and_then(|id| hosts.get(id)) else { continue };
         let vertex = &subject.graph.vertices[subject.vertex];
-        let labels = job_labels(at, job)
+        let labels = job_labels(at, tenant, job)
             .with("task_id", &vertex.id.to_string())
             .with("task_name", &vertex.name)
             .with("task_attempt_id", &subject.attempt.to_string())

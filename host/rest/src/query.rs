@@ -7,6 +7,7 @@ use std::sync::Arc;
 use aide::axum::routing::ApiMethodRouter;
 use aide::openapi::{Operation, Parameter, ReferenceOr};
 use axum::extract::{Query, Request, State};
+use axum::http::Uri;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use millrace_types::suggestion;
@@ -25,6 +26,15 @@ pub(crate) fn taken_by(operation: &Operation) -> Vec<String> {
         _ => None,
     });
     taken.collect()
+}
+
+/// Removes a parameter that all routes take, and returns its value.
+pub(crate) fn take_parameter(uri: &mut Uri, name: &str) -> Option<String> {
+    let is_it = |pair: &&str| pair.split_once('=').is_some_and(|(stated, _)| stated == name);
+    let (taken, others): (Vec<&str>, Vec<&str>) = uri.query()?.split('&').partition(is_it);
+    let (_, value) = serde_urlencoded::from_str::<Vec<(String, String)>>(taken.first()?).ok()?.pop()?;
+    *uri = format!("{}?{}", uri.path(), others.join("&")).parse().ok()?;
+    Some(value)
 }
 
 /// Makes the route refuse all query parameters other than `taken`.

@@ -11,21 +11,16 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use tower_http::catch_panic::CatchPanicLayer;
 
-use crate::body::drain;
+use crate::body::JSON_BODY_BYTES_MAX;
 use crate::error::RestError;
 use crate::options::RestOptions;
 use crate::state::RestState;
 use crate::tenant::authenticate;
 use crate::{
-    access, accumulators, applications, backpressure, bundles, checkpoints, cluster, events, flame_graphs, formalities,
-    group, jobs, metrics, peek, processes, prometheus, rescaling, results, savepoints, upgrades, usage, vertices,
+    access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, events, files,
+    flame_graphs, formalities, group, jobs, metrics, peek, processes, prometheus, rescaling, results, savepoints,
+    secrets, stored_savepoints, streams, upgrades, usage, vertices,
 };
-
-/// The server reads an oversized upload up to this multiple of the size limit, and then closes the connection.
-const UPLOAD_DRAINED_FACTOR: usize = 8;
-
-/// Maximum size of a JSON body.
-const JSON_BODY_BYTES_MAX: usize = 1024 * 1024;
 
 pub(crate) fn router(state: RestState) -> Router {
     let api = Router::from(api(&state.options)).route_layer(from_fn_with_state(state.clone(), authenticate));
@@ -41,10 +36,7 @@ pub(crate) fn router(state: RestState) -> Router {
 
 /// Returns all paths without their version prefix, with their descriptions.
 pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
-    // The body limit is far above the upload limit, because the handler itself refuses and discards uploads that are
-    // too large.
-    let upload_bytes_max = usize::try_from(options.upload_bytes_max).unwrap_or(usize::MAX);
-    let code = bundles::routes(upload_bytes_max.saturating_mul(UPLOAD_DRAINED_FACTOR)).merge(upgrades::routes());
+    let code = bundles::routes().merge(upgrades::routes());
     let code = if options.submissions { code } else { code.layer(from_fn(no_submissions)) };
     code.merge(cluster::routes())
         .merge(events::routes())
@@ -53,6 +45,11 @@ pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
         .merge(prometheus::routes())
         .merge(access::routes())
         .merge(usage::routes())
+        .merge(streams::routes())
+        .merge(files::routes())
+        .merge(secrets::routes())
+        .merge(stored_savepoints::routes())
+        .merge(alerts::routes())
         .merge(metrics::routes())
         .merge(jobs::routes())
         .merge(results::routes())
@@ -73,7 +70,6 @@ async fn no_submissions(request: Request, next: Next) -> Response {
     if request.method() == Method::GET {
         return next.run(request).await;
     }
-    drain(request).await;
     let text = "this cluster runs a single application and accepts no other code: submit to a cluster of `millrace \
          jobmanager`";
     RestError::new(StatusCode::FORBIDDEN, text).into_response()

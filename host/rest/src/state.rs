@@ -6,6 +6,7 @@ use std::sync::Arc;
 use millrace_jobmanager::Dispatcher;
 
 use crate::events::hub::Hub;
+use crate::limits::Limits;
 use crate::options::RestOptions;
 use crate::uploads::Uploads;
 
@@ -17,6 +18,7 @@ pub(crate) struct RestState {
     pub(crate) address: SocketAddr,
     pub(crate) events: Hub,
     pub(crate) uploads: Uploads,
+    pub(crate) limits: Arc<Limits>,
 }
 
 impl RestState {

@@ -4,28 +4,27 @@
 //! - One layer, [`authenticate`], determines the [`Principal`] of a request. Everything that needs a principal fails
 //!   without one.
 //! - Each route states the role that it requires ([`Access`]), and [`restricted`] checks it before the handler runs.
-//! - A stream of events ends when the token that opened it becomes invalid.
+//! - An open-ended response stops when the token that opened it becomes invalid, or its tenant is suspended.
+//! - Only a token that is limited to one stream may stand in a URL, which proxies log.
 
 use std::time::Duration;
 
 use aide::OperationInput;
 use aide::axum::routing::ApiMethodRouter;
-use axum::body::Body;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use futures::StreamExt;
-use millrace_jobmanager::{Dispatcher, Principal, TenantDispatcher};
-use millrace_types::{Role, TenantId, Timestamp};
+use millrace_jobmanager::{Dispatcher, Principal, TenantDispatcher, now};
+use millrace_metadata_core::TokenScope;
+use millrace_types::{Role, TenantId};
 
-use crate::answer::is_event_stream;
-use crate::body::drain;
-use crate::error::RestError;
+use crate::error::{OverQuota, RestError};
 use crate::oidc::Oidc;
+use crate::open_ended::{self, is_open_ended};
+use crate::query::take_parameter;
 use crate::state::RestState;
-use millrace_jobmanager::now;
 
 /// The cookie with the token of a signed-in browser.
 pub(crate) const COOKIE: &str = "millrace-token";
@@ -34,7 +33,7 @@ pub(crate) const COOKIE: &str = "millrace-token";
 pub(crate) const COOKIE_AGE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// The header with the tenant that an admin acts for.
-const TENANT: HeaderName = HeaderName::from_static("millrace-tenant");
+pub(crate) const TENANT: HeaderName = HeaderName::from_static("millrace-tenant");
 
 /// Who may call a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,42 +61,52 @@ struct Asking(Result<Principal, RestError>);
 
 /// Authenticates the request for the layers and handlers that follow.
 pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Request, next: Next) -> Response {
-    let requires_token = state.requires_tokens();
-    let token = requires_token.then(|| token_of(request.headers())).flatten().map(str::to_owned);
-    let asking = principal_of(&state, request.headers(), requires_token, token.as_deref()).await;
-    let audited = state.options.audit.as_ref().and_then(|audit| audit.asked(&request));
-    let by = asking.as_ref().ok().cloned();
-    let ends_at = by.as_ref().filter(|by| by.subject.is_some()).and_then(|by| by.expires_at);
+    if let Some(tenant) = take_parameter(request.uri_mut(), "tenant") {
+        request.headers_mut().insert(TENANT, HeaderValue::try_from(tenant).unwrap_or(HeaderValue::from_static("")));
+    }
+    let in_url = take_parameter(request.uri_mut(), "token");
+    let is_in_url = in_url.is_some();
+    let token = in_url.or_else(|| token_of(request.headers()).map(str::to_owned));
+    let (owner, token) = match token {
+        _ if !state.requires_tokens() => (Ok(Principal::anonymous()), None),
+        Some(token) => (identify(&state, &token).await, Some(token)),
+        None => (Err(no_token()), None),
+    };
+    let asking = owner.clone().and_then(|owner| {
+        check_scope(&owner, &request, is_in_url && token.is_some())?;
+        acting(&state.dispatcher, owner, request.headers())
+    });
+    let audited = state.options.audit.as_ref().and_then(|audit| audit.begin(&mut request));
+    let by = asking.clone().or(owner).ok();
+    let uri = request.uri().clone();
     request.extensions_mut().insert(Asking(asking));
     let answer = next.run(request).await;
-    if let Some(asked) = audited {
-        asked.answered(by, answer.status(), now()).await;
+    if let Some(entry) = audited {
+        entry.write(by.clone(), answer.status(), now()).await;
     }
-    match (token, ends_at) {
-        (Some(_), Some(end)) if is_event_stream(&answer) => until(answer, end),
-        (Some(token), None) if is_event_stream(&answer) => until_refused(answer, state.dispatcher, token),
-        (None, _) if state.options.authentication && is_event_stream(&answer) => {
-            until_required(answer, state.dispatcher)
+    let Some(by) = by else { return answer };
+    if let Some(OverQuota(reason)) = answer.extensions().get() {
+        let resource = uri.path().split('/').nth(1).unwrap_or_default();
+        state.dispatcher.as_tenant(by.tenant.clone()).report_refusal(resource, reason.clone()).await;
+    }
+    if is_open_ended(&answer) { open_ended::until(answer, loses_access(state, by, token)) } else { answer }
+}
+
+/// Waits until a request would be refused that was accepted from this caller.
+async fn loses_access(state: RestState, by: Principal, token: Option<String>) {
+    let token_ends = async {
+        match (token, by.token, by.expires_at) {
+            (Some(token), Some(_), _) => state.dispatcher.refuses(&token).await,
+            // Identity providers do not report revoked tokens.
+            (_, _, Some(end)) => tokio::time::sleep(Duration::from_millis(end.since_ms(now()))).await,
+            (None, ..) if state.options.authentication => state.dispatcher.ends_waiver().await,
+            _ => std::future::pending().await,
         }
-        _ => answer,
+    };
+    tokio::select! {
+        () = token_ends => (),
+        () = state.dispatcher.shuts_out(&by) => (),
     }
-}
-
-/// Ends a stream when its token expires. Identity providers do not report revoked tokens.
-fn until(answer: Response, end: Timestamp) -> Response {
-    let left = Duration::from_millis(end.since_ms(now()));
-    answer.map(|body| Body::from_stream(body.into_data_stream().take_until(Box::pin(tokio::time::sleep(left)))))
-}
-
-fn until_refused(answer: Response, dispatcher: Dispatcher, token: String) -> Response {
-    let refused = async move { dispatcher.refuses(&token).await };
-    answer.map(|body| Body::from_stream(body.into_data_stream().take_until(Box::pin(refused))))
-}
-
-/// Ends a stream that was opened without a token when the cluster begins to require them.
-fn until_required(answer: Response, dispatcher: Dispatcher) -> Response {
-    let required = async move { dispatcher.ends_waiver().await };
-    answer.map(|body| Body::from_stream(body.into_data_stream().take_until(Box::pin(required))))
 }
 
 /// Returns the token of a request: programs send it in a header, browsers in a cookie.
@@ -119,22 +128,30 @@ pub(crate) async fn identify(state: &RestState, token: &str) -> Result<Principal
     }
 }
 
-async fn principal_of(
-    state: &RestState,
-    headers: &HeaderMap,
-    requires_token: bool,
-    token: Option<&str>,
-) -> Result<Principal, RestError> {
-    let principal = match token {
-        _ if !requires_token => Principal::anonymous(),
-        None => return Err(no_token()),
-        Some(token) => identify(state, token).await?,
+/// Refuses a token for one stream anywhere else, and any other token in a URL.
+fn check_scope(owner: &Principal, request: &Request, is_in_url: bool) -> Result<(), RestError> {
+    let appends_to = request.uri().path().strip_prefix("/streams/").filter(|_| request.method() == Method::POST);
+    let text = match &owner.scope {
+        TokenScope::Stream(name) if appends_to == Some(&name.to_string()) => return Ok(()),
+        TokenScope::Stream(name) => {
+            format!("This token can only append to the stream \"{name}\": POST /streams/{name}")
+        }
+        _ if is_in_url => {
+            "Only a token for one stream may stand in a URL: send this one in the header Authorization".to_owned()
+        }
+        _ => return Ok(()),
     };
+    Err(RestError::new(StatusCode::FORBIDDEN, text))
+}
+
+/// Returns the caller as a user of the tenant that the request names.
+fn acting(dispatcher: &Dispatcher, principal: Principal, headers: &HeaderMap) -> Result<Principal, RestError> {
+    dispatcher.check_active(&principal)?;
     let Some(tenant) = headers.get(&TENANT) else { return Ok(principal) };
     let tenant = tenant.to_str().ok().and_then(|name| TenantId::new(name).ok());
     let tenant =
         tenant.ok_or_else(|| RestError::bad_request("The header Millrace-Tenant is not a valid tenant name."))?;
-    Ok(state.dispatcher.acting_for(&principal, tenant)?)
+    Ok(dispatcher.acting_for(&principal, tenant)?)
 }
 
 fn no_token() -> RestError {
@@ -164,10 +181,7 @@ async fn check(State(access): State<Access>, request: Request, next: Next) -> Re
         }
     };
     match refused {
-        Some(refused) => {
-            drain(request).await;
-            refused.into_response()
-        }
+        Some(refused) => refused.into_response(),
         None => next.run(request).await,
     }
 }

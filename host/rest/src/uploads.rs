@@ -1,9 +1,10 @@
 //! Uploads in progress. Their bytes are written to disk as they arrive, and read into memory when the file is complete.
 //!
 //! Invariants:
-//! - At most [`UPLOADS_MAX`] uploads are in progress at the same time. An upload that receives less than
-//!   [`PROGRESS_BYTES`] in [`PROGRESS_TIMEOUT`] is aborted.
-//! - Memory holds at most [`WHOLE_MAX`] complete uploads, and a buffer for each of the others.
+//! - At most [`UPLOADS_MAX`] uploads are in progress at the same time, until they are compiled and stored. One that
+//!   stands still is aborted.
+//! - Memory holds complete uploads of at most [`WHOLE_MAX`] times the size limit, and a buffer for each of the others.
+//!   A tenant has at most [`WHOLE_PER_TENANT_MAX`] complete uploads, so that others do not wait for its queue.
 //! - The files have no names, so that the system frees them however the process ends.
 
 use std::collections::BTreeMap;
@@ -15,28 +16,28 @@ use std::time::Duration;
 use axum::extract::multipart::Field;
 use axum::http::StatusCode;
 use bytes::Bytes;
-use millrace_types::TenantId;
+use millrace_types::{Quota, TenantId};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt, BufWriter};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, timeout_at};
 
 use crate::error::RestError;
 use crate::form::{Form, Overhead};
-use crate::options::RestOptions;
+use crate::limits::{Limit, Share};
+use crate::payload::Progress;
 
 /// Maximum number of uploads in progress; more are refused.
-const UPLOADS_MAX: usize = 32;
+const UPLOADS_MAX: usize = 128;
 
 /// Maximum number of uploads per tenant, so that other tenants can still upload. A quota can only lower this limit.
 const UPLOADS_PER_TENANT_MAX: u64 = 24;
 
-/// Maximum number of complete uploads that are processed at the same time; others wait on disk.
+/// Number of complete uploads of the greatest size that are processed at the same time; others wait on disk.
 const WHOLE_MAX: usize = 4;
+const WHOLE_PER_TENANT_MAX: usize = 2;
 
-/// Minimum number of bytes that a client must send in [`PROGRESS_TIMEOUT`], unless less of the file is left.
-const PROGRESS_BYTES: u64 = 64 * 1024;
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a complete upload waits for its turn.
+const TURN_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Size of the write buffer of an upload.
 const BUFFER_BYTES: usize = 256 * 1024;
@@ -55,19 +56,20 @@ pub(crate) struct Uploads {
     under_way: Arc<Semaphore>,
     /// Number of uploads in progress by tenant.
     by_tenant: Arc<Mutex<BTreeMap<TenantId, u64>>>,
-    whole: Arc<Semaphore>,
+    turns: Arc<Limit>,
+    memory_kib: Arc<Limit>,
 }
 
 /// Counts an upload of a tenant while it is in progress.
-struct OfTenant<'a>(&'a Uploads, &'a TenantId);
+struct OfTenant(Uploads, TenantId);
 
-impl Drop for OfTenant<'_> {
+impl Drop for OfTenant {
     fn drop(&mut self) {
         let mut by_tenant = self.0.lock_tenants();
-        if let Some(count) = by_tenant.get_mut(self.1) {
+        if let Some(count) = by_tenant.get_mut(&self.1) {
             *count -= 1;
             if *count == 0 {
-                by_tenant.remove(self.1);
+                by_tenant.remove(&self.1);
             }
         }
     }
@@ -77,19 +79,34 @@ impl Drop for OfTenant<'_> {
 pub(crate) struct Upload {
     pub(crate) name: String,
     pub(crate) bytes: Bytes,
-    /// Dropping this permit lets the next upload be read into memory.
-    _turn: OwnedSemaphorePermit,
+    /// The upload counts against the limits until it is dropped.
+    _counted: (OfTenant, OwnedSemaphorePermit, Share, Share),
+}
+
+fn kib(bytes: u64) -> usize {
+    usize::try_from(bytes.div_ceil(1024).min(u64::from(u32::MAX))).unwrap_or(usize::MAX)
 }
 
 impl Uploads {
-    pub(crate) fn new(options: &RestOptions) -> Self {
+    pub(crate) fn new(folder: &Path, bytes_max: u64) -> Self {
+        let memory_kib = |uploads: usize| kib(bytes_max).saturating_mul(uploads);
         Self {
-            folder: options.scratch.as_path().into(),
-            bytes_max: options.upload_bytes_max,
+            folder: folder.into(),
+            bytes_max,
             under_way: Arc::new(Semaphore::new(UPLOADS_MAX)),
             by_tenant: Arc::default(),
-            whole: Arc::new(Semaphore::new(WHOLE_MAX)),
+            turns: Arc::new(Limit::new("bundles are being compiled", WHOLE_PER_TENANT_MAX, UPLOADS_MAX)),
+            memory_kib: Arc::new(Limit::new(
+                "KiB of bundles are in memory",
+                memory_kib(WHOLE_PER_TENANT_MAX),
+                memory_kib(WHOLE_MAX),
+            )),
         }
+    }
+
+    /// Returns the number of a tenant's uploads in progress.
+    pub(crate) fn count(&self, tenant: &TenantId) -> u64 {
+        self.lock_tenants().get(tenant).copied().unwrap_or(0)
     }
 
     fn lock_tenants(&self) -> MutexGuard<'_, BTreeMap<TenantId, u64>> {
@@ -97,38 +114,38 @@ impl Uploads {
     }
 
     /// Counts another upload of a tenant, unless it would exceed the quota.
-    fn begin<'a>(&'a self, tenant: &'a TenantId, quota: Option<u64>) -> Result<OfTenant<'a>, RestError> {
+    fn begin(&self, tenant: &TenantId, quota: Option<u64>) -> Result<OfTenant, RestError> {
         let max = quota.unwrap_or(UPLOADS_PER_TENANT_MAX).min(UPLOADS_PER_TENANT_MAX);
         let mut by_tenant = self.lock_tenants();
         let count = by_tenant.entry(tenant.clone()).or_default();
         if *count >= max {
-            let text = format!("{max} uploads of the tenant are in progress, which is its limit: try again in a while");
+            let text = format!("{}: try again when an upload in progress has ended", Quota::Uploads.reached(max));
             return Err(RestError::new(StatusCode::TOO_MANY_REQUESTS, text));
         }
         *count += 1;
-        Ok(OfTenant(self, tenant))
+        Ok(OfTenant(self.clone(), tenant.clone()))
     }
 
     /// Receives the form's file. The quota limits the number of the tenant's uploads in progress.
     pub(crate) async fn receive(&self, tenant: &TenantId, quota: Option<u64>, form: Form) -> Result<Upload, RestError> {
-        let _counted = self.begin(tenant, quota)?;
-        let Ok(_place) = self.under_way.try_acquire() else {
+        if form.exceeds(self.bytes_max) {
+            return Err(self.too_large());
+        }
+        let counted = self.begin(tenant, quota)?;
+        let Ok(place) = self.under_way.clone().try_acquire_owned() else {
             let text = format!("{UPLOADS_MAX} uploads are in progress, which is the limit: try again in a while");
             return Err(RestError::new(StatusCode::SERVICE_UNAVAILABLE, text));
         };
-        let Form { mut parts, overhead } = form;
+        let Form { mut parts, overhead, .. } = form;
         let broken = |error| overhead.explain(&error);
-        let deadline = Instant::now() + PROGRESS_TIMEOUT;
-        while let Some(field) =
-            timeout_at(deadline, parts.next_field()).await.map_err(|_| stalled(0))?.map_err(broken)?
-        {
+        let mut progress = Progress::default();
+        while let Some(field) = progress.wait(parts.next_field()).await?.map_err(broken)? {
             if let Some(name) = name_of(&field) {
                 let (file, length) = self.write(field, &overhead).await?;
-                // The semaphore is never closed.
-                let turn = self.whole.clone().acquire_owned().await;
-                let turn = turn.map_err(|closed| self.storage_error(&Error::other(closed)))?;
+                let turn = self.turns.take_within(tenant, 1, TURN_TIMEOUT).await?;
+                let memory = self.memory_kib.take_within(tenant, kib(length), TURN_TIMEOUT).await?;
                 let bytes = read(file, length).await.map_err(|error| self.storage_error(&error))?;
-                return Ok(Upload { name, bytes, _turn: turn });
+                return Ok(Upload { name, bytes, _counted: (counted, place, turn, memory) });
             }
         }
         Err(RestError::bad_request(
@@ -136,8 +153,7 @@ impl Uploads {
         ))
     }
 
-    /// Writes a file to disk. Reads the upload to its end even if it cannot be stored. Otherwise the connection would
-    /// break while the client is sending, and the client would miss the response.
+    /// Writes a file to disk.
     async fn write(&self, mut field: Field<'_>, overhead: &Overhead) -> Result<(File, u64), RestError> {
         let broken = |error| overhead.explain(&error);
         let folder = self.folder.clone();
@@ -146,30 +162,23 @@ impl Uploads {
         let mut file = File::from_std(file);
         file.set_max_buf_size(BUFFER_BYTES);
         let mut file = BufWriter::with_capacity(BUFFER_BYTES, file);
-        let mut written = Ok(());
-        let mut length = 0;
-        let mut awaited = PROGRESS_BYTES;
-        let mut deadline = Instant::now() + PROGRESS_TIMEOUT;
-        while let Some(chunk) =
-            timeout_at(deadline, field.chunk()).await.map_err(|_| stalled(length))?.map_err(broken)?
-        {
+        let mut progress = Progress::default();
+        while let Some(chunk) = progress.wait(field.chunk()).await?.map_err(broken)? {
             overhead.take_as_file(chunk.len());
-            length += chunk.len() as u64;
-            if length >= awaited {
-                (awaited, deadline) = (length + PROGRESS_BYTES, Instant::now() + PROGRESS_TIMEOUT);
+            progress.add(chunk.len());
+            if progress.bytes > self.bytes_max {
+                return Err(self.too_large());
             }
-            if length <= self.bytes_max && written.is_ok() {
-                written = file.write_all(&chunk).await;
-            }
+            file.write_all(&chunk).await.map_err(|error| self.storage_error(&error))?;
         }
-        if length > self.bytes_max {
-            let max = self.bytes_max;
-            let text =
-                format!("The bundle has {length} bytes, but the limit is {max}: rest.upload.size-max sets the limit");
-            return Err(RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
-        }
-        written.and(file.flush().await).map_err(|error| self.storage_error(&error))?;
-        Ok((file.into_inner(), length))
+        file.flush().await.map_err(|error| self.storage_error(&error))?;
+        Ok((file.into_inner(), progress.bytes))
+    }
+
+    fn too_large(&self) -> RestError {
+        let text =
+            format!("The bundle is too large: the limit is {} bytes, and rest.upload.size-max sets it", self.bytes_max);
+        RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text)
     }
 
     fn storage_error(&self, error: &Error) -> RestError {
@@ -194,14 +203,6 @@ fn name_of(field: &Field<'_>) -> Option<String> {
     is_file.then(|| stated.filter(|name| !name.is_empty()).unwrap_or(UNNAMED).to_owned())
 }
 
-fn stalled(length: u64) -> RestError {
-    let text = format!(
-        "The upload was aborted after {length} bytes: at least {PROGRESS_BYTES} must arrive every {} s",
-        PROGRESS_TIMEOUT.as_secs()
-    );
-    RestError::new(StatusCode::REQUEST_TIMEOUT, text)
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -215,9 +216,7 @@ mod tests {
     use super::*;
 
     fn uploads(folder: &Path, bytes_max: u64) -> Uploads {
-        let under_way = Arc::new(Semaphore::new(1));
-        let whole = Arc::new(Semaphore::new(1));
-        Uploads { folder: folder.into(), bytes_max, under_way, by_tenant: Arc::default(), whole }
+        Uploads { under_way: Arc::new(Semaphore::new(1)), ..Uploads::new(folder, bytes_max) }
     }
 
     /// Returns a form with one part for each disposition. `body` is the content of the last part.

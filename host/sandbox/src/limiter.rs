@@ -46,7 +46,7 @@ impl Refusal {
                 format_bytes(declared_bytes)
             ),
             Self::TenantMemory { asked_bytes, limit_bytes } => format!(
-                "asked for memory that would bring the tenant's total on this TaskManager to {}; its quota is {}",
+                "asked for memory that would bring the tenant's total on this TaskManager to {}; its quota memory is {}",
                 format_bytes(asked_bytes),
                 format_bytes(limit_bytes)
             ),

@@ -160,6 +160,11 @@ impl Sandbox {
         self.0.faults.current()
     }
 
+    /// Returns the size of the linear memory of a tenant's instances, in bytes.
+    pub fn memory_of(&self, tenant: &TenantId) -> u64 {
+        self.0.shares.memory_of(tenant)
+    }
+
     /// Returns the number of instances in use in the engine's pool.
     pub fn instances_in_use(&self) -> u64 {
         self.0.engine.pooling_allocator_metrics().map_or(0, |pool| pool.component_instances())

@@ -56,6 +56,10 @@ impl Shares {
         self.tenants.load(Ordering::Relaxed) > 1
     }
 
+    pub(crate) fn memory_of(&self, tenant: &TenantId) -> u64 {
+        self.lock().places.memory_of(tenant)
+    }
+
     fn change_members<T>(&self, change: impl FnOnce(&mut Places) -> T) -> T {
         let mut state = self.lock();
         let changed = change(&mut state.places);

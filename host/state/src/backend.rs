@@ -172,6 +172,19 @@ impl KeyedBackend {
         self.total_bytes.saturating_add(after).saturating_sub(before)
     }
 
+    /// Returns the size of the scratch file, in bytes.
+    pub fn disk_bytes(&self) -> u64 {
+        match &self.store {
+            Store::Memory(_) => 0,
+            Store::Scratch(store) => store.disk_bytes(),
+        }
+    }
+
+    /// Drops replaced entries, until [`Self::total_bytes`] has shrunk by so much or none are left.
+    pub fn shrink_by(&mut self, bytes: u64) {
+        self.total_bytes = self.store.shrink(self.total_bytes, self.total_bytes.saturating_sub(bytes));
+    }
+
     /// Returns a state with the store and the options that its calls need.
     fn opened(&mut self, id: StateId) -> Result<(&mut State, &mut Store, &BackendOptions), StateError> {
         let count = self.states.len();

@@ -42,6 +42,11 @@ impl StorageAccess {
         Self(Arc::new(Inner { s3, scratch, requests: Requests::default(), clients: Mutex::default() }))
     }
 
+    /// Returns the folder for temporary files.
+    pub fn scratch(&self) -> &std::path::Path {
+        &self.0.scratch
+    }
+
     /// Opens the checkpoint store at a location. Creates a missing local folder. Blocks on local folders; sends no
     /// request to S3 yet.
     ///

@@ -24,7 +24,8 @@
 mod create;
 pub(crate) mod delete;
 mod error;
-mod metadata;
+pub(crate) mod metadata;
+mod objects;
 mod path;
 mod ranged;
 mod unfinished;
@@ -36,7 +37,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, stream};
 use millrace_protocol::StateBlob;
 use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, ObjectStoreExt};
@@ -48,6 +49,7 @@ use crate::StorageLocation;
 pub use error::CheckpointStoreError;
 pub(crate) use error::with_root_cause;
 pub use metadata::METADATA_FILE;
+pub use objects::StoredObject;
 pub(crate) use path::StorePath;
 pub use ranged::RangedFile;
 pub(crate) use unfinished::remove_old;
@@ -228,16 +230,8 @@ impl CheckpointStore {
     /// # Errors
     /// [`CheckpointStoreError::BadPath`] or [`CheckpointStoreError::List`].
     pub async fn list(&self, folder: Option<&str>) -> Result<Vec<ListedFile>, CheckpointStoreError> {
-        let folder = folder.map(StorePath::parse).transpose()?;
-        let below = folder.as_ref().map_or_else(|| self.prefix.clone(), |folder| self.key(folder));
-        let objects = self.store.list(Some(&below)).try_collect::<Vec<_>>().await;
-        let objects = objects.map_err(|cause| self.unlisted(folder.as_ref(), cause))?;
-        let inner = |path: &object_store::path::Path| -> Option<String> {
-            let parts: object_store::path::Path = path.prefix_match(&self.prefix)?.collect();
-            Some(parts.into())
-        };
-        let files = objects.iter().filter_map(|object| Some((inner(&object.location)?, object.size)));
-        let mut files: Vec<_> = files.map(|(path, bytes)| ListedFile { path, bytes }).collect();
+        let objects = self.objects(folder).await?.into_iter();
+        let mut files: Vec<_> = objects.map(|StoredObject { path, bytes, .. }| ListedFile { path, bytes }).collect();
         files.sort();
         Ok(files)
     }

@@ -20,6 +20,7 @@ mod local;
 mod location;
 mod manifest;
 mod s3;
+mod savepoint_archive;
 
 pub use access::StorageAccess;
 pub use blob_store::{BlobStore, StorageError};
@@ -27,7 +28,7 @@ pub use bundle::{
     Bundle, BundleError, BundleLimits, Component, MANIFEST_FILE, read_bundle, read_manifest, write_bundle,
 };
 pub use checkpoint::{
-    CheckpointFileWriter, CheckpointStore, CheckpointStoreError, ListedFile, METADATA_FILE, RangedFile,
+    CheckpointFileWriter, CheckpointStore, CheckpointStoreError, ListedFile, METADATA_FILE, RangedFile, StoredObject,
 };
 pub use digest::digest_of;
 pub use local::{CopyKey, CopyOwner, CopyWriter, LocalCopies, LocalFigures};
@@ -37,3 +38,4 @@ pub use manifest::{
     ManifestGraph, ManifestNode, MemorySize, NativeSpec, Runtime, Values, parse_toml,
 };
 pub use s3::S3Options;
+pub use savepoint_archive::{ArchiveError, SavepointArchive, check_scratch_room, pack_savepoint};

@@ -55,6 +55,11 @@ impl TimerService {
         self.queues.values().map(Queue::len).sum()
     }
 
+    /// Returns the memory that the timers take, in bytes.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     /// Returns whether no timer is set.
     pub fn is_empty(&self) -> bool {
         self.len() == 0

@@ -10,6 +10,7 @@
 //!
 //! [`TaskManager::start`] takes [`TaskManagerOptions`] and returns a [`TaskManagerHandle`].
 
+mod allowance;
 mod components;
 mod error;
 mod flame;

@@ -9,7 +9,6 @@
 
 mod files;
 mod reader;
-mod time;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,7 +20,6 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::error::TaskManagerError;
 use files::LogFiles;
-pub(crate) use time::rfc3339;
 
 /// Maximum size of one file of a subtask's log, in bytes. A full file is rotated, and one rotated file is kept.
 pub const LOG_FILE_BYTES_MAX: u64 = 8 * 1024 * 1024;
@@ -150,7 +148,7 @@ impl TaskLog {
         let text = if text.len() > LINE_BYTES_MAX { &text[..text.floor_char_boundary(LINE_BYTES_MAX)] } else { text };
         // A tab marks continuation lines, so that readers can tell them from new entries.
         let text = text.trim_end_matches(['\r', '\n']).replace('\n', "\n\t");
-        let line = format!("{} {} {operator} {}: {text}\n", rfc3339(now), level.as_str(), self.suffix);
+        let line = format!("{} {} {operator} {}: {text}\n", now.rfc3339(), level.as_str(), self.suffix);
         if self.logs.orders.try_send(Order::Line(Arc::clone(&self.key), line)).is_err() {
             self.dropped.fetch_add(counted.max(1), Ordering::Relaxed);
             self.logs.dropped.fetch_add(u64::from(counted == 0), Ordering::Relaxed);

@@ -72,6 +72,10 @@ pub(crate) struct TaskMetrics {
     operators: BTreeMap<NodeId, OperatorMetrics>,
     /// Records received by each gate, in the order of the deployment.
     gates: Vec<AtomicU64>,
+    /// The node of the task's source, if it has one.
+    source: Option<NodeId>,
+    /// Processor time of the whole task, including its guests.
+    processor_ns: AtomicU64,
     rates: Mutex<Rates>,
     /// Time of the last usage reading, and the cumulative values at that time.
     used: Mutex<(Duration, Usage)>,
@@ -90,6 +94,8 @@ impl TaskMetrics {
             gauges: std::array::from_fn(|_| AtomicU64::new(0)),
             operators: operators.into_iter().map(|node| (node, OperatorMetrics::new())).collect(),
             gates: Vec::new(),
+            source: None,
+            processor_ns: AtomicU64::new(0),
             rates: Mutex::default(),
             used: Mutex::default(),
             sampler: Sampler::default(),
@@ -101,6 +107,19 @@ impl TaskMetrics {
     pub(crate) fn with_gates(mut self, gates: usize) -> Self {
         self.gates.resize_with(gates, AtomicU64::default);
         self
+    }
+
+    pub(crate) fn with_source(self, source: Option<NodeId>) -> Self {
+        Self { source, ..self }
+    }
+
+    pub(crate) fn add_processor_time(&self, ns: u64) {
+        self.processor_ns.fetch_add(ns, Ordering::Relaxed);
+    }
+
+    /// Changes a gauge that adds up several parts, by the change of one of them.
+    pub(crate) fn adjust(&self, gauge: TaskGauge, before: u64, after: u64) {
+        self.gauges[usize::from(gauge)].fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
     }
 
     /// Starts the time account: the task is running, and busy.
@@ -227,27 +246,38 @@ impl TaskMetrics {
     pub(crate) fn take_usage(&self) -> Usage {
         let now = self.began.elapsed();
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
-        let (taken_at, before) = std::mem::replace(&mut *used, (now, self.used_so_far()));
+        let (taken_at, before) = *used;
+        // The host's time is a difference of two counters that are updated at different moments, so it may shrink.
+        let more = self.used_so_far() - before;
+        used.0 = now;
+        used.1 += more;
         let memory_bytes: u64 =
             self.operators.values().map(|operator| operator.memory_bytes.load(Ordering::Relaxed)).sum();
-        let since_ms = now.saturating_sub(taken_at).as_millis();
-        let memory_kib_ms = u128::from(memory_bytes / 1024) * since_ms;
-        Usage { memory_kib_ms: u64::try_from(memory_kib_ms).unwrap_or(u64::MAX), ..used.1 - before }
+        let gauge = |gauge| self.gauges[usize::from(gauge)].load(Ordering::Relaxed);
+        let state_bytes = gauge(TaskGauge::StateMemoryBytes) + gauge(TaskGauge::StateDiskBytes);
+        let since_ms = u64::try_from(now.saturating_sub(taken_at).as_millis()).unwrap_or(u64::MAX);
+        let memory_kib_ms = Usage::kib_ms(memory_bytes, since_ms);
+        Usage { memory_kib_ms, live_state_kib_ms: Usage::kib_ms(state_bytes, since_ms), ..more }
     }
 
     fn used_so_far(&self) -> Usage {
         let of = |operator: &OperatorMetrics, counter| operator.counters[usize::from(counter)].load(Ordering::Relaxed);
-        let processor_ns: u64 = self.operators.values().map(|operator| of(operator, OperatorCounter::CpuNs)).sum();
-        let figures = self.figures();
-        // A source has no input from other tasks, so the largest output of any operator counts: chained operators pass
-        // the same records on.
-        let read = self
-            .operators
-            .values()
-            .map(|operator| (of(operator, OperatorCounter::RecordsOut), of(operator, OperatorCounter::BytesOut)));
-        let (records, bytes) =
-            if self.gates.is_empty() { read.max().unwrap_or_default() } else { (figures.records_in, figures.bytes_in) };
-        Usage { processor_us: processor_ns / 1_000, records, bytes, ..Usage::default() }
+        let guests_ns: u64 = self.operators.values().map(|operator| of(operator, OperatorCounter::CpuNs)).sum();
+        let host_ns = self.processor_ns.load(Ordering::Relaxed).saturating_sub(guests_ns);
+        // A record counts where it enters the job. The host does not see records between fused operators, so for a
+        // source in a guest it counts those that first leave the guest.
+        let chain =
+            self.source.into_iter().flat_map(|source| self.operators.range(source..).map(|(_, metrics)| metrics));
+        let mut emitted =
+            chain.map(|operator| (of(operator, OperatorCounter::RecordsOut), of(operator, OperatorCounter::BytesOut)));
+        let (records, bytes) = emitted.find(|(records, _)| *records > 0).unwrap_or_default();
+        Usage {
+            processor_us: guests_ns / 1_000,
+            host_processor_us: host_ns / 1_000,
+            records,
+            bytes,
+            ..Usage::default()
+        }
     }
 
     /// Returns all cumulative counters: those of the task, then of each operator, then of the gates.

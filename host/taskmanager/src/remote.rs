@@ -6,7 +6,7 @@
 //!   time.
 //! - For a leader, a closed connection means a dead TaskManager. If the TaskManager finds the same leader again, it
 //!   stops all tasks and registers anew under a new id.
-//! - No task waits for a leader. While there is no leader, [`PresenceTracker`] records the tasks' messages, which are
+//! - Only connectors that call the leader wait for one. While there is no leader, [`PresenceTracker`] records the tasks' messages, which are
 //!   then dropped. The next leader gets a summary.
 
 use std::collections::VecDeque;
@@ -15,8 +15,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_connectors::Leader;
 use millrace_network::control::{ComponentClient, ControlEvent};
-use millrace_protocol::{ToJobManager, ToTaskManager};
+use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest, ToJobManager, ToTaskManager};
 use millrace_sandbox::Sandbox;
 use millrace_types::{Digest, Failure, FailureKind, LeaderEpoch, TaskManagerId, TenantId};
 use tokio::sync::mpsc;
@@ -60,9 +61,10 @@ pub async fn serve(
             () = &mut stop => return Ok(()),
             found = leaders.find(&id, LeaderEpoch(0), remote.registration_timeout, RETRY_MAX) => found?,
         };
-        let components = Arc::new(RemoteComponents::new(connection.client.components()));
+        let components = Arc::new(RemoteLeader::new(connection.client.components()));
         let (outbound, from_tasks) = mpsc::channel(OUTBOUND_MAX);
-        let life = TaskManagerOptions { id, ..options.clone() };
+        let reach = options.reach.clone().with_leader(components.clone());
+        let life = TaskManagerOptions { id, reach, ..options.clone() };
         let handle = TaskManager::start(life, sandbox.clone(), components.clone(), outbound)?;
         tracing::info!(id = %handle.id(), jobmanager = %connection.jobmanager, "connected to the JobManager");
         on_registered(&handle);
@@ -84,7 +86,7 @@ pub async fn serve(
 /// A TaskManager under one id, which serves one leader after another.
 struct Life {
     handle: TaskManagerHandle,
-    components: Arc<RemoteComponents>,
+    components: Arc<RemoteLeader>,
     from_tasks: mpsc::Receiver<ToJobManager>,
     tracker: PresenceTracker,
     /// Epoch of the newest leader that it was connected to.
@@ -200,10 +202,10 @@ impl Life {
     }
 }
 
-/// Components from the leader.
-struct RemoteComponents(RwLock<ComponentClient>);
+/// Fetches components from the current leader, and sends it the calls of connectors.
+struct RemoteLeader(RwLock<ComponentClient>);
 
-impl RemoteComponents {
+impl RemoteLeader {
     fn new(client: ComponentClient) -> Self {
         Self(RwLock::new(client))
     }
@@ -215,7 +217,7 @@ impl RemoteComponents {
 }
 
 #[async_trait]
-impl ComponentSource for RemoteComponents {
+impl ComponentSource for RemoteLeader {
     async fn fetch(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure> {
         let client = self.0.read().unwrap_or_else(PoisonError::into_inner).clone();
         let fetched = client.fetch(tenant, digest, COMPONENT_BYTES_MAX).await;
@@ -223,5 +225,13 @@ impl ComponentSource for RemoteComponents {
             let message = format!("the component {digest} cannot be fetched from the JobManager: {reason}");
             Failure::new(FailureKind::TaskManagerLost, message)
         })
+    }
+}
+
+#[async_trait]
+impl Leader for RemoteLeader {
+    async fn call(&self, request: LeaderRequest) -> Result<LeaderAnswer, CallError> {
+        let client = self.0.read().unwrap_or_else(PoisonError::into_inner).clone();
+        client.call(request).await
     }
 }

@@ -16,6 +16,7 @@ use millrace_types::{AllocationId, ExecutionState, Failure, FailureKind, LeaderE
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior};
 
+use crate::allowance::Allowances;
 use crate::components::{ComponentSource, Components};
 use crate::error::TaskManagerError;
 use crate::gauges::Gauges;
@@ -90,6 +91,7 @@ impl TaskManager {
             exchange: exchange.clone(),
             data: data.clone(),
             reach: options.reach.clone(),
+            allowances: Allowances::default(),
             checkpoint_storage: options.storage.clone(),
             outbound: outbound.clone(),
             scratch: scratch(&options)?,
@@ -215,9 +217,14 @@ impl TaskManager {
             TaskManagerHeartbeat { id, memory_free_bytes, allocated, figures, metrics: self.gauges.metrics() };
         self.outbox.push_back(ToJobManager::Heartbeat(heartbeat));
         if report_is_due {
+            self.charge_slots();
             self.tasks.take_usage().for_each(|(job, used)| self.usage.add(job, used));
             self.outbox.extend(self.usage.report());
         }
+    }
+
+    fn charge_slots(&mut self) {
+        self.usage.charge_slots(self.slots.granted().map(|(_, grant)| grant.job));
     }
 
     fn handle(&mut self, message: ToTaskManager) {
@@ -247,6 +254,7 @@ impl TaskManager {
     }
 
     fn request_slot(&mut self, request: SlotRequest) -> Result<(), StaleReason> {
+        self.charge_slots();
         self.slots.request(&request)?;
         let slots = vec![(request.slot, request.allocation)];
         self.outbox.push_back(ToJobManager::OfferSlots { job: request.job, slots });
@@ -262,6 +270,7 @@ impl TaskManager {
 
     /// Frees the slot of a released grant once its last task has ended.
     fn free_if_unused(&mut self, allocation: AllocationId) {
+        self.charge_slots();
         let job = self.slots.granted().find(|(_, grant)| grant.allocation == allocation).map(|(_, grant)| grant.job);
         if !self.tasks.uses(allocation)
             && let Some(slot) = self.slots.free(allocation)

@@ -85,7 +85,8 @@ impl TaskTable {
             return Err(StaleReason::UnknownAllocation);
         };
         let metrics = TaskMetrics::new(task.vertex.nodes.iter().map(|(node, _)| *node));
-        let metrics = Arc::new(metrics.with_gates(task.inputs.len()));
+        let source = task.vertex.nodes.iter().find(|(_, node)| node.kind.is_source()).map(|(node, _)| *node);
+        let metrics = Arc::new(metrics.with_gates(task.inputs.len()).with_source(source));
         let (stopper, stop) = stop_signal();
         let orders = OrderBox::default();
         let (assignments, receiver) = mpsc::channel(ASSIGNMENTS_MAX);
@@ -97,7 +98,7 @@ impl TaskTable {
             allocation: task.allocation,
             stopper,
             metrics: Arc::clone(&metrics),
-            source: nodes.iter().find(|(_, node)| node.kind.is_source()).map(|(node, _)| *node),
+            source,
             assignments,
             acknowledgements,
             orders: orders.clone(),

@@ -15,15 +15,23 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) struct UsageMeter {
     used: BTreeMap<JobId, Usage>,
     reported_at: Instant,
+    slots_charged_at: Instant,
 }
 
 impl UsageMeter {
     pub(crate) fn new() -> Self {
-        Self { used: BTreeMap::new(), reported_at: Instant::now() }
+        Self { used: BTreeMap::new(), reported_at: Instant::now(), slots_charged_at: Instant::now() }
     }
 
     pub(crate) fn add(&mut self, job: JobId, used: Usage) {
         *self.used.entry(job).or_default() += used;
+    }
+
+    /// Charges the job of each granted slot for the time since the last call. Call this before the grants change.
+    pub(crate) fn charge_slots(&mut self, holders: impl Iterator<Item = JobId>) {
+        let slot_ms = u64::try_from(self.slots_charged_at.elapsed().as_millis()).unwrap_or(0);
+        self.slots_charged_at += Duration::from_millis(slot_ms);
+        holders.for_each(|job| self.add(job, Usage { slot_ms, ..Usage::default() }));
     }
 
     /// Returns whether a report is due.

@@ -41,6 +41,8 @@ pub enum FailureKind {
     Internal,
     /// The bundle storage is temporarily unreadable.
     Storage,
+    /// The tenant has reached a quota.
+    Quota,
 }
 
 impl FailureKind {
@@ -63,6 +65,7 @@ impl FailureKind {
             Self::Checkpoint => "MR-CHECKPOINT",
             Self::Internal => "MR-INTERNAL",
             Self::Storage => "MR-STORAGE",
+            Self::Quota => "MR-QUOTA",
         }
     }
 

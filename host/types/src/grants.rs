@@ -1,4 +1,6 @@
-//! Grants: the external hosts and the environment variables that a tenant's code may access.
+//! Grants: the endpoints and the environment variables that a tenant's jobs may access.
+//!
+//! Invariant: [`Grant::covers`] alone decides whether a connection is allowed, whoever opens it. It knows no connector.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -7,19 +9,22 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Prefix of origins in the cluster's private network.
+/// Prefix of endpoints in the cluster's private network.
 const PRIVATE: &str = "private:";
 
 /// Maximum length of a host's name, in bytes.
 const HOST_BYTES_MAX: usize = 253;
 
-/// An origin that requests may go to: `https://HOST` or `http://HOST:PORT`. A host in a private network is written as
-/// `private:http://HOST`.
+/// Maximum length of a scheme, in bytes.
+const SCHEME_BYTES_MAX: usize = 40;
+
+/// An endpoint that connections may go to: `https://HOST`, `http://HOST:PORT`, or `CONNECTOR://HOST:PORT`. `private:`
+/// in front allows a name that resolves to a private network.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct HttpGrant {
-    /// Whether requests use HTTPS.
-    pub is_encrypted: bool,
-    /// A lower-case name, or an address.
+pub struct Grant {
+    /// `http`, `https`, or the name of a connector.
+    pub scheme: String,
+    /// A lower-case name or an address. `*.example.com` stands for all names below `example.com`.
     pub host: String,
     pub port: u16,
     /// Whether the host may have a loopback or private address.
@@ -28,130 +33,118 @@ pub struct HttpGrant {
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "\"{0}\" is not a valid origin: write https://HOST, http://HOST:PORT, or private:http://HOST for a private network"
+    "\"{0}\" is not a valid endpoint: write https://HOST, http://HOST:PORT, private:http://HOST for a private network, \
+     or HOST:PORT for a connector such as Kafka"
 )]
 pub struct GrantError(String);
 
-impl FromStr for HttpGrant {
+impl Grant {
+    /// Returns whether a connection to this place is allowed. Hosts are compared as written, not by their addresses.
+    pub fn covers(&self, scheme: &str, host: &str, port: u16) -> bool {
+        let host = host.to_ascii_lowercase();
+        let is_host = match self.host.strip_prefix('*') {
+            Some(domain) => host.ends_with(domain) && is_name(&host) && address(&host).is_none(),
+            None => host == self.host,
+        };
+        is_host && self.port == port && self.scheme.eq_ignore_ascii_case(scheme)
+    }
+
+    /// Returns the grant that allows a connection. One for a private network takes precedence.
+    pub fn find<'a>(grants: &'a BTreeSet<Self>, scheme: &str, host: &str, port: u16) -> Option<&'a Self> {
+        grants.iter().filter(|grant| grant.covers(scheme, host, port)).max_by_key(|grant| grant.is_private)
+    }
+
+    pub fn is_http(&self) -> bool {
+        default_port(&self.scheme).is_some()
+    }
+
+    /// Returns `HOST:PORT`.
+    pub fn authority(&self) -> String {
+        format!("{}:{}", self.host, self.port)
+    }
+}
+
+impl FromStr for Grant {
     type Err = GrantError;
 
     fn from_str(text: &str) -> Result<Self, GrantError> {
         let read = || {
-            let origin = text.strip_prefix(PRIVATE).unwrap_or(text);
-            let (scheme, authority) = origin.split_once("://")?;
-            let is_encrypted = match scheme.to_ascii_lowercase().as_str() {
-                "https" => true,
-                "http" => false,
-                _ => return None,
-            };
+            let lower = text.to_ascii_lowercase();
+            let (scheme, authority) = lower.strip_prefix(PRIVATE).unwrap_or(&lower).split_once("://")?;
             let authority = authority.strip_suffix('/').unwrap_or(authority);
-            // An IPv6 address has colons within its brackets.
-            let (host, port) = match authority.rsplit_once(':') {
-                Some((host, port)) if !port.ends_with(']') => (host, port.parse().ok().filter(|port| *port > 0)?),
-                _ => (authority, default_port(is_encrypted)),
-            };
-            let host = host.to_ascii_lowercase();
-            let address = address(&host);
-            let is_name = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
-            let is_host = address.is_some() || (is_name && !host.is_empty() && host.len() <= HOST_BYTES_MAX);
-            // An explicit address is allowed even if it is private.
-            let is_private = text.starts_with(PRIVATE) || address.is_some() || host == "localhost";
-            is_host.then_some(Self { is_encrypted, host, port, is_private })
+            let (host, port) = host_and_port(authority).or_else(|| Some((authority, default_port(scheme)?)))?;
+            let is_scheme = scheme.len() <= SCHEME_BYTES_MAX && is_name(scheme);
+            let is_host = address(host).is_some() || is_name(host.strip_prefix("*.").unwrap_or(host));
+            let is_private = lower.starts_with(PRIVATE) || is_local(host);
+            (is_scheme && is_host).then(|| Self { scheme: scheme.to_owned(), host: host.to_owned(), port, is_private })
         };
         read().ok_or_else(|| GrantError(text.chars().take(200).collect()))
     }
 }
 
-impl fmt::Display for HttpGrant {
+impl fmt::Display for Grant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_private && address(&self.host).is_none() && self.host != "localhost" {
+        if self.is_private && !is_local(&self.host) {
             f.write_str(PRIVATE)?;
         }
-        let scheme = if self.is_encrypted { "https" } else { "http" };
-        write!(f, "{scheme}://{}", self.host)?;
-        if self.port == default_port(self.is_encrypted) { Ok(()) } else { write!(f, ":{}", self.port) }
+        write!(f, "{}://{}", self.scheme, self.host)?;
+        if Some(self.port) == default_port(&self.scheme) { Ok(()) } else { write!(f, ":{}", self.port) }
     }
 }
 
-/// The address of a Kafka broker, `HOST:PORT`, in lower case.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct BrokerAddress(String);
+/// Splits `HOST:PORT`. An IPv6 address keeps its brackets.
+pub fn host_and_port(authority: &str) -> Option<(&str, u16)> {
+    let (host, port) = authority.rsplit_once(':').filter(|(host, _)| (1..=HOST_BYTES_MAX).contains(&host.len()))?;
+    Some((host, port.parse().ok().filter(|port| *port > 0)?))
+}
 
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("\"{0}\" is not a valid broker address: write HOST:PORT")]
-pub struct BrokerAddressError(String);
-
-impl FromStr for BrokerAddress {
-    type Err = BrokerAddressError;
-
-    fn from_str(text: &str) -> Result<Self, BrokerAddressError> {
-        let is_port = |port: &str| port.parse::<u16>().is_ok_and(|port| port > 0);
-        match text.rsplit_once(':') {
-            Some((host, port)) if !host.is_empty() && host.len() <= HOST_BYTES_MAX && is_port(port) => {
-                Ok(Self(text.to_ascii_lowercase()))
-            }
-            _ => Err(BrokerAddressError(text.chars().take(200).collect())),
-        }
+/// Returns the port to use if a URL has none. Only HTTP has one.
+pub fn default_port(scheme: &str) -> Option<u16> {
+    match scheme {
+        "http" => Some(80),
+        "https" => Some(443),
+        _ => None,
     }
 }
 
-impl fmt::Display for BrokerAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
+fn is_name(host: &str) -> bool {
+    (1..=HOST_BYTES_MAX).contains(&host.len())
+        && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
 }
 
-/// Returns the port to use if a URL has none.
-pub const fn default_port(is_encrypted: bool) -> u16 {
-    if is_encrypted { 443 } else { 80 }
+/// Whoever grants an address, or `localhost`, knows whether it is private.
+fn is_local(host: &str) -> bool {
+    address(host).is_some() || host == "localhost"
 }
 
 fn address(host: &str) -> Option<IpAddr> {
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host).parse().ok()
 }
 
-/// The endpoints that a tenant's connectors may reach. The default tenant may also reach the endpoints that the process
-/// allows.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct ConnectorGrants {
-    /// Origins of HTTP connectors.
-    pub http_origins: Vec<String>,
-    /// Brokers of Kafka connectors.
-    pub kafka_brokers: Vec<String>,
-}
-
 /// The resources that a tenant may access. Guests get a grant only if their bundle requests it; connectors need no
 /// request.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Grants {
-    /// The origins that requests may go to.
-    pub http: BTreeSet<HttpGrant>,
+    pub endpoints: BTreeSet<Grant>,
     /// The environment variables of TaskManagers that guests may read.
     pub env: BTreeSet<String>,
 }
 
 impl Grants {
-    /// Returns the subset of these grants that a bundle requests. `http` lists hosts with optional ports, and `env`
+    /// Returns the part of these grants that a bundle requests. `http` lists hosts with optional ports, and `env`
     /// lists variables.
     #[must_use]
     pub fn asked_for(&self, http: &[String], env: &[String]) -> Self {
-        let is_asked = |grant: &&HttpGrant| {
-            let HttpGrant { host, port, .. } = grant;
-            http.iter()
-                .any(|asked| asked.eq_ignore_ascii_case(host) || asked.eq_ignore_ascii_case(&format!("{host}:{port}")))
+        let narrowed = |grant: &Grant, asked: &str| {
+            let (host, port) = host_and_port(asked).unwrap_or((asked, grant.port));
+            let is_covered = grant.is_http() && grant.covers(&grant.scheme, host, port);
+            is_covered.then(|| Grant { host: host.to_ascii_lowercase(), ..grant.clone() })
         };
+        let endpoints = self.endpoints.iter().flat_map(|grant| http.iter().filter_map(|asked| narrowed(grant, asked)));
         Self {
-            http: self.http.iter().filter(is_asked).cloned().collect(),
+            endpoints: endpoints.collect(),
             env: self.env.iter().filter(|name| env.contains(name)).cloned().collect(),
         }
-    }
-
-    /// Returns the grant that allows a request, if there is one.
-    pub fn http(&self, is_encrypted: bool, host: &str, port: u16) -> Option<&HttpGrant> {
-        let is_meant = |grant: &&HttpGrant| {
-            grant.is_encrypted == is_encrypted && grant.port == port && grant.host.eq_ignore_ascii_case(host)
-        };
-        self.http.iter().find(is_meant)
     }
 }
 
@@ -161,34 +154,47 @@ mod tests {
     use super::*;
 
     #[test]
-    fn origins_are_read_and_written_alike() {
+    fn grants_are_read_and_written_alike() {
         for text in [
             "https://api.example.com",
             "http://a:8080",
             "private:http://db",
             "http://127.0.0.1:9",
             "https://[::1]:8443",
+            "https://[::1]",
+            "kafka://*.example.com:9092",
+            "postgres://db:5432",
         ] {
-            assert_eq!(text.parse::<HttpGrant>().unwrap().to_string(), text);
+            assert_eq!(text.parse::<Grant>().unwrap().to_string(), text);
         }
-        assert_eq!("HTTPS://A.example:443/".parse::<HttpGrant>().unwrap().to_string(), "https://a.example");
-        assert!("http://localhost".parse::<HttpGrant>().unwrap().is_private);
-        for wrong in
-            ["api.example.com", "ftp://a", "https://", "https://a/b", "https://a:0", "https://me@a", "http://*"]
-        {
-            assert!(wrong.parse::<HttpGrant>().is_err(), "{wrong}");
+        assert_eq!("HTTPS://A.example:443/".parse::<Grant>().unwrap().to_string(), "https://a.example");
+        assert!("http://localhost".parse::<Grant>().unwrap().is_private);
+        let wrong = "a.example kafka://a https:// https://a/b https://a:0 https://me@a http://* http://*a.b ://a:1";
+        for wrong in wrong.split(' ') {
+            assert!(wrong.parse::<Grant>().is_err(), "{wrong}");
         }
     }
 
     #[test]
+    fn a_wildcard_covers_only_names_below_its_domain() {
+        let grant: Grant = "kafka://*.example.com:9092".parse().unwrap();
+        assert!(grant.covers("kafka", "B1.eu.example.com", 9092));
+        for host in ["example.com", "evilexample.com", "a.example.com.evil", "evil/.example.com"] {
+            assert!(!grant.covers("kafka", host, 9092), "{host}");
+        }
+        assert!(!grant.covers("kafka", "a.example.com", 9093) && !grant.covers("http", "a.example.com", 9092));
+        assert!(!"http://*.0.1".parse::<Grant>().unwrap().covers("http", "127.0.0.1", 80));
+    }
+
+    #[test]
     fn a_bundle_has_what_is_granted_and_asked_for() {
+        let granted = ["https://a", "https://b:8443", "https://*.c", "kafka://a:9092"];
         let grants = Grants {
-            http: ["https://a", "https://b:8443"].iter().map(|text| text.parse().unwrap()).collect(),
+            endpoints: granted.iter().map(|text| text.parse().unwrap()).collect(),
             env: BTreeSet::from(["KEY".to_owned(), "OTHER".to_owned()]),
         };
-        let had = grants.asked_for(&["A".to_owned(), "c".to_owned()], &["KEY".to_owned(), "NONE".to_owned()]);
-        assert!(had.http(true, "a", 443).is_some() && had.http(false, "a", 443).is_none());
-        assert!(had.http(true, "b", 8443).is_none() && grants.http(true, "b", 8443).is_some());
+        let had = grants.asked_for(&["A", "b:443", "x.c", "d"].map(str::to_owned), &["KEY", "NONE"].map(str::to_owned));
+        assert_eq!(had.endpoints.iter().map(Grant::to_string).collect::<Vec<_>>(), ["https://a", "https://x.c"]);
         assert_eq!(had.env, BTreeSet::from(["KEY".to_owned()]));
     }
 }

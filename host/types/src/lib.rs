@@ -19,15 +19,17 @@ mod key_head;
 mod limits;
 mod log_tail;
 mod quantity;
+mod quota;
 mod setting;
 mod status;
+mod stream;
 mod suggestion;
 mod takeover;
 mod time;
 mod timer;
 mod usage;
 
-pub use access::{Quota, QuotaError, Role, RoleError};
+pub use access::{Role, RoleError};
 pub use accumulator::{Accumulated, AccumulatorError, Accumulators, TaskAccumulators};
 pub use blob::{BlobKey, BlobKind};
 pub use checkpoint::{
@@ -35,7 +37,7 @@ pub use checkpoint::{
 };
 pub use crash::{CrashAt, CrashAtError, CrashPoint, CrashPoints};
 pub use failure::{Failure, FailureKind};
-pub use grants::{BrokerAddress, BrokerAddressError, ConnectorGrants, GrantError, Grants, HttpGrant, default_port};
+pub use grants::{Grant, GrantError, Grants, default_port, host_and_port};
 pub use ids::{
     AllocationId, AttemptId, BundleId, Digest, IdError, JobId, LeaderEpoch, NodeId, SlotId, TaskManagerId, TenantId,
     TokenId, TriggerId, VertexId,
@@ -51,8 +53,10 @@ pub use limits::{
 };
 pub use log_tail::{LOG_TAIL_BYTES_MAX, LogTail};
 pub use quantity::{QuantityError, format_bytes, parse_bytes, parse_duration_ms, parse_seconds_ms};
+pub use quota::{Quota, QuotaError, stored_bytes};
 pub use setting::{Setter, Setting};
 pub use status::{ExecutionState, JobStatus};
+pub use stream::{STREAM_APPEND_BYTES_MAX, STREAM_RECORD_BYTES_MAX, StreamId, StreamName, StreamNameError};
 pub use suggestion::suggestion;
 pub use takeover::{TAKEOVERS_MAX, Takeover};
 pub use time::{EventTime, MAX_EVENT_TIME, MIN_EVENT_TIME, SteadyClock, Timestamp};

@@ -25,6 +25,11 @@ pub fn suggestion<'a>(unknown: &str, known: impl IntoIterator<Item = &'a str>) -
     known.max_by(|(one, _), (other, _)| one.total_cmp(other)).map(|(_, known)| known)
 }
 
+/// Returns the part of an error that suggests a known name, if one is close.
+pub(crate) fn did_you_mean<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> String {
+    suggestion(text, known).map_or_else(String::new, |meant| format!("; did you mean \"{meant}\"?"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

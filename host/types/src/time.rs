@@ -20,6 +20,14 @@ impl Timestamp {
         Self(self.0.saturating_add(ms))
     }
 
+    /// Returns the time as `2026-01-02T03:04:05.678Z`.
+    pub fn rfc3339(self) -> String {
+        let (year, month, day) = self.date();
+        let (seconds, millis) = (self.0 / 1_000, self.0 % 1_000);
+        let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
+        format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
+    }
+
     /// Returns year, month and day in the Gregorian calendar, in UTC. Source: Howard Hinnant, "chrono-Compatible
     /// Low-Level Date Algorithms". That algorithm starts each year in March, so that the leap day comes last.
     pub fn date(self) -> (u64, u64, u64) {
@@ -118,6 +126,19 @@ mod tests {
             }
             let expected = u64::try_from((set_to + at).as_millis()).unwrap_or_default();
             assert_eq!(clock.read(after(at).0, after(at).1), Timestamp(expected));
+        }
+    }
+
+    #[test]
+    fn known_moments_read_as_they_should() {
+        for (ms, text) in [
+            (0, "1970-01-01T00:00:00.000Z"),
+            (951_782_400_000, "2000-02-29T00:00:00.000Z"),
+            (1_709_251_199_999, "2024-02-29T23:59:59.999Z"),
+            (1_767_323_045_678, "2026-01-02T03:04:05.678Z"),
+            (4_107_542_400_000, "2100-03-01T00:00:00.000Z"),
+        ] {
+            assert_eq!(Timestamp(ms).rfc3339(), text);
         }
     }
 }

@@ -1,32 +1,81 @@
-//! The resources that guests use, for invoices.
+//! The resources that tenants use, for invoices.
 
 use std::ops::{AddAssign, Sub};
 
 use serde::{Deserialize, Serialize};
 
-/// Amounts that only grow.
+/// Amounts that only grow. They are stored as a list, so a new one at the end needs no new format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(from = "Vec<u64>", into = "Vec<u64>")]
 pub struct Usage {
     /// Processor time of guests, in microseconds.
     pub processor_us: u64,
     /// Linear memory over time, in kibibytes times milliseconds.
     pub memory_kib_ms: u64,
-    /// Records that tasks received from other tasks, and those that sources read.
+    /// Records that sources read.
     pub records: u64,
     /// Total size of these records, in bytes.
     pub bytes: u64,
-    /// State in checkpoints over time, in kibibytes times milliseconds.
+    /// State in checkpoints over time.
     pub state_kib_ms: u64,
+    /// Processor time of tasks outside their guests: connectors, state and exchanges.
+    pub host_processor_us: u64,
+    pub slot_ms: u64,
+    /// State and timers of running tasks over time, in memory or on disk.
+    pub live_state_kib_ms: u64,
+    pub file_kib_ms: u64,
+    pub savepoint_kib_ms: u64,
+    pub stream_kib_ms: u64,
+    /// Time that compiling uploads took.
+    pub compile_ms: u64,
+}
+
+impl Usage {
+    fn amounts(&mut self) -> [&mut u64; 12] {
+        [
+            &mut self.processor_us,
+            &mut self.memory_kib_ms,
+            &mut self.records,
+            &mut self.bytes,
+            &mut self.state_kib_ms,
+            &mut self.host_processor_us,
+            &mut self.slot_ms,
+            &mut self.live_state_kib_ms,
+            &mut self.file_kib_ms,
+            &mut self.savepoint_kib_ms,
+            &mut self.stream_kib_ms,
+            &mut self.compile_ms,
+        ]
+    }
+
+    fn combined(mut self, mut other: Self, combine: fn(u64, u64) -> u64) -> Self {
+        self.amounts().into_iter().zip(other.amounts()).for_each(|(own, other)| *own = combine(*own, *other));
+        self
+    }
+
+    /// Returns the amount for keeping so many bytes for so long.
+    pub fn kib_ms(bytes: u64, ms: u64) -> u64 {
+        u64::try_from(u128::from(bytes) * u128::from(ms) / 1024).unwrap_or(u64::MAX)
+    }
+}
+
+impl From<Vec<u64>> for Usage {
+    fn from(stored: Vec<u64>) -> Self {
+        let mut usage = Self::default();
+        usage.amounts().into_iter().zip(stored).for_each(|(amount, stored)| *amount = stored);
+        usage
+    }
+}
+
+impl From<Usage> for Vec<u64> {
+    fn from(mut usage: Usage) -> Self {
+        usage.amounts().map(|amount| *amount).into()
+    }
 }
 
 impl AddAssign for Usage {
     fn add_assign(&mut self, more: Self) {
-        let Self { processor_us, memory_kib_ms, records, bytes, state_kib_ms } = more;
-        self.processor_us = self.processor_us.saturating_add(processor_us);
-        self.memory_kib_ms = self.memory_kib_ms.saturating_add(memory_kib_ms);
-        self.records = self.records.saturating_add(records);
-        self.bytes = self.bytes.saturating_add(bytes);
-        self.state_kib_ms = self.state_kib_ms.saturating_add(state_kib_ms);
+        *self = self.combined(more, u64::saturating_add);
     }
 }
 
@@ -34,12 +83,6 @@ impl Sub for Usage {
     type Output = Self;
 
     fn sub(self, earlier: Self) -> Self {
-        Self {
-            processor_us: self.processor_us.saturating_sub(earlier.processor_us),
-            memory_kib_ms: self.memory_kib_ms.saturating_sub(earlier.memory_kib_ms),
-            records: self.records.saturating_sub(earlier.records),
-            bytes: self.bytes.saturating_sub(earlier.bytes),
-            state_kib_ms: self.state_kib_ms.saturating_sub(earlier.state_kib_ms),
-        }
+        self.combined(earlier, u64::saturating_sub)
     }
 }

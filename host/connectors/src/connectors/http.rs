@@ -1,7 +1,7 @@
 //! The `http-lookup` operator: sends a request to an HTTP service for each record.
 //!
 //! Invariants:
-//! - Requests only go to the origin in the options: no placeholder can change it, [`HttpOrigins`] must contain it, and
+//! - Requests only go to the origin in the options: no placeholder can change it, it must be granted, and
 //!   redirects are not followed.
 //! - The length of a response is limited before it is stored.
 
@@ -14,4 +14,3 @@ mod template;
 
 pub use options::HttpLookupPlan;
 pub use options::Options;
-pub use origins::HttpOrigins;

@@ -96,7 +96,7 @@ impl SourceConnector for Options {
     }
 
     async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        reach.http.check_url(&self.url)
+        reach.endpoints.check_url(&self.url)
     }
 
     async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
@@ -108,7 +108,7 @@ impl SourceConnector for Options {
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        context.reach.http.check_url(&self.url)?;
+        context.reach.endpoints.check_url(&self.url)?;
         let requests = self.client(&context.reach);
         Ok(Box::new(Poller { options: *self, context, requests, due: Instant::now() }))
     }

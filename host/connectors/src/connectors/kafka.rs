@@ -7,6 +7,7 @@
 //!   (`docs/decisions/051-kafka-transactions.md`).
 
 mod bad_records;
+mod broker_guard;
 mod columns;
 mod committable;
 mod credentials;
@@ -67,6 +68,10 @@ impl From<KafkaError> for ConnectorError {
             KafkaError::Credentials { remedy, .. } => *remedy,
             KafkaError::Unsupported { .. } => {
                 "use Kafka 3.0 or later; sources, and sinks with guarantee = \"at-least-once\", work from 2.4 on"
+            }
+            KafkaError::Forbidden(_) => {
+                "ask an admin to allow every broker with `millrace tenant allow TENANT kafka=HOST:PORT`; a host may \
+                 begin with \"*.\""
             }
             KafkaError::NoTopic { .. } => "create the topic, or correct its name",
             KafkaError::Lost(lost) if matches!(lost.cause, Cause::OtherCluster { .. }) => {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::HttpOrigins;
+use crate::Endpoints;
 use crate::http_tests::{Server, response};
 
 #[derive(Debug, PartialEq, Deserialize)]
@@ -68,7 +68,8 @@ async fn the_registrys_own_answers_are_final() {
 async fn the_next_address_is_tried_after_the_pause_that_was_asked_for() {
     let busy = Server::answering([response("429 Too Many Requests\r\nretry-after: 1", "")]).await;
     let other = Server::answering([found()]).await;
-    let reach = Reach { http: HttpOrigins::only([&*busy.origin, &*other.origin]).unwrap(), ..Reach::none() };
+    let reach =
+        Reach { endpoints: Endpoints::none().naming([&*busy.origin, &*other.origin]).unwrap(), ..Reach::none() };
     let options = json!({ "url": format!("{}, {}/", busy.origin, other.origin) });
     let client = open(&reach, options.clone()).await;
     let began = Instant::now();

@@ -96,7 +96,7 @@ impl RegistryOptions {
     /// Checks that connectors may reach the registry and its identity provider.
     pub fn check_reach(&self, reach: &Reach) -> Result<(), ConnectorError> {
         let provider = self.oauth.as_ref().map(|oauth| oauth.url.as_str());
-        self.urls().chain(provider).try_for_each(|url| reach.http.check_url(url))
+        self.urls().chain(provider).try_for_each(|url| reach.endpoints.check_url(url))
     }
 
     /// Returns the options for requests while a user waits.

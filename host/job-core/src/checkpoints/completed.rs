@@ -107,9 +107,14 @@ pub struct VertexFigures {
 impl CompletedCheckpoint {
     /// Returns the files that the checkpoint refers to; a file may occur more than once.
     pub fn files(&self) -> impl Iterator<Item = &str> {
+        self.blobs().filter_map(StateBlob::path)
+    }
+
+    /// Returns all its state, in files or inline.
+    pub fn blobs(&self) -> impl Iterator<Item = &StateBlob> {
         let snapshots = self.operators.values().flat_map(|operator| operator.subtasks.values());
         let blobs = snapshots.flat_map(operator_blobs);
-        blobs.chain(self.in_flight.iter().map(|in_flight| &in_flight.records.batches)).filter_map(StateBlob::path)
+        blobs.chain(self.in_flight.iter().map(|in_flight| &in_flight.records.batches))
     }
 }
 

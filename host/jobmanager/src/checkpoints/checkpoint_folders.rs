@@ -15,6 +15,7 @@ use millrace_types::{JobId, SAVEPOINT_FOLDER_BYTES_MAX, TenantId};
 
 use crate::error::{DispatcherError, lost_task};
 use crate::options::JobManagerOptions;
+use crate::tenancy::folders;
 
 /// The folders of the cluster in which a client may place state.
 const WRITABLE: &[Contents] = &[Contents::Checkpoints, Contents::Savepoints];
@@ -36,7 +37,7 @@ pub(crate) async fn within_roots(
     tenant: &TenantId,
     path: &str,
 ) -> Result<StorageLocation, DispatcherError> {
-    resolve(options, tenant, options.reach.files.for_state_of(tenant, WRITABLE), path).await
+    resolve(options, tenant, folders::roots_with_own(options, tenant).for_state_of(tenant, WRITABLE), path).await
 }
 
 async fn resolve(
@@ -89,13 +90,7 @@ pub(crate) async fn savepoint_folder(
     let parent = match (stated.filter(|path| !path.is_empty()), configured) {
         (Some(path), _) => within_roots(options, tenant, path).await?,
         (None, Some(folder)) => of_tenant(folder, tenant),
-        (None, None) => {
-            return Err(DispatcherError::Invalid(
-                "Config key [execution.checkpointing.savepoint-dir] is not set. Property [target-directory] must be \
-                 provided."
-                    .to_owned(),
-            ));
-        }
+        (None, None) => folders::savepoints(options, tenant),
     };
     let job = job.to_string();
     let random: [u8; 6] = rand::random();
@@ -111,12 +106,16 @@ pub(crate) async fn restore_folder(
 ) -> Result<RestoreFolder, DispatcherError> {
     let path = local(path);
     let folder = path.strip_suffix(METADATA_FILE).filter(|rest| rest.ends_with('/')).unwrap_or(path);
-    let roots = options.reach.files.for_state_of(tenant, READABLE);
+    let roots = folders::roots_with_own(options, tenant).for_state_of(tenant, READABLE);
     let found = match resolve(options, tenant, roots.clone(), folder).await {
         Ok(location) => RestoreFolder { location, own_only: false },
+        // Uploaded savepoints have the name of a tenant of another cluster.
+        Err(_) if let Some(location) = within(folder, [&folders::savepoints(options, tenant)]).await => {
+            RestoreFolder { location: check_length(location)?, own_only: false }
+        }
         Err(refused) => {
-            let location = within_own_folders(options, folder).await.ok_or(refused)?;
-            RestoreFolder { location: check_length(location)?, own_only: true }
+            let configured = [&options.checkpoint_dir].into_iter().chain(&options.savepoint_dir).collect::<Vec<_>>();
+            RestoreFolder { location: check_length(within(folder, configured).await.ok_or(refused)?)?, own_only: true }
         }
     };
     // A disposal deletes the folder with everything in it.
@@ -124,10 +123,13 @@ pub(crate) async fn restore_folder(
     if encloses { Err(reserved(&found.location)) } else { Ok(found) }
 }
 
-/// Resolves a folder that lies in the cluster's folder for checkpoints or savepoints.
-async fn within_own_folders(options: &JobManagerOptions, folder: &str) -> Option<StorageLocation> {
+/// Resolves a folder that lies in one of the cluster's.
+async fn within<'a>(
+    folder: &str,
+    of_cluster: impl IntoIterator<Item = &'a StorageLocation, IntoIter: Send> + Send,
+) -> Option<StorageLocation> {
     let location = canonical(StorageLocation::parse(folder).ok()?).await?;
-    for known in [Some(&options.checkpoint_dir), options.savepoint_dir.as_ref()].into_iter().flatten() {
+    for known in of_cluster {
         if canonical(known.clone()).await.is_some_and(|known| location.is_within(&known)) {
             return Some(location);
         }

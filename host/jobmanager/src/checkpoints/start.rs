@@ -48,6 +48,16 @@ pub(crate) async fn named(
         // Report the savepoint as missing, so that other tenants do not learn that it exists.
         return Err(missing(format!("{folder}/_metadata is missing")));
     }
+    if !found.checkpoint.kind.is_savepoint() {
+        // Its files lie beside its folder. A tenant can write any metadata, so it must be allowed to be there, too.
+        let beside = checkpoint_folders::restore_folder(options, tenant, &folder.parent().to_string()).await;
+        if !beside.is_ok_and(|beside| beside.own_only == own_only) {
+            return Err(missing(format!(
+                "it is a checkpoint, whose files lie in {}, which is not allowed",
+                folder.parent()
+            )));
+        }
+    }
     Ok((folder, found))
 }
 

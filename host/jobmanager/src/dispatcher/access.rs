@@ -1,15 +1,15 @@
-//! Authentication and authorization: tokens, roles and tenants.
+//! Authentication and authorization: tokens and roles.
 //!
 //! Invariants:
 //! - Only the response that creates a token contains it. The cluster stores its SHA-256.
-//! - A new token never has more rights or a later expiry than its creator's token.
+//! - A new token never has more rights or a later expiry than its creator's token. A browser's session does not
+//!   limit the expiry, since it stands for a user.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use millrace_metadata_core::{Command, TenantRecord, TokenRecord, TokenRule};
+use millrace_metadata_core::{Command, Creator, Response, TokenRecord, TokenRule, TokenScope};
 use millrace_storage::digest_of;
-use millrace_types::{BrokerAddress, Digest, Grants, Quota, Role, TenantId, Timestamp, TokenId};
+use millrace_types::{Digest, Role, TenantId, Timestamp, TokenId};
 
 use crate::clock;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
@@ -33,12 +33,18 @@ pub struct Principal {
     pub subject: Option<String>,
     /// When the token expires, if it does.
     pub expires_at: Option<Timestamp>,
+    pub scope: TokenScope,
 }
 
 impl Principal {
     /// Returns the principal of all requests to a cluster that requires no tokens.
     pub fn anonymous() -> Self {
-        Self { tenant: TenantId::default_tenant(), role: Role::Admin, token: None, subject: None, expires_at: None }
+        let (token, subject, expires_at, scope) = Default::default();
+        Self { tenant: TenantId::default_tenant(), role: Role::Admin, token, subject, expires_at, scope }
+    }
+
+    fn as_creator(&self) -> Option<Creator> {
+        self.subject.clone().map(Creator::User).or(self.token.map(Creator::Token))
     }
 }
 
@@ -50,6 +56,7 @@ pub struct NewToken {
     pub name: String,
     /// Lifetime in milliseconds; `None`: valid until revoked.
     pub lifetime_ms: Option<u64>,
+    pub scope: TokenScope,
 }
 
 impl Dispatcher {
@@ -62,13 +69,12 @@ impl Dispatcher {
         }
         let state = self.services.records.state();
         let known = state.token(&digest).filter(|known| !known.has_expired(clock::now()))?;
-        Some(Principal {
-            tenant: known.tenant.clone(),
-            role: known.role,
-            token: id,
-            subject: None,
-            expires_at: known.expires_at,
-        })
+        let subject = match (&known.scope, &known.created_by) {
+            (TokenScope::Session, Some(Creator::User(subject))) => Some(subject.clone()),
+            _ => None,
+        };
+        let TokenRecord { tenant, role, expires_at, scope, .. } = (**known).clone();
+        Some(Principal { tenant, role, token: id, subject, expires_at, scope })
     }
 
     /// Returns whether the cluster is from a release without tokens, and has never had one.
@@ -80,6 +86,27 @@ impl Dispatcher {
     pub async fn ends_waiver(&self) {
         let mut states = self.services.records.watch();
         while self.waives_tokens() && states.changed().await.is_some() {}
+    }
+
+    /// Refuses the users of a suspended tenant. An admin can still act for it.
+    ///
+    /// # Errors
+    /// [`DispatcherError::Forbidden`].
+    pub fn check_active(&self, principal: &Principal) -> Result<(), DispatcherError> {
+        if principal.role < Role::Admin && self.services.records.state().is_suspended(&principal.tenant) {
+            let tenant = &principal.tenant;
+            return Err(DispatcherError::Forbidden(format!(
+                "The tenant {tenant} is suspended: ask an admin of the cluster"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Waits until the principal's tenant is suspended or removed.
+    pub async fn shuts_out(&self, principal: &Principal) {
+        let mut states = self.services.records.watch();
+        let exists = || self.services.records.state().knows_tenant(&principal.tenant);
+        while exists() && self.check_active(principal).is_ok() && states.changed().await.is_some() {}
     }
 
     /// Waits until a token is no longer valid.
@@ -121,7 +148,7 @@ impl Dispatcher {
         principal: &Principal,
         wanted: NewToken,
     ) -> Result<(String, TokenId, TokenRecord), DispatcherError> {
-        let NewToken { role, name, lifetime_ms } = wanted;
+        let NewToken { role, name, lifetime_ms, scope } = wanted;
         if role > principal.role {
             let text = format!(
                 "a token cannot have a higher role than its creator: you are {}, but requested {role}",
@@ -131,11 +158,18 @@ impl Dispatcher {
         }
         let created_at = clock::now();
         let wanted_end = lifetime_ms.map(|lifetime| Timestamp(created_at.0.saturating_add(lifetime)));
-        let expires_at = [wanted_end, principal.expires_at].into_iter().flatten().min();
-        let record = TokenRecord { tenant: principal.tenant.clone(), role, name, created_at, expires_at };
+        let is_session = [&principal.scope, &scope].contains(&&TokenScope::Session);
+        let expires_at = [wanted_end, principal.expires_at.filter(|_| !is_session)].into_iter().flatten().min();
+        let (tenant, created_by) = (principal.tenant.clone(), principal.as_creator());
+        let record =
+            TokenRecord { tenant, role, name, created_at, expires_at, scope, parent: created_by.clone(), created_by };
         let token = format!("{TOKEN_PREFIX}{}", Digest::from_bytes(rand::random()));
         let digest = digest_of(token.as_bytes());
-        self.services.records.write(Command::AddToken { digest, token: record.clone() }).await?;
+        // The admin token of the configuration is not recorded.
+        let is_recorded =
+            |id: &TokenId| self.services.options.admin_token.as_ref().is_none_or(|admin| admin.id() != *id);
+        let asked_by = principal.token.filter(is_recorded);
+        self.services.records.write(Command::AddToken { digest, token: Box::new(record.clone()), asked_by }).await?;
         Ok((token, digest.into(), record))
     }
 
@@ -150,15 +184,21 @@ impl Dispatcher {
         if has_admin || self.services.options.admin_token.is_some() {
             return Ok(None);
         }
-        let wanted = NewToken { role: Role::Admin, name: FIRST_TOKEN.to_owned(), lifetime_ms: None };
+        let wanted =
+            NewToken { role: Role::Admin, name: FIRST_TOKEN.to_owned(), lifetime_ms: None, scope: TokenScope::Role };
         self.create_token(&Principal::anonymous(), wanted).await.map(|(token, ..)| Some(token))
     }
 
-    /// Revokes a token of the principal's tenant.
+    /// Revokes a token of the principal's tenant, and with `cascade` all that descend from it. Returns their ids.
     ///
     /// # Errors
     /// [`DispatcherError::Forbidden`] if the token allows more than the principal may do.
-    pub async fn revoke_token(&self, principal: &Principal, token: TokenId) -> Result<(), DispatcherError> {
+    pub async fn revoke_token(
+        &self,
+        principal: &Principal,
+        token: TokenId,
+        cascade: bool,
+    ) -> Result<Vec<TokenId>, DispatcherError> {
         let tenant = principal.tenant.clone();
         let stronger = self
             .as_tenant(tenant.clone())
@@ -169,62 +209,39 @@ impl Dispatcher {
             let text = format!("the token {token} has a higher role than yours ({})", principal.role);
             return Err(DispatcherError::Forbidden(text));
         }
+        let is_own = self.services.records.state().tokens().any(|(id, known)| id == token && known.tenant == tenant);
+        if cascade && is_own {
+            return self.revoke_trees(vec![token]).await;
+        }
         self.services.records.write(Command::RevokeToken { tenant, token }).await?;
-        Ok(())
+        Ok(vec![token])
     }
 
-    /// Returns all tenants, with their quotas and grants.
-    pub fn tenants(&self) -> BTreeMap<TenantId, Arc<TenantRecord>> {
+    /// Revokes the tokens that somebody has made, and all that descend from them. An admin revokes those of all tenants.
+    ///
+    /// # Errors
+    /// If the metadata log cannot record it.
+    pub async fn revoke_made_by(
+        &self,
+        principal: &Principal,
+        creator: Creator,
+    ) -> Result<Vec<TokenId>, DispatcherError> {
+        let creator = Some(creator);
+        let may = |token: &TokenRecord| {
+            principal.role == Role::Admin || (token.tenant == principal.tenant && token.role <= principal.role)
+        };
         let state = self.services.records.state();
-        let added = state.added_tenants().map(|(id, record)| (id.clone(), Arc::clone(record)));
-        std::iter::once((TenantId::default_tenant(), Arc::default())).chain(added).collect()
+        let made =
+            state.tokens().filter(|(_, token)| may(token) && (token.created_by == creator || token.parent == creator));
+        let roots = made.map(|(id, _)| id).collect();
+        self.revoke_trees(roots).await
     }
 
-    /// Adds a tenant.
-    ///
-    /// # Errors
-    /// [`DispatcherError::Conflict`] if it exists already.
-    pub async fn add_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
-        self.services.records.write(Command::AddTenant { tenant, at: clock::now() }).await?;
-        Ok(())
-    }
-
-    /// Removes a tenant with its tokens and its history.
-    ///
-    /// # Errors
-    /// [`DispatcherError::Conflict`] if it has bundles or unfinished jobs.
-    pub async fn remove_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
-        self.services.records.write(Command::RemoveTenant { tenant }).await?;
-        Ok(())
-    }
-
-    /// Changes which hosts, variables and brokers a tenant's code may access, for jobs that start from now on.
-    ///
-    /// # Errors
-    /// [`DispatcherError::NotFound`] if there is no such tenant.
-    pub async fn set_grants(
-        &self,
-        tenant: TenantId,
-        grants: Grants,
-        brokers: BTreeSet<BrokerAddress>,
-    ) -> Result<(), DispatcherError> {
-        self.services.records.write(Command::SetGrants { tenant: tenant.clone(), grants }).await?;
-        self.services.records.write(Command::SetBrokers { tenant, brokers }).await?;
-        Ok(())
-    }
-
-    /// Changes a tenant's quotas; `None` removes a limit.
-    ///
-    /// # Errors
-    /// [`DispatcherError::NotFound`] if there is no such tenant.
-    pub async fn set_quotas(
-        &self,
-        tenant: TenantId,
-        quotas: BTreeMap<Quota, Option<u64>>,
-    ) -> Result<(), DispatcherError> {
-        self.services.records.write(Command::SetQuotas { tenant, quotas }).await?;
-        self.services.resources.set_slot_quotas(&self.services.records.state()).await;
-        Ok(())
+    async fn revoke_trees(&self, roots: Vec<TokenId>) -> Result<Vec<TokenId>, DispatcherError> {
+        match self.services.records.write(Command::RevokeTokenTrees { roots }).await? {
+            Response::Revoked(revoked) => Ok(revoked),
+            other => Err(DispatcherError::Internal(format!("revoking tokens was answered with {other:?}"))),
+        }
     }
 }
 
@@ -235,15 +252,5 @@ impl TenantDispatcher {
         let now = clock::now();
         let own = state.tokens().filter(|(_, token)| token.tenant == self.tenant && !token.has_expired(now));
         own.map(|(id, token)| (id, Arc::clone(token))).collect()
-    }
-
-    /// Returns the tenant's grants: the hosts and variables that its code may access.
-    pub fn grants(&self) -> Grants {
-        self.services.records.state().grants(&self.tenant)
-    }
-
-    /// Returns the Kafka brokers that the tenant's connectors may access.
-    pub fn brokers(&self) -> Vec<String> {
-        self.services.records.state().brokers(&self.tenant).map(ToString::to_string).collect()
     }
 }

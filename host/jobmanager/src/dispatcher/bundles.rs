@@ -7,7 +7,8 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use millrace_metadata_core::{BundleRecord, Command, Response};
 use millrace_storage::{Bundle, Manifest};
-use millrace_types::{BlobKey, BlobKind, BundleId, TenantId};
+use millrace_types::{BlobKey, BlobKind, BundleId, TenantId, Usage};
+use tokio::time::Instant;
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
@@ -26,7 +27,11 @@ impl TenantDispatcher {
         // A bare component takes its application name from the file name, also when the stored bundle is read again.
         let file_name = BundleId::nearest_file_name(file_name.rsplit(['/', '\\']).next().unwrap_or_default());
         let bundle = services.bundles.read(file_name.clone(), bytes).await?;
-        services.planner.check(&self.tenant, &bundle).await?;
+        let began = Instant::now();
+        let checked = services.planner.check(&self.tenant, &bundle).await;
+        let compile_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        services.monitoring.meters.add_to_tenant(&self.tenant, Usage { compile_ms, ..Usage::default() });
+        checked?;
         let id = BundleId::new(bundle.digest, &file_name);
         let blobs = blobs_of(&self.tenant, &bundle);
         let keys = blobs.iter().map(|(key, _)| key.clone()).collect();
@@ -113,8 +118,8 @@ impl TenantDispatcher {
             None => None,
         };
         let quotas = InstanceQuotas::of(&services.records.state(), &self.tenant);
-        let input =
-            PlanInput { tenant: &self.tenant, quotas, manifest: &manifest, components, builder: builder.as_ref() };
+        let reach = &services.calls.reach_of(&self.tenant);
+        let input = PlanInput { reach, quotas, manifest: &manifest, components, builder: builder.as_ref() };
         let plan = services.planner.plan(input, &request.args, parallelism).await?;
         let others =
             offers::used(&plan.stream_graph).into_iter().filter_map(|name| Some((name, components.get(name)?)));

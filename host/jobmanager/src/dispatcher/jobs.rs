@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_graph::JobGraph;
+use millrace_graph::{JobGraph, NodeKind, StreamGraph, StreamNode};
 use millrace_job_core::{CompletedCheckpoint, Input, JobView, fit_graph};
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
@@ -63,7 +63,7 @@ impl TenantDispatcher {
     pub async fn run(&self, id: &BundleId, request: RunRequest) -> Result<JobId, DispatcherError> {
         let services = &self.services;
         let settings = RunSettings::parse(&request.options)?;
-        self.check_state()?;
+        self.check_state().await?;
         settings.job_options(&services.options)?;
         let checkpoints = settings.checkpoint_options(&services.options)?;
         // Held until the job is recorded.
@@ -155,7 +155,7 @@ impl TenantDispatcher {
         is_checkpointed: bool,
     ) -> Result<SourceStarts, Failure> {
         let services = &self.services;
-        let reach = services.launcher.splits.reach_of(&services.records, &self.tenant)?;
+        let reach = services.calls.reach_of(&self.tenant);
         let starts = SourceStarts::decide(job, graph, from, &reach).await?;
         starts.write(&services.options.storage, folder, is_checkpointed).await?;
         Ok(starts)
@@ -270,14 +270,21 @@ impl TenantDispatcher {
 
     /// Returns rows of a job's `collect` sinks from a position on; waits up to `wait_ms` for the first one.
     pub async fn results(&self, job: JobId, from: u64, wait_ms: u64) -> Result<ResultRows, DispatcherError> {
-        self.job(job)?;
+        let graph = self.job(job)?.record.submission.stream_graph.clone();
         let deadline = Instant::now() + Duration::from_millis(wait_ms.min(RESULTS_WAIT_MS_MAX));
         let ready = tokio::time::timeout_at(deadline, self.services.unready.wait_for(job)).await;
         let Some(entry) = self.services.registry.of_tenant(&self.tenant, job) else {
+            if ready.is_ok() && may_collect(&graph) {
+                return Err(DispatcherError::Gone(format!(
+                    "the results of job {job} are gone: they are kept in the leader's memory, and only for the jobs that \
+                     ended last; run the job again, or write its results to a stream or to files"
+                )));
+            }
             return Ok(ResultRows { rows: Vec::new(), next: from, end: ready.is_ok() });
         };
         let found = entry.results.fetch(from, deadline).await;
         let found = found.map_err(|error| match error {
+            ResultsError::Gone { first, .. } if from < first => DispatcherError::Gone(error.to_string()),
             ResultsError::Gone { .. } => DispatcherError::Invalid(error.to_string()),
             ResultsError::Restarted => DispatcherError::Conflict(error.to_string()),
         })?;
@@ -311,6 +318,15 @@ impl TenantDispatcher {
             RunSettings::parse(&job.record.submission.settings).ok().and_then(|settings| settings.state_backend());
         stated.unwrap_or(self.services.options.state_backend)
     }
+}
+
+/// Returns false if an encoded graph surely has no sink whose rows go to the client.
+fn may_collect(graph: &[u8]) -> bool {
+    let collects = |node: &StreamNode| match &node.kind {
+        NodeKind::NativeSink(connector) => millrace_connectors::sink(connector).is_ok_and(|sink| sink.is_collected()),
+        _ => false,
+    };
+    postcard::from_bytes::<StreamGraph>(graph).map_or(true, |graph| graph.nodes.iter().any(collects))
 }
 
 fn no_such_job(job: JobId) -> DispatcherError {

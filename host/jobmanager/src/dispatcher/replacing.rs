@@ -102,7 +102,7 @@ impl TenantDispatcher {
         let Ok(newest) = checkpoint_files::read_pointer(&services.options.storage, job, pointer).await else {
             return Ok(());
         };
-        let reach = services.launcher.splits.reach_of(&services.records, &self.tenant)?;
+        let reach = services.calls.reach_of(&self.tenant);
         SourceStarts::decide(job, graph, Some(&newest.checkpoint), &reach).await.map(drop)
     }
 

@@ -30,7 +30,7 @@ impl TenantDispatcher {
     pub async fn savepoint(&self, job: JobId, request: SavepointRequest) -> Result<TriggerId, DispatcherError> {
         let info = self.running(job)?;
         if request.stop.is_none() {
-            self.check_state()?;
+            self.check_state().await?;
         }
         let folder = self.savepoint_folder(&info, request.target.as_deref()).await?.to_string().into();
         let stop = request.stop;
@@ -92,7 +92,7 @@ impl TenantDispatcher {
         self.outcome(None, trigger, Kind::Disposal)
     }
 
-    async fn delete_savepoint(&self, path: &str) -> Result<(), DispatcherError> {
+    pub(crate) async fn delete_savepoint(&self, path: &str) -> Result<(), DispatcherError> {
         let (folder, description) = start::named(&self.services.options, &self.tenant, path).await?;
         let _held = self.services.folders.hold_unused(&self.tenant, &folder, None).await?;
         Ok(checkpoint_files::delete_foreign(&self.services.options.storage, &folder, &description.checkpoint).await?)

@@ -63,7 +63,7 @@ impl TenantDispatcher {
             return self.ask(job, Kind::Upgrade, request.trigger, input).await;
         }
         // Fails early if the savepoint or the new job would be refused.
-        self.check_state()?;
+        self.check_state().await?;
         self.savepoint_folder(&info, request.target.as_deref()).await?;
         let run = match required_parallelism(&info, &order.code.graph) {
             Some(required) if request.parallelism.is_none() => {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_metadata_core::TenantUsage;
-use millrace_types::JobStatus;
 
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 
@@ -26,10 +25,14 @@ impl TenantDispatcher {
         self.services.records.state().usage(&self.tenant).cloned().unwrap_or_default()
     }
 
-    /// Returns the size of the state in the newest checkpoints of the tenant's jobs, in bytes.
+    /// Returns the size of the state in the newest checkpoints of the tenant's jobs, in bytes. Ended jobs count as long
+    /// as they retain a checkpoint.
     pub(crate) fn checkpoint_bytes(&self) -> u64 {
-        let views = self.services.registry.views();
-        let own = views.iter().filter(|view| view.tenant == self.tenant && !matches!(view.status, JobStatus::Finished));
-        own.filter_map(|view| view.checkpoints.latest_completed.as_ref()).map(|newest| newest.figures.state_bytes).sum()
+        let retaining = self.job_records().into_iter().filter(|record| !record.checkpoints.is_empty());
+        let newest = retaining.filter_map(|record| {
+            let entry = self.services.registry.of_tenant(&self.tenant, record.submission.id)?;
+            entry.view.borrow().checkpoints.latest_completed.clone()
+        });
+        newest.map(|newest| newest.figures.state_bytes).sum()
     }
 }

@@ -54,7 +54,18 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
             sink.name
         )
     };
-    hidden.map(warning).into_iter().collect()
+    let repeats = |node: &&StreamNode| match &node.kind {
+        NodeKind::NativeSink(connector) => sink(connector).is_ok_and(|sink| sink.repeats_without_checkpoints()),
+        _ => false,
+    };
+    let repeating = graph.nodes.iter().find(repeats).filter(|_| !checkpointed).map(|sink| {
+        format!(
+            "the job takes no checkpoints: if it starts over, \"{}\" writes its records again. Run it with -D \
+             execution.checkpointing.interval=1s, and each record appears exactly once",
+            sink.name
+        )
+    });
+    hidden.map(warning).into_iter().chain(repeating).collect()
 }
 
 /// Returns the nodes that `from` selects, and all nodes downstream of them.

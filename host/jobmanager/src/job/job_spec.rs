@@ -13,8 +13,8 @@ use millrace_types::{Failure, TenantId};
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
 use crate::options::JobManagerOptions;
-use crate::planning::instance_quotas::connector_grants;
 use crate::records::Records;
+use crate::tenancy::folders;
 
 /// Data that was read for a job.
 pub(crate) struct JobInputs {
@@ -67,7 +67,7 @@ pub(crate) fn job_spec(
         adoption: adoption.map(|timeout_ms| AdoptionOptions { epoch: records.epoch, timeout_ms }),
         takeovers: record.takeovers.clone(),
         settings: TaskSettings {
-            granted: connector_grants(&records.state(), tenant),
+            tenant: folders::settings(options, &records.state(), tenant),
             ..settings.task_settings(options, &checkpoints, &folder)
         },
         checkpoints,

@@ -69,14 +69,18 @@ impl JobRegistry {
         self.lock().by_id.values().map(|entry| entry.view.borrow().clone()).collect()
     }
 
-    /// Notes that a job has ended. Evicts the oldest ended job if there are too many.
+    /// Notes that a job has ended. If there are too many, evicts the oldest one of the tenant that has the most.
     pub(crate) fn ended(&self, job: JobId) {
-        let mut jobs = self.lock();
-        jobs.ended.push_back(job);
-        if jobs.ended.len() > ENDED_JOBS_MAX
-            && let Some(oldest) = jobs.ended.pop_front()
-        {
-            jobs.by_id.remove(&oldest);
+        let Jobs { by_id, ended } = &mut *self.lock();
+        ended.push_back(job);
+        if ended.len() <= ENDED_JOBS_MAX {
+            return;
+        }
+        let tenants: Vec<_> = ended.iter().map(|job| by_id.get(job).map(|entry| &entry.tenant)).collect();
+        let count = |place: usize| tenants.iter().filter(|tenant| **tenant == tenants[place]).count();
+        let oldest = (0..tenants.len()).min_by_key(|place| std::cmp::Reverse(count(*place)));
+        if let Some(evicted) = oldest.and_then(|place| ended.remove(place)) {
+            by_id.remove(&evicted);
         }
     }
 

@@ -11,7 +11,7 @@ use millrace_job_core::{
 use millrace_protocol::{CheckpointSettings, TaskSettings};
 use millrace_storage::StorageLocation;
 use millrace_types::{
-    ConnectorGrants, SAVEPOINT_FOLDER_BYTES_MAX, StateBackendKind, VertexId, parse_bytes, parse_duration_ms, suggestion,
+    SAVEPOINT_FOLDER_BYTES_MAX, StateBackendKind, VertexId, parse_bytes, parse_duration_ms, suggestion,
 };
 
 use crate::error::DispatcherError;
@@ -330,7 +330,7 @@ impl RunSettings {
             buffer_timeout_ms: self.buffer_timeout_ms.unwrap_or(options.buffer_timeout_ms),
             auto_watermark_interval_ms: self.auto_watermark_interval_ms.unwrap_or(options.auto_watermark_interval_ms),
             discard_instances_seed: self.discard_instances_seed,
-            granted: ConnectorGrants::default(),
+            tenant: millrace_protocol::TenantSettings::default(),
         }
     }
 }

@@ -6,13 +6,11 @@ use bytes::Bytes;
 use millrace_connectors::{Listing, Reach};
 use millrace_graph::NodeKind;
 use millrace_job_core::{Input, JobSpec, SplitListing};
-use millrace_types::{Failure, FailureKind, NodeId, TenantId};
+use millrace_types::{Failure, FailureKind, NodeId};
 
 use super::inbox::MasterInbox;
 use crate::checkpoints::source_starts::SourceStarts;
 use crate::planning::bundle_store::BundleStore;
-use crate::planning::instance_quotas::connector_grants;
-use crate::records::Records;
 
 /// Minimum time between two requests to a source for new splits.
 const DISCOVERY_INTERVAL_MIN: Duration = Duration::from_millis(100);
@@ -44,11 +42,6 @@ pub(crate) struct SplitLister {
 }
 
 impl SplitLister {
-    /// Returns what a tenant's connectors may reach now.
-    pub(crate) fn reach_of(&self, records: &Records, tenant: &TenantId) -> Result<Reach, Failure> {
-        Ok(self.reach.of_tenant(tenant, &connector_grants(&records.state(), tenant))?)
-    }
-
     /// Returns the splits of a source, or those that are new since the listing that returned `seen`.
     pub(super) async fn list(
         &self,
@@ -65,8 +58,7 @@ impl SplitLister {
         }
         match found.map(|source| (&source.name, &source.kind)) {
             Some((name, NodeKind::NativeSource(connector))) => {
-                let reach = self.reach.of_tenant(&spec.tenant, &spec.settings.granted);
-                let reach = reach.map_err(|error| Failure::from(error).in_operator(name))?;
+                let reach = self.reach.of_tenant(&spec.tenant, &spec.settings.tenant, None);
                 let listed = match millrace_connectors::source(connector) {
                     Ok(source) => source.splits_after_restore(seen.as_deref(), unfinished, parallelism, &reach).await,
                     Err(error) => Err(error),

@@ -4,9 +4,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
+use millrace_connectors::Leader;
 use millrace_metadata::{MetadataHandle, PEER_PATH, PeerEndpoint};
 use millrace_network::control::{ControlServer, ControlServerOptions, Mounted};
-use millrace_protocol::ToJobManager;
+use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest, ToJobManager};
 use millrace_sandbox::Sandbox;
 use millrace_storage::BlobStore;
 use millrace_types::TaskManagerId;
@@ -116,6 +118,11 @@ impl JobManager {
         inbox
     }
 
+    /// Returns the leader for the connectors of this process's own TaskManager.
+    pub fn leader(&self) -> Arc<dyn Leader> {
+        Arc::new(LocalLeader(self.lead()))
+    }
+
     /// Listens for TaskManagers of other processes and for other members until [`Self::close`], and returns the
     /// address. TaskManagers receive a heartbeat every `heartbeat_interval`.
     ///
@@ -145,5 +152,20 @@ impl JobManager {
     /// Closes the connections to TaskManagers of other processes and to other members.
     pub fn close(&self) {
         self.member.control_server.close();
+    }
+}
+
+struct LocalLeader(watch::Receiver<Lead>);
+
+#[async_trait]
+impl Leader for LocalLeader {
+    async fn call(&self, request: LeaderRequest) -> Result<LeaderAnswer, CallError> {
+        let lead = self.0.borrow().clone();
+        match lead {
+            Lead::Here(dispatcher) => dispatcher.services.calls.call(request).await,
+            Lead::Elsewhere { .. } | Lead::Nowhere => {
+                Err(CallError::Unavailable("this process does not lead".to_owned()))
+            }
+        }
     }
 }

@@ -19,8 +19,11 @@ use millrace_sandbox::ProcessLoad;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
+use crate::alerts::raising::Alerts;
 use crate::checkpoints::users::FolderUsers;
+use crate::dispatcher::Dispatcher;
 use crate::error::DispatcherError;
+use crate::housekeeping;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
@@ -42,6 +45,9 @@ use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
 use crate::resources::warming::Warming;
 use crate::services::{Monitoring, Services};
+use crate::streams::registry::Streams;
+use crate::tenancy::calls::Calls;
+use crate::tenancy::file_meter::FileMeter;
 
 /// Number of worker threads of a tenure.
 const THREADS: usize = 2;
@@ -189,7 +195,15 @@ async fn services(
         control_server: control_server.clone(),
     };
     let bundles = BundleStore::new(records.clone(), blobs.clone(), sandbox.clone(), options.bundle_limits.clone());
-    let planner = Planner::new(sandbox.clone(), options.sandbox_limits.clone(), options.reach.clone());
+    let planner = Planner::new(sandbox.clone(), options.sandbox_limits.clone());
+    let calls = Calls {
+        options: options.clone(),
+        records: records.clone(),
+        registry: registry.clone(),
+        streams: Streams::new(options.clone(), records.clone(), gateways.clone()),
+        files: FileMeter::new(options.clone(), records.clone()),
+        runtime: runtime.clone(),
+    };
     let folders = FolderUsers::new(options.clone(), records.clone());
     let operations = Operations::default();
     let unready = UnreadyJobs::default();
@@ -197,7 +211,7 @@ async fn services(
     let launcher = Arc::new(Launcher {
         deployer: Deployer { epoch, gateways: gateways.clone(), resources: resources.clone(), crash_points },
         checkpoints: CheckpointStore { options: options.clone(), folders: folders.clone() },
-        splits: Arc::new(SplitLister { bundles: bundles.clone(), reach: options.reach.clone() }),
+        splits: Arc::new(SplitLister { bundles: bundles.clone(), reach: calls.reach() }),
         records: records.clone(),
         operations: operations.clone(),
         warming,
@@ -216,7 +230,11 @@ async fn services(
     recovery::resume_jobs(resumer, unready.clone()).await;
     tokio::spawn(meters.run());
     recovery::clean_up(options.clone(), records.clone(), bundles.clone());
-    Ok(Arc::new(Services {
+    let services = Arc::new(Services {
+        alerts: Alerts::new(records.clone()),
+        calls,
+        began_at: crate::clock::now(),
+        purging: tokio::sync::Mutex::default(),
         options: options.clone(),
         records,
         bundles,
@@ -230,7 +248,9 @@ async fn services(
         launcher,
         monitoring,
         runtime,
-    }))
+    });
+    housekeeping::start(&Dispatcher { services: services.clone() });
+    Ok(services)
 }
 
 /// Publishes the current leader and ends this process's tenure, if any. Refuses the tenure's TaskManagers, so that they

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::Command;
-use millrace_types::{JobId, Usage};
+use millrace_types::{JobId, TenantId, Usage};
 use tokio::time::Instant;
 
 use crate::clock;
@@ -19,17 +19,27 @@ use crate::records::Records;
 /// How often usage is written.
 const WRITE_INTERVAL: Duration = Duration::from_secs(10);
 
+/// What a tenant had in the storage when it was last measured.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Stored {
+    pub(crate) file_bytes: u64,
+    pub(crate) savepoint_bytes: u64,
+}
+
 /// Adds up the usage of jobs until it is written; cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Meters {
     records: Records,
     jobs: JobRegistry,
     unwritten: Arc<Mutex<BTreeMap<JobId, Usage>>>,
+    /// Usage that belongs to no job.
+    of_tenants: Arc<Mutex<BTreeMap<TenantId, Usage>>>,
+    stored: Arc<Mutex<BTreeMap<TenantId, Stored>>>,
 }
 
 impl Meters {
     pub(crate) fn new(records: Records, jobs: JobRegistry) -> Self {
-        Self { records, jobs, unwritten: Arc::default() }
+        Self { records, jobs, unwritten: Arc::default(), of_tenants: Arc::default(), stored: Arc::default() }
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<JobId, Usage>> {
@@ -40,6 +50,25 @@ impl Meters {
         let mut unwritten = self.lock();
         for (job, used) in used {
             *unwritten.entry(job).or_default() += used;
+        }
+    }
+
+    pub(crate) fn stored(&self, tenant: &TenantId) -> Stored {
+        self.stored.lock().unwrap_or_else(PoisonError::into_inner).get(tenant).copied().unwrap_or_default()
+    }
+
+    /// Notes a measurement; `None` forgets a tenant that was removed.
+    pub(crate) fn set_stored(&self, tenant: &TenantId, stored: Option<Stored>) {
+        let mut known = self.stored.lock().unwrap_or_else(PoisonError::into_inner);
+        match stored {
+            Some(stored) => known.insert(tenant.clone(), stored),
+            None => known.remove(tenant),
+        };
+    }
+
+    pub(crate) fn add_to_tenant(&self, tenant: &TenantId, used: Usage) {
+        if used != Usage::default() {
+            *self.of_tenants.lock().unwrap_or_else(PoisonError::into_inner).entry(tenant.clone()).or_default() += used;
         }
     }
 
@@ -60,7 +89,7 @@ impl Meters {
         let views = self.jobs.views();
         self.add(views.iter().filter(|view| !view.status.is_terminal()).filter_map(|view| {
             let newest = view.checkpoints.latest_completed.as_ref()?;
-            let state_kib_ms = (newest.figures.state_bytes / 1024).saturating_mul(since_ms);
+            let state_kib_ms = Usage::kib_ms(newest.figures.state_bytes, since_ms);
             Some((view.job, Usage { state_kib_ms, ..Usage::default() }))
         }));
     }
@@ -71,9 +100,11 @@ impl Meters {
         let state = self.records.state();
         let with_owner = |(job, used): (JobId, Usage)| {
             let known = self.jobs.get(job).map(|entry| entry.tenant);
-            known.or_else(|| state.owner_of(job).cloned()).map(|tenant| (tenant, job, used))
+            known.or_else(|| state.owner_of(job).cloned()).map(|tenant| (tenant, Some(job), used))
         };
-        let used: Vec<_> = unwritten.into_iter().filter_map(with_owner).collect();
+        let of_tenants = std::mem::take(&mut *self.of_tenants.lock().unwrap_or_else(PoisonError::into_inner));
+        let of_tenants = of_tenants.into_iter().map(|(tenant, used)| (tenant, None, used));
+        let used: Vec<_> = unwritten.into_iter().filter_map(with_owner).chain(of_tenants).collect();
         if used.is_empty() {
             return;
         }
@@ -81,7 +112,12 @@ impl Meters {
             tracing::warn!(%error, "tenant usage could not be stored");
             // A write with an unknown outcome may have succeeded. Do not retry it, or a tenant could pay twice.
             if !matches!(error, MetadataError::OutcomeUnknown(_)) {
-                self.add(used.into_iter().map(|(_, job, used)| (job, used)));
+                for (tenant, job, used) in used {
+                    match job {
+                        Some(job) => self.add([(job, used)]),
+                        None => self.add_to_tenant(&tenant, used),
+                    }
+                }
             }
         }
     }

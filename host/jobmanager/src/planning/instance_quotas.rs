@@ -1,8 +1,8 @@
-//! Applies a tenant's quotas and grants to its instances, its connectors and its parallelism.
+//! Applies a tenant's quotas and grants to its instances and its parallelism.
 
 use millrace_metadata_core::MetadataState;
 use millrace_storage::Capabilities;
-use millrace_types::{ConnectorGrants, Grants, HttpGrant, Quota, SandboxLimits, TenantId};
+use millrace_types::{Grants, Quota, SandboxLimits, TenantId};
 
 use crate::error::DispatcherError;
 
@@ -15,7 +15,6 @@ pub struct InstanceQuotas {
     instance_memory_bytes: u64,
     log_lines_per_second: u32,
     grants: Grants,
-    connectors: ConnectorGrants,
 }
 
 impl Default for InstanceQuotas {
@@ -28,7 +27,6 @@ impl Default for InstanceQuotas {
             instance_memory_bytes: u64::MAX,
             log_lines_per_second: u32::MAX,
             grants: Grants::default(),
-            connectors: ConnectorGrants::default(),
         }
     }
 }
@@ -45,12 +43,7 @@ impl InstanceQuotas {
             instance_memory_bytes: quota(Quota::InstanceMemory).unwrap_or(all.instance_memory_bytes),
             log_lines_per_second: count(Quota::LogLines, all.log_lines_per_second),
             grants: state.grants(tenant),
-            connectors: connector_grants(state, tenant),
         }
-    }
-
-    pub(crate) fn connectors(&self) -> &ConnectorGrants {
-        &self.connectors
     }
 
     /// Returns the limits of an instance: `limits` within these quotas, with the grants that its bundle asks for.
@@ -64,18 +57,6 @@ impl InstanceQuotas {
             grants: self.grants.asked_for(&asked.http, &asked.env),
             ..limits.clone()
         }
-    }
-}
-
-/// Returns the HTTP origins and Kafka brokers that a tenant's connectors may access.
-pub(crate) fn connector_grants(state: &MetadataState, tenant: &TenantId) -> ConnectorGrants {
-    let grants = state.grants(tenant);
-    let origin = |grant: &HttpGrant| {
-        format!("{}://{}:{}", if grant.is_encrypted { "https" } else { "http" }, grant.host, grant.port)
-    };
-    ConnectorGrants {
-        http_origins: grants.http.iter().map(origin).collect(),
-        kafka_brokers: state.brokers(tenant).map(ToString::to_string).collect(),
     }
 }
 

@@ -7,9 +7,7 @@ use millrace_graph::{GraphContext, GraphLimits, JobGraph, NodeKind, StreamEdge, 
 use millrace_protocol::ComponentRef;
 use millrace_sandbox::{CompiledComponent, Sandbox};
 use millrace_storage::{Bundle, Manifest};
-use millrace_types::{
-    ConnectorGrants, Digest, Failure, FailureKind, MAX_PARALLELISM_PER_VERTEX, NodeId, SandboxLimits, TenantId,
-};
+use millrace_types::{Digest, Failure, FailureKind, MAX_PARALLELISM_PER_VERTEX, NodeId, SandboxLimits, TenantId};
 
 use crate::planning::instance_quotas::InstanceQuotas;
 use crate::planning::offers;
@@ -30,7 +28,8 @@ pub struct Plan {
 /// The input for a plan.
 #[derive(Clone)]
 pub struct PlanInput<'a> {
-    pub tenant: &'a TenantId,
+    /// What the tenant's connectors may access.
+    pub reach: &'a Reach,
     /// The quotas of the tenant's instances.
     pub quotas: InstanceQuotas,
     pub manifest: &'a Manifest,
@@ -45,15 +44,14 @@ pub struct PlanInput<'a> {
 pub struct Planner {
     sandbox: Sandbox,
     limits: SandboxLimits,
-    reach: Reach,
     /// Whether to probe the external services that connectors use.
     probes: bool,
 }
 
 impl Planner {
-    /// Creates a planner that runs builders in this sandbox, and checks that connectors stay within `reach`.
-    pub fn new(sandbox: Sandbox, limits: SandboxLimits, reach: Reach) -> Self {
-        Self { sandbox, limits, reach, probes: true }
+    /// Creates a planner that runs builders in this sandbox.
+    pub fn new(sandbox: Sandbox, limits: SandboxLimits) -> Self {
+        Self { sandbox, limits, probes: true }
     }
 
     /// Turns off probes of external services, for plans that are only displayed.
@@ -96,7 +94,7 @@ impl Planner {
             default_parallelism: parallelism,
         };
         let job_graph = JobGraph::build(&stream_graph, &context).map_err(|error| invalid(error.to_string()))?;
-        self.check_connectors(of.tenant, of.quotas.connectors(), &stream_graph).await?;
+        self.check_connectors(of.reach, &stream_graph).await?;
         Ok(Plan { graph_digest: stream_graph.digest(), stream_graph, job_graph, components })
     }
 
@@ -154,20 +152,14 @@ impl Planner {
     }
 
     /// Checks the options and stream formats of native connectors.
-    async fn check_connectors(
-        &self,
-        tenant: &TenantId,
-        granted: &ConnectorGrants,
-        graph: &StreamGraph,
-    ) -> Result<(), Failure> {
-        let reach = self.reach.of_tenant(tenant, granted).map_err(Failure::from)?;
+    async fn check_connectors(&self, reach: &Reach, graph: &StreamGraph) -> Result<(), Failure> {
         for node in &graph.nodes {
-            of_node(node, check_connector(&node.kind, &reach).await)?;
+            of_node(node, check_connector(&node.kind, reach).await)?;
         }
         graph.edges.iter().try_for_each(|edge| check_formats(graph, edge))?;
         if self.probes {
             for node in &graph.nodes {
-                of_node(node, probe_connector(&node.kind, &reach).await)?;
+                of_node(node, probe_connector(&node.kind, reach).await)?;
             }
         }
         Ok(())
@@ -195,7 +187,11 @@ async fn probe_connector(kind: &NodeKind, reach: &Reach) -> Result<(), Connector
 fn check_formats(graph: &StreamGraph, edge: &StreamEdge) -> Result<(), Failure> {
     let node = |id: NodeId| graph.nodes.get(id.0 as usize);
     let emits = node(edge.source).and_then(|node| match &node.kind {
-        NodeKind::NativeSource(connector) => Some((node, "source", source(connector).map(|source| source.format()))),
+        NodeKind::NativeSource(connector) => {
+            let emitted =
+                source(connector).map(|source| if source.emits(edge.format) { edge.format } else { source.format() });
+            Some((node, "source", emitted))
+        }
         NodeKind::NativeOperator(connector) => {
             Some((node, "operator", operator(connector).map(|operator| operator.format())))
         }

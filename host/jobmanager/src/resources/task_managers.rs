@@ -5,8 +5,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_connectors::Leader;
 use millrace_network::control::{ControlHandler, LeaderHandler, TaskManagerLink};
-use millrace_protocol::{Answer, LogRequest, Question, ToJobManager, ToTaskManager};
+use millrace_protocol::{
+    Answer, CallError, LeaderAnswer, LeaderRequest, LogRequest, Question, ToJobManager, ToTaskManager,
+};
 use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{Digest, Failure, LeaderEpoch, TaskManagerId, TenantId};
 use tokio::sync::watch;
@@ -19,6 +22,7 @@ use crate::records::Records;
 use crate::resources::gateway::{GatewayError, Gateways, TaskManagerGateway};
 use crate::resources::resource_manager::ResourceManager;
 use crate::resources::router;
+use crate::tenancy::calls::Calls;
 
 /// Accepts remote TaskManagers while this process is the leader.
 pub(crate) struct ControlEndpoint(pub(crate) watch::Receiver<Lead>);
@@ -35,6 +39,7 @@ impl ControlHandler for ControlEndpoint {
                     resources: services.resources.clone(),
                     registry: services.registry.clone(),
                     meters: services.monitoring.meters.clone(),
+                    calls: services.calls.clone(),
                 }))
             }
             Lead::Elsewhere { addresses, .. } => Err(Some(addresses.rpc.clone()).filter(|rpc| !rpc.is_empty())),
@@ -51,6 +56,7 @@ struct Handler {
     resources: ResourceManager,
     registry: JobRegistry,
     meters: Meters,
+    calls: Calls,
 }
 
 #[async_trait]
@@ -87,6 +93,13 @@ impl LeaderHandler for Handler {
 
     async fn component(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure> {
         self.bundles.component(tenant, *digest).await
+    }
+
+    async fn call(&self, request: LeaderRequest) -> Result<LeaderAnswer, CallError> {
+        if request.task.is_none() {
+            return Err(CallError::Unavailable("only tasks may call from another process".to_owned()));
+        }
+        self.calls.call(request).await
     }
 }
 

@@ -17,6 +17,7 @@ use crate::state::MetadataState;
 
 impl MetadataState {
     pub(super) fn add_job(&mut self, tenant: &TenantId, job: JobSubmission) -> Result<Applied, Rejection> {
+        self.check_active(tenant)?;
         let Some(bundle) = self.bundle(tenant, &job.bundle) else { return Err(Rejection::NoSuchBundle(job.bundle)) };
         let components = bundle.components.clone();
         // Job ids are unique in the whole cluster, since tasks and slots are identified by them.

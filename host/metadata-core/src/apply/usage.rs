@@ -10,17 +10,12 @@ use crate::state::MetadataState;
 
 impl MetadataState {
     /// Adds usage. Usage of a removed job still counts towards the monthly total.
-    pub(super) fn record_usage(&mut self, at: Timestamp, used: Vec<(TenantId, JobId, Usage)>) -> Applied {
+    pub(super) fn record_usage(&mut self, at: Timestamp, used: Vec<(TenantId, Option<JobId>, Usage)>) -> Applied {
         for (tenant, job, used) in used {
-            if !self.knows_tenant(&tenant) {
-                continue;
-            }
-            let is_remembered = self.job(&tenant, job).is_some();
-            let usage = Arc::make_mut(self.usage.entry(tenant).or_default());
+            let job = job.filter(|job| self.job(&tenant, *job).is_some());
+            let Ok(record) = self.record_mut(tenant) else { continue };
+            let usage = Arc::make_mut(&mut record.usage);
             usage.add(job, at, used);
-            if !is_remembered {
-                usage.jobs.remove(&job);
-            }
             while usage.months.len() > USAGE_MONTHS_MAX {
                 usage.months.pop_first();
             }
@@ -31,8 +26,8 @@ impl MetadataState {
     /// Removes the usage of removed jobs.
     pub(super) fn forget_usage(&mut self, expired: &[(TenantId, JobId)]) {
         for (tenant, job) in expired {
-            if let Some(usage) = self.usage.get_mut(tenant).filter(|usage| usage.jobs.contains_key(job)) {
-                Arc::make_mut(usage).jobs.remove(job);
+            if let Some(record) = self.records.get_mut(tenant).filter(|record| record.usage.jobs.contains_key(job)) {
+                Arc::make_mut(&mut Arc::make_mut(record).usage).jobs.remove(job);
             }
         }
     }

@@ -12,7 +12,7 @@ use crate::admission::{Standing, Ticket};
 use crate::types::{MemberId, Members, RaftTypes};
 
 /// Version of these messages. A member answers any other version with an error.
-pub(super) const PEER_VERSION: u32 = 3;
+pub(super) const PEER_VERSION: u32 = 4;
 
 /// The beginning of every request. It is read first, as another version may have changed the rest.
 #[derive(Debug, Serialize, Deserialize)]

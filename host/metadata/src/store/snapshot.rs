@@ -55,6 +55,7 @@ pub(crate) fn read_snapshot_bytes(store: &Store) -> Result<Option<(SnapshotMeta,
 pub(crate) fn decode_state(bytes: &[u8]) -> Result<millrace_metadata_core::MetadataState, String> {
     let state: millrace_metadata_core::MetadataState =
         record::decode_payload(bytes).map_err(|cause| cause.to_string())?;
+    let state = state.migrated();
     state.check()?;
     Ok(state)
 }

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use millrace_metadata_core::legacy::{GrantsV8, TokenV7};
 use millrace_metadata_core::{
-    BundleRecord, CheckpointPointer, Command, JobCode, JobRetention, JobSubmission, MetadataState, TokenRecord,
-    UploadId,
+    BundleRecord, CheckpointPointer, Command, JobCode, JobRetention, JobSubmission, MetadataState, TenantChange,
+    TokenRecord, UploadId,
 };
 use millrace_types::{
     BlobKey, BlobKind, BundleId, CheckpointId, Digest, Failure, FailureKind, Grants, JobId, JobStatus, LeaderEpoch,
@@ -23,7 +24,7 @@ use crate::types::Entry;
 use crate::{MetadataError, MetadataHandle, MetadataOptions, SKIPPED_ENTRIES_OPTION, record};
 
 /// Number of `Command` variants. Add each new variant to [`story`].
-const KINDS: usize = 26;
+const KINDS: usize = 33;
 
 fn kind(command: &Command) -> usize {
     match command {
@@ -45,14 +46,21 @@ fn kind(command: &Command) -> usize {
         Command::CompleteUpgrade { .. } => 15,
         Command::RecordRequirements { .. } => 16,
         Command::AddTenant { .. } => 17,
-        Command::RemoveTenant { .. } => 18,
+        Command::RemoveTenantV7 { .. } => 18,
         Command::SetQuotas { .. } => 19,
-        Command::AddToken { .. } => 20,
+        Command::AddTokenV7 { .. } => 20,
         Command::RevokeToken { .. } => 21,
-        Command::RecordUsage { .. } => 22,
-        Command::SetGrants { .. } => 23,
-        Command::SetBrokers { .. } => 24,
+        Command::RecordUsageV8 { .. } => 22,
+        Command::SetGrantsV8 { .. } => 23,
+        Command::SetBrokersV9 { .. } => 24,
         Command::DecideTokens { .. } => 25,
+        Command::AddToken { .. } => 26,
+        Command::RevokeTokenTrees { .. } => 27,
+        Command::RecordUsage { .. } => 28,
+        Command::RemoveTenant { .. } => 29,
+        Command::TenantPurged { .. } => 30,
+        Command::ForgetUsage { .. } => 31,
+        Command::ChangeTenant { .. } => 32,
     }
 }
 
@@ -179,7 +187,9 @@ fn story(wild: &Wild) -> Vec<Command> {
 fn story_of_access(wild: &Wild) -> Vec<Command> {
     let tenant = || TenantId::new("team-8").unwrap();
     let digest = |number| Digest::from_bytes([number; 32]);
-    let token = TokenRecord {
+    let (short, at) = (|| TenantId::new("short").unwrap(), Timestamp(wild.number));
+    let grants = Grants { endpoints: ["kafka://*.a:1".parse().unwrap()].into(), env: [wild.text(12)].into() };
+    let token = TokenV7 {
         tenant: tenant(),
         role: Role::Developer,
         name: wild.text(12),
@@ -189,21 +199,27 @@ fn story_of_access(wild: &Wild) -> Vec<Command> {
     vec![
         Command::AddTenant { tenant: tenant(), at: Timestamp(wild.number) },
         Command::SetQuotas { tenant: tenant(), quotas: BTreeMap::from([(Quota::Jobs, Some(wild.number))]) },
-        Command::AddToken { digest: digest(5), token: token.clone() },
+        Command::AddTokenV7 { digest: digest(5), token: token.clone() },
         Command::RevokeToken { tenant: tenant(), token: TokenId::from(digest(5)) },
-        Command::AddToken { digest: digest(6), token },
-        Command::AddTenant { tenant: TenantId::new("short").unwrap(), at: Timestamp(1) },
-        Command::RemoveTenant { tenant: TenantId::new("short").unwrap() },
-        Command::SetGrants {
+        Command::AddToken { digest: digest(6), token: Box::new(TokenRecord::from(token)), asked_by: None },
+        Command::RevokeTokenTrees { roots: vec![TokenId::from(digest(6))] },
+        Command::AddTenant { tenant: short(), at: Timestamp(1) },
+        Command::RemoveTenantV7 { tenant: short() },
+        Command::SetGrantsV8 {
             tenant: tenant(),
-            grants: Grants { http: ["https://a".parse().unwrap()].into(), env: [wild.text(12)].into() },
+            grants: GrantsV8 { http: [(true, "a".to_owned(), 443, false)].into(), env: [wild.text(12)].into() },
         },
-        Command::SetBrokers { tenant: tenant(), brokers: ["a:1".parse().unwrap()].into() },
+        Command::SetBrokersV9 { tenant: tenant(), brokers: ["a:1".to_owned()].into() },
+        Command::ChangeTenant { tenant: tenant(), change: Box::new(TenantChange::SetGrants(grants)) },
         Command::DecideTokens { may_waive: true },
+        Command::RecordUsageV8 { at, used: vec![(tenant(), JobId::from_bytes([1; 16]), [wild.number; 5])] },
         Command::RecordUsage {
-            at: Timestamp(wild.number),
-            used: vec![(tenant(), JobId::from_bytes([1; 16]), Usage { processor_us: wild.number, ..Usage::default() })],
+            at,
+            used: vec![(tenant(), None, Usage { compile_ms: wild.number, ..Usage::default() })],
         },
+        Command::RemoveTenant { tenant: tenant(), at },
+        Command::TenantPurged { tenant: tenant() },
+        Command::ForgetUsage { tenant: tenant() },
     ]
 }
 
@@ -241,13 +257,13 @@ async fn propose(handle: &MetadataHandle, command: &Command) {
     }
 }
 
-/// Record version 7 added tenants and tokens, version 8 usage and grants, version 9 brokers, and version 10 the rule
-/// for tokens.
+/// Record version 7 added tenants and tokens, version 8 usage and grants, version 9 brokers, version 10 the rule for
+/// tokens, and version 11 a record for each tenant.
 #[test]
 fn states_of_earlier_versions_are_read() {
     let state = state_of(&history());
     let written = postcard::to_stdvec(&state).unwrap();
-    for version in [6, 7, 8, 9] {
+    for version in [6, 7, 8, 9, 10] {
         let missing_fields = record::missing_fields(&[version]);
         let before = written.strip_suffix(missing_fields).unwrap();
         assert!(record::decode_payload::<MetadataState>(before).is_err());

@@ -3,9 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use millrace_types::{
-    BrokerAddress, BrokerAddressError, GrantError, HttpGrant, Quota, Role, parse_bytes, parse_duration_ms,
-};
+use millrace_types::{GrantError, Quota, Role, parse_bytes, parse_duration_ms};
 
 use super::ClusterArgs;
 
@@ -58,12 +56,15 @@ pub(crate) struct Token {
 pub(crate) enum TokenAction {
     /// Create a token and print only the token. It cannot be shown again.
     #[command(
-        after_help = "Example:\n  MILLRACE_TOKEN=$(millrace token create --tenant acme --role developer --expires-in 90d)"
+        after_help = "Examples:\n  MILLRACE_TOKEN=$(millrace token create --tenant acme --role developer --expires-in 90d)\n  millrace token create --stream orders"
     )]
     Create {
         /// The token's role: viewer, operator, developer or admin.
-        #[arg(long)]
-        role: Role,
+        #[arg(long, required_unless_present = "stream")]
+        role: Option<Role>,
+        /// Instead of a role: the token can append to this stream, and do nothing else.
+        #[arg(long, value_name = "NAME", conflicts_with = "role")]
+        stream: Option<String>,
         /// A description of the token's purpose.
         #[arg(long, default_value = "")]
         name: String,
@@ -73,15 +74,25 @@ pub(crate) enum TokenAction {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// List the tokens of the tenant.
+    /// List the tokens of the tenant, and who made each.
     List {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Revoke a token at once.
+    /// Revoke tokens at once.
+    #[command(
+        after_help = "Examples:\n  millrace token revoke --cascade 5f2a90c1d07b3e44\n  millrace token revoke --created-by user:ada"
+    )]
     Revoke {
         /// The token's id, as `millrace token list` shows it.
-        id: String,
+        #[arg(required_unless_present = "created_by")]
+        id: Option<String>,
+        /// Also revoke the tokens that this one made, and theirs.
+        #[arg(long)]
+        cascade: bool,
+        /// Instead of one token: all that token:ID, or user:SUBJECT of the identity provider, has made.
+        #[arg(long, value_name = "WHO", conflicts_with_all = ["id", "cascade"])]
+        created_by: Option<String>,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
@@ -103,7 +114,7 @@ pub(crate) enum TenantAction {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// List the tenants with their quotas and grants.
+    /// List the tenants with their quotas and grants, and removed ones that have left data or usage.
     List {
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -115,22 +126,21 @@ pub(crate) enum TenantAction {
     Quota {
         /// The tenant.
         name: String,
-        /// A quota and its limit; `none` removes the limit. The quotas are jobs, slots, parallelism, weight, instances,
-        /// instance-memory, memory, log-lines, bundles, bundle-bytes, checkpoint-bytes and uploads.
-        #[arg(required = true, value_name = "QUOTA=NUMBER", value_parser = quota)]
+        #[arg(required = true, value_name = "QUOTA=NUMBER", value_parser = quota, help = quota_help())]
         quotas: Vec<(Quota, Option<u64>)>,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Grant a tenant access to HTTP origins, environment variables or Kafka brokers. User code gets an origin or a
-    /// variable only if its bundle requests it. Only connectors can use brokers.
+    /// Grant a tenant access to HTTP origins, environment variables, or connectors' endpoints such as Kafka brokers.
+    /// User code gets an origin or a variable only if its bundle requests it. Only connectors can use other endpoints.
     #[command(
         after_help = "Examples:\n  millrace tenant allow acme http=https://api.example.com env=API_URL\n  millrace tenant allow acme http=private:http://prices.internal:8080\n  millrace tenant allow acme kafka=broker:9092"
     )]
     Allow {
         /// The tenant.
         name: String,
-        /// http=ORIGIN, env=NAME or kafka=HOST:PORT. Connectors may use a grant without requesting it.
+        /// http=ORIGIN, env=NAME, or CONNECTOR=HOST:PORT such as kafka=broker:9092. Connectors may use a grant without
+        /// requesting it.
         #[arg(required = true, value_name = "KIND=WHAT", value_parser = grant)]
         what: Vec<Grant>,
         #[command(flatten)]
@@ -140,7 +150,7 @@ pub(crate) enum TenantAction {
     Forbid {
         /// The tenant.
         name: String,
-        /// http=ORIGIN, env=NAME or kafka=HOST:PORT.
+        /// http=ORIGIN, env=NAME or CONNECTOR=HOST:PORT.
         #[arg(required = true, value_name = "KIND=WHAT", value_parser = grant)]
         what: Vec<Grant>,
         #[command(flatten)]
@@ -153,36 +163,56 @@ pub(crate) enum TenantAction {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Remove a tenant and its tokens; it must have no bundles and no running jobs.
-    Remove {
-        /// The tenant.
-        name: String,
-        #[command(flatten)]
-        cluster: ClusterArgs,
-    },
+    /// Refuse a tenant's tokens, and stop its jobs with savepoints. All its data stays.
+    Suspend(NamedTenant),
+    /// Accept the tokens of a suspended tenant again. Its jobs are not started.
+    Resume(NamedTenant),
+    /// Remove a tenant with its tokens, secrets, quotas and grants; it must have no bundles and no running jobs. Its
+    /// files, streams, savepoints, checkpoints and usage stay.
+    Remove(NamedTenant),
+    /// Cancel a tenant's jobs, remove it, and delete all its data except its usage. Also for a removed tenant.
+    Purge(NamedTenant),
+    /// Delete the usage of removed tenants of this name.
+    ForgetUsage(NamedTenant),
 }
 
-/// Access that a tenant's code can be granted.
+/// The arguments of an action that needs only a tenant.
+#[derive(Debug, Args)]
+pub(crate) struct NamedTenant {
+    /// The tenant.
+    pub(crate) name: String,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+}
+
+/// Access that a tenant's code can be granted, spelt as the REST API lists it.
 #[derive(Debug, Clone)]
 pub(crate) enum Grant {
     Http(String),
     Env(String),
     Kafka(String),
+    Other(String),
 }
 
 fn grant(text: &str) -> Result<Grant, String> {
-    match text.split_once('=') {
-        Some(("http", origin)) => {
-            let origin: HttpGrant = origin.parse().map_err(|error: GrantError| error.to_string())?;
-            Ok(Grant::Http(origin.to_string()))
-        }
-        Some(("env", name)) if !name.is_empty() => Ok(Grant::Env(name.to_owned())),
-        Some(("kafka", broker)) => {
-            let broker: BrokerAddress = broker.parse().map_err(|error: BrokerAddressError| error.to_string())?;
-            Ok(Grant::Kafka(broker.to_string()))
-        }
-        _ => Err("write http=https://HOST, env=NAME or kafka=HOST:PORT".to_owned()),
+    let parsed = |text: &str| text.parse::<millrace_types::Grant>().map_err(|error: GrantError| error.to_string());
+    let endpoint = match text.split_once('=') {
+        Some(("env", name)) if !name.is_empty() => return Ok(Grant::Env(name.to_owned())),
+        Some(("http", origin)) => Some(parsed(origin)?).filter(|origin| origin.is_http()),
+        Some((scheme, address)) if scheme != "env" => Some(parsed(&format!("{scheme}://{address}"))?),
+        _ => None,
+    };
+    match endpoint {
+        Some(origin) if origin.is_http() => Ok(Grant::Http(origin.to_string())),
+        Some(broker) if broker.scheme == "kafka" => Ok(Grant::Kafka(broker.authority())),
+        Some(other) => Ok(Grant::Other(other.to_string())),
+        None => Err("write http=https://HOST, env=NAME, or CONNECTOR=HOST:PORT such as kafka=broker:9092".to_owned()),
     }
+}
+
+fn quota_help() -> String {
+    let names = Quota::ALL.map(Quota::name).join(", ");
+    format!("A quota and its limit; `none` removes the limit. The quotas are {names}")
 }
 
 fn quota(text: &str) -> Result<(Quota, Option<u64>), String> {

@@ -24,8 +24,7 @@ pub(crate) async fn run(options: Info) -> Result<()> {
     let program = std::env::current_exe().context("cannot determine the path of this program")?;
     let compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
     let sandbox = Sandbox::new(SandboxOptions::new(cache.path(), compiler))?;
-    // Planning runs locally with the user's own permissions, so access is not restricted.
-    let planner = Planner::new(sandbox.clone(), SandboxLimits::default(), Reach::unrestricted()).offline();
+    let planner = Planner::new(sandbox.clone(), SandboxLimits::default()).offline();
     let args = absolute_arguments(&options.args, &std::env::current_dir()?);
     let tenant = TenantId::default_tenant();
     let builder = match bundle.manifest.builder().and_then(|name| bundle.components.get(name)) {
@@ -34,7 +33,8 @@ pub(crate) async fn run(options: Info) -> Result<()> {
     };
     let components = bundle.components.iter().map(|(name, component)| (name.clone(), component.digest)).collect();
     let input = PlanInput {
-        tenant: &tenant,
+        // Planning runs locally with the user's own permissions.
+        reach: &Reach::unrestricted(),
         quotas: InstanceQuotas::default(),
         manifest: &bundle.manifest,
         components: &components,

@@ -1,13 +1,11 @@
 //! `millrace login` and `millrace logout`: manage the clusters that this user has saved.
 
-use std::io::{BufRead, IsTerminal, Write};
-
 use anyhow::{Context, Result, bail};
 use millrace_client::ClientOptions;
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
 use crate::cli::{ClusterArgs, Login, Logout};
 use crate::clusters::{self, Clusters, Known};
+use crate::commands::prompt;
 use crate::progress::println_stdout;
 
 pub(crate) async fn run(options: Login) -> Result<()> {
@@ -53,22 +51,7 @@ fn list(known: &Clusters) -> Result<()> {
 
 /// Reads a token from standard input, without echo on a terminal.
 fn ask_for_token() -> Result<String> {
-    let input = std::io::stdin();
-    let shown = if input.is_terminal() { tcgetattr(&input).ok() } else { None };
-    if let Some(shown) = &shown {
-        eprint!("Token: ");
-        std::io::stderr().flush().context("cannot write to the terminal")?;
-        let mut hidden = shown.clone();
-        hidden.local_modes.remove(LocalModes::ECHO);
-        tcsetattr(&input, OptionalActions::Now, &hidden).context("cannot turn off terminal echo")?;
-    }
-    let mut token = String::new();
-    let read = input.lock().read_line(&mut token);
-    if let Some(shown) = &shown {
-        tcsetattr(&input, OptionalActions::Now, shown).context("cannot turn terminal echo back on: run `stty echo`")?;
-        eprintln!();
-    }
-    read.context("cannot read the token")?;
+    let token = prompt::hidden_line("Token").context("cannot read the token")?;
     match token.trim() {
         "" => bail!("this cluster requires a token: type it, or set MILLRACE_TOKEN"),
         token => Ok(token.to_owned()),

@@ -10,6 +10,7 @@ use serde_json::json;
 
 use crate::cli::Run;
 use crate::commands::failures::Failures;
+use crate::commands::staging::Staging;
 use crate::commands::{client, print_json, upload};
 use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
@@ -19,6 +20,15 @@ use crate::progress::{Progress, job_line, println_stdout, span};
 const RESULTS_WAIT_MS: u64 = 200;
 
 pub(crate) async fn run(options: Run) -> Result<()> {
+    let mut staging = Staging::new(&options.upload, &options.download, &options.args)?;
+    let outcome = Box::pin(run_staged(&options, &mut staging)).await;
+    if let Some(folder) = staging.left() {
+        eprintln!("The files of this run stay in {folder}. `millrace files rm -r {folder}` deletes them.");
+    }
+    outcome
+}
+
+async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
     let client = client(&options.cluster)?;
     let folder = std::env::current_dir().context("cannot determine the current folder")?;
     let progress = Progress::new(options.cluster.json);
@@ -29,11 +39,12 @@ pub(crate) async fn run(options: Run) -> Result<()> {
     }
     configuration.extend(options.state.options(&folder));
     let request = RunRequest {
-        program_args_list: Some(absolute_arguments(&options.args, &folder)),
+        program_args_list: Some(absolute_arguments(&staging.arguments(&options.args), &folder)),
         parallelism: options.parallelism.map(i64::from),
         flink_configuration: Some(configuration),
         ..RunRequest::default()
     };
+    staging.upload(&client, &progress).await?;
     progress.set_step("starting");
     let RunResponse { jobid: job, warnings, .. } = client.run(&bundle, &request).await?;
     if !options.cluster.json {
@@ -53,6 +64,8 @@ pub(crate) async fn run(options: Run) -> Result<()> {
     let mut rows = Vec::new();
     let mut output = |row: String| if options.cluster.json { rows.push(row) } else { progress.record(&row) };
     let details = follow(&client, &job, &progress, &mut output).await?;
+    let is_finished = details.state == JobStatus::Finished;
+    let fetched = if is_finished { staging.conclude(&client, &job, &progress).await } else { Ok(()) };
     progress.done();
     if options.cluster.json {
         let duration = details.duration;
@@ -60,7 +73,8 @@ pub(crate) async fn run(options: Run) -> Result<()> {
             &json!({ "jobid": job, "status": details.state, "duration": duration, "rows": rows, "warnings": warnings }),
         )?;
     }
-    report(&client, &details, options.cluster.json).await
+    report(&client, &details, options.cluster.json).await?;
+    fetched
 }
 
 /// Follows a job until it ends. Prints collected rows as they arrive, and warns of failures that the job recovers from.

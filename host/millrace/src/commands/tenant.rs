@@ -2,15 +2,12 @@
 
 use anyhow::{Context, Result};
 use millrace_client::Client;
-use millrace_client::api::UsedAmounts;
+use millrace_client::api::{TenantInfo, TenantList};
+use serde_json::json;
 
-use crate::cli::{Grant, Tenant, TenantAction};
-use crate::commands::{client, print_json};
-use crate::progress::{plural, println_stdout};
-use crate::text;
-
-/// Width of the name column.
-const NAME_CHARS: usize = 34;
+use crate::cli::{Grant, NamedTenant, Tenant, TenantAction};
+use crate::commands::{client, print_done, print_json, usage};
+use crate::progress::{Progress, ago, plural, println_stdout};
 
 /// Adds grants to a tenant, or removes them.
 async fn change_grants(client: &Client, name: &str, what: Vec<Grant>, allowed: bool) -> Result<()> {
@@ -21,6 +18,7 @@ async fn change_grants(client: &Client, name: &str, what: Vec<Grant>, allowed: b
             Grant::Http(origin) => (&mut grants.http, origin),
             Grant::Env(name) => (&mut grants.env, name),
             Grant::Kafka(broker) => (&mut grants.kafka, broker),
+            Grant::Other(endpoint) => (&mut grants.other, endpoint),
         };
         list.retain(|known| *known != text);
         if allowed {
@@ -31,78 +29,94 @@ async fn change_grants(client: &Client, name: &str, what: Vec<Grant>, allowed: b
     Ok(())
 }
 
-fn line(name: &str, used: &UsedAmounts) -> String {
-    let name: String = text::one_line(name).chars().take(NAME_CHARS).collect();
-    let UsedAmounts { processor_seconds, memory_gib_hours, records, bytes, state_gib_hours } = used;
-    format!(
-        "{name:<NAME_CHARS$} {processor_seconds:>12.3} {memory_gib_hours:>14.6} {state_gib_hours:>14.6} {records:>16} {bytes:>14}"
-    )
+fn line(tenant: &TenantInfo) -> String {
+    let suspended = tenant.suspended.then(|| "suspended".to_owned());
+    let quotas = tenant.quotas.iter().map(|(quota, limit)| format!("{quota}={limit}"));
+    let http = tenant.grants.http.iter().map(|origin| format!("http={origin}"));
+    let env = tenant.grants.env.iter().map(|name| format!("env={name}"));
+    let kafka = tenant.grants.kafka.iter().map(|broker| format!("kafka={broker}"));
+    let other = tenant.grants.other.iter().map(|endpoint| match endpoint.parse::<millrace_types::Grant>() {
+        Ok(grant) => format!("{}={}", grant.scheme, grant.authority()),
+        Err(_) => endpoint.clone(),
+    });
+    let words: Vec<String> =
+        suspended.into_iter().chain(quotas).chain(http).chain(env).chain(kafka).chain(other).collect();
+    let jobs = plural(u64::from(tenant.jobs), "job", "jobs");
+    format!("{:<24} {jobs:<10} {}", tenant.name, words.join(" ")).trim_end().to_owned()
+}
+
+fn show(found: &TenantList) {
+    found.tenants.iter().for_each(|tenant| println_stdout(&line(tenant)));
+    for tenant in &found.removed {
+        let left = if tenant.purged {
+            "its usage is left: `millrace tenant forget-usage` deletes it"
+        } else {
+            "its data is left: `millrace tenant purge` deletes it"
+        };
+        println_stdout(&format!("{:<24} removed {}; {left}", tenant.name, ago(tenant.removed_at)));
+    }
 }
 
 pub(crate) async fn run(options: Tenant) -> Result<()> {
-    let (cluster, done) = match options.action {
+    let (done, name, cluster) = match options.action {
         TenantAction::Add { name, cluster } => {
             client(&cluster)?.add_tenant(&name).await?;
             let hint = format!("`millrace token create --tenant {name} --role developer` makes its first token");
-            (cluster, format!("The tenant {name} was added. {hint}."))
+            (format!("The tenant {name} was added. {hint}."), name, cluster)
         }
         TenantAction::Quota { name, quotas, cluster } => {
             client(&cluster)?.set_quotas(&name, &quotas.into_iter().collect()).await?;
-            (cluster, format!("The quotas of {name} were changed. Running jobs are not affected."))
+            let effect =
+                "Quotas of tasks apply from a job's next start, and a lower `slots` can make a restarting job wait";
+            (format!("The quotas of {name} were changed. {effect}."), name, cluster)
         }
-        TenantAction::Remove { name, cluster } => {
+        TenantAction::Suspend(NamedTenant { name, cluster }) => {
+            client(&cluster)?.suspend_tenant(&name, true).await?;
+            let effect = "its tokens are refused, and its jobs are stopped with savepoints";
+            (format!("The tenant {name} is suspended: {effect}. All its data stays."), name, cluster)
+        }
+        TenantAction::Resume(NamedTenant { name, cluster }) => {
+            client(&cluster)?.suspend_tenant(&name, false).await?;
+            (format!("The tokens of {name} are accepted again. Its jobs have to be started again."), name, cluster)
+        }
+        TenantAction::Remove(NamedTenant { name, cluster }) => {
             client(&cluster)?.remove_tenant(&name).await?;
-            (cluster, format!("The tenant {name} and its tokens were removed."))
+            let done = format!(
+                "The tenant {name} was removed with its tokens, secrets, quotas and grants. While files, streams, \
+                 savepoints or checkpoints are left, no new tenant can have the name: `millrace tenant purge {name}` \
+                 deletes them."
+            );
+            (done, name, cluster)
+        }
+        TenantAction::Purge(NamedTenant { name, cluster }) => {
+            let progress = Progress::new(cluster.json);
+            progress.set_step(format!("cancelling the jobs of {name} and deleting its data"));
+            client(&cluster)?.purge_tenant(&name).await?;
+            progress.done();
+            let hint = format!("Its usage stays until `millrace tenant forget-usage {name}`");
+            (format!("The tenant {name} and all its data were deleted. {hint}."), name, cluster)
+        }
+        TenantAction::ForgetUsage(NamedTenant { name, cluster }) => {
+            client(&cluster)?.forget_usage(&name).await?;
+            (format!("The usage of removed tenants called {name} was deleted."), name, cluster)
         }
         TenantAction::Allow { name, what, cluster } => {
             change_grants(&client(&cluster)?, &name, what, true).await?;
-            (cluster, format!("Access granted to {name}. It applies the next time each job starts."))
+            (format!("Access granted to {name}. It applies the next time each job starts."), name, cluster)
         }
         TenantAction::Forbid { name, what, cluster } => {
             change_grants(&client(&cluster)?, &name, what, false).await?;
-            (cluster, format!("Access revoked from {name}. It applies the next time each job starts."))
+            (format!("Access revoked from {name}. It applies the next time each job starts."), name, cluster)
         }
-        TenantAction::Usage { name, cluster } => {
-            let client = client(&cluster)?;
-            let name = match name {
-                Some(name) => name,
-                None => client.session().await?.tenant,
-            };
-            let usage = client.usage(&name).await?;
-            if cluster.json {
-                return print_json(&usage);
-            }
-            println_stdout(&format!(
-                "{:<NAME_CHARS$} {:>12} {:>14} {:>14} {:>16} {:>14}",
-                "", "CPU s", "MEMORY GiB h", "STATE GiB h", "RECORDS", "BYTES"
-            ));
-            for month in &usage.months {
-                println_stdout(&line(&month.month, &month.used));
-            }
-            for job in &usage.jobs {
-                println_stdout(&line(&job.name, &job.used));
-            }
-            return Ok(());
-        }
+        TenantAction::Usage { name, cluster } => return usage::run(name, &cluster).await,
         TenantAction::List { cluster } => {
             let found = client(&cluster)?.tenants().await?;
             if cluster.json {
                 return print_json(&found);
             }
-            for tenant in &found.tenants {
-                let quotas = tenant.quotas.iter().map(|(quota, limit)| format!("{quota}={limit}"));
-                let http = tenant.grants.http.iter().map(|origin| format!("http={origin}"));
-                let env = tenant.grants.env.iter().map(|name| format!("env={name}"));
-                let kafka = tenant.grants.kafka.iter().map(|broker| format!("kafka={broker}"));
-                let limits: Vec<String> = quotas.chain(http).chain(env).chain(kafka).collect();
-                let jobs = plural(u64::from(tenant.jobs), "job", "jobs");
-                println_stdout(format!("{:<24} {jobs:<10} {}", tenant.name, limits.join(" ")).trim_end());
-            }
+            show(&found);
             return Ok(());
         }
     };
-    if !cluster.json {
-        println_stdout(&done);
-    }
-    Ok(())
+    print_done(&cluster, &json!({ "tenant": name }), &done)
 }

@@ -1,45 +1,56 @@
 //! `millrace token`: the tokens of a tenant.
 
 use anyhow::Result;
-use millrace_client::api::NewToken;
+use millrace_client::api::{NewToken, TokenInfo};
 use millrace_jobmanager::now;
 use millrace_types::Timestamp;
 
 use crate::cli::{Token, TokenAction};
-use crate::commands::{client, print_json};
-use crate::progress::{println_stdout, span};
+use crate::commands::{client, print_done, print_json};
+use crate::progress::{println_stdout, rough_span};
 
 pub(crate) async fn run(options: Token) -> Result<()> {
     match options.action {
-        TokenAction::Create { role, name, expires_in, cluster } => {
+        TokenAction::Create { role, stream, name, expires_in, cluster } => {
             // Fractions of a second are rounded up.
             let expires_in_seconds = expires_in.map(|span| span.div_ceil(1_000));
-            let created = client(&cluster)?.create_token(&NewToken { role, name, expires_in_seconds }).await?;
-            if cluster.json {
-                return print_json(&created);
-            }
-            println_stdout(&created.token);
+            let created = client(&cluster)?.create_token(&NewToken { role, stream, name, expires_in_seconds }).await?;
+            print_done(&cluster, &created, &created.token)
         }
         TokenAction::List { cluster } => {
             let found = client(&cluster)?.tokens().await?;
             if cluster.json {
                 return print_json(&found);
             }
-            for token in &found.tokens {
-                let left = |end| span(i64::try_from(Timestamp(end).since_ms(now())).unwrap_or(i64::MAX));
-                let end = token.expires_at.map_or_else(|| "no end".to_owned(), |end| format!("ends in {}", left(end)));
-                println_stdout(&format!("{}  {:<10} {end:<20} {}", token.id, token.role.name(), token.name));
-            }
+            found.tokens.iter().for_each(|token| println_stdout(line(token).trim_end()));
             if found.tokens.is_empty() {
                 println_stdout("No tokens. `millrace token create --role ROLE` makes one.");
             }
+            Ok(())
         }
-        TokenAction::Revoke { id, cluster } => {
-            client(&cluster)?.revoke_token(&id).await?;
-            if !cluster.json {
-                println_stdout(&format!("The token {id} was revoked."));
-            }
+        TokenAction::Revoke { id, cascade, created_by, cluster } => {
+            let (client, id) = (client(&cluster)?, id.unwrap_or_default());
+            let answer = match created_by {
+                Some(creator) => client.revoke_tokens_created_by(&creator).await?,
+                None if cascade => client.revoke_token_cascading(&id).await?,
+                None => client.revoke_token(&id).await?,
+            };
+            let done = match answer.revoked.as_slice() {
+                [] if id.is_empty() => "No token was revoked. `millrace token list` shows who made each.".to_owned(),
+                // An older cluster does not list them.
+                [] => format!("The token {id} was revoked."),
+                [only] => format!("The token {only} was revoked."),
+                several => format!("The tokens {} were revoked.", several.join(", ")),
+            };
+            print_done(&cluster, &answer, &done)
         }
     }
-    Ok(())
+}
+
+fn line(token: &TokenInfo) -> String {
+    let may = token.stream.as_ref().map_or_else(|| token.role.name().to_owned(), |name| format!("stream {name}"));
+    let left = |end| format!("ends in {}", rough_span(Timestamp(end).since_ms(now())));
+    let end = token.expires_at.map_or_else(|| "no end".to_owned(), left);
+    let creator = token.created_by.as_ref().map(|creator| format!("by {creator}")).unwrap_or_default();
+    format!("{}  {may:<20} {end:<17} {creator:<26} {}", token.id, token.name)
 }

@@ -85,6 +85,7 @@ pub(crate) const FILE_ROOTS: &str = "file.roots";
 pub(crate) const HTTP_ORIGINS: &str = "http.allowed-origins";
 pub(crate) const KAFKA_BROKERS: &str = "kafka.allowed-brokers";
 pub(crate) const SECRETS_DIR: &str = "secrets.dir";
+pub(crate) const REST_PREFIX: &str = "rest.path-prefix";
 pub(crate) const REST_ORIGINS: &str = "rest.allowed-origins";
 pub(crate) const BUNDLE_MAX: &str = "rest.upload.size-max";
 
@@ -120,6 +121,12 @@ const PROCESS_OPTIONS: &[OptionSpec] = &[
         Kind::Text,
         "",
         "allowed folders for connectors and savepoints, separated by ':'; savepoints may also use s3://bucket/prefix",
+    ),
+    option(
+        REST_PREFIX,
+        Kind::Text,
+        "",
+        "the path of the cluster behind a proxy that does not remove it, such as /millrace",
     ),
     option(HTTP_ORIGINS, Kind::Text, "", "origins that HTTP connectors may reach, http://HOST:PORT, separated by ','"),
     option(

@@ -1,11 +1,11 @@
-//! The options of authentication and of the audit log.
+//! The options of authentication, of stored secrets and of the audit log.
 
 use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use millrace_jobmanager::AdminToken;
-use millrace_rest::{Oidc, OidcOptions};
+use millrace_jobmanager::{AdminToken, SecretKeys};
+use millrace_rest::{AuditLog, Oidc, OidcClient, OidcOptions};
 use millrace_types::Role;
 
 use super::{Configuration, Kind, OptionSpec, option};
@@ -13,16 +13,25 @@ use super::{Configuration, Kind, OptionSpec, option};
 const AUTHENTICATION: &str = "security.authentication.enabled";
 const ADMIN_TOKEN: &str = "security.authentication.admin-token";
 const AUDIT_FILE: &str = "security.audit.file";
+const AUDIT_SIZE: &str = "security.audit.max-size";
+const AUDIT_FILES: &str = "security.audit.max-files";
+const SECRETS_KEY: &str = "security.secrets.key";
+const OIDC_CLIENT: &str = "security.oidc.client-id";
+const OIDC_SECRET: &str = "security.oidc.client-secret";
+const OIDC_SCOPES: &str = "security.oidc.scopes";
 const OIDC_ISSUER: &str = "security.oidc.issuer";
 const OIDC_AUDIENCE: &str = "security.oidc.audience";
 const OIDC_TENANT: &str = "security.oidc.tenant-claim";
 const OIDC_ROLE: &str = "security.oidc.role-claim";
 const OIDC_ROLES: &str = "security.oidc.roles";
 
-/// Minimum length of a token that a user chooses: shorter ones can be guessed.
-const ADMIN_TOKEN_LENGTH_MIN: usize = 32;
+/// Minimum length of a token or key that a user chooses: shorter ones can be guessed.
+const CHOSEN_LENGTH_MIN: usize = 32;
 
-pub(super) const OPTIONS: [OptionSpec; 8] = [
+/// Maximum number of older audit logs.
+const AUDIT_FILES_MAX: u32 = 1_000;
+
+pub(super) const OPTIONS: [OptionSpec; 14] = [
     option(
         AUTHENTICATION,
         Kind::Flag,
@@ -41,6 +50,14 @@ pub(super) const OPTIONS: [OptionSpec; 8] = [
         "",
         "audit log file, with one JSON line per request that may have made a change; none unless set",
     ),
+    option(AUDIT_SIZE, Kind::Memory, "100 mb", "size at which the audit log is rotated"),
+    option(AUDIT_FILES, Kind::Count, "10", "number of rotated audit logs that are kept"),
+    option(
+        SECRETS_KEY,
+        Kind::Secret,
+        "",
+        "key that encrypts tenants' secrets, and after commas earlier keys; each has 32 or more characters",
+    ),
     option(
         OIDC_ISSUER,
         Kind::Text,
@@ -56,6 +73,9 @@ pub(super) const OPTIONS: [OptionSpec; 8] = [
         "",
         "maps values of the role claim to roles, such as data-team=developer,sre=admin; others then give no role",
     ),
+    option(OIDC_CLIENT, Kind::Text, "", "OIDC client with which the dashboard signs users in"),
+    option(OIDC_SECRET, Kind::Secret, "", "secret of that client, if it has one"),
+    option(OIDC_SCOPES, Kind::Text, "", "scopes that the dashboard asks for besides openid, separated by ','"),
 ];
 
 /// Adds port 80 to a URL's host if it has no port.
@@ -94,8 +114,8 @@ impl Configuration {
         // The token is used in headers and cookies.
         let is_plain = token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         ensure!(
-            token.len() >= ADMIN_TOKEN_LENGTH_MIN && is_plain,
-            "{ADMIN_TOKEN} needs {ADMIN_TOKEN_LENGTH_MIN} or more letters and digits: `openssl rand -hex 32` \
+            token.len() >= CHOSEN_LENGTH_MIN && is_plain,
+            "{ADMIN_TOKEN} needs {CHOSEN_LENGTH_MIN} or more letters and digits: `openssl rand -hex 32` \
              generates such a token"
         );
         Ok(Some(AdminToken::new(token)))
@@ -113,7 +133,14 @@ impl Configuration {
             issuer.starts_with("https://") || is_local,
             "{OIDC_ISSUER} has to begin with https://: without encryption anybody on the network path could forge tokens"
         );
+        let stated = |key| Some(self.text(key).to_owned()).filter(|text| !text.is_empty());
+        let scopes = self.text(OIDC_SCOPES).split([',', ' ']).filter(|scope| !scope.is_empty()).map(str::to_owned);
         let options = OidcOptions {
+            client: stated(OIDC_CLIENT).map(|id| OidcClient {
+                id,
+                secret: stated(OIDC_SECRET),
+                scopes: scopes.collect(),
+            }),
             issuer,
             audience: self.text(OIDC_AUDIENCE).to_owned(),
             tenant_claim: self.text(OIDC_TENANT).to_owned(),
@@ -123,9 +150,21 @@ impl Configuration {
         Oidc::new(options).context("cannot set up TLS for the identity provider").map(Some)
     }
 
-    /// Returns the file of the audit log.
-    pub(crate) fn audit_file(&self) -> Option<PathBuf> {
-        Some(self.text(AUDIT_FILE)).filter(|path| !path.is_empty()).map(PathBuf::from)
+    pub(crate) fn audit_log(&self) -> Result<Option<AuditLog>> {
+        let (path, files) = (self.text(AUDIT_FILE), self.count(AUDIT_FILES)?);
+        ensure!((1..=AUDIT_FILES_MAX).contains(&files), "{AUDIT_FILES} must be from 1 to {AUDIT_FILES_MAX}");
+        let bytes = self.bytes(AUDIT_SIZE)?;
+        Ok((!path.is_empty()).then(|| AuditLog::new(PathBuf::from(path), bytes, files)))
+    }
+
+    /// Returns the keys that encrypt the secrets of tenants.
+    pub(crate) fn secret_keys(&self) -> Result<SecretKeys> {
+        let keys = self.text(SECRETS_KEY).split(',').map(str::trim).filter(|key| !key.is_empty());
+        ensure!(
+            keys.clone().all(|key| key.len() >= CHOSEN_LENGTH_MIN),
+            "a key in {SECRETS_KEY} needs {CHOSEN_LENGTH_MIN} or more characters: `openssl rand -hex 32` generates one"
+        );
+        Ok(SecretKeys::new(keys))
     }
 }
 

@@ -4,14 +4,19 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use millrace_connectors::{Contents, FileRoots, Reserved};
+use millrace_rest::AuditLog;
 use millrace_storage::StorageLocation;
 
 use crate::config::{self, Configuration};
+
+/// The folder with what tenants store. No tenant can have this name.
+pub(crate) const TENANTS: &str = "_tenants";
 
 /// The entries that processes create in their data folder, apart from the folder of checkpoints.
 const IN_DATA_DIR: Contents = Contents::Named(&[
     "metadata.redb",
     "metadata.redb.new",
+    TENANTS,
     "blobs",
     "compiled",
     "local-state",
@@ -41,7 +46,8 @@ pub(crate) fn exclude(configuration: &Configuration, roots: &FileRoots) -> Resul
     let data_dir = StorageLocation::Local(local(Path::new(configuration.text(config::DATA_DIR)))?);
     let mut reserved = vec![named(data_dir.clone(), IN_DATA_DIR)];
     let storage = configuration.location(config::HA_STORAGE_DIR)?;
-    reserved.extend(storage.iter().map(|storage| Reserved::whole(path_of(&storage.join("blob")))));
+    let in_storage = storage.iter().flat_map(|storage| ["blob", TENANTS].map(|name| storage.join(name)));
+    reserved.extend(in_storage.map(|folder| Reserved::whole(path_of(&folder))));
     // Jobs may still have checkpoints in a default folder after the options have changed.
     for folder in storage.iter().chain([&data_dir]).map(|folder| path_of(&folder.join("checkpoints"))) {
         reserved.push(Reserved { contents: Contents::Checkpoints, ..Reserved::whole(folder) });
@@ -59,7 +65,7 @@ pub(crate) fn exclude(configuration: &Configuration, roots: &FileRoots) -> Resul
         let is_shared = path.is_dir() && roots.may_have_files_in(&path);
         reserved.push(Reserved { is_shared, ..Reserved::whole(path) });
     }
-    if let Some(file) = configuration.audit_file() {
+    for file in configuration.audit_log()?.iter().flat_map(AuditLog::files) {
         reserved.push(Reserved::whole(local(&file)?));
     }
     Ok(roots.without(reserved))

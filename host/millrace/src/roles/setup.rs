@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
-use millrace_connectors::{FileRoots, HttpOrigins, KafkaBrokers, Reach, Secrets};
+use millrace_connectors::{Endpoints, FileRoots, Reach, Secrets};
 use millrace_jobmanager::{JobManagerOptions, inline_bytes, state_backend};
-use millrace_rest::{AuditLog, RestOptions};
+use millrace_rest::RestOptions;
 use millrace_sandbox::Sandbox;
 use millrace_storage::{
     BlobStore, BundleLimits, LocalCopies, S3Options, S3Roots, StorageAccess, StorageLocation, digest_of,
@@ -40,15 +40,13 @@ pub(crate) fn reach(configuration: &Configuration, flags: &ReachArgs, otherwise:
     let brokers = [listed(config::KAFKA_BROKERS), flags.kafka_broker.clone()].concat();
     let secrets = Some(configuration.text(config::SECRETS_DIR)).filter(|folder| !folder.is_empty());
     let files = named_roots(configuration, &flags.file_root)?.unwrap_or(otherwise.files);
+    Endpoints::none().naming(&origins).context("--http-origin")?;
+    let brokers = brokers.iter().map(|broker| format!("kafka://{broker}"));
     Ok(Reach {
         files: reserved::exclude(configuration, &files)?,
-        http: HttpOrigins::only(origins.iter().map(String::as_str)).context("--http-origin")?,
-        kafka: if brokers.is_empty() {
-            otherwise.kafka
-        } else {
-            KafkaBrokers::only(brokers.iter().map(String::as_str))
-        },
+        endpoints: otherwise.endpoints.naming(origins.into_iter().chain(brokers)).context("--kafka-broker")?,
         secrets: Secrets::new(secrets.map(PathBuf::from)),
+        ..Reach::none()
     })
 }
 
@@ -87,7 +85,8 @@ pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions>
     Ok(RestOptions {
         authentication: configuration.asks_for_tokens(&listen)?,
         has_credentials: configuration.has_credentials()?,
-        audit: configuration.audit_file().map(AuditLog::new),
+        audit: configuration.audit_log()?,
+        path_prefix: path_prefix(configuration.text(config::REST_PREFIX))?,
         oidc: configuration.oidc()?,
         tls,
         listen,
@@ -99,6 +98,15 @@ pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions>
         process_log: PROCESS_LOG.clone(),
         submissions: true,
     })
+}
+
+/// Returns the prefix with a slash before it and none after it.
+fn path_prefix(stated: &str) -> Result<String> {
+    let names = stated.split('/').filter(|name| !name.is_empty());
+    if !names.clone().all(|name| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte))) {
+        bail!("{} must be a path of letters, digits and -_.~, such as /millrace", config::REST_PREFIX);
+    }
+    Ok(names.flat_map(|name| ["/", name]).collect())
 }
 
 /// Arms the requested crash point. Fails if this role never passes that point.
@@ -167,6 +175,25 @@ fn s3_roots(configuration: &Configuration, roots: &FileRoots) -> Result<S3Roots>
     Ok(if roots.is_unrestricted() { S3Roots::Unrestricted } else { S3Roots::Only(named?) })
 }
 
+/// Returns where the tenants' streams, savepoints and own folders lie.
+fn tenants_dir(shared: Option<&StorageLocation>, data_dir: &Path) -> Result<StorageLocation> {
+    let own = data_dir.join(reserved::TENANTS);
+    let Some(shared) = shared.map(|shared| shared.join(reserved::TENANTS)) else {
+        return Ok(StorageLocation::Local(own));
+    };
+    // The streams would look empty, and their numbers would be used again.
+    let is_same =
+        matches!(&shared, StorageLocation::Local(path) if path.canonicalize().ok() == own.canonicalize().ok());
+    if !is_same && own.try_exists()? {
+        bail!(
+            "the tenants' data lies in {}, but {} is set now: move that folder to {shared}",
+            own.display(),
+            config::HA_STORAGE_DIR
+        );
+    }
+    Ok(shared)
+}
+
 /// Returns the options of a JobManager whose data is below `data_dir`.
 pub(crate) fn job_manager_options(
     configuration: &Configuration,
@@ -178,6 +205,8 @@ pub(crate) fn job_manager_options(
     let mut options = JobManagerOptions {
         admin_token: configuration.admin_token()?,
         has_credentials: configuration.has_credentials()?,
+        secret_keys: configuration.secret_keys()?,
+        tenants_dir: tenants_dir(shared.as_ref(), data_dir)?,
         tls: configuration.peer_tls()?,
         default_parallelism: configuration.count(config::PARALLELISM)?,
         restart: configuration.restart()?,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::Reach;
+use millrace_connectors::{Endpoints, Reach};
 use millrace_jobmanager::{GatewayError, TaskManagerGateway};
 use millrace_protocol::{Answer, LogRequest, LogWanted, Question, ToTaskManager};
 use millrace_storage::BlobStore;
@@ -32,10 +32,11 @@ pub(crate) fn run(options: &Standalone) -> Result<()> {
     let reach = setup::reach(&configuration, &options.reach, otherwise)?;
     // A restarted process is a new TaskManager, so that messages for the old one do not reach it.
     let id = TaskManagerId(format!("standalone-{:08x}", std::process::id()));
-    let task_manager = setup::task_manager_options(&configuration, id, data_dir.clone(), reach.clone())?;
+    let mut task_manager = setup::task_manager_options(&configuration, id, data_dir.clone(), reach.clone())?;
     block_on(async move {
         let mut stop = Box::pin(stop_signal()?);
         let core = Core::start(&configuration, &data_dir, reach, Start::default()).await?;
+        task_manager.reach = task_manager.reach.with_leader(core.job_manager.leader());
         let slots = task_manager.slots;
         // The TaskManager registers only once, so there must be a leader.
         let Some(dispatcher) = core.leads(&mut stop).await? else {
@@ -71,8 +72,11 @@ pub(crate) fn run(options: &Standalone) -> Result<()> {
 /// read, and all brokers; any other process allows nothing. HTTP origins must always be named, because HTTP services on
 /// loopback often trust every caller.
 fn default_reach(listen: &str) -> Result<Reach> {
-    let none = Reach::none();
-    Ok(if config::is_loopback(listen)? { Reach { http: none.http, ..Reach::unrestricted() } } else { none })
+    Ok(if config::is_loopback(listen)? {
+        Reach { endpoints: Endpoints::all_but_http(), ..Reach::unrestricted() }
+    } else {
+        Reach::none()
+    })
 }
 
 fn start_task_manager(

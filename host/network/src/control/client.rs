@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use millrace_protocol::{Answer, LogWanted, Question, ToJobManager, ToTaskManager};
+use millrace_protocol::{
+    Answer, CallError, LeaderAnswer, LeaderRequest, LogWanted, Question, ToJobManager, ToTaskManager,
+};
 use millrace_tls::PeerTls;
 use millrace_types::{Digest, LeaderEpoch, TaskManagerId, TenantId};
 use tokio::sync::mpsc;
@@ -17,8 +19,8 @@ use tonic::transport::{Channel, Endpoint};
 use crate::control::codec::Postcard;
 use crate::control::error::{ControlError, describe};
 use crate::control::messages::{
-    COMPONENT_PATH, CONNECT_PATH, CONTROL_VERSION, ComponentChunk, ComponentRequest, FromJobManager, FromTaskManager,
-    MESSAGE_BYTES_MAX,
+    CALL_PATH, COMPONENT_PATH, CONNECT_PATH, CONTROL_VERSION, ComponentChunk, ComponentRequest, FromJobManager,
+    FromTaskManager, MESSAGE_BYTES_MAX,
 };
 
 /// Maximum number of queued answers to the JobManager's requests for logs and metrics.
@@ -201,13 +203,25 @@ async fn connect_channel(options: &ControlClientOptions) -> Result<Channel, Cont
     })
 }
 
-/// Fetches components from a JobManager; cheap to clone.
+/// Fetches components from a JobManager, and sends it the calls of connectors; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct ComponentClient {
     channel: Channel,
 }
 
 impl ComponentClient {
+    /// Sends a call of a connector once.
+    ///
+    /// # Errors
+    /// If the leader refuses the call, or does not answer.
+    pub async fn call(&self, request: LeaderRequest) -> Result<LeaderAnswer, CallError> {
+        let mut grpc = tonic::client::Grpc::new(self.channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        grpc.ready().await.map_err(|error| CallError::Unavailable(error.to_string()))?;
+        let codec = Postcard::<LeaderRequest, Result<LeaderAnswer, CallError>>::default();
+        let answer = grpc.unary(tonic::Request::new(request), PathAndQuery::from_static(CALL_PATH), codec).await;
+        answer.map_err(|status| CallError::Unavailable(describe(&status)))?.into_inner()
+    }
+
     /// Returns the bytes of a component, at most `bytes_max`. The caller has to check their digest.
     ///
     /// # Errors

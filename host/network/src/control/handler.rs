@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use millrace_protocol::ToJobManager;
+use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest, ToJobManager};
 use millrace_tls::PeerTls;
 use millrace_types::{Digest, Failure, LeaderEpoch, TaskManagerId, TenantId};
 use tonic::codegen::http;
@@ -60,6 +60,9 @@ pub trait LeaderHandler: Send + Sync + 'static {
 
     /// Returns the bytes of a component.
     async fn component(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure>;
+
+    /// Answers a call of a connector.
+    async fn call(&self, request: LeaderRequest) -> Result<LeaderAnswer, CallError>;
 }
 
 /// A server's counts of open connections and of refusals.

@@ -6,13 +6,16 @@ use millrace_types::{Digest, LeaderEpoch, TaskManagerId, TenantId};
 use serde::{Deserialize, Serialize};
 
 /// Version of the messages. Both sides must have the same one: a cluster runs one version of Millrace.
-pub const CONTROL_VERSION: u32 = 12;
+pub const CONTROL_VERSION: u32 = 13;
 
 /// Path of the message stream.
 pub(crate) const CONNECT_PATH: &str = "/millrace.Control/Connect";
 
 /// Path of the call that fetches a component.
 pub(crate) const COMPONENT_PATH: &str = "/millrace.Control/FetchComponent";
+
+/// Path of the calls of connectors.
+pub(crate) const CALL_PATH: &str = "/millrace.Control/Call";
 
 /// Maximum size of a message, in bytes. The largest in use is the deployment of a task with very many channels.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest};
 use millrace_tls::Incoming;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -17,13 +18,14 @@ use crate::control::handler::{
     ControlHandler, ControlServerFigures, ControlServerOptions, HttpRequest, HttpResponse, Mounted, Shared,
 };
 use crate::control::messages::{
-    CHUNK_BYTES, COMPONENT_PATH, CONNECT_PATH, ComponentChunk, ComponentRequest, FromJobManager, FromTaskManager,
-    MESSAGE_BYTES_MAX,
+    CALL_PATH, CHUNK_BYTES, COMPONENT_PATH, CONNECT_PATH, ComponentChunk, ComponentRequest, FromJobManager,
+    FromTaskManager, MESSAGE_BYTES_MAX,
 };
 use crate::control::session;
 
-/// Maximum number of concurrent calls on one connection. The message stream and each component download are one call.
-const CALLS_PER_CONNECTION_MAX: u32 = 64;
+/// Maximum number of concurrent calls on one connection. The message stream, each component download and each
+/// source that waits for a stream are one call.
+const CALLS_PER_CONNECTION_MAX: u32 = 8_192;
 
 /// A listening server; it stops when dropped.
 pub struct ControlServer {
@@ -113,6 +115,11 @@ impl Service<HttpRequest> for ControlService {
                     let mut grpc = tonic::server::Grpc::new(codec).max_decoding_message_size(MESSAGE_BYTES_MAX);
                     grpc.server_streaming(FetchComponent(shared), request).await
                 }
+                CALL_PATH => {
+                    let codec = Postcard::<Result<LeaderAnswer, CallError>, LeaderRequest>::default();
+                    let mut grpc = tonic::server::Grpc::new(codec).max_decoding_message_size(MESSAGE_BYTES_MAX);
+                    grpc.unary(Call(shared), request).await
+                }
                 _ => match &shared.mounted {
                     Some(mounted) if mounted.path == path => (mounted.answer)(request).await,
                     _ => {
@@ -139,6 +146,23 @@ impl Service<tonic::Request<tonic::Streaming<FromTaskManager>>> for Connect {
     fn call(&mut self, request: tonic::Request<tonic::Streaming<FromTaskManager>>) -> Self::Future {
         let shared = Arc::clone(&self.0);
         Box::pin(async move { session::open(shared, request.into_inner()).map(Response::new) })
+    }
+}
+
+struct Call(Arc<Shared>);
+
+impl Service<tonic::Request<LeaderRequest>> for Call {
+    type Response = Response<Result<LeaderAnswer, CallError>>;
+    type Error = Status;
+    type Future = BoxFuture<'static, Result<Self::Response, Status>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: tonic::Request<LeaderRequest>) -> Self::Future {
+        let leader = self.0.handler.leader().map_err(|_| Status::unavailable("this JobManager is not the leader"));
+        Box::pin(async move { Ok(Response::new(leader?.call(request.into_inner()).await)) })
     }
 }
 

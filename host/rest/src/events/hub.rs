@@ -1,29 +1,21 @@
 //! The listeners of each topic.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use axum::body::Body;
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::Response;
 use bytes::Bytes;
 use futures::stream;
 use millrace_types::{JobId, TenantId};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 
 use super::picture::Picture;
-use crate::answer::{EVENT_STREAM, EventStream};
-use crate::error::RestError;
+use crate::answer::EventStream;
+use crate::limits::Share;
+use crate::open_ended::{self, ALIVE, EVENT_STREAM};
 
-/// Maximum number of event streams that a leader serves.
-pub(super) const STREAMS_MAX: usize = 256;
-
-/// Idle time after which a stream sends a keep-alive. The keep-alive is an event, because browsers do not pass comments
-/// on to the page.
+/// Idle time after which a stream sends a keep-alive.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
-const ALIVE: Bytes = Bytes::from_static(b"event: alive\ndata: {}\n\n");
 
 /// The cluster or job that a stream reports on.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,16 +26,9 @@ pub(super) enum Topic {
 }
 
 /// The topics that have listeners; cheap to clone.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Hub {
     topics: Arc<Mutex<BTreeMap<Topic, watch::Receiver<Picture>>>>,
-    streams: Arc<Semaphore>,
-}
-
-impl Default for Hub {
-    fn default() -> Self {
-        Self { topics: Arc::default(), streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
-    }
 }
 
 impl Hub {
@@ -55,12 +40,9 @@ impl Hub {
     pub(super) fn listen(
         &self,
         topic: Topic,
+        share: Share,
         look: impl FnOnce(Topic, watch::Sender<Picture>),
-    ) -> Result<EventStream, RestError> {
-        let Ok(permit) = self.streams.clone().try_acquire_owned() else {
-            let text = format!("{STREAMS_MAX} event streams are open, which is the limit: close some pages");
-            return Err(RestError::new(StatusCode::SERVICE_UNAVAILABLE, text));
-        };
+    ) -> EventStream {
         let mut topics = self.lock();
         // If the sender is gone, the topic has ended.
         let known = topics.get(&topic).filter(|known| known.has_changed().is_ok()).cloned();
@@ -70,7 +52,7 @@ impl Hub {
             look(topic, sender);
             pictures
         });
-        Ok(respond(Listener::new(pictures, permit)))
+        respond(Listener::new(pictures, share))
     }
 
     /// Forgets a topic that has ended.
@@ -95,13 +77,13 @@ struct Listener {
     pictures: watch::Receiver<Picture>,
     sent: Picture,
     /// Counts towards the limit on streams until the listener is dropped.
-    _permit: OwnedSemaphorePermit,
+    _share: Share,
 }
 
 impl Listener {
-    fn new(mut pictures: watch::Receiver<Picture>, permit: OwnedSemaphorePermit) -> Self {
+    fn new(mut pictures: watch::Receiver<Picture>, share: Share) -> Self {
         pictures.mark_changed();
-        Self { pictures, sent: Picture::default(), _permit: permit }
+        Self { pictures, sent: Picture::default(), _share: share }
     }
 
     /// Returns the next events; `None` if the topic has ended.
@@ -126,11 +108,7 @@ impl Listener {
 fn respond(listener: Listener) -> EventStream {
     let events = stream::unfold(listener, |mut listener| async move {
         let events = listener.next().await?;
-        Some((Ok::<_, Infallible>(events), listener))
+        Some((Ok(events), listener))
     });
-    let mut response = Response::new(Body::from_stream(events));
-    let headers = response.headers_mut();
-    headers.insert(header::CONTENT_TYPE, EVENT_STREAM);
-    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    EventStream(response)
+    EventStream(open_ended::response(EVENT_STREAM, events))
 }

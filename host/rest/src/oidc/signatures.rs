@@ -5,13 +5,13 @@ use jsonwebtoken::errors::{Error, ErrorKind};
 use jsonwebtoken::signature::{self, Verifier};
 use jsonwebtoken::{Algorithm, DecodingKey, DecodingKeyKind};
 use ring::signature::{
-    ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, EcdsaVerificationAlgorithm, RSA_PKCS1_2048_8192_SHA256,
-    RSA_PKCS1_2048_8192_SHA384, RSA_PKCS1_2048_8192_SHA512, RSA_PSS_2048_8192_SHA256, RSA_PSS_2048_8192_SHA384,
-    RSA_PSS_2048_8192_SHA512, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey,
+    ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, ED25519, RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_2048_8192_SHA384,
+    RSA_PKCS1_2048_8192_SHA512, RSA_PSS_2048_8192_SHA256, RSA_PSS_2048_8192_SHA384, RSA_PSS_2048_8192_SHA512,
+    RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
 };
 
 /// Accepted signature algorithms: only those with public keys.
-pub(super) const ALGORITHMS: [Algorithm; 8] = [
+pub(super) const ALGORITHMS: [Algorithm; 9] = [
     Algorithm::RS256,
     Algorithm::RS384,
     Algorithm::RS512,
@@ -20,6 +20,7 @@ pub(super) const ALGORITHMS: [Algorithm; 8] = [
     Algorithm::PS512,
     Algorithm::ES256,
     Algorithm::ES384,
+    Algorithm::EdDSA,
 ];
 
 static PROVIDER: CryptoProvider = CryptoProvider {
@@ -42,8 +43,9 @@ fn verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerif
         Algorithm::PS256 => Scheme::Rsa(&RSA_PSS_2048_8192_SHA256),
         Algorithm::PS384 => Scheme::Rsa(&RSA_PSS_2048_8192_SHA384),
         Algorithm::PS512 => Scheme::Rsa(&RSA_PSS_2048_8192_SHA512),
-        Algorithm::ES256 => Scheme::Ecdsa(&ECDSA_P256_SHA256_FIXED),
-        Algorithm::ES384 => Scheme::Ecdsa(&ECDSA_P384_SHA384_FIXED),
+        Algorithm::ES256 => Scheme::Curve(&ECDSA_P256_SHA256_FIXED),
+        Algorithm::ES384 => Scheme::Curve(&ECDSA_P384_SHA384_FIXED),
+        Algorithm::EdDSA => Scheme::Curve(&ED25519),
         _ => return Err(ErrorKind::UnsupportedAlgorithm.into()),
     };
     Ok(Box::new(Signatures { algorithm: *algorithm, scheme, key: key.clone() }))
@@ -51,7 +53,7 @@ fn verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerif
 
 enum Scheme {
     Rsa(&'static RsaParameters),
-    Ecdsa(&'static EcdsaVerificationAlgorithm),
+    Curve(&'static dyn VerificationAlgorithm),
 }
 
 struct Signatures {
@@ -66,7 +68,7 @@ impl Verifier<Vec<u8>> for Signatures {
             (Scheme::Rsa(parameters), DecodingKeyKind::RsaModulusExponent { n, e }) => {
                 RsaPublicKeyComponents { n, e }.verify(parameters, message, signature)
             }
-            (Scheme::Ecdsa(algorithm), DecodingKeyKind::SecretOrDer(key)) => {
+            (Scheme::Curve(algorithm), DecodingKeyKind::SecretOrDer(key)) => {
                 UnparsedPublicKey::new(*algorithm, key).verify(message, signature)
             }
             // The key's type differs from that of the token's algorithm.

@@ -6,15 +6,13 @@
 //!   network are excluded unless the grant allows them.
 //! - No request goes through a proxy, which would resolve the name again.
 
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Limited};
-use millrace_http::{Proxies, SetupError, Tls};
-use millrace_types::Grants;
+use millrace_http::{NoPublicAddress, Proxies, PublicNames, SetupError, Tls};
+use millrace_types::{Grant, Grants};
 use reqwest::Url;
-use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
 /// Time limit for a request and its answer, unless the guest sets a shorter one.
@@ -62,7 +60,7 @@ impl WasiHttpHooks for Outgoing {
 fn judge(url: &Url, grants: &Grants) -> Result<&'static reqwest::Client, Error> {
     let host = url.host_str().ok_or(Error::HttpRequestUriInvalid)?;
     let port = url.port_or_known_default().ok_or(Error::HttpRequestUriInvalid)?;
-    let grant = grants.http(url.scheme() == "https", host, port).ok_or(Error::HttpRequestDenied)?;
+    let grant = Grant::find(&grants.endpoints, url.scheme(), host, port).ok_or(Error::HttpRequestDenied)?;
     let clients = CLIENTS.as_ref().map_err(|reason| Error::InternalError(Some(reason.clone())))?;
     Ok(if grant.is_private { &clients.anywhere } else { &clients.public })
 }
@@ -121,99 +119,16 @@ static CLIENTS: LazyLock<Result<Clients, String>> = LazyLock::new(|| {
     build().map_err(|error| error.to_string())
 });
 
-/// A resolver that returns only public addresses.
-struct PublicNames;
-
-#[derive(Debug, thiserror::Error)]
-#[error("the name has no public address")]
-struct NoPublicAddress;
-
-impl Resolve for PublicNames {
-    fn resolve(&self, name: Name) -> Resolving {
-        Box::pin(async move {
-            let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
-            let public: Vec<SocketAddr> = found.filter(|address| is_public(address.ip())).collect();
-            if public.is_empty() {
-                return Err(NoPublicAddress.into());
-            }
-            Ok(Box::new(public.into_iter()) as Addrs)
-        })
-    }
-}
-
-/// Returns whether an address is public. The standard library offers this only on nightly.
-fn is_public(address: IpAddr) -> bool {
-    match address.to_canonical() {
-        IpAddr::V4(address) => {
-            let [first, second, third, _] = address.octets();
-            let is_special = address.is_unspecified()
-                || address.is_loopback()
-                || address.is_private()
-                || address.is_link_local()
-                || address.is_multicast()
-                || address.is_broadcast()
-                || address.is_documentation();
-            // "This network", carrier-grade NAT, protocol assignments, benchmarks, and reserved addresses.
-            let is_reserved = first == 0
-                || (first == 100 && second & 0xc0 == 64)
-                || (first, second, third) == (192, 0, 0)
-                || (first == 198 && second & 0xfe == 18)
-                || first >= 240;
-            !is_special && !is_reserved
-        }
-        IpAddr::V6(address) => is_public_v6(address),
-    }
-}
-
-/// Returns whether an IPv6 address is global unicast, and neither for documentation nor for a tunnel.
-fn is_public_v6(address: Ipv6Addr) -> bool {
-    let [first, second, ..] = address.segments();
-    let is_global = first & 0xe000 == 0x2000;
-    let is_documentation = (first, second) == (0x2001, 0x0db8);
-    // Teredo and 6to4 addresses embed an IPv4 address.
-    let is_tunnel = (first, second) == (0x2001, 0) || first == 0x2002;
-    is_global && !is_documentation && !is_tunnel
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
     #[test]
-    fn only_addresses_of_the_internet_are_public() {
-        let public = ["1.1.1.1", "8.8.8.8", "2606:4700:4700::1111", "::ffff:1.1.1.1"];
-        assert!(public.iter().all(|text| is_public(text.parse().unwrap())));
-        let others = [
-            "0.0.0.0",
-            "127.0.0.1",
-            "10.1.2.3",
-            "172.16.0.1",
-            "192.168.1.1",
-            "169.254.169.254",
-            "100.64.0.1",
-            "192.0.0.170",
-            "198.18.0.1",
-            "224.0.0.1",
-            "255.255.255.255",
-            "::",
-            "::1",
-            "fe80::1",
-            "fd00::1",
-            "::ffff:127.0.0.1",
-            "64:ff9b::7f00:1",
-            "2002:7f00:1::",
-        ];
-        for text in others {
-            assert!(!is_public(text.parse().unwrap()), "{text}");
-        }
-    }
-
-    #[test]
     fn requests_go_where_they_may() {
         let origins = ["https://a.example", "http://2130706433", "http://0x7f.1"];
-        let http = origins.iter().map(|origin| origin.parse().unwrap()).collect();
-        let grants = Grants { http, ..Grants::default() };
+        let endpoints = origins.iter().map(|origin| origin.parse().unwrap()).collect();
+        let grants = Grants { endpoints, ..Grants::default() };
         let judged = |url: &str| judge(&Url::parse(url).unwrap(), &grants).map(drop);
         judged("https://A.example/path?x").unwrap();
         let others = ["http://a.example/", "https://a.example:444/", "https://b.example/", "https://127.0.0.1/"];

@@ -54,6 +54,11 @@ impl Places {
         self.tenants.len()
     }
 
+    /// Returns the size of the linear memory of a tenant's instances, in bytes.
+    pub(super) fn memory_of(&self, id: &TenantId) -> u64 {
+        self.tenants.get(id).map_or(0, |tenant| tenant.memory.load(std::sync::atomic::Ordering::Relaxed))
+    }
+
     /// Adds an instance to a tenant and sets the tenant's weight. Returns the tenant's shared memory counter.
     ///
     /// # Errors
@@ -62,7 +67,9 @@ impl Places {
         let own = self.tenants.get(id).map_or(0, |tenant| tenant.instances);
         let all: usize = self.tenants.values().map(|tenant| tenant.instances).sum();
         if own >= own_max as usize {
-            return Err(format!("the tenant has {own} instances in this process, as many as its quota allows"));
+            return Err(format!(
+                "the tenant has {own} instances in this process, as many as its quota instances allows"
+            ));
         }
         if all >= self.instances_max && own >= FEW_INSTANCES {
             return Err(format!(

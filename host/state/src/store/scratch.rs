@@ -113,6 +113,10 @@ impl ScratchStore {
         &self.folder
     }
 
+    pub(crate) fn disk_bytes(&self) -> u64 {
+        self.disk_bytes.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn add(&mut self, space: Space) -> usize {
         self.spaces.push(space);
         self.spaces.len() - 1

@@ -7,13 +7,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_protocol::{DeclaredStates, OperatorCounter};
+use millrace_protocol::{DeclaredStates, OperatorCounter, TaskGauge};
 use millrace_sandbox::{HostError, LogLevel, LogSource, OperatorHost};
 use millrace_state::{KeyedBackend, SealedOperator, SegmentStates, StateDescriptor, StateError};
 use millrace_task_core::TimerService;
 use millrace_types::{Accumulated, Failure, FailureKind, NodeId, RECORD_BYTES_MAX, TimerClock};
 use millrace_wire::{BatchError, BatchView, read_timer_changes};
 
+use crate::allowance::StateSize;
 use crate::log::Level;
 use crate::run::outlet::Outlet;
 use crate::run::rejected::{REJECTED_PORT, Rejected};
@@ -33,7 +34,32 @@ pub(crate) struct SegmentHost {
     operators: BTreeMap<NodeId, (String, String)>,
     /// Name of the segment in log lines.
     label: String,
+    charge: StateCharge,
     shared: Arc<TaskShared>,
+}
+
+/// The size with which a segment's state counts for its task and tenant, until this is dropped.
+struct StateCharge {
+    size: StateSize,
+    shared: Arc<TaskShared>,
+}
+
+impl StateCharge {
+    /// Returns whether the state has grown.
+    fn resize(&mut self, size: StateSize) -> bool {
+        let before = std::mem::replace(&mut self.size, size);
+        self.shared.allowance.resize(before, size);
+        self.shared.metrics.adjust(TaskGauge::StateMemoryBytes, before.memory, size.memory);
+        self.shared.metrics.adjust(TaskGauge::StateDiskBytes, before.disk, size.disk);
+        size.memory > before.memory || size.disk > before.disk
+    }
+}
+
+impl Drop for StateCharge {
+    fn drop(&mut self) {
+        // The gauges keep their values for the task's last report of usage.
+        self.shared.allowance.resize(self.size, StateSize::default());
+    }
 }
 
 impl SegmentHost {
@@ -47,7 +73,25 @@ impl SegmentHost {
         let label = label(&operators);
         let states = SegmentStates::default();
         let state_owners = Vec::new();
-        Self { outlet, timers, rejected: Rejected::default(), backend, states, state_owners, operators, label, shared }
+        let (rejected, charge) =
+            (Rejected::default(), StateCharge { size: StateSize::default(), shared: shared.clone() });
+        Self { outlet, timers, rejected, backend, states, state_owners, operators, label, charge, shared }
+    }
+
+    fn state_size(&self) -> StateSize {
+        StateSize { memory: self.backend.total_bytes() + self.timers.bytes(), disk: self.backend.disk_bytes() }
+    }
+
+    /// Counts the state and timers for the tenant. Fails if they have grown beyond a quota.
+    pub(crate) fn account_for_state(&mut self) -> Result<(), Box<Failure>> {
+        let has_grown = self.charge.resize(self.state_size());
+        let Some((excess, _)) = has_grown.then(|| self.shared.allowance.check_state().err()).flatten() else {
+            return Ok(());
+        };
+        // The size may include entries that were replaced.
+        self.backend.shrink_by(excess);
+        self.charge.resize(self.state_size());
+        self.shared.allowance.check_state().map_err(|(_, failure)| failure)
     }
 
     /// Renames operators.
@@ -96,6 +140,7 @@ impl SegmentHost {
         let uid = |node: NodeId| self.operators.get(&node).map(|(uid, _)| uid.clone());
         let timers = timers.into_iter().filter_map(|(node, updates)| Some((uid(node)?, updates))).collect();
         let sealed = self.backend.seal(timers)?;
+        self.charge.resize(self.state_size());
         let parts = sealed.into_iter().map(|(uid, operator)| {
             let SealedOperator { segments: sealed, fingerprints, operator_state } = operator;
             (uid, OperatorParts { sealed, fingerprints, operator_state, ..OperatorParts::default() })
@@ -191,7 +236,8 @@ impl OperatorHost for SegmentHost {
             self.backend.put(state, &changes)?;
             self.backend.sweep(wall_clock_ms(), changes.len())
         });
-        result.map_err(|error| self.refuse(None, error))
+        result.map_err(|error| self.refuse(None, error))?;
+        self.account_for_state().map_err(|failure| self.refuse(None, *failure))
     }
 
     fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: Bytes) -> Result<(), HostError> {
@@ -210,7 +256,7 @@ impl OperatorHost for SegmentHost {
                 self.timers.delete(node, clock, change.timestamp, change.key, change.namespace);
             }
         }
-        Ok(())
+        self.account_for_state().map_err(|failure| self.refuse(Some(node), *failure))
     }
 
     fn accumulate(&mut self, node: NodeId, name: &str, added: Accumulated) -> Result<(), HostError> {

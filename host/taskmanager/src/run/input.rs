@@ -161,8 +161,7 @@ impl Inputs {
             if task.intake.unfinished.is_some() {
                 task.intake.end_capture(task.operators.snapshots).await?;
             }
-            // Yields, so that a task with constant input does not starve other tasks on this thread.
-            tokio::task::consume_budget().await;
+            shared.take_turns().await;
         }
         end(chain, snapshots).await?;
         // A producer ends its channels only when it learns that the stop savepoint is complete. It may learn that later

@@ -24,6 +24,7 @@ use rand::rngs::StdRng;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+use crate::allowance::Allowances;
 use crate::components::{Components, Held};
 use crate::log::Level;
 use crate::run::asynchronous::{AsyncSegment, restored_rows};
@@ -47,6 +48,7 @@ pub(crate) struct TaskEnvironment {
     pub data: Option<DataPlane>,
     /// Files and hosts that connectors may access.
     pub reach: Reach,
+    pub allowances: Allowances,
     /// Opens the folders of checkpoints and savepoints.
     pub checkpoint_storage: StorageAccess,
     pub outbound: mpsc::Sender<ToJobManager>,
@@ -270,8 +272,11 @@ impl Opener<'_> {
         let opened = match &node.kind {
             NodeKind::NativeSource(connector) => {
                 let log = Arc::new(ConnectorLog { shared: Arc::clone(self.shared), name: node.name.clone() });
-                let context = SourceContext { reach: self.reach(node)?, log };
-                source(connector).and_then(|source| source.reader(context)).map(|reader| {
+                let context = SourceContext { reach: self.reach(), log };
+                source(connector).and_then(|source| source.reader(context)).map(|mut reader| {
+                    let chained = self.task.vertex.chained_edges.iter().map(|edge| (edge.source, edge.format));
+                    let outputs = chained.chain(self.task.outputs.iter().map(|output| (output.source, output.format)));
+                    outputs.filter(|(source, _)| *source == id).for_each(|(_, format)| reader.emit_as(format));
                     Segment::Source(Box::new(NativeSource {
                         node: id,
                         name: node.name.clone(),
@@ -292,10 +297,10 @@ impl Opener<'_> {
         opened.map_err(|error| Failure::from(error).in_operator(&node.name).into())
     }
 
-    /// Returns the files and hosts that the connector of a node may access.
-    fn reach(&self, node: &StreamNode) -> Result<Reach, Failure> {
-        let reach = self.environment.reach.of_tenant(&self.task.tenant, &self.task.settings.granted);
-        reach.map_err(|error| Failure::from(error).in_operator(&node.name))
+    /// Returns what the task's connectors may access.
+    fn reach(&self) -> Reach {
+        let TaskDeployment { tenant, settings, attempt, .. } = self.task;
+        self.environment.reach.of_tenant(tenant, &settings.tenant, Some((attempt.job, attempt.vertex)))
     }
 
     async fn open_operator(
@@ -307,7 +312,7 @@ impl Opener<'_> {
     ) -> Result<Segment, TaskError> {
         let StreamNode { uid, name, .. } = described;
         let rows = restored_rows(self.task, &self.environment.checkpoint_storage, uid).await?;
-        let reach = self.reach(described)?;
+        let reach = self.reach();
         let opened = operator(connector)
             .and_then(|operator| operator.open(&reach))
             .and_then(|operator| AsyncRequests::new(operator.function, operator.settings, &rows));
@@ -344,7 +349,7 @@ impl Opener<'_> {
                 committables: restore::committables(restore, &node.uid),
             }),
             lineage: self.task.restore.as_ref().and_then(|restore| restore::lineage(restore, &node.uid)),
-            reach: self.environment.reach.of_tenant(&self.task.tenant, &self.task.settings.granted)?,
+            reach: self.reach(),
             crash_points: self.environment.crash_points.clone(),
             log: Arc::new(ConnectorLog { shared: Arc::clone(&shared), name: node.name.clone() }),
             collect: Arc::new(CollectLink::new(id, outbound, acknowledged, shared)),
@@ -398,7 +403,8 @@ impl Opener<'_> {
         let plan = GuestPlan { sandbox: self.environment.sandbox.clone(), component: compiled.clone(), spec, discard };
         let mut state = self.restored_state(&names).await?;
         restored.append(&mut state.chains);
-        let host = SegmentHost::new(outlet, state.timers, state.backend, names, Arc::clone(self.shared));
+        let mut host = SegmentHost::new(outlet, state.timers, state.backend, names, Arc::clone(self.shared));
+        host.account_for_state().map_err(|failure| *failure)?;
         Ok(Segment::Guest(Box::new(GuestSegment::open(plan, host, Arc::clone(self.shared)).await?)))
     }
 

@@ -5,10 +5,14 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use millrace_connectors::ConnectorError;
 use millrace_network::{ChannelClosed, ExchangeError, GateError};
-use millrace_types::{AttemptId, Failure, FailureKind, SteadyClock, Timestamp};
+use millrace_types::{AttemptId, Failure, FailureKind, Quota, SteadyClock, Timestamp};
 
+use crate::allowance::Allowance;
 use crate::log::{Level, TaskLog};
 use crate::metrics::TaskMetrics;
+
+/// How often a task that keeps pausing says so.
+const PAUSE_LOG_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Reason for a task to stop before its end.
 #[derive(Debug)]
@@ -62,13 +66,36 @@ pub(crate) struct TaskShared {
     pub attempt: AttemptId,
     pub metrics: Arc<TaskMetrics>,
     pub log: TaskLog,
+    pub allowance: Allowance,
+    /// When the log last said that the task pauses.
+    pause_logged_at: Mutex<Option<Instant>>,
     /// The full error of a host function that failed a guest's call.
     cause: Mutex<Option<TaskError>>,
 }
 
 impl TaskShared {
     pub(crate) fn new(attempt: AttemptId, metrics: Arc<TaskMetrics>, log: TaskLog) -> Self {
-        Self { attempt, metrics, log, cause: Mutex::new(None) }
+        let (allowance, pause_logged_at, cause) = Default::default();
+        Self { attempt, metrics, log, allowance, pause_logged_at, cause }
+    }
+
+    pub(crate) fn with_allowance(self, allowance: Allowance) -> Self {
+        Self { allowance, ..self }
+    }
+
+    /// Yields to the other tasks on this thread now and then, and pauses while the tenant is beyond its processor time.
+    pub(crate) async fn take_turns(&self) {
+        let Some(until) = self.allowance.pause_until() else { return tokio::task::consume_budget().await };
+        let is_news = {
+            let mut logged_at = self.pause_logged_at.lock().unwrap_or_else(PoisonError::into_inner);
+            logged_at.take_if(|at| at.elapsed() >= PAUSE_LOG_INTERVAL);
+            logged_at.is_none() && logged_at.replace(Instant::now()).is_none()
+        };
+        if is_news {
+            let reached = Quota::ProcessorPercent.reached(self.allowance.processor_percent.unwrap_or_default());
+            self.line(Level::Warn, "", &format!("the task pauses now and then: {reached}"));
+        }
+        tokio::time::sleep_until(until).await;
     }
 
     /// Records the host-side cause of a guest's failure. Keeps only the first cause.

@@ -187,8 +187,7 @@ impl SourceDriver {
                 }
             }
             on_time(chain).await?;
-            // Yields, so that a source that never waits does not starve other tasks on this thread.
-            tokio::task::consume_budget().await;
+            shared.take_turns().await;
         }
         end(chain, snapshots).await
     }

@@ -8,8 +8,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use millrace_connectors::{BLOCKING_NS, thread_processor_ns};
 use millrace_protocol::{ChannelId, SplitAssignment, TaskDeployment, TaskFigures, TaskReport, ToJobManager};
 use millrace_task_core::{ChainProgress, TaskProtocol};
 use millrace_types::{AttemptId, ExecutionState, Failure, FailureKind, KeyGroupRange, NodeId, TaskManagerId};
@@ -74,7 +76,8 @@ pub(crate) async fn run_task(
     let key =
         LogKey { tenant: task.tenant.clone(), job: attempt.job, vertex: attempt.vertex, subtask: attempt.subtask };
     let log = logs.open(key, task.vertex.parallelism).await;
-    let shared = Arc::new(TaskShared::new(attempt, Arc::clone(&links.metrics), log));
+    let allowance = environment.allowances.of(&task.tenant, &task.settings.tenant, &environment.sandbox);
+    let shared = Arc::new(TaskShared::new(attempt, Arc::clone(&links.metrics), log).with_allowance(allowance));
     let mut stop = links.stop.clone();
     let outcome = match Body::prepare(&environment, &task, &mut links) {
         Err(error) => Outcome::Ended(Err(error)),
@@ -82,7 +85,7 @@ pub(crate) async fn run_task(
             let outcome = tokio::select! {
                 biased;
                 reason = stop.stopped() => Outcome::Stopped(reason),
-                result = Box::pin(body.live(&environment, &task, &shared, &links)) => Outcome::Ended(result),
+                result = metered(&shared, Box::pin(body.live(&environment, &task, &shared, &links))) => Outcome::Ended(result),
             };
             if !matches!(outcome, Outcome::Ended(Ok(()))) {
                 // Output that cannot be removed in time is removed by the next attempt.
@@ -100,6 +103,21 @@ pub(crate) async fn run_task(
         shared.line(Level::Error, operator, &failure.to_string());
     }
     TaskEnd { attempt, state, failure }
+}
+
+/// Runs a task's work, and charges it for the processor time of each poll and of the blocking work that it starts.
+async fn metered<T>(shared: &TaskShared, work: impl Future<Output = T>) -> T {
+    let blocking_ns = Arc::new(AtomicU64::new(0));
+    let mut work = std::pin::pin!(BLOCKING_NS.scope(Arc::clone(&blocking_ns), work));
+    std::future::poll_fn(|context| {
+        let before = thread_processor_ns();
+        let polled = work.as_mut().poll(context);
+        let ns = thread_processor_ns().saturating_sub(before) + blocking_ns.swap(0, Ordering::Relaxed);
+        shared.metrics.add_processor_time(ns);
+        shared.allowance.charge_processor(ns);
+        polled
+    })
+    .await
 }
 
 async fn conclude(outcome: Outcome, stop: &mut StopSignal) -> (ExecutionState, Option<Failure>) {

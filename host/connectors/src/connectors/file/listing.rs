@@ -13,7 +13,6 @@ use std::path::{Component, Path, PathBuf};
 use globset::{GlobBuilder, GlobMatcher};
 
 use super::stamp::FoundFile;
-use crate::roots::without_scheme;
 use crate::{ConnectorError, FileRoots};
 
 /// Maximum number of files and folders visited for one source.
@@ -220,9 +219,9 @@ impl Pattern {
                 "a pattern has at most {PATTERN_BYTES_MAX} bytes and {PATTERN_BRACES_MAX} '{{'"
             )));
         }
-        let mut base = PathBuf::new();
+        let (mut base, rest) = roots.split_scheme(path)?;
         let mut parts = Vec::new();
-        for component in Path::new(without_scheme(path)).components() {
+        for component in Path::new(rest).components() {
             let text = component.as_os_str().to_str().unwrap_or_default();
             if parts.is_empty() && !is_glob(text) {
                 base.push(component);

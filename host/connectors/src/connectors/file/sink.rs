@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_graph::Format;
-use millrace_types::{CheckpointId, SnapshotKind};
+use millrace_protocol::LeaderCall;
+use millrace_types::{CheckpointId, SnapshotKind, stored_bytes};
 use millrace_wire::BatchView;
 
 use super::CHUNK_BYTES;
@@ -14,7 +15,7 @@ use super::part_name::PartNames;
 use super::part_writer::{PartSettings, PartWriter};
 use crate::blocking::blocking;
 use crate::connector::SinkConnector;
-use crate::{ConnectorError, FileRoots, Reach, Sink, SinkContext};
+use crate::{ConnectorError, FileRoots, LeaderLink, Reach, Sink, SinkContext};
 
 /// A `file` sink with parsed options.
 #[derive(Clone)]
@@ -43,6 +44,7 @@ impl FileSinkPlan {
         let names = PartNames::new(&prefix, &suffix, job, node, subtask, attempt);
         let header = header.map(|line| format!("{line}\n").into_bytes()).unwrap_or_default();
         let settings = PartSettings { names, header, parallelism, roll_bytes: roll_size.0, checkpointed, crash_points };
+        let quota = reach.has_file_quota.then(|| (reach.leader.clone(), settings.header.len()));
         let (writer, gone) = blocking(move || PartWriter::open(reach.files, &path, settings, restored)).await?;
         for part in gone {
             log.line(&format!(
@@ -53,7 +55,7 @@ impl FileSinkPlan {
         }
         let chunk_bytes = CHUNK_BYTES.min(usize::try_from(roll_size.0).unwrap_or(CHUNK_BYTES));
         let writer = Arc::new(Mutex::new(writer));
-        Ok(FileSink { format, takes_json, checkpointed, writer, buffer: Vec::new(), chunk_bytes })
+        Ok(FileSink { format, takes_json, checkpointed, writer, buffer: Vec::new(), chunk_bytes, quota })
     }
 }
 
@@ -88,6 +90,8 @@ pub struct FileSink {
     buffer: Vec<u8>,
     /// Number of bytes to buffer before writing.
     chunk_bytes: usize,
+    /// Who grants room if the tenant has a quota, and the length of the header that each write may add.
+    quota: Option<(LeaderLink, usize)>,
 }
 
 impl FileSink {
@@ -102,6 +106,10 @@ impl FileSink {
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
+        if let Some((leader, header_bytes)) = self.quota.as_ref().filter(|_| !self.buffer.is_empty()) {
+            let bytes = stored_bytes((header_bytes + self.buffer.len()) as u64);
+            leader.call(LeaderCall::ReserveFileBytes { bytes }).await?;
+        }
         let mut rows = std::mem::take(&mut self.buffer);
         let written = self.with_writer(move |writer| {
             writer.write(&rows)?;

@@ -39,7 +39,7 @@ impl OperatorConnector for HttpLookupPlan {
     }
 
     fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        reach.http.check(self.url.origin())
+        reach.endpoints.check_origin(self.url.origin())
     }
 
     fn open(self: Box<Self>, reach: &Reach) -> Result<AsyncOperator, ConnectorError> {

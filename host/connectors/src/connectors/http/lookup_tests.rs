@@ -111,7 +111,7 @@ async fn compressed_answers_are_decompressed_within_the_limit() {
 #[tokio::test]
 async fn what_nobody_allowed_is_not_asked() {
     let plan = HttpLookupPlan::parse(r#"{"url": "http://127.0.0.1:9/{}"}"#).unwrap();
-    assert!(matches!(Box::new(plan).open(&Reach::none()), Err(ConnectorError::OutsideOrigins { .. })));
+    assert!(matches!(Box::new(plan).open(&Reach::none()), Err(ConnectorError::NotGranted { .. })));
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::*;
 use crate::connectors::kafka::{SinkOptions, SourceOptions};
 use crate::http_tests::{Server, response};
-use crate::{KafkaBrokers, Reach};
+use crate::{Endpoints, Reach};
 
 const CONFLUENT_JAVA: &str = r"
 # The cluster
@@ -131,8 +131,8 @@ async fn the_configurations_of_providers_give_the_credentials_that_they_name() {
     assert!(server.requests().iter().all(|request| request.ends_with("&scope=kafka")));
 
     let ungranted = source(&json!(CONFLUENT_OAUTH_JAVA.replace("ORIGIN", &server.origin))).unwrap().properties;
-    let error = ungranted.check_reach(&Reach { kafka: KafkaBrokers::unrestricted(), ..Reach::none() }).unwrap_err();
-    assert!(matches!(error, ConnectorError::OutsideOrigins { .. }), "{error}");
+    let error = ungranted.check_reach(&Reach { endpoints: Endpoints::all_but_http(), ..Reach::none() }).unwrap_err();
+    assert!(matches!(error, ConnectorError::NotGranted { .. }), "{error}");
 }
 
 #[test]

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_kafka::{Client, Settings};
-use millrace_types::BrokerAddress;
+use millrace_types::host_and_port;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::broker_guard::BrokerGuard;
 use super::credentials::{JobCredentials, Mechanism, extensions};
 use super::sasl_names::{CLIENT_ID, CLIENT_SECRET, ENDPOINT, EXTENSIONS, MECHANISM, PASSWORD, SCOPE, TOKEN, USERNAME};
 use crate::oauth::Tokens;
@@ -147,7 +148,7 @@ impl Properties {
     /// Checks the properties. Returns what is wrong with them as an error.
     pub fn check(&self) -> Result<(), String> {
         let servers: Vec<_> = self.servers().collect();
-        if servers.is_empty() || !servers.iter().all(|server| server.parse::<BrokerAddress>().is_ok()) {
+        if servers.is_empty() || !servers.iter().all(|server| host_and_port(server).is_some()) {
             return Err(
                 "option \"properties.bootstrap.servers\": specify brokers as HOST:PORT, separated by commas".to_owned()
             );
@@ -204,8 +205,8 @@ impl Properties {
 
     /// Checks that connectors may reach the brokers and the identity provider.
     pub fn check_reach(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.servers().try_for_each(|server| reach.kafka.check(&server))?;
-        self.oauth_endpoint.iter().try_for_each(|url| reach.http.check_url(url))
+        BrokerGuard::for_servers(&reach.endpoints, self.servers())?;
+        self.oauth_endpoint.iter().try_for_each(|url| reach.endpoints.check_url(url))
     }
 
     /// Connects to the cluster.
@@ -224,6 +225,7 @@ impl Properties {
     fn settings(&self, reach: &Reach) -> Result<Settings, ConnectorError> {
         self.check_reach(reach)?;
         let mut settings = Settings::new(self.servers().collect());
+        settings.guard = BrokerGuard::for_servers(&reach.endpoints, self.servers())?;
         if let Some(client_id) = &self.client_id {
             settings.client_id.clone_from(client_id);
         }

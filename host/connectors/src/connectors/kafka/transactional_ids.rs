@@ -1,19 +1,23 @@
 //! The transactional ids of a sink, and which open transactions a subtask has to abort.
 //!
 //! An id is `PREFIX-LINEAGE-JOB-SUBMITTED-SUBTASK-ATTEMPT-NUMBER`. A sink gets its lineage when it starts without
-//! state, and hands it on through its snapshots. The time of submission tells jobs with the same id apart. Invariants:
+//! state, and hands it on through its snapshots. The time of submission tells jobs with the same id apart. Tenants other than
+//! the default one have `tenant.NAME-` after the prefix. Invariants:
 //! - No two attempts share an id, so an abandoned attempt cannot disturb its successor.
-//! - A subtask aborts no transaction of another lineage, of a job that runs on this cluster, or of a later attempt.
+//! - A subtask aborts no transaction of another tenant or lineage, of a job that runs on this cluster, or of a later attempt.
 //! - The transactions of subtask n are left to subtask n modulo the parallelism, which also gets their committables. So
 //!   nobody aborts a transaction that another subtask is about to commit.
 
-use millrace_types::JobId;
+use millrace_types::{JobId, TenantId};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::SinkContext;
 
 /// Number of characters of the job's id in the earlier form of ids, `PREFIX-NODE-JOB-SUBTASK-ATTEMPT-NUMBER`.
 const SHORT_JOB_CHARS: usize = 8;
+
+/// Precedes the name of the tenant in an id. A name has no dot, so no prefix can pass for another tenant.
+const TENANT_MARK: &str = "-tenant.";
 
 /// Who has left a transaction open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,6 +30,8 @@ pub enum Leftover {
 
 pub struct TransactionalIds {
     prefix: String,
+    /// `-tenant.NAME`; empty for the default tenant.
+    mark: String,
     lineage: String,
     job: JobId,
     /// `JOB-SUBMITTED`.
@@ -75,8 +81,10 @@ impl TransactionalIds {
             earlier_sinks.push(format!("{prefix}-{}", context.node));
             earlier_sinks.extend(restored.filter_map(|id| Some(Parts::of(id)?.earlier_form()?.0.to_owned())));
         }
+        let tenant = context.reach.leader.tenant();
         Self {
             prefix,
+            mark: if *tenant == TenantId::default_tenant() { String::new() } else { format!("{TENANT_MARK}{tenant}") },
             lineage: inherited.map_or_else(new_lineage, |(lineage, _)| lineage.to_owned()),
             job: context.job,
             subtask: context.subtask,
@@ -98,12 +106,14 @@ impl TransactionalIds {
     /// Returns an id that nobody has used.
     pub fn unused(&mut self) -> String {
         self.used += 1;
-        format!("{}-{}-{}-{}-{}", self.prefix, self.lineage(), self.subtask, self.attempt, self.used)
+        format!("{}{}-{}-{}-{}-{}", self.prefix, self.mark, self.lineage(), self.subtask, self.attempt, self.used)
     }
 
     /// Returns who has left the transaction with this id open, if this subtask is the one to abort it.
     pub fn leftover(&self, id: &str) -> Option<Leftover> {
         let parts = Parts::of(id).filter(|parts| parts.subtask % self.parallelism == self.subtask)?;
+        // A savepoint hands its lineage to whoever has a copy, so that alone proves nothing.
+        let mut is_of_tenant = self.mark.is_empty();
         let (job, is_own) = match parts.earlier_form() {
             Some((sink, _)) if !self.earlier_sinks.iter().any(|known| known == sink) => return None,
             Some((_, job)) => (job, self.job.to_string().starts_with(job)),
@@ -113,6 +123,12 @@ impl TransactionalIds {
                 if lineage != self.lineage {
                     return None;
                 }
+                let prefix = fields.next()?;
+                is_of_tenant = if is_of_tenant {
+                    !prefix.contains(TENANT_MARK) || prefix == self.prefix
+                } else {
+                    prefix.ends_with(&self.mark)
+                };
                 (job, self.submission.split_once('-') == Some((job, submitted)))
             }
         };
@@ -120,7 +136,7 @@ impl TransactionalIds {
             return (parts.attempt < self.attempt).then_some(Leftover::Own);
         }
         let is_running = self.other_jobs.iter().any(|other| other.to_string().starts_with(job));
-        (self.succeeds_another_job && !is_running).then_some(Leftover::Relative)
+        (self.succeeds_another_job && is_of_tenant && !is_running).then_some(Leftover::Relative)
     }
 }
 
@@ -237,5 +253,20 @@ mod tests {
         let ids = TransactionalIds::new(None, &successor, ["millrace-0101-4-01010101-0-0-1"].into_iter());
         assert_eq!(ids.leftover("millrace-0101-4-01010101-0-3-2"), Some(Leftover::Relative));
         assert_eq!(ids.leftover("millrace-0101-5-01010101-0-3-2"), None);
+    }
+
+    #[test]
+    fn a_copy_of_a_savepoint_gives_no_power_over_the_transactions_of_another_tenant() {
+        let of = |tenant: &str, number| {
+            let settings = millrace_protocol::TenantSettings::default();
+            let reach = Reach::none().of_tenant(&TenantId::new(tenant).unwrap(), &settings, None);
+            SinkContext { reach, ..job(number) }
+        };
+        for (owner, other) in [("acme", "rival"), ("acme", "default"), ("default", "acme"), ("x-acme", "acme")] {
+            let first = of(owner, 1);
+            assert_eq!(leftover(&first, &restored(of(owner, 2), &first)), Some(Leftover::Relative));
+            assert_eq!(leftover(&first, &restored(of(other, 2), &first)), None);
+            assert_ne!(ids(&first).unused(), ids(&of(other, 1)).unused());
+        }
     }
 }

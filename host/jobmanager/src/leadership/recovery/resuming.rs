@@ -182,7 +182,7 @@ async fn starts_of(resumer: &Resumer, spec: &JobSpec, folder: &StorageLocation) 
         return Ok(stored.unwrap_or_default());
     }
     let from = spec.start_from.as_ref().map(|start| &*start.from.checkpoint);
-    let reach = resumer.launcher.splits.reach_of(&resumer.records, &spec.tenant)?;
+    let reach = resumer.launcher.splits.reach.of_tenant(&spec.tenant, &spec.settings.tenant, None);
     let starts = SourceStarts::decide(spec.job, &spec.graph, from, &reach).await.map_err(|mut failure| {
         // The job waits for a service that is away.
         if failure.kind == FailureKind::Connector {

@@ -1,0 +1,86 @@
+//! Delivers the pending alerts. Each tenant has one request under way, so a slow webhook delays nobody else.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use millrace_metadata_core::{Alert, Delivery, TenantChange, Webhook};
+use millrace_types::TenantId;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::webhook;
+use crate::clock;
+use crate::tenancy::calls::Calls;
+
+/// The first pause after a failed attempt, which doubles up to the second.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(600);
+
+/// For how long an alert is retried, in milliseconds.
+const RETRIED_FOR_MS: u64 = 86_400_000;
+
+/// How often a sender that waits looks for new alerts and for a changed webhook.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The tasks that deliver alerts, by tenant.
+#[derive(Default)]
+pub(crate) struct Senders(BTreeMap<TenantId, JoinHandle<()>>);
+
+impl Senders {
+    /// Starts a sender for each tenant that has pending alerts and no sender.
+    pub(crate) fn start(&mut self, calls: &Calls) {
+        self.0.retain(|_, sender| !sender.is_finished());
+        for (tenant, record) in calls.records.state().added_tenants() {
+            if record.alerts.iter().any(|alert| alert.delivery == Delivery::Pending) {
+                self.0
+                    .entry(tenant.clone())
+                    .or_insert_with(|| tokio::spawn(send_pending(calls.clone(), tenant.clone())));
+            }
+        }
+    }
+}
+
+async fn send_pending(calls: Calls, tenant: TenantId) {
+    // When each alert is due again, and after which pause.
+    let mut retries = BTreeMap::<u128, (Instant, Duration)>::new();
+    let mut webhook = None;
+    loop {
+        let Some(record) = calls.records.state().tenant(&tenant).cloned() else { return };
+        if record.webhook != webhook {
+            retries.clear();
+            webhook.clone_from(&record.webhook);
+        }
+        let pending: Vec<_> = record.alerts.iter().filter(|alert| alert.delivery == Delivery::Pending).collect();
+        retries.retain(|id, _| pending.iter().any(|alert| alert.id == *id));
+        // New alerts first, so that one that the receiver always refuses holds none up.
+        let Some(alert) = pending.into_iter().min_by_key(|alert| retries.get(&alert.id).map(|(due, _)| *due)) else {
+            return;
+        };
+        if retries.get(&alert.id).is_some_and(|(due, _)| *due > Instant::now()) {
+            tokio::time::sleep(LOOK_INTERVAL).await;
+            continue;
+        }
+        attempt(&calls, &tenant, webhook.as_ref(), alert).await;
+        let pause = retries.get(&alert.id).map_or(PAUSE_MIN, |(_, pause)| (*pause * 2).min(PAUSE_MAX));
+        retries.insert(alert.id, (Instant::now() + pause, pause));
+    }
+}
+
+async fn attempt(calls: &Calls, tenant: &TenantId, webhook: Option<&Webhook>, alert: &Alert) {
+    let posted = async {
+        let target = webhook::target(webhook.ok_or("the webhook was removed")?, &calls.reach_of(tenant)).await?;
+        target.post(tenant, alert, clock::now()).await
+    };
+    let error = posted.await.err();
+    let delivery = match error {
+        None => Delivery::Delivered,
+        Some(_) if webhook.is_none() || clock::now().since_ms(alert.raised_at) > RETRIED_FOR_MS => Delivery::Failed,
+        Some(_) => Delivery::Pending,
+    };
+    if (delivery, &error) != (alert.delivery, &alert.error)
+        && let Err(error) =
+            calls.records.change_tenant(tenant, TenantChange::SetDelivery { alert: alert.id, delivery, error }).await
+    {
+        tracing::warn!(%tenant, %error, "the delivery of an alert could not be recorded");
+    }
+}

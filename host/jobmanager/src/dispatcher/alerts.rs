@@ -1,0 +1,147 @@
+//! A tenant's alerts: its webhook, and what raises them.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use millrace_job_core::JobView;
+use millrace_metadata_core::{Alert, AlertKind, JobRecord, TenantChange, Webhook};
+use millrace_types::{Failure, FailureKind, JobStatus, Timestamp};
+
+use crate::alerts::raising::Cause;
+use crate::alerts::webhook;
+use crate::clock;
+use crate::dispatcher::TenantDispatcher;
+use crate::error::DispatcherError;
+
+/// So many restarts within so many milliseconds raise an alert.
+const RESTARTS: usize = 3;
+const RESTARTS_WITHIN_MS: u64 = 600_000;
+
+/// Number of checkpoint intervals without a checkpoint that raise an alert.
+const INTERVALS_MISSED: u64 = 5;
+
+/// The last restarts of a job, as far as they were seen.
+#[derive(Debug, Default)]
+pub(crate) struct Restarts {
+    count: u32,
+    times: VecDeque<Timestamp>,
+}
+
+impl Restarts {
+    /// Notes the number of restarts so far. Returns whether the job restarts again and again.
+    fn are_frequent(&mut self, count: u32, now: Timestamp) -> bool {
+        let new = count.saturating_sub(std::mem::replace(&mut self.count, count));
+        self.times.extend(std::iter::repeat_n(now, RESTARTS.min(new as usize)));
+        self.times.drain(..self.times.len().saturating_sub(RESTARTS));
+        new > 0 && self.times.len() == RESTARTS && self.times.iter().all(|at| now.since_ms(*at) < RESTARTS_WITHIN_MS)
+    }
+}
+
+/// Returns whether a failure is about a quota. The sandbox reports its quotas as its other limits.
+fn is_for_quota(failure: &Failure) -> bool {
+    failure.kind == FailureKind::Quota
+        || (matches!(failure.kind, FailureKind::Memory | FailureKind::NoResources)
+            && failure.message.contains("its quota"))
+}
+
+impl TenantDispatcher {
+    /// Returns the webhook, and the most recent alerts, the newest last.
+    pub fn alerts(&self) -> (Option<Webhook>, Vec<Arc<Alert>>) {
+        let record = self.services.records.state().tenant(&self.tenant).cloned().unwrap_or_default();
+        (record.webhook.clone(), record.alerts.iter().cloned().collect())
+    }
+
+    pub async fn set_webhook(&self, webhook: Option<Webhook>) -> Result<(), DispatcherError> {
+        if let Some(webhook) = &webhook {
+            webhook::target(webhook, &self.services.calls.reach_of(&self.tenant))
+                .await
+                .map_err(DispatcherError::Invalid)?;
+        }
+        self.services.records.change_tenant(&self.tenant, TenantChange::SetWebhook(webhook)).await
+    }
+
+    pub async fn raise_test_alert(&self) -> Result<(), DispatcherError> {
+        let (message, at) = ("This is a test.".to_owned(), clock::now());
+        let cause = Cause { kind: AlertKind::Test, subject: rand::random::<u64>().to_string(), job: None, message, at };
+        self.services.alerts.raise(&self.tenant, cause, at).await
+    }
+
+    /// Raises an alert for a request that a quota has refused. `subject` is what the request was for.
+    pub async fn report_refusal(&self, subject: &str, message: String) {
+        self.raise(Cause {
+            kind: AlertKind::QuotaReached,
+            subject: subject.to_owned(),
+            job: None,
+            message,
+            at: clock::now(),
+        })
+        .await;
+    }
+
+    async fn raise(&self, cause: Cause) {
+        if let Err(error) = self.services.alerts.raise(&self.tenant, cause, clock::now()).await {
+            tracing::warn!(tenant = %self.tenant, %error, "an alert could not be recorded");
+        }
+    }
+
+    /// Returns for how many milliseconds a job has completed no checkpoint, if that is too long.
+    pub fn checkpoints_stalled_ms(&self, view: &JobView, now: Timestamp) -> Option<u64> {
+        let interval_ms = view.checkpoints.options.interval_ms.filter(|_| !view.status.is_terminal())?;
+        let completed = view.checkpoints.latest_completed.as_ref().and_then(|newest| newest.acknowledged_at);
+        // A new leader does not know the checkpoints of the one before.
+        let began = view.timestamps.get(&JobStatus::Created).or(view.timestamps.get(&JobStatus::Running));
+        let since = completed.max(began.copied())?.max(self.services.began_at);
+        let limit_ms =
+            interval_ms.saturating_mul(INTERVALS_MISSED).max(self.services.options.checkpoint_alert_delay_ms);
+        Some(now.since_ms(since)).filter(|ms| *ms > limit_ms)
+    }
+
+    /// Raises the alerts that a job gives cause for.
+    pub(crate) async fn watch_job(&self, record: &JobRecord, restarts: &mut Restarts) {
+        let (submission, now) = (&record.submission, clock::now());
+        let cause = |kind, message, at| Cause {
+            kind,
+            subject: format!("{}-{}", submission.id, submission.submitted_at.0),
+            job: Some((submission.id, submission.name.clone())),
+            message,
+            at,
+        };
+        if let (JobStatus::Failed, Some(at)) = (record.status, record.ended_at()) {
+            let message =
+                record.failure.as_ref().map_or_else(|| "no cause was recorded".to_owned(), Failure::to_string);
+            if record.failure.as_ref().is_some_and(is_for_quota) && now.since_ms(at) < RESTARTS_WITHIN_MS {
+                self.raise(cause(AlertKind::QuotaReached, message.clone(), at)).await;
+            }
+            return self.raise(cause(AlertKind::JobFailed, message, at)).await;
+        }
+        let Some(entry) = self.services.registry.of_tenant(&self.tenant, submission.id) else { return };
+        let view = entry.view.borrow().clone();
+        let last = view.exceptions.entries.first().filter(|last| now.since_ms(last.at) < RESTARTS_WITHIN_MS);
+        let why = || last.map_or_else(String::new, |last| format!("; its last failure: {}", last.failure));
+        if restarts.are_frequent(view.restarts, now) {
+            let message = format!("the job has restarted {} times{}", view.restarts, why());
+            self.raise(cause(AlertKind::JobRestarting, message, now)).await;
+        }
+        if let Some(ms) = self.checkpoints_stalled_ms(&view, now) {
+            let message = format!("the job has completed no checkpoint for {} s{}", ms / 1_000, why());
+            self.raise(cause(AlertKind::CheckpointsStalled, message, now)).await;
+        }
+        let failed_for_quota = last.filter(|last| is_for_quota(&last.failure)).map(|last| last.failure.to_string());
+        if let Some(message) = self.waits_for_quota(&view).or(failed_for_quota) {
+            self.raise(cause(AlertKind::QuotaReached, message, now)).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_restarts_that_follow_each_other_closely_are_frequent() {
+        let mut restarts = Restarts::default();
+        let seen = [(1, 0), (2, 1), (2, 2), (3, 11), (4, 12), (5, 13), (5, 14), (9, 60)];
+        let frequent = seen.map(|(count, minute)| restarts.are_frequent(count, Timestamp(minute * 60_000)));
+        assert_eq!(frequent, [false, false, false, false, false, true, false, true]);
+    }
+}

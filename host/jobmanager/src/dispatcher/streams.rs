@@ -1,0 +1,50 @@
+//! A tenant's streams.
+
+use std::sync::Arc;
+
+use millrace_metadata_core::{Rejection, TenantChange};
+use millrace_types::{StreamId, StreamName};
+
+use crate::dispatcher::TenantDispatcher;
+use crate::error::DispatcherError;
+use crate::streams::stream::Stream;
+
+impl TenantDispatcher {
+    fn stream_id(&self, name: &StreamName) -> Result<StreamId, DispatcherError> {
+        let found = self.services.calls.streams.find(&self.tenant, name);
+        found.ok_or_else(|| DispatcherError::NotFound(Rejection::NoSuchStream(name.clone()).to_string()))
+    }
+
+    /// Returns the streams, sorted by name.
+    pub async fn streams(&self) -> Result<Vec<(StreamName, Arc<Stream>)>, DispatcherError> {
+        let opened = self.services.calls.streams.open_all(&self.tenant).await.into_iter();
+        let existing = opened.filter(|opened| !matches!(opened, Err(DispatcherError::Gone(_))));
+        existing.map(|opened| opened.map(|stream| (stream.id.name.clone(), stream))).collect()
+    }
+
+    pub async fn stream(&self, name: &StreamName) -> Result<Arc<Stream>, DispatcherError> {
+        self.services.calls.streams.open(&self.tenant, &self.stream_id(name)?).await
+    }
+
+    /// Returns a stream, which is created if there is none.
+    pub async fn stream_to_write(&self, name: &StreamName) -> Result<Arc<Stream>, DispatcherError> {
+        self.services.calls.streams.open_or_create(&self.tenant, name).await
+    }
+
+    /// Waits until a stream exists.
+    pub async fn wait_for_stream(&self, name: &StreamName) {
+        let mut states = self.services.records.watch();
+        while self.stream_id(name).is_err() && states.changed().await.is_some() {}
+    }
+
+    pub async fn set_retention(&self, name: &StreamName, retention_ms: u64) -> Result<Arc<Stream>, DispatcherError> {
+        let stream = self.stream_to_write(name).await?;
+        let change = TenantChange::SetRetention { stream: stream.id.clone(), retention_ms };
+        self.services.records.change_tenant(&self.tenant, change).await?;
+        Ok(stream)
+    }
+
+    pub async fn delete_stream(&self, name: &StreamName) -> Result<(), DispatcherError> {
+        self.services.calls.streams.delete(&self.tenant, self.stream_id(name)?).await
+    }
+}

@@ -1,0 +1,203 @@
+//! Adds, suspends, removes and purges tenants, and sets their quotas and grants.
+//!
+//! Invariant: a tenant's data is found by its name. So a name is free only when no data is left under it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use millrace_metadata_core::{Command, RemovedTenant, TenantChange, TenantRecord};
+use millrace_storage::{S3Roots, StorageLocation};
+use millrace_types::{Grants, JobId, Quota, TenantId};
+
+use crate::checkpoints::checkpoint_folders::of_tenant;
+use crate::clock;
+use crate::dispatcher::{Dispatcher, TenantDispatcher};
+use crate::error::{DispatcherError, blocking};
+use crate::options::JobManagerOptions;
+use crate::tenancy::savepoint_list::is_savepoint_name;
+use crate::tenancy::{folders, walk};
+
+/// How long a purge waits for a cancelled job to end.
+const JOB_END_TIMEOUT: Duration = Duration::from_secs(240);
+
+impl Dispatcher {
+    /// Returns all tenants.
+    pub fn tenants(&self) -> BTreeMap<TenantId, Arc<TenantRecord>> {
+        let state = self.services.records.state();
+        let added = state.added_tenants().map(|(id, record)| (id.clone(), Arc::clone(record)));
+        std::iter::once((TenantId::default_tenant(), Arc::default())).chain(added).collect()
+    }
+
+    /// Returns the removed tenants that have left data or usage.
+    pub fn removed_tenants(&self) -> Vec<RemovedTenant> {
+        self.services.records.state().removed_tenants().to_vec()
+    }
+
+    /// Adds a tenant.
+    ///
+    /// # Errors
+    /// [`DispatcherError::Conflict`] if the name is taken.
+    pub async fn add_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
+        if is_savepoint_name(tenant.as_str()) || tenant.as_str().parse::<JobId>().is_ok() {
+            return Err(DispatcherError::Invalid(format!(
+                "{tenant} could be the name of a folder with a savepoint or checkpoints: choose another name"
+            )));
+        }
+        self.services.records.write(Command::AddTenant { tenant, at: clock::now() }).await?;
+        Ok(())
+    }
+
+    /// Suspends or resumes a tenant. Its jobs are stopped in the background.
+    ///
+    /// # Errors
+    /// [`DispatcherError::NotFound`] if there is no such tenant.
+    pub async fn set_suspended(&self, tenant: &TenantId, is_suspended: bool) -> Result<(), DispatcherError> {
+        self.services.records.change_tenant(tenant, TenantChange::SetSuspended(is_suspended)).await
+    }
+
+    /// Removes a tenant with its tokens and its history. Its name is free at once if it has left no data.
+    ///
+    /// # Errors
+    /// [`DispatcherError::Conflict`] if it has bundles or unfinished jobs.
+    pub async fn remove_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
+        let services = &self.services;
+        services.monitoring.meters.write().await;
+        services.records.write(Command::RemoveTenant { tenant: tenant.clone(), at: clock::now() }).await?;
+        services.calls.streams.forget(&tenant);
+        services.calls.files.forget(&tenant);
+        services.monitoring.meters.set_stored(&tenant, None);
+        if matches!(has_data(&services.options, &tenant).await, Ok(false)) {
+            services.records.write(Command::TenantPurged { tenant }).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes a tenant, whatever it has, and deletes its data. After a failure, another call goes on.
+    ///
+    /// # Errors
+    /// [`DispatcherError::NotFound`] if there is no such tenant, and nothing is left of one.
+    pub async fn purge_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
+        let services = &self.services;
+        if !services.records.state().has_leftovers(&tenant) {
+            self.set_suspended(&tenant, true).await?;
+            self.as_tenant(tenant.clone()).end_everything().await?;
+            self.remove_tenant(tenant.clone()).await?;
+        }
+        // A second purge must not delete the data of a tenant that got the name after the first.
+        let _turn = services.purging.lock().await;
+        if services.records.state().has_leftovers(&tenant) {
+            delete_data(&services.options, &tenant).await?;
+            services.records.write(Command::TenantPurged { tenant }).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the usage of the removed tenants of a name.
+    ///
+    /// # Errors
+    /// [`DispatcherError::NotFound`] if there is none.
+    pub async fn forget_usage(&self, tenant: TenantId) -> Result<(), DispatcherError> {
+        self.services.records.write(Command::ForgetUsage { tenant }).await?;
+        Ok(())
+    }
+
+    /// Changes what a tenant's code may access, for jobs that start from now on.
+    ///
+    /// # Errors
+    /// [`DispatcherError::NotFound`] if there is no such tenant.
+    pub async fn set_grants(&self, tenant: &TenantId, grants: Grants) -> Result<(), DispatcherError> {
+        self.services.records.change_tenant(tenant, TenantChange::SetGrants(grants)).await
+    }
+
+    /// Changes a tenant's quotas; `None` removes a limit.
+    ///
+    /// # Errors
+    /// [`DispatcherError::NotFound`] if there is no such tenant.
+    pub async fn set_quotas(
+        &self,
+        tenant: TenantId,
+        quotas: BTreeMap<Quota, Option<u64>>,
+    ) -> Result<(), DispatcherError> {
+        self.services.records.write(Command::SetQuotas { tenant, quotas }).await?;
+        self.services.resources.set_slot_quotas(&self.services.records.state()).await;
+        Ok(())
+    }
+}
+
+impl TenantDispatcher {
+    /// Returns the endpoints and variables that the tenant's code may access.
+    pub fn grants(&self) -> Grants {
+        self.services.records.state().grants(&self.tenant)
+    }
+
+    async fn end_everything(&self) -> Result<(), DispatcherError> {
+        let unfinished = self.job_records().into_iter().filter(|record| !record.status.is_terminal());
+        let jobs: Vec<JobId> = unfinished.map(|record| record.submission.id).collect();
+        for job in &jobs {
+            self.cancel(*job).await?;
+        }
+        for job in jobs {
+            let late =
+                |_| DispatcherError::Unavailable(format!("job {job} has not ended yet: purge the tenant again later"));
+            match tokio::time::timeout(JOB_END_TIMEOUT, self.wait_until_ended(job)).await.map_err(late)? {
+                // It has left the history.
+                Ok(_) | Err(DispatcherError::NotFound(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        for bundle in self.bundles() {
+            self.delete_bundle(&bundle.id).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the folders of the cluster's storage and of S3 that have a tenant's data.
+fn stored_folders(options: &JobManagerOptions, tenant: &TenantId) -> Vec<StorageLocation> {
+    let of_state =
+        [&options.checkpoint_dir].into_iter().chain(&options.savepoint_dir).map(|folder| of_tenant(folder, tenant));
+    let in_s3 = match options.s3_roots.of_tenant(tenant) {
+        S3Roots::Only(roots) => roots,
+        S3Roots::None | S3Roots::Unrestricted => Vec::new(),
+    };
+    let of_secrets = options.reach.secrets.folder_of(tenant).and_then(|folder| std::path::absolute(folder).ok());
+    let of_secrets = of_secrets.filter(|folder| folder.is_dir()).map(StorageLocation::Local);
+    let roots = options.reach.files.of_tenant(tenant);
+    let shared = of_state.chain(in_s3).chain(of_secrets).filter(|folder| {
+        // A tenant may have the name of a folder that the cluster or a file root lies in.
+        let path = std::path::PathBuf::from(folder.to_string());
+        !roots.encloses_reserved(&path) && !options.reach.files.folders().iter().any(|root| root.starts_with(&path))
+    });
+    shared.chain([folders::stored(options, tenant)]).collect()
+}
+
+async fn has_data(options: &Arc<JobManagerOptions>, tenant: &TenantId) -> Result<bool, DispatcherError> {
+    for folder in stored_folders(options, tenant) {
+        if let Some(store) = folders::open(&options.storage, &folder).await?
+            && !store.objects(None).await?.is_empty()
+        {
+            return Ok(true);
+        }
+    }
+    let (options, tenant) = (options.clone(), tenant.clone());
+    let is_empty = |folder: &std::path::PathBuf| {
+        folder.read_dir().map_or(!folder.exists(), |mut entries| entries.next().is_none())
+    };
+    blocking(move || Ok(!folders::file_folders(&options, &tenant).iter().all(is_empty))).await
+}
+
+async fn delete_data(options: &Arc<JobManagerOptions>, tenant: &TenantId) -> Result<(), DispatcherError> {
+    for folder in stored_folders(options, tenant) {
+        options.storage.delete_folder(&folder).await?;
+    }
+    let (options, tenant) = (options.clone(), tenant.clone());
+    blocking(move || {
+        let roots = folders::roots_with_own(&options, &tenant).of_tenant(&tenant);
+        folders::file_folders(&options, &tenant).iter().try_for_each(|folder| {
+            let failed = |error| DispatcherError::Conflict(format!("cannot delete {}: {error}", folder.display()));
+            walk::delete_tree(&roots, folder).map_err(failed)
+        })
+    })
+    .await
+}

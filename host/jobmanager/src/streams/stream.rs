@@ -1,0 +1,227 @@
+//! An open stream: where it ends, what it counts against the quota, and access to its objects.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use millrace_metadata_core::{StreamPosition, StreamRecord, TenantChange};
+use millrace_protocol::{StagedPart, StreamRecords};
+use millrace_storage::CheckpointStore;
+use millrace_types::{Quota, StreamId, Timestamp};
+use tokio::sync::{Semaphore, oneshot, watch};
+
+use super::keys::Keys;
+use super::object::{self, Decoded, Head};
+use crate::error::DispatcherError;
+
+/// Number of bytes that are read to get an object's head, unless it turns out to be longer.
+const HEAD_BYTES: u64 = 16 * 1024;
+
+/// Maximum length of an object's head, in bytes. One with the most keys has about 1 MiB.
+const HEAD_BYTES_MAX: u64 = 8 * 1024 * 1024;
+
+/// Maximum number of a tenant's concurrent writes, which share the leader's threads with checkpoints.
+const WRITES_PER_TENANT_MAX: usize = 8;
+
+/// What a tenant's streams need of the leader.
+#[async_trait]
+pub(super) trait Catalog: Send + Sync {
+    /// Returns the stream's record; `None` if it was deleted.
+    fn record(&self, stream: &StreamId) -> Option<StreamRecord>;
+
+    /// Returns the quota `stream-bytes`.
+    fn quota(&self) -> Option<u64>;
+
+    /// Returns whether no other leader can have been elected.
+    fn has_lease(&self) -> bool;
+
+    async fn change(&self, change: TenantChange) -> Result<(), DispatcherError>;
+}
+
+/// What the streams of a tenant share.
+pub(super) struct Owner {
+    pub(super) catalog: Box<dyn Catalog>,
+    /// The size of the open streams, with the writes under way.
+    pub(super) bytes: AtomicU64,
+    pub(super) writes: Semaphore,
+}
+
+impl Owner {
+    pub(super) fn new(catalog: Box<dyn Catalog>) -> Arc<Self> {
+        Arc::new(Self { catalog, bytes: AtomicU64::new(0), writes: Semaphore::new(WRITES_PER_TENANT_MAX) })
+    }
+
+    /// Counts bytes that are about to be written, until the result is dropped.
+    pub(super) fn reserve(&self, bytes: u64) -> Result<Reserved<'_>, DispatcherError> {
+        let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        let reserved = Reserved(self, bytes);
+        match self.catalog.quota().filter(|limit| bytes > 0 && before + bytes > *limit) {
+            Some(limit) => {
+                Err(DispatcherError::over_quota(Quota::StreamBytes, limit, "shorten a retention, delete a stream"))
+            }
+            None => Ok(reserved),
+        }
+    }
+}
+
+pub(super) struct Reserved<'a>(&'a Owner, u64);
+
+impl Drop for Reserved<'_> {
+    fn drop(&mut self) {
+        self.0.bytes.fetch_sub(self.1, Ordering::Relaxed);
+    }
+}
+
+/// The outcome of an append.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Appended {
+    /// The records have these numbers. `is_repeated`: an earlier request with the same key has appended them.
+    Records { first: u64, next: u64, is_repeated: bool },
+    /// An earlier request with the same key had other records.
+    KeyReused,
+}
+
+/// What waits to be appended.
+pub(super) enum Request {
+    Lines { key: Option<u128>, lines: Bytes, checksum: u64, records: u64 },
+    Staged(StagedPart),
+}
+
+pub(super) type Waiting = (Request, oneshot::Sender<Result<Appended, DispatcherError>>);
+
+/// What only the writer of the next object uses.
+#[derive(Default)]
+pub(super) struct Writer {
+    pub(super) keys: Keys,
+    pub(super) appended_at: Timestamp,
+    /// The parts that the newest object has committed, until they are deleted.
+    pub(super) committed: Vec<StagedPart>,
+}
+
+/// What is locked only for a moment.
+#[derive(Default)]
+pub(super) struct Shared {
+    pub(super) queue: VecDeque<Waiting>,
+    pub(super) is_writing: bool,
+    /// The stored size of each staged part.
+    pub(super) staged: BTreeMap<StagedPart, u64>,
+    /// The records of the newest objects, for readers that keep up.
+    pub(super) recent: VecDeque<StreamRecords>,
+    /// Where recent reads have ended: a record, and an object that begins with it.
+    pub(super) bookmarks: VecDeque<(u64, u64)>,
+    /// The oldest object, and when it was appended.
+    pub(super) oldest: Option<(u64, Timestamp)>,
+    /// The size with which the stream counts in [`Owner::bytes`].
+    charged: u64,
+}
+
+pub struct Stream {
+    pub(crate) id: StreamId,
+    pub(super) owner: Arc<Owner>,
+    pub(super) store: CheckpointStore,
+    /// The place of the next object.
+    pub(super) end: watch::Sender<StreamPosition>,
+    pub(super) writer: tokio::sync::Mutex<Writer>,
+    shared: Mutex<Shared>,
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        self.owner.bytes.fetch_sub(self.lock().charged, Ordering::Relaxed);
+    }
+}
+
+impl Stream {
+    pub(super) fn new(id: StreamId, owner: Arc<Owner>, store: CheckpointStore) -> Self {
+        let (end, writer, shared) = Default::default();
+        Self { id, owner, store, end, writer, shared }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the stream's record as it is now.
+    ///
+    /// # Errors
+    /// [`DispatcherError::Gone`] if the stream was deleted.
+    pub fn record(&self) -> Result<StreamRecord, DispatcherError> {
+        self.owner.catalog.record(&self.id).ok_or_else(|| deleted(&self.id))
+    }
+
+    pub fn end(&self) -> StreamPosition {
+        *self.end.borrow()
+    }
+
+    /// Returns what the stream counts against the quota.
+    pub fn bytes(&self) -> u64 {
+        self.lock().charged
+    }
+
+    /// Updates the size after a change.
+    pub(super) fn recharge(&self) {
+        let mut shared = self.lock();
+        let size = |record: StreamRecord| {
+            self.end().bytes.saturating_sub(record.start.bytes) + shared.staged.values().sum::<u64>()
+        };
+        let bytes = self.record().map_or(0, size);
+        let before = std::mem::replace(&mut shared.charged, bytes);
+        self.owner.bytes.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+    }
+
+    pub(super) fn damaged(&self, path: &str, reason: &str) -> DispatcherError {
+        let (name, file) = (&self.id.name, self.store.full_name(path));
+        DispatcherError::Internal(format!(
+            "the stream \"{name}\" cannot use {file}: {reason}; ask an admin to check the storage, or delete the stream"
+        ))
+    }
+
+    /// Returns an object's head, the offset of its lines, and about `bytes` of it; `None` if it does not exist.
+    pub(super) async fn read_start(
+        &self,
+        number: u64,
+        bytes: u64,
+    ) -> Result<Option<(Head, usize, Bytes)>, DispatcherError> {
+        let path = object::path(number);
+        let mut wanted = bytes;
+        loop {
+            let Some(start) = self.store.read_start(&path, wanted).await? else { return Ok(None) };
+            match Head::decode(&start, number).map_err(|reason| self.damaged(&path, reason))? {
+                Decoded::Head(head, offset) => return Ok(Some((*head, offset, start))),
+                Decoded::Longer(needed) if needed > wanted && needed <= HEAD_BYTES_MAX => wanted = needed,
+                Decoded::Longer(_) => return Err(self.damaged(&path, "it is cut off")),
+            }
+        }
+    }
+
+    /// Returns an object's head and the place of the next one; `None` if it does not exist.
+    pub(super) async fn head(&self, number: u64) -> Result<Option<(Head, StreamPosition)>, DispatcherError> {
+        let found = self.read_start(number, HEAD_BYTES).await?;
+        Ok(found.map(|(head, offset, _)| (head.next(offset), head)).map(|(next, head)| (head, next)))
+    }
+
+    /// Returns the error for an object before the end that does not exist.
+    pub(super) fn missing(&self, number: u64) -> DispatcherError {
+        match self.record() {
+            Err(deleted) => deleted,
+            Ok(record) if number < record.start.object => self.expired(record.start.record),
+            Ok(_) => self.damaged(&object::path(number), "it is missing"),
+        }
+    }
+
+    pub(super) fn expired(&self, first: u64) -> DispatcherError {
+        DispatcherError::Gone(format!(
+            "the records of the stream \"{}\" before {first} have expired: read from there on, and raise its retention",
+            self.id.name
+        ))
+    }
+}
+
+pub(super) fn deleted(stream: &StreamId) -> DispatcherError {
+    DispatcherError::Gone(format!(
+        "the stream \"{}\" was deleted; a job that has read it can start again, also from a savepoint",
+        stream.name
+    ))
+}

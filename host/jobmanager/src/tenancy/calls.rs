@@ -1,0 +1,125 @@
+//! Answers the calls of connectors.
+//!
+//! Invariant: a secret leaves this process only for a vertex of an unfinished job whose connectors name it.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use millrace_connectors::{Leader, Reach, SecretName};
+use millrace_graph::NodeKind;
+use millrace_protocol::{CallError, LeaderAnswer, LeaderCall, LeaderRequest};
+use millrace_types::{Failure, FailureKind, JobId, TenantId, VertexId};
+use tokio::runtime::Handle;
+
+use super::file_meter::FileMeter;
+use super::folders;
+use crate::error::DispatcherError;
+use crate::job::registry::JobRegistry;
+use crate::options::JobManagerOptions;
+use crate::records::Records;
+use crate::streams::registry::Streams;
+
+/// Serves connectors for one tenure; cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Calls {
+    pub(crate) options: Arc<JobManagerOptions>,
+    pub(crate) records: Records,
+    pub(crate) registry: JobRegistry,
+    pub(crate) streams: Streams,
+    pub(crate) files: FileMeter,
+    pub(crate) runtime: Handle,
+}
+
+impl Calls {
+    /// Returns what a tenant's connectors may access now, when this process runs them.
+    pub(crate) fn reach_of(&self, tenant: &TenantId) -> Reach {
+        self.reach().of_tenant(tenant, &folders::settings(&self.options, &self.records.state(), tenant), None)
+    }
+
+    pub(crate) fn reach(&self) -> Reach {
+        self.options.reach.clone().with_leader(Arc::new(self.clone()))
+    }
+
+    async fn answer(self, request: LeaderRequest) -> Result<LeaderAnswer, DispatcherError> {
+        let LeaderRequest { tenant, task, call } = request;
+        let open = async |stream| self.streams.open(&tenant, &stream).await;
+        match call {
+            LeaderCall::Secret { name } => {
+                task.map_or(Ok(()), |task| self.check_named(&tenant, task, &name))?;
+                return self.secret(&tenant, &name).map(LeaderAnswer::Secret);
+            }
+            LeaderCall::OpenStream { name } => {
+                let stream = self.streams.open_or_create(&tenant, &name).await?;
+                let (first, next) = (stream.record()?.start.record, stream.end().record);
+                return Ok(LeaderAnswer::Stream { stream: stream.id.clone(), first, next });
+            }
+            LeaderCall::Read { stream, from } => {
+                return open(stream).await?.wait_and_read(from).await.map(LeaderAnswer::Records);
+            }
+            LeaderCall::Stage { stream, writer, number, lines } => {
+                return open(stream).await?.stage(writer, number, lines).await.map(LeaderAnswer::Staged);
+            }
+            LeaderCall::ReserveFileBytes { bytes } => self.files.reserve(&tenant, bytes, bytes).await?,
+            LeaderCall::Append { stream, key, lines } => drop(open(stream).await?.append(Some(key), lines).await?),
+            LeaderCall::Commit { stream, parts } => open(stream).await?.commit(parts).await?,
+            LeaderCall::Keep { stream, upto } => open(stream).await?.keep(upto).await?,
+            LeaderCall::Discard { stream, parts } => open(stream).await?.delete_staged(&parts).await?,
+            LeaderCall::DropEarlier { stream, writer, parallelism } => {
+                open(stream).await?.drop_earlier(writer, parallelism).await?;
+            }
+        }
+        Ok(LeaderAnswer::Done)
+    }
+
+    fn check_named(
+        &self,
+        tenant: &TenantId,
+        (job, vertex): (JobId, VertexId),
+        name: &str,
+    ) -> Result<(), DispatcherError> {
+        let entry = self.registry.of_tenant(tenant, job).filter(|entry| !entry.view.borrow().status.is_terminal());
+        let entry = entry.ok_or_else(|| DispatcherError::Unavailable(format!("job {job} does not run here")))?;
+        let graph = entry.view.borrow().graph.clone();
+        let secret = SecretName::new(name).map_err(DispatcherError::Invalid)?;
+        let mut nodes = graph.vertices.iter().filter(|known| known.id == vertex).flat_map(|vertex| &vertex.nodes);
+        let is_named = nodes.any(|(_, node)| match &node.kind {
+            NodeKind::NativeSource(connector)
+            | NodeKind::NativeSink(connector)
+            | NodeKind::NativeOperator(connector) => secret.is_named_in(&connector.options),
+            NodeKind::Source(_) | NodeKind::Operator(_) => false,
+        });
+        let refusal = || DispatcherError::Forbidden(format!("no connector of the task names the secret \"{name}\""));
+        is_named.then_some(()).ok_or_else(refusal)
+    }
+
+    fn secret(&self, tenant: &TenantId, name: &str) -> Result<Option<Bytes>, DispatcherError> {
+        let state = self.records.state();
+        let Some(stored) = state.tenant(tenant).and_then(|record| record.secrets.get(name)) else { return Ok(None) };
+        let unsealed = self.options.secret_keys.unseal(tenant, name, &stored.sealed).ok_or_else(|| {
+            DispatcherError::Conflict(format!(
+                "the secret \"{name}\" was encrypted with a key that the leader does not have: set it again, or ask an \
+                 admin to add that key to security.secrets.key"
+            ))
+        })?;
+        Ok(Some(unsealed.value))
+    }
+}
+
+#[async_trait]
+impl Leader for Calls {
+    async fn call(&self, request: LeaderRequest) -> Result<LeaderAnswer, CallError> {
+        // Like all work of a leader, the call ends with the tenure.
+        let answer = self.runtime.spawn(self.clone().answer(request)).await;
+        let refused = |kind, text: String| CallError::Refused(Box::new(Failure::new(kind, text)));
+        answer.map_err(|_| CallError::Unavailable("it is no longer the leader".to_owned()))?.map_err(
+            |error| match error {
+                DispatcherError::Unavailable(reason) | DispatcherError::NotLeading(reason) => {
+                    CallError::Unavailable(reason)
+                }
+                DispatcherError::OverQuota(text) => refused(FailureKind::Quota, text),
+                other => refused(FailureKind::Connector, other.to_string()),
+            },
+        )
+    }
+}

@@ -1,0 +1,102 @@
+//! Holds a tenant's files to the quota `file-bytes`.
+//!
+//! Writers reserve room for each chunk. The use is the last measurement plus all reservations since, which is never
+//! too low by more than the chunks under way. Deletions show in the next measurement, which precedes any refusal.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use millrace_types::{Quota, TenantId, stored_bytes};
+use tokio::time::Instant;
+
+use super::{folders, walk};
+use crate::error::{DispatcherError, blocking};
+use crate::options::JobManagerOptions;
+use crate::records::Records;
+
+/// For how long reservations build on a measurement. The operator may add files, too.
+const MEASUREMENT_VALID_FOR: Duration = Duration::from_secs(60);
+
+/// The beginning of the name of a file that is being uploaded.
+pub(crate) const UPLOAD_PREFIX: &str = ".upload-";
+
+/// Time without a write after which an upload's file counts as left by a killed process.
+const UPLOAD_ABANDONED_AFTER: Duration = Duration::from_secs(3_600);
+
+/// The last measurement plus the reservations since, and the time of that measurement.
+type Estimate = Option<(u64, Instant)>;
+
+/// Counts the files of all tenants; cheap to clone.
+#[derive(Clone)]
+pub(crate) struct FileMeter {
+    options: Arc<JobManagerOptions>,
+    records: Records,
+    estimates: Arc<Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<Estimate>>>>>,
+}
+
+impl FileMeter {
+    pub(crate) fn new(options: Arc<JobManagerOptions>, records: Records) -> Self {
+        Self { options, records, estimates: Arc::default() }
+    }
+
+    /// Takes the tenant's turn, so that it has one measurement under way at most.
+    async fn turn(&self, tenant: &TenantId) -> tokio::sync::OwnedMutexGuard<Estimate> {
+        let estimate =
+            self.estimates.lock().unwrap_or_else(PoisonError::into_inner).entry(tenant.clone()).or_default().clone();
+        estimate.lock_owned().await
+    }
+
+    pub(crate) fn forget(&self, tenant: &TenantId) {
+        self.estimates.lock().unwrap_or_else(PoisonError::into_inner).remove(tenant);
+    }
+
+    /// Returns what the tenant's files count against its quota.
+    pub(crate) async fn measure(&self, tenant: &TenantId) -> Result<u64, DispatcherError> {
+        let _turn = self.turn(tenant).await;
+        self.add_up(tenant).await
+    }
+
+    /// Checks that `wanted` bytes fit into the quota, and counts `taken` of them as used.
+    pub(crate) async fn reserve(&self, tenant: &TenantId, wanted: u64, taken: u64) -> Result<(), DispatcherError> {
+        let Some(limit) = self.records.state().quota(tenant, Quota::FileBytes) else { return Ok(()) };
+        let mut estimate = self.turn(tenant).await;
+        let fits = |used: u64| used.saturating_add(wanted) <= limit;
+        let (used, at) = match estimate.filter(|(used, at)| fits(*used) && at.elapsed() < MEASUREMENT_VALID_FOR) {
+            Some(known) => known,
+            None => (self.add_up(tenant).await?, Instant::now()),
+        };
+        if !fits(used) {
+            *estimate = None;
+            return Err(DispatcherError::over_quota(Quota::FileBytes, limit, "delete files with `millrace files rm`"));
+        }
+        *estimate = Some((used + taken, at));
+        Ok(())
+    }
+
+    async fn add_up(&self, tenant: &TenantId) -> Result<u64, DispatcherError> {
+        let (options, tenant) = (self.options.clone(), tenant.clone());
+        blocking(move || {
+            let roots = folders::roots_with_own(&options, &tenant).of_tenant(&tenant);
+            let mut bytes = 0u64;
+            for folder in folders::file_folders(&options, &tenant) {
+                let walked = walk::walk(&roots, &folder, |path, metadata| {
+                    let is_upload =
+                        path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(UPLOAD_PREFIX));
+                    let is_old = || {
+                        metadata.modified().is_ok_and(|at| at.elapsed().is_ok_and(|age| age > UPLOAD_ABANDONED_AFTER))
+                    };
+                    if !(is_upload && is_old() && std::fs::remove_file(path).is_ok()) {
+                        bytes = bytes.saturating_add(stored_bytes(if metadata.is_dir() { 0 } else { metadata.len() }));
+                    }
+                    Ok(true)
+                });
+                walked.map_err(|error| {
+                    DispatcherError::Unavailable(format!("cannot list {}: {error}", folder.display()))
+                })?;
+            }
+            Ok(bytes)
+        })
+        .await
+    }
+}

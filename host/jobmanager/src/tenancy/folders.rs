@@ -1,0 +1,90 @@
+//! Where a tenant's data lies, and the settings that its tasks get.
+
+use std::path::PathBuf;
+
+use millrace_connectors::FileRoots;
+use millrace_metadata_core::MetadataState;
+use millrace_protocol::{OwnFolder, TenantSettings};
+use millrace_storage::{CheckpointStore, CheckpointStoreError, StorageAccess, StorageLocation};
+use millrace_types::{Quota, TenantId};
+
+use crate::error::{DispatcherError, blocking};
+use crate::options::JobManagerOptions;
+
+/// Returns the tenant's part of the cluster's storage.
+pub(crate) fn stored(options: &JobManagerOptions, tenant: &TenantId) -> StorageLocation {
+    options.tenants_dir.join(tenant.as_str())
+}
+
+/// Returns the folder for uploaded savepoints, and for others if no option names one.
+pub(crate) fn savepoints(options: &JobManagerOptions, tenant: &TenantId) -> StorageLocation {
+    stored(options, tenant).join("savepoints")
+}
+
+/// Returns the folder with a subfolder for each stream.
+pub(crate) fn streams(options: &JobManagerOptions, tenant: &TenantId) -> StorageLocation {
+    stored(options, tenant).join("streams")
+}
+
+/// Returns what `files://` stands for.
+pub(crate) fn own_folder(options: &JobManagerOptions, tenant: &TenantId) -> Option<OwnFolder> {
+    // The root `/` allows everything, but is no place for new folders.
+    let root = options.reach.files.folders().first().filter(|root| root.parent().is_some());
+    let (path, is_stored) = match (root, stored(options, tenant)) {
+        (Some(root), _) => (root.join(tenant.as_str()), false),
+        (None, StorageLocation::Local(stored)) => (stored.join("files"), true),
+        (None, StorageLocation::S3 { .. }) => return None,
+    };
+    Some(OwnFolder { path: path.to_str()?.to_owned(), is_stored })
+}
+
+/// Returns the process's roots, with the tenant's own folder.
+pub(crate) fn roots_with_own(options: &JobManagerOptions, tenant: &TenantId) -> FileRoots {
+    options.reach.files.with_own(own_folder(options, tenant).as_ref())
+}
+
+/// Returns the local folders whose files are the tenant's. The default tenant may use more, but those are the operator's.
+pub(crate) fn file_folders(options: &JobManagerOptions, tenant: &TenantId) -> Vec<PathBuf> {
+    let roots = roots_with_own(options, tenant).of_tenant(tenant);
+    let mut folders: Vec<PathBuf> = roots.own_folder().map(PathBuf::from).into_iter().collect();
+    if *tenant != TenantId::default_tenant() {
+        // Under the root `/`, a tenant called `usr` must not be billed for the system's files, let alone purge them.
+        let in_roots = roots.folders().iter().filter(|folder| folder.ancestors().count() > 2);
+        folders.extend(in_roots.filter(|folder| Some(folder.as_path()) != roots.own_folder()).cloned());
+    }
+    folders
+}
+
+/// Returns the tenant's grants and quotas as they are now.
+pub(crate) fn settings(options: &JobManagerOptions, state: &MetadataState, tenant: &TenantId) -> TenantSettings {
+    TenantSettings {
+        endpoints: state.grants(tenant).endpoints,
+        own_folder: own_folder(options, tenant),
+        has_file_quota: state.quota(tenant, Quota::FileBytes).is_some(),
+        memory_bytes_max: state.quota(tenant, Quota::Memory),
+        state_bytes_max: state.quota(tenant, Quota::StateBytes),
+        processor_percent: state.quota(tenant, Quota::ProcessorPercent),
+    }
+}
+
+/// Opens a folder of the storage; `None` if it does not exist.
+pub(crate) async fn open(
+    storage: &StorageAccess,
+    folder: &StorageLocation,
+) -> Result<Option<CheckpointStore>, DispatcherError> {
+    let (storage, folder) = (storage.clone(), folder.clone());
+    blocking(move || match storage.open(&folder) {
+        Err(CheckpointStoreError::Missing { .. }) => Ok(None),
+        opened => Ok(Some(opened?)),
+    })
+    .await
+}
+
+/// Opens a folder of the storage, and creates it if it is missing.
+pub(crate) async fn create(
+    storage: &StorageAccess,
+    folder: &StorageLocation,
+) -> Result<CheckpointStore, DispatcherError> {
+    let (storage, folder) = (storage.clone(), folder.clone());
+    blocking(move || Ok(storage.create(&folder)?)).await
+}

@@ -1,0 +1,107 @@
+//! Finds a tenant's savepoints, and the checkpoints that its ended jobs have left, in the cluster's folders.
+
+use millrace_metadata_core::MetadataState;
+use millrace_storage::{CheckpointStore, METADATA_FILE, StorageLocation, StoredObject};
+use millrace_types::{JobId, TenantId, Timestamp, stored_bytes};
+
+use super::folders;
+use crate::checkpoints::checkpoint_folders::of_tenant;
+use crate::error::DispatcherError;
+use crate::options::JobManagerOptions;
+
+/// A complete savepoint or checkpoint.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredSavepoint {
+    pub id: String,
+    pub location: StorageLocation,
+    pub is_checkpoint: bool,
+    /// The job that wrote it, if that is known.
+    pub job: Option<JobId>,
+    pub bytes: u64,
+    pub created_at: Timestamp,
+}
+
+/// What a tenant has stored.
+#[derive(Debug, Default)]
+pub(crate) struct Found {
+    pub(crate) savepoints: Vec<StoredSavepoint>,
+    /// Their size, with that of savepoints that are being written.
+    pub(crate) bytes: u64,
+}
+
+/// Returns whether a name has the form `savepoint-JOB-RANDOM`.
+pub(crate) fn is_savepoint_name(name: &str) -> bool {
+    let is_hex = |part: &str| !part.is_empty() && part.bytes().all(|digit| digit.is_ascii_hexdigit());
+    let parts = name.strip_prefix("savepoint-").and_then(|rest| rest.split_once('-'));
+    parts.is_some_and(|(job, random)| is_hex(job) && is_hex(random))
+}
+
+fn size(objects: &[StoredObject]) -> u64 {
+    objects.iter().map(|object| stored_bytes(object.bytes)).sum()
+}
+
+/// Lists the folders. Reads no metadata.
+pub(crate) async fn find(
+    options: &JobManagerOptions,
+    state: &MetadataState,
+    tenant: &TenantId,
+) -> Result<Found, DispatcherError> {
+    let mut found = Found::default();
+    let configured = options.savepoint_dir.as_ref().map(|folder| of_tenant(folder, tenant));
+    for folder in configured.into_iter().chain([folders::savepoints(options, tenant)]) {
+        if let Some(store) = folders::open(&options.storage, &folder).await? {
+            found.add_savepoints(&store).await?;
+        }
+    }
+    if let Some(store) = folders::open(&options.storage, &of_tenant(&options.checkpoint_dir, tenant)).await? {
+        let has_ended = |job: &JobId| state.job(tenant, *job).is_none_or(|record| record.status.is_terminal());
+        for job in store.folders().await?.iter().filter_map(|name| name.parse().ok()).filter(has_ended) {
+            found.add_checkpoints(&store, job).await?;
+        }
+    }
+    found.savepoints.sort_by_key(|savepoint| std::cmp::Reverse(savepoint.created_at));
+    Ok(found)
+}
+
+impl Found {
+    async fn add_savepoints(&mut self, store: &CheckpointStore) -> Result<(), DispatcherError> {
+        for id in store.folders().await?.into_iter().filter(|name| is_savepoint_name(name)) {
+            let objects = store.objects(Some(&id)).await?;
+            let bytes = size(&objects);
+            self.bytes += bytes;
+            if let Some(metadata) = objects.iter().find(|object| object.path == format!("{id}/{METADATA_FILE}")) {
+                let (location, created_at) = (store.location().join(&id), metadata.modified_at);
+                self.savepoints.push(StoredSavepoint {
+                    id,
+                    location,
+                    is_checkpoint: false,
+                    job: None,
+                    bytes,
+                    created_at,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the checkpoints of a job. They share files, which count for the first one.
+    async fn add_checkpoints(&mut self, store: &CheckpointStore, job: JobId) -> Result<(), DispatcherError> {
+        let objects = store.objects(Some(&job.to_string())).await?;
+        let mut bytes = size(&objects);
+        for object in &objects {
+            let [_, name, METADATA_FILE] = object.path.split('/').collect::<Vec<_>>()[..] else { continue };
+            if name.starts_with("chk-") {
+                self.bytes += bytes;
+                self.savepoints.push(StoredSavepoint {
+                    id: format!("{job}-{name}"),
+                    location: store.location().join(&job.to_string()).join(name),
+                    is_checkpoint: true,
+                    job: Some(job),
+                    bytes: std::mem::take(&mut bytes),
+                    created_at: object.modified_at,
+                });
+            }
+        }
+        Ok(())
+    }
+}

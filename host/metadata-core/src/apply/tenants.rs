@@ -1,0 +1,106 @@
+//! Adds and removes tenants, and sets their quotas.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use millrace_types::{Quota, TenantId, Timestamp};
+
+use crate::access::{RemovedTenant, TenantRecord};
+use crate::command::Applied;
+use crate::limits::{REMOVED_TENANTS_MAX, TENANTS_MAX};
+use crate::rejection::{Rejection, check_count};
+use crate::state::MetadataState;
+
+impl MetadataState {
+    pub(super) fn add_tenant(&mut self, tenant: TenantId, at: Timestamp) -> Result<Applied, Rejection> {
+        if self.knows_tenant(&tenant) {
+            return Err(Rejection::TenantExists(tenant));
+        }
+        if self.has_leftovers(&tenant) {
+            return Err(Rejection::TenantNotPurged(tenant));
+        }
+        // The default tenant gets a record whenever it needs one.
+        let added = self.records.keys().filter(|known| **known != TenantId::default_tenant()).count();
+        check_count("tenants", added, TENANTS_MAX, "remove unused ones")?;
+        self.records.insert(tenant, Arc::new(TenantRecord { added_at: at, ..TenantRecord::default() }));
+        Ok(Applied::done())
+    }
+
+    /// Removes a tenant and its tokens. Without a time nothing is kept of it, as older logs expect.
+    pub(super) fn remove_tenant(&mut self, tenant: TenantId, at: Option<Timestamp>) -> Result<Applied, Rejection> {
+        if tenant == TenantId::default_tenant() {
+            return Err(Rejection::TenantStays(tenant));
+        }
+        let Some(usage) = self.records.get(&tenant).map(|record| record.usage.clone()) else {
+            return Err(Rejection::NoSuchTenant(tenant));
+        };
+        let has_something =
+            self.bundles(&tenant).next().is_some() || self.unfinished_jobs().any(|(owner, _)| *owner == tenant);
+        if has_something {
+            return Err(Rejection::TenantInUse(tenant));
+        }
+        if let Some(removed_at) = at {
+            let remedy = "purge them and delete their usage";
+            check_count("removed tenants", self.removed.len(), REMOVED_TENANTS_MAX, remedy)?;
+            self.removed.push(RemovedTenant { name: tenant.clone(), removed_at, is_purged: false, usage });
+        }
+        self.records.remove(&tenant);
+        self.tokens.retain(|_, token| token.tenant != tenant);
+        // The next tenant of this name must not see the ended jobs.
+        let expired = self.tenant_mut(&tenant).map_or_else(Vec::new, |state| state.forget_history(&tenant));
+        self.forget_empty_tenants();
+        Ok(Applied { expired, ..Applied::done() })
+    }
+
+    /// Changes the removed tenants of a name, and forgets those of which nothing is left.
+    pub(super) fn change_removed(
+        &mut self,
+        tenant: TenantId,
+        change: impl Fn(&mut RemovedTenant),
+    ) -> Result<Applied, Rejection> {
+        if self.removed.iter_mut().filter(|removed| removed.name == tenant).map(change).count() == 0 {
+            return Err(Rejection::NoSuchRemovedTenant(tenant));
+        }
+        self.removed.retain(|removed| !removed.is_purged || !removed.usage.months.is_empty());
+        Ok(Applied::done())
+    }
+
+    /// Returns a tenant's record for a change that cannot fail.
+    pub(super) fn record_mut(&mut self, tenant: TenantId) -> Result<&mut TenantRecord, Rejection> {
+        if !self.knows_tenant(&tenant) {
+            return Err(Rejection::NoSuchTenant(tenant));
+        }
+        Ok(Arc::make_mut(self.records.entry(tenant).or_default()))
+    }
+
+    pub(super) fn set_quotas(
+        &mut self,
+        tenant: TenantId,
+        quotas: BTreeMap<Quota, Option<u64>>,
+    ) -> Result<Applied, Rejection> {
+        let record = self.record_mut(tenant)?;
+        for (quota, limit) in quotas {
+            match limit {
+                Some(limit) => record.quotas.insert(quota, limit),
+                None => record.quotas.remove(&quota),
+            };
+        }
+        Ok(Applied::done())
+    }
+
+    /// Fails if `count` has reached the tenant's quota.
+    pub(super) fn check_quota(&self, tenant: &TenantId, quota: Quota, count: usize) -> Result<(), Rejection> {
+        match self.quota(tenant, quota) {
+            Some(limit) if count as u64 >= limit => Err(Rejection::OverQuota { quota, limit }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses new work of a tenant that is suspended, or was removed while its request was under way.
+    pub(super) fn check_active(&self, tenant: &TenantId) -> Result<(), Rejection> {
+        if self.is_suspended(tenant) {
+            return Err(Rejection::TenantSuspended(tenant.clone()));
+        }
+        if self.has_leftovers(tenant) { Err(Rejection::NoSuchTenant(tenant.clone())) } else { Ok(()) }
+    }
+}

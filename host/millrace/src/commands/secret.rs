@@ -1,0 +1,55 @@
+//! `millrace secret`: the secrets of a tenant. A value is never an argument, which other users and histories would see.
+
+use std::io::{IsTerminal, Read};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::json;
+
+use crate::cli::{Secret, SecretAction};
+use crate::commands::{client, print_done, print_json, prompt};
+use crate::progress::{ago, println_stdout};
+
+/// The most that is read from standard input: the cluster's limit of 64 KiB, and a line break that it ignores.
+const INPUT_BYTES_MAX: u64 = 64 * 1024 + 2;
+
+pub(crate) async fn run(options: Secret) -> Result<()> {
+    match options.action {
+        SecretAction::Set { name, cluster } => {
+            client(&cluster)?.set_secret(&name, read_value()?.into()).await?;
+            print_done(&cluster, &json!({ "set": name }), &format!("The secret {name} was set."))
+        }
+        SecretAction::List { cluster } => {
+            let found = client(&cluster)?.secrets().await?;
+            if cluster.json {
+                return print_json(&found);
+            }
+            for secret in &found.secrets {
+                println_stdout(&format!("{:<32} set {}", secret.name, ago(secret.updated_at)));
+            }
+            if !found.enabled {
+                println_stdout("This cluster cannot store secrets until its operator sets security.secrets.key.");
+            } else if found.secrets.is_empty() {
+                println_stdout("No secrets. `millrace secret set NAME` sets one.");
+            }
+            Ok(())
+        }
+        SecretAction::Remove { name, cluster } => {
+            client(&cluster)?.remove_secret(&name).await?;
+            print_done(&cluster, &json!({ "removed": name }), &format!("The secret {name} was removed."))
+        }
+    }
+}
+
+fn read_value() -> Result<Vec<u8>> {
+    let input = std::io::stdin();
+    let mut value = Vec::new();
+    if input.is_terminal() {
+        value = prompt::hidden_line("Value").context("cannot read the value")?.into_bytes();
+    } else {
+        input.take(INPUT_BYTES_MAX + 1).read_to_end(&mut value).context("cannot read the value")?;
+    }
+    ensure!(value.len() as u64 <= INPUT_BYTES_MAX, "the value is too long: a secret has at most 64 KiB");
+    let is_empty = matches!(value.as_slice(), b"" | b"\n" | b"\r\n");
+    ensure!(!is_empty, "the value is empty: type it, or pass it on standard input");
+    Ok(value)
+}

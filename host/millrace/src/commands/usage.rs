@@ -1,0 +1,72 @@
+//! `millrace tenant usage`: all amounts of each month, under the names that invoices use, and a table of the jobs.
+
+use anyhow::Result;
+use millrace_client::api::UsedAmounts;
+
+use crate::cli::ClusterArgs;
+use crate::commands::{client, print_json};
+use crate::progress::{ago, grouped, println_stdout};
+use crate::text;
+
+/// Width of the name column.
+const NAME_CHARS: usize = 26;
+
+/// Headings of the amounts that a job has.
+const JOB_COLUMNS: [&str; 8] =
+    ["CPU s", "HOST CPU s", "SLOT s", "MEMORY GiB h", "LIVE GiB h", "STATE GiB h", "RECORDS", "BYTES"];
+
+pub(super) async fn run(name: Option<String>, cluster: &ClusterArgs) -> Result<()> {
+    let client = client(cluster)?;
+    let name = match name {
+        Some(name) => name,
+        None => client.session().await?.tenant,
+    };
+    let usage = client.usage(&name).await?;
+    if cluster.json {
+        return print_json(&usage);
+    }
+    if let Some(at) = usage.removed_at {
+        println_stdout(&format!("The tenant {name} was removed {}.", ago(at)));
+    }
+    if usage.months.is_empty() {
+        println_stdout(&format!("{name} has used nothing."));
+    }
+    for month in &usage.months {
+        println_stdout(&month.month);
+        for (amount, value) in amounts(&month.used) {
+            println_stdout(&format!("  {amount:<24} {value:>18}"));
+        }
+    }
+    if !usage.jobs.is_empty() {
+        println_stdout("");
+        println_stdout(&row("JOB", &JOB_COLUMNS.map(str::to_owned)));
+    }
+    for job in &usage.jobs {
+        // The first amounts are those that a job has.
+        println_stdout(&row(&job.name, &amounts(&job.used).map(|(_, value)| value)[..JOB_COLUMNS.len()]));
+    }
+    Ok(())
+}
+
+fn amounts(used: &UsedAmounts) -> [(&'static str, String); 12] {
+    let (seconds, hours) = (|value: f64| format!("{value:.3}"), |value: f64| format!("{value:.6}"));
+    [
+        ("processor-seconds", seconds(used.processor_seconds)),
+        ("host-processor-seconds", seconds(used.host_processor_seconds)),
+        ("slot-seconds", seconds(used.slot_seconds)),
+        ("memory-gib-hours", hours(used.memory_gib_hours)),
+        ("live-state-gib-hours", hours(used.live_state_gib_hours)),
+        ("state-gib-hours", hours(used.state_gib_hours)),
+        ("records", grouped(used.records)),
+        ("bytes", grouped(used.bytes)),
+        ("file-gib-hours", hours(used.file_gib_hours)),
+        ("savepoint-gib-hours", hours(used.savepoint_gib_hours)),
+        ("stream-gib-hours", hours(used.stream_gib_hours)),
+        ("compile-seconds", seconds(used.compile_seconds)),
+    ]
+}
+
+fn row(name: &str, cells: &[String]) -> String {
+    let name: String = text::one_line(name).chars().take(NAME_CHARS).collect();
+    cells.iter().fold(format!("{name:<NAME_CHARS$}"), |row, cell| format!("{row} {cell:>13}"))
+}

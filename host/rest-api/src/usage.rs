@@ -1,0 +1,115 @@
+//! What tenants use, and how much they may: Millrace extensions.
+
+use millrace_types::Quota;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::access::TenantGrants;
+
+/// Resources used in a month or by a job.
+#[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct UsedAmounts {
+    /// CPU time of guest code.
+    pub processor_seconds: f64,
+    /// Memory of guest code, in GiB-hours.
+    pub memory_gib_hours: f64,
+    /// Records that sources read.
+    pub records: u64,
+    /// Size of these records in bytes.
+    pub bytes: u64,
+    /// State in checkpoints, in GiB-hours.
+    pub state_gib_hours: f64,
+    /// CPU time outside guest code: connectors, state, and exchanges between tasks.
+    #[serde(default)]
+    pub host_processor_seconds: f64,
+    /// Time for which jobs held slots.
+    #[serde(default)]
+    pub slot_seconds: f64,
+    /// Keyed state and timers of running tasks, in memory or on disk, in GiB-hours.
+    #[serde(default)]
+    pub live_state_gib_hours: f64,
+    /// Files, in GiB-hours.
+    #[serde(default)]
+    pub file_gib_hours: f64,
+    /// Savepoints, and checkpoints of ended jobs, in GiB-hours.
+    #[serde(default)]
+    pub savepoint_gib_hours: f64,
+    /// Streams, in GiB-hours.
+    #[serde(default)]
+    pub stream_gib_hours: f64,
+    /// Time that the compiler took for uploads.
+    #[serde(default)]
+    pub compile_seconds: f64,
+}
+
+/// Resources used in a month.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct MonthUsage {
+    /// The month in UTC: `2026-12`.
+    pub month: String,
+    /// The resources used.
+    pub used: UsedAmounts,
+}
+
+/// Resources used by a job. The entry is removed when the job leaves the history.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct JobUsage {
+    /// The job.
+    pub jid: String,
+    /// Its name.
+    pub name: String,
+    /// The resources used.
+    pub used: UsedAmounts,
+}
+
+/// `GET /tenants/:tenant/usage`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct TenantUsage {
+    /// The tenant.
+    pub tenant: String,
+    /// When the tenant was removed, in milliseconds since 1970. Another tenant may have its name since.
+    #[serde(default)]
+    pub removed_at: Option<u64>,
+    /// Usage by month, the newest last.
+    pub months: Vec<MonthUsage>,
+    /// Usage by job.
+    pub jobs: Vec<JobUsage>,
+}
+
+/// `GET /cluster/usage`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct ClusterUsage {
+    /// All tenants, also removed ones whose usage was not deleted.
+    pub tenants: Vec<TenantUsage>,
+}
+
+/// A quota beside its use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct QuotaUse {
+    /// The quota.
+    pub quota: Quota,
+    /// What it limits.
+    pub description: String,
+    /// Whether it counts bytes.
+    pub is_bytes: bool,
+    /// `null`: the tenant has no limit of its own.
+    pub limit: Option<u64>,
+    /// `null` for a quota that limits a rate or a share, and not an amount.
+    pub used: Option<u64>,
+}
+
+/// `GET /quotas`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct QuotaList {
+    /// All quotas.
+    pub quotas: Vec<QuotaUse>,
+    /// What the tenant's jobs and alerts may connect to.
+    pub grants: TenantGrants,
+}

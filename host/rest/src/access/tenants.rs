@@ -1,0 +1,162 @@
+//! `/tenants`, and what concerns all of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use aide::axum::ApiRouter;
+use axum::Json;
+use axum::extract::State;
+use millrace_jobmanager::now;
+use millrace_rest_api::{
+    ClusterJobs, Empty, NewTenant, RemovedTenant, TenantChange, TenantGrants, TenantInfo, TenantJob, TenantList,
+};
+use millrace_types::{Grant, Grants, Quota, TenantId};
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use crate::audit::Audit;
+use crate::body::Body;
+use crate::error::RestError;
+use crate::jobs::summary;
+use crate::openapi::{delete, get, patch, post, put};
+use crate::path::{Path, Query};
+use crate::state::RestState;
+use crate::tenant::ADMIN;
+
+/// The scheme of the grants in the field `kafka`, which is older than the field for all connectors.
+const KAFKA: &str = "kafka";
+
+pub(super) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/tenants", get(ADMIN, tenants, "List the tenants and their quotas"))
+        .api_route("/tenants", post(ADMIN, add_tenant, "Add a tenant"))
+        .api_route("/tenants/{tenant}", patch(ADMIN, change_tenant, "Suspend or resume a tenant"))
+        .api_route("/tenants/{tenant}", delete(ADMIN, remove_tenant, "Remove a tenant, or purge it with all its data"))
+        .api_route("/tenants/{tenant}/grants", put(ADMIN, set_grants, "Set what a tenant's code may reach"))
+        .api_route("/tenants/{tenant}/quotas", patch(ADMIN, set_quotas, "Change the quotas of a tenant"))
+        .api_route("/cluster/jobs", get(ADMIN, all_jobs, "List the jobs of all tenants"))
+}
+
+type Answer<T> = Result<Json<T>, RestError>;
+
+/// `GET /tenants`.
+async fn tenants(State(state): State<RestState>) -> Json<TenantList> {
+    let tenants = state.dispatcher.tenants().into_iter().map(|(id, record)| {
+        let name = id.to_string();
+        let tenant = state.dispatcher.as_tenant(id);
+        let (jobs, grants) = (tenant.overview().jobs_running, shown(&tenant.grants()));
+        TenantInfo { name, jobs, quotas: record.quotas.clone(), grants, suspended: record.is_suspended }
+    });
+    let removed = state.dispatcher.removed_tenants().into_iter().map(|removed| RemovedTenant {
+        name: removed.name.to_string(),
+        removed_at: removed.removed_at.0,
+        purged: removed.is_purged,
+    });
+    Json(TenantList { tenants: tenants.collect(), removed: removed.collect() })
+}
+
+/// `GET /cluster/jobs`.
+async fn all_jobs(State(state): State<RestState>) -> Json<ClusterJobs> {
+    let (now, mut jobs) = (now(), Vec::new());
+    for tenant in state.dispatcher.tenants().into_keys() {
+        let own = state.dispatcher.as_tenant(tenant.clone()).jobs();
+        jobs.extend(own.iter().map(|job| TenantJob { tenant: tenant.to_string(), job: summary(job, now) }));
+    }
+    jobs.sort_by_key(|listed| std::cmp::Reverse(listed.job.start_time));
+    Json(ClusterJobs { jobs })
+}
+
+pub(crate) fn shown(grants: &Grants) -> TenantGrants {
+    let mut shown = TenantGrants { env: grants.env.iter().cloned().collect(), ..TenantGrants::default() };
+    for grant in &grants.endpoints {
+        match grant.scheme.as_str() {
+            _ if grant.is_http() => shown.http.push(grant.to_string()),
+            KAFKA => shown.kafka.push(grant.authority()),
+            _ => shown.other.push(grant.to_string()),
+        }
+    }
+    shown
+}
+
+fn endpoints(stated: &TenantGrants) -> Result<BTreeSet<Grant>, String> {
+    let connectors = millrace_connectors::connectors();
+    let brokers = stated.kafka.iter().map(|broker| format!("{KAFKA}://{broker}"));
+    let all = stated.http.iter().chain(&stated.other).cloned().chain(brokers);
+    all.map(|text| {
+        let grant = text.parse::<Grant>().map_err(|error| error.to_string())?;
+        if grant.is_http() || connectors.iter().any(|connector| connector.name == grant.scheme) {
+            return Ok(grant);
+        }
+        Err(format!("\"{grant}\" is not a valid endpoint: its scheme must be http, https, or the name of a connector"))
+    })
+    .collect()
+}
+
+/// `PUT /tenants/:tenant/grants`.
+async fn set_grants(
+    State(state): State<RestState>,
+    Path(name): Path<String>,
+    Body(stated): Body<TenantGrants>,
+) -> Answer<Empty> {
+    let endpoints = endpoints(&stated).map_err(RestError::bad_request)?;
+    state
+        .dispatcher
+        .set_grants(&tenant_of(&name)?, Grants { endpoints, env: stated.env.into_iter().collect() })
+        .await?;
+    Ok(Json(Empty {}))
+}
+
+pub(crate) fn tenant_of(name: &str) -> Result<TenantId, RestError> {
+    TenantId::new(name).map_err(|error| RestError::bad_request(error.to_string()))
+}
+
+/// `POST /tenants`.
+async fn add_tenant(State(state): State<RestState>, audit: Audit, Body(stated): Body<NewTenant>) -> Answer<Empty> {
+    let tenant = tenant_of(&stated.name)?;
+    audit.name("tenant", [&tenant]);
+    state.dispatcher.add_tenant(tenant).await?;
+    Ok(Json(Empty {}))
+}
+
+/// `PATCH /tenants/:tenant`.
+async fn change_tenant(
+    State(state): State<RestState>,
+    Path(name): Path<String>,
+    Body(change): Body<TenantChange>,
+) -> Answer<Empty> {
+    state.dispatcher.set_suspended(&tenant_of(&name)?, change.suspended).await?;
+    Ok(Json(Empty {}))
+}
+
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct RemoveQuery {
+    /// Cancels the tenant's jobs and deletes all its data. Without this, it must have neither jobs nor bundles.
+    purge: bool,
+}
+
+/// `DELETE /tenants/:tenant?purge=true`.
+async fn remove_tenant(
+    State(state): State<RestState>,
+    audit: Audit,
+    Path(name): Path<String>,
+    Query(query): Query<RemoveQuery>,
+) -> Answer<Empty> {
+    let tenant = tenant_of(&name)?;
+    if query.purge {
+        audit.name("data-of", [&tenant]);
+        state.dispatcher.purge_tenant(tenant).await?;
+    } else {
+        state.dispatcher.remove_tenant(tenant).await?;
+    }
+    Ok(Json(Empty {}))
+}
+
+/// `PATCH /tenants/:tenant/quotas`: changes the quotas that are named; `null` removes a limit.
+async fn set_quotas(
+    State(state): State<RestState>,
+    Path(name): Path<String>,
+    Body(quotas): Body<BTreeMap<Quota, Option<u64>>>,
+) -> Answer<Empty> {
+    state.dispatcher.set_quotas(tenant_of(&name)?, quotas).await?;
+    Ok(Json(Empty {}))
+}

@@ -1,0 +1,49 @@
+//! `/secrets`: a Millrace extension. No route returns a value.
+
+use aide::axum::ApiRouter;
+use axum::Json;
+use axum::extract::State;
+use millrace_metadata_core::limits::SECRET_BYTES_MAX;
+use millrace_rest_api::{Empty, SecretInfo, SecretList};
+
+use crate::error::RestError;
+use crate::openapi::{delete, get, put};
+use crate::path::Path;
+use crate::payload::Payload;
+use crate::state::RestState;
+use crate::tenant::{DEVELOPER, Tenant, VIEWER};
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/secrets", get(VIEWER, list, "List the names of the secrets"))
+        .api_route("/secrets/{secret}", put(DEVELOPER, set, "Set a secret to the body"))
+        .api_route("/secrets/{secret}", delete(DEVELOPER, remove, "Remove a secret"))
+}
+
+/// `GET /secrets`.
+async fn list(Tenant(tenant): Tenant) -> Json<SecretList> {
+    let secrets = tenant.secrets().into_iter().map(|(name, at)| SecretInfo { name, updated_at: at.0 });
+    Json(SecretList { secrets: secrets.collect(), enabled: tenant.stores_secrets() })
+}
+
+/// `PUT /secrets/:secret`.
+async fn set(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant,
+    Path(name): Path<String>,
+    body: Payload,
+) -> Result<Json<Empty>, RestError> {
+    let body = body.at_most(SECRET_BYTES_MAX as u64, "a secret cannot be larger")?;
+    let (value, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
+    if value.is_empty() {
+        return Err(RestError::bad_request("The body is empty: send the secret's value, or DELETE the secret"));
+    }
+    tenant.set_secret(&name, &value).await?;
+    Ok(Json(Empty {}))
+}
+
+/// `DELETE /secrets/:secret`.
+async fn remove(Tenant(tenant): Tenant, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
+    tenant.remove_secret(&name).await?;
+    Ok(Json(Empty {}))
+}
