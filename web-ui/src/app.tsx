@@ -1,22 +1,37 @@
 /** The shell: skip link, header, and the page that the route names. Pages load when they are first visited. */
 import { lazy, Suspense, useEffect, useRef } from "react";
-import { isUnknown, useSession } from "./api/session";
+import { isRefused, isUnknown, useSession } from "./api/session";
+import { CHOSEN_TENANT } from "./api/tenant";
 import { ClusterLive, useClusterStream } from "./live/useStreams";
 import { Overview } from "./pages/overview/Overview";
 import { Link, type Route, useRoute } from "./router";
 import { Header } from "./shell/Header";
+import { Refused } from "./shell/Refused";
 import { SignIn } from "./shell/SignIn";
 import { Loading, Notice } from "./ui/states";
 
 const JobPage = lazy(() => import("./pages/job/JobPage"));
 const SubmitPage = lazy(() => import("./pages/submit/SubmitPage"));
+const StreamsPage = lazy(() => import("./pages/streams/StreamsPage"));
+const StreamPage = lazy(() => import("./pages/streams/StreamPage"));
+const FilesPage = lazy(() => import("./pages/files/FilesPage"));
+const SavepointsPage = lazy(() => import("./pages/savepoints/SavepointsPage"));
+const AccountPage = lazy(() => import("./pages/account/AccountPage"));
+const TenantsPage = lazy(() => import("./pages/tenants/TenantsPage"));
 const TaskManagersPage = lazy(() => import("./pages/taskmanagers/TaskManagersPage"));
 const TaskManagerPage = lazy(() => import("./pages/taskmanagers/TaskManagerPage"));
 const JobManagersPage = lazy(() => import("./pages/jobmanagers/JobManagersPage"));
 
-export function App() {
+/** `signInFailure`: why the sign-in through the identity provider has failed. */
+export function App({ signInFailure }: { signInFailure: string | null }) {
   const session = useSession();
-  if (isUnknown(session.error)) return <SignIn />;
+  const switches = (useRoute().query.get("tenant") || null) !== CHOSEN_TENANT;
+  useEffect(() => {
+    if (switches) location.reload();
+  }, [switches]);
+  if (switches) return <Loading label="Loading the page" />;
+  if (isUnknown(session.error)) return <SignIn failure={signInFailure} />;
+  if (isRefused(session.error)) return <Refused error={session.error} />;
   return session.isPending ? <Loading label="Loading the page" /> : <Pages />;
 }
 
@@ -63,6 +78,18 @@ function pageOf(route: Route) {
       return id === undefined ? <Overview /> : <JobPage key={id} id={id} route={route} />;
     case "submit":
       return <SubmitPage route={route} />;
+    case "streams":
+      return <StreamsPage />;
+    case "stream":
+      return id === undefined ? <StreamsPage /> : <StreamPage key={id} name={id} />;
+    case "files":
+      return <FilesPage key={route.path.join("/")} folder={route.path.slice(1)} />;
+    case "savepoints":
+      return <SavepointsPage />;
+    case "account":
+      return <AccountPage route={route} />;
+    case "tenants":
+      return <TenantsPage route={route} />;
     case "taskmanagers":
       return <TaskManagersPage />;
     case "taskmanager":

@@ -10,17 +10,20 @@ import { Notifications } from "@mantine/notifications";
 import { QueryCache, QueryClient, QueryClientProvider } from "@tanstack/react-query";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
+import { hasStatus } from "./api/errors";
 import { keys } from "./api/keys";
+import { returnFromProvider } from "./api/provider";
 import { shouldRetry } from "./api/queries";
 import { isUnknown } from "./api/session";
 import { App } from "./app";
 import { cssVariables, theme } from "./theme";
 
 const client: QueryClient = new QueryClient({
-  // Returns to the sign-in page if the token was revoked.
+  // Leaves the pages if the token was revoked or the tenant suspended.
   queryCache: new QueryCache({
     onError: (error, query) => {
-      if (isUnknown(error) && query.queryKey[0] !== keys.session[0]) void client.invalidateQueries({ queryKey: keys.session });
+      const isOfSignIn = query.queryKey[0] === keys.session[0] || query.queryKey[0] === keys.provider[0];
+      if ((isUnknown(error) || hasStatus(error, 403)) && !isOfSignIn) void client.invalidateQueries({ queryKey: keys.session });
     },
   }),
   defaultOptions: {
@@ -29,16 +32,17 @@ const client: QueryClient = new QueryClient({
   },
 });
 
-const root = document.getElementById("root");
-if (root !== null) {
+void returnFromProvider().then((signInFailure) => {
+  const root = document.getElementById("root");
+  if (root === null) return;
   createRoot(root).render(
     <StrictMode>
       <QueryClientProvider client={client}>
         <MantineProvider theme={theme} cssVariablesResolver={cssVariables} defaultColorScheme="auto">
           <Notifications position="bottom-right" autoClose={6_000} limit={4} />
-          <App />
+          <App signInFailure={signInFailure} />
         </MantineProvider>
       </QueryClientProvider>
     </StrictMode>,
   );
-}
+});

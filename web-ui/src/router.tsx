@@ -3,6 +3,7 @@
  * holds the page's selection, so that a link leads to the same view.
  */
 import { type AnchorHTMLAttributes, type ReactNode, useMemo, useSyncExternalStore } from "react";
+import { CHOSEN_TENANT } from "./api/tenant";
 
 export interface Route {
   path: string[];
@@ -22,10 +23,13 @@ function decode(part: string): string {
   }
 }
 
-/** `href(["job", id], { vertex })` → `#/job/…?vertex=…`; values that are null are left out. */
+/**
+ * `href(["job", id], { vertex })` → `#/job/…?vertex=…`; values that are null are left out. The chosen tenant is kept,
+ * unless `query` has a `tenant`.
+ */
 export function href(path: string[], query: Record<string, string | null | undefined> = {}): string {
   const search = new URLSearchParams();
-  for (const [key, value] of Object.entries(query)) {
+  for (const [key, value] of Object.entries({ tenant: CHOSEN_TENANT, ...query })) {
     if (value !== null && value !== undefined && value !== "") search.set(key, value);
   }
   const text = search.toString();

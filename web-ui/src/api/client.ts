@@ -3,9 +3,8 @@
  * status 0 if there was no answer.
  */
 import { reportAnswer, reportSilence } from "../live/status";
-import type { Errors } from "./types";
-
-const API = "v1";
+import { ApiError, errorOf } from "./errors";
+import { requestUrl, tenantHeaders } from "./urls";
 
 /** How long an answer may take; peeks wait up to 5 s for records. */
 const ANSWER_MS_MAX = 20_000;
@@ -16,62 +15,29 @@ const ANSWER_MS_MAX = 20_000;
  */
 const CHANGE_MS_MAX = 5 * 60_000;
 
-export class ApiError extends Error {
-  readonly status: number;
+type Change = "POST" | "PUT" | "PATCH" | "DELETE";
 
-  constructor(status: number, message: string) {
-    super(message);
-    this.name = "ApiError";
-    this.status = status;
-  }
-
-  /** Whether the server answered that it has no such path or object. */
-  get isMissing(): boolean {
-    return this.status === 404 || this.status === 405 || this.status === 501;
-  }
-
-  get isUnreachable(): boolean {
-    return this.status === 0;
-  }
-}
-
-export function eventsUrl(path: string): string {
-  return `${API}${path}`;
-}
-
-async function request(method: string, path: string, body?: BodyInit, headers?: HeadersInit): Promise<Response> {
+/** Returns the response if it reports success. */
+export async function request(method: "GET" | Change, path: string, body?: BodyInit, headers?: Record<string, string>): Promise<Response> {
+  const url = requestUrl(path);
   let response: Response;
   try {
-    response = await fetch(`${API}${path}`, {
+    response = await fetch(url, {
       method,
       signal: AbortSignal.timeout(method === "GET" ? ANSWER_MS_MAX : CHANGE_MS_MAX),
+      headers: { ...tenantHeaders(), ...headers },
       ...(body === undefined ? {} : { body }),
-      ...(headers === undefined ? {} : { headers }),
     });
   } catch (cause) {
     reportSilence();
     const late = cause instanceof DOMException && cause.name === "TimeoutError";
     throw new ApiError(0, late ? "The cluster did not answer in time." : "The cluster cannot be reached.");
   }
-  reportAnswer();
-  if (!response.ok) {
-    throw new ApiError(response.status, await errorText(response));
-  }
+  const error = response.ok ? null : errorOf(response.status, await response.text().catch(() => ""));
+  if (error?.isUnreachable) reportSilence();
+  else reportAnswer();
+  if (error !== null) throw error;
   return response;
-}
-
-/** Flink's message for an unknown path. */
-const NO_SUCH_PATH = "Unable to load requested file";
-
-async function errorText(response: Response): Promise<string> {
-  const fallback = `The cluster answered ${response.status}.`;
-  try {
-    const body = (await response.json()) as Partial<Errors>;
-    const text = body.errors?.length ? body.errors.join("\n") : fallback;
-    return text.startsWith(NO_SUCH_PATH) ? "This cluster does not support this request." : text;
-  } catch {
-    return fallback;
-  }
 }
 
 export async function getJson<T>(path: string): Promise<T> {
@@ -82,7 +48,7 @@ export async function getText(path: string): Promise<string> {
   return await (await request("GET", path)).text();
 }
 
-export async function sendJson<T>(method: "POST" | "PUT" | "PATCH" | "DELETE", path: string, body?: unknown): Promise<T> {
+export async function sendJson<T>(method: Change, path: string, body?: unknown): Promise<T> {
   const response = body === undefined
     ? await request(method, path)
     : await request(method, path, JSON.stringify(body), { "content-type": "application/json" });

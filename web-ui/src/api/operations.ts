@@ -1,5 +1,6 @@
 /** Requests that change something. Asynchronous operations are polled until they have an outcome. */
-import { ApiError, getJson, sendForm, sendJson } from "./client";
+import { getJson, sendForm, sendJson } from "./client";
+import { ApiError } from "./errors";
 import type {
   BundleUploaded, CheckpointOutcome, FailureCause, OperationStatus, PlanResponse, ResourceRequirements, RunResponse, RunRequest,
   SavepointOutcome, TriggerResponse, UpgradeOutcome, UpgradeRequest,

@@ -2,9 +2,10 @@
  * Queries of the pages. Lists poll only while no event stream keeps them current; details poll while they are on the
  * page.
  */
-import { useQuery } from "@tanstack/react-query";
+import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useClusterPoll } from "../live/useStreams";
-import { ApiError, getJson, getText } from "./client";
+import { getJson, getText } from "./client";
+import { ApiError } from "./errors";
 import { keys } from "./keys";
 import type {
   BundleList, CheckpointStatistics, ClusterConfig, ClusterOverview, JobDetails, JobExceptions, ListedJobs, GroupInfo,
@@ -86,6 +87,12 @@ function unlessMissing(pollMs: number | false) {
 /** Queries any other path, and polls it while it is on the page. */
 export function usePath<T>(path: string, { pollMs = DETAILS_POLL_MS, enabled = true }: PathOptions = {}) {
   return useQuery({ queryKey: keys.path(path), queryFn: () => getJson<T>(path), refetchInterval: unlessMissing(pollMs), enabled });
+}
+
+/** Returns a function that loads the paths on the page again, after a change. */
+export function useRefresh(): () => Promise<void> {
+  const client = useQueryClient();
+  return () => client.invalidateQueries({ queryKey: keys.paths });
 }
 
 export function useText(path: string, { pollMs = DETAILS_POLL_MS, enabled = true }: PathOptions = {}) {

@@ -29,6 +29,20 @@ export type components = {
             subtasks?: string | null;
             taskmanagers?: string | null;
         };
+        AlertInfo: {
+            delivery: string;
+            error?: string | null;
+            id: string;
+            jid?: string | null;
+            "job-name"?: string | null;
+            kind: string;
+            message: string;
+            "raised-at": number;
+        };
+        AlertList: {
+            alerts: components["schemas"]["AlertInfo"][];
+            webhook?: components["schemas"]["Webhook"] | null;
+        };
         AlignmentSpread: {
             buffered: components["schemas"]["Spread"];
             duration: components["schemas"]["Spread"];
@@ -39,6 +53,11 @@ export type components = {
             assignedTasks: number;
             jobId: string;
             resource: components["schemas"]["Resource"];
+        };
+        Appended: {
+            first: number;
+            next: number;
+            repeated: boolean;
         };
         ApplicationDetails: {
             duration: number;
@@ -203,6 +222,9 @@ export type components = {
             "timezone-name": string;
             "timezone-offset": number;
         };
+        ClusterJobs: {
+            jobs: components["schemas"]["TenantJob"][];
+        };
         ClusterOverview: {
             "flink-commit": string;
             "flink-version": string;
@@ -213,6 +235,9 @@ export type components = {
             "slots-available": number;
             "slots-total": number;
             taskmanagers: number;
+        };
+        ClusterUsage: {
+            tenants: components["schemas"]["TenantUsage"][];
         };
         CollectedResults: {
             end: boolean;
@@ -302,6 +327,16 @@ export type components = {
             "web-history": boolean;
             "web-rescale": boolean;
             "web-submit": boolean;
+        };
+        FileInfo: {
+            bytes: number;
+            "is-folder": boolean;
+            "modified-at": number;
+            path: string;
+        };
+        FileList: {
+            files: components["schemas"]["FileInfo"][];
+            more: boolean;
         };
         FlameGraph: {
             data?: components["schemas"]["FlameNode"] | null;
@@ -525,8 +560,8 @@ export type components = {
         NewToken: {
             "expires-in-seconds"?: number | null;
             name?: string;
-            /** @enum {string} */
-            role: "viewer" | "operator" | "developer" | "admin";
+            role?: ("viewer" | "operator" | "developer" | "admin") | null;
+            stream?: string | null;
         };
         OperationState: {
             id: string;
@@ -621,7 +656,39 @@ export type components = {
         ProfileList: {
             profilingList: unknown[];
         };
+        ProviderCode: {
+            code: string;
+            "redirect-uri": string;
+            verifier: string;
+        };
+        ProviderInfo: {
+            enabled: boolean;
+        };
+        ProviderRedirect: {
+            state: string;
+            url: string;
+            verifier: string;
+        };
+        ProviderSignIn: {
+            "redirect-uri": string;
+        };
         Quantile: number | string;
+        QuotaList: {
+            grants: components["schemas"]["TenantGrants"];
+            quotas: components["schemas"]["QuotaUse"][];
+        };
+        QuotaUse: {
+            description: string;
+            "is-bytes": boolean;
+            limit?: number | null;
+            quota: string;
+            used?: number | null;
+        };
+        RemovedTenant: {
+            name: string;
+            purged: boolean;
+            "removed-at": number;
+        };
         RescaleConfig: {
             executingCooldownTimeoutInMillis: number;
             executingResourceStabilizationTimeoutInMillis: number;
@@ -738,6 +805,17 @@ export type components = {
             jobid: string;
             warnings?: string[];
         };
+        SavepointInfo: {
+            bytes: number;
+            "created-at": number;
+            id: string;
+            "is-checkpoint": boolean;
+            job?: string | null;
+            location: string;
+        };
+        SavepointList: {
+            savepoints: components["schemas"]["SavepointInfo"][];
+        };
         SavepointOutcome: {
             "failure-cause"?: components["schemas"]["FailureCause"] | null;
             location?: string | null;
@@ -754,6 +832,14 @@ export type components = {
             leaveTimestampInMillis?: number | null;
             state: string;
             stringifiedException?: string | null;
+        };
+        SecretInfo: {
+            name: string;
+            "updated-at": number;
+        };
+        SecretList: {
+            enabled: boolean;
+            secrets: components["schemas"]["SecretInfo"][];
         };
         SessionInfo: {
             authentication: boolean;
@@ -780,6 +866,20 @@ export type components = {
             formatType?: string | null;
             targetDirectory?: string | null;
             triggerId?: string | null;
+        };
+        StreamInfo: {
+            bytes: number;
+            "created-at": number;
+            first: number;
+            name: string;
+            next: number;
+            "retention-ms": number;
+        };
+        StreamList: {
+            streams: components["schemas"]["StreamInfo"][];
+        };
+        StreamSettings: {
+            "retention-ms": number;
         };
         SubtaskAccumulators: {
             attempt: number;
@@ -931,10 +1031,14 @@ export type components = {
         TaskManagerList: {
             taskmanagers: components["schemas"]["TaskManagerInfo"][];
         };
+        TenantChange: {
+            suspended: boolean;
+        };
         TenantGrants: {
             env?: string[];
             http?: string[];
             kafka?: string[];
+            other?: string[];
         };
         TenantInfo: {
             grants: components["schemas"]["TenantGrants"];
@@ -943,13 +1047,20 @@ export type components = {
             quotas: {
                 [key: string]: number;
             };
+            suspended?: boolean;
+        };
+        TenantJob: {
+            job: components["schemas"]["JobSummary"];
+            tenant: string;
         };
         TenantList: {
+            removed?: components["schemas"]["RemovedTenant"][];
             tenants: components["schemas"]["TenantInfo"][];
         };
         TenantUsage: {
             jobs: components["schemas"]["JobUsage"][];
             months: components["schemas"]["MonthUsage"][];
+            "removed-at"?: number | null;
             tenant: string;
         };
         ThreadDump: {
@@ -971,15 +1082,20 @@ export type components = {
         };
         TokenInfo: {
             "created-at": number;
+            "created-by"?: string | null;
             "expires-at"?: number | null;
             id: string;
             name: string;
             /** @enum {string} */
             role: "viewer" | "operator" | "developer" | "admin";
+            stream?: string | null;
             tenant: string;
         };
         TokenList: {
             tokens: components["schemas"]["TokenInfo"][];
+        };
+        TokensRevoked: {
+            revoked?: string[];
         };
         TriggerResponse: {
             "request-id": string;
@@ -1003,10 +1119,17 @@ export type components = {
         };
         UsedAmounts: {
             bytes: number;
+            "compile-seconds"?: number;
+            "file-gib-hours"?: number;
+            "host-processor-seconds"?: number;
+            "live-state-gib-hours"?: number;
             "memory-gib-hours": number;
             "processor-seconds": number;
             records: number;
+            "savepoint-gib-hours"?: number;
+            "slot-seconds"?: number;
             "state-gib-hours": number;
+            "stream-gib-hours"?: number;
         };
         UserAccumulator: {
             name: string;
@@ -1113,6 +1236,10 @@ export type components = {
             now: number;
             taskmanagers: components["schemas"]["VertexTaskManager"][];
         };
+        Webhook: {
+            secret: string;
+            url: string;
+        };
     };
     responses: never;
     parameters: never;
@@ -1124,8 +1251,11 @@ export type Aggregate = components['schemas']['Aggregate'];
 export type Aggregated = components['schemas']['Aggregated'];
 export type AggregatedMetric = components['schemas']['AggregatedMetric'];
 export type AggregatedQuery = components['schemas']['AggregatedQuery'];
+export type AlertInfo = components['schemas']['AlertInfo'];
+export type AlertList = components['schemas']['AlertList'];
 export type AlignmentSpread = components['schemas']['AlignmentSpread'];
 export type AllocatedSlot = components['schemas']['AllocatedSlot'];
+export type Appended = components['schemas']['Appended'];
 export type ApplicationDetails = components['schemas']['ApplicationDetails'];
 export type ApplicationException = components['schemas']['ApplicationException'];
 export type ApplicationExceptionHistory = components['schemas']['ApplicationExceptionHistory'];
@@ -1149,7 +1279,9 @@ export type CheckpointTriggerRequest = components['schemas']['CheckpointTriggerR
 export type ChoiceDescription = components['schemas']['ChoiceDescription'];
 export type ClientHeartbeat = components['schemas']['ClientHeartbeat'];
 export type ClusterConfig = components['schemas']['ClusterConfig'];
+export type ClusterJobs = components['schemas']['ClusterJobs'];
 export type ClusterOverview = components['schemas']['ClusterOverview'];
+export type ClusterUsage = components['schemas']['ClusterUsage'];
 export type CollectedResults = components['schemas']['CollectedResults'];
 export type ConfigEntry = components['schemas']['ConfigEntry'];
 export type ConnectorDescription = components['schemas']['ConnectorDescription'];
@@ -1170,6 +1302,8 @@ export type ExecutionState = components['schemas']['ExecutionState'];
 export type Externalization = components['schemas']['Externalization'];
 export type FailureCause = components['schemas']['FailureCause'];
 export type Features = components['schemas']['Features'];
+export type FileInfo = components['schemas']['FileInfo'];
+export type FileList = components['schemas']['FileList'];
 export type FlameGraph = components['schemas']['FlameGraph'];
 export type FlameNode = components['schemas']['FlameNode'];
 export type FlameQuery = components['schemas']['FlameQuery'];
@@ -1226,7 +1360,14 @@ export type PlanOperator = components['schemas']['PlanOperator'];
 export type PlanRequest = components['schemas']['PlanRequest'];
 export type PlanResponse = components['schemas']['PlanResponse'];
 export type ProfileList = components['schemas']['ProfileList'];
+export type ProviderCode = components['schemas']['ProviderCode'];
+export type ProviderInfo = components['schemas']['ProviderInfo'];
+export type ProviderRedirect = components['schemas']['ProviderRedirect'];
+export type ProviderSignIn = components['schemas']['ProviderSignIn'];
 export type Quantile = components['schemas']['Quantile'];
+export type QuotaList = components['schemas']['QuotaList'];
+export type QuotaUse = components['schemas']['QuotaUse'];
+export type RemovedTenant = components['schemas']['RemovedTenant'];
 export type RescaleConfig = components['schemas']['RescaleConfig'];
 export type RescaleCounts = components['schemas']['RescaleCounts'];
 export type RescaleDetails = components['schemas']['RescaleDetails'];
@@ -1241,13 +1382,20 @@ export type ResultsQuery = components['schemas']['ResultsQuery'];
 export type RunQuery = components['schemas']['RunQuery'];
 export type RunRequest = components['schemas']['RunRequest'];
 export type RunResponse = components['schemas']['RunResponse'];
+export type SavepointInfo = components['schemas']['SavepointInfo'];
+export type SavepointList = components['schemas']['SavepointList'];
 export type SavepointOutcome = components['schemas']['SavepointOutcome'];
 export type SavepointTriggerRequest = components['schemas']['SavepointTriggerRequest'];
 export type SchedulerStateSpan = components['schemas']['SchedulerStateSpan'];
+export type SecretInfo = components['schemas']['SecretInfo'];
+export type SecretList = components['schemas']['SecretList'];
 export type SessionInfo = components['schemas']['SessionInfo'];
 export type SignIn = components['schemas']['SignIn'];
 export type Spread = components['schemas']['Spread'];
 export type StopRequest = components['schemas']['StopRequest'];
+export type StreamInfo = components['schemas']['StreamInfo'];
+export type StreamList = components['schemas']['StreamList'];
+export type StreamSettings = components['schemas']['StreamSettings'];
 export type SubtaskAccumulators = components['schemas']['SubtaskAccumulators'];
 export type SubtaskAlignment = components['schemas']['SubtaskAlignment'];
 export type SubtaskAttempts = components['schemas']['SubtaskAttempts'];
@@ -1263,8 +1411,10 @@ export type TaskManagerDetails = components['schemas']['TaskManagerDetails'];
 export type TaskManagerFigures = components['schemas']['TaskManagerFigures'];
 export type TaskManagerInfo = components['schemas']['TaskManagerInfo'];
 export type TaskManagerList = components['schemas']['TaskManagerList'];
+export type TenantChange = components['schemas']['TenantChange'];
 export type TenantGrants = components['schemas']['TenantGrants'];
 export type TenantInfo = components['schemas']['TenantInfo'];
+export type TenantJob = components['schemas']['TenantJob'];
 export type TenantList = components['schemas']['TenantList'];
 export type TenantUsage = components['schemas']['TenantUsage'];
 export type ThreadDump = components['schemas']['ThreadDump'];
@@ -1272,6 +1422,7 @@ export type ThreadInfo = components['schemas']['ThreadInfo'];
 export type TokenCreated = components['schemas']['TokenCreated'];
 export type TokenInfo = components['schemas']['TokenInfo'];
 export type TokenList = components['schemas']['TokenList'];
+export type TokensRevoked = components['schemas']['TokensRevoked'];
 export type TriggerResponse = components['schemas']['TriggerResponse'];
 export type UpgradeOutcome = components['schemas']['UpgradeOutcome'];
 export type UpgradeRequest = components['schemas']['UpgradeRequest'];
@@ -1288,5 +1439,6 @@ export type VertexSubtaskTimes = components['schemas']['VertexSubtaskTimes'];
 export type VertexSummary = components['schemas']['VertexSummary'];
 export type VertexTaskManager = components['schemas']['VertexTaskManager'];
 export type VertexTaskManagers = components['schemas']['VertexTaskManagers'];
+export type Webhook = components['schemas']['Webhook'];
 export type $defs = Record<string, never>;
 export type operations = Record<string, never>;

@@ -1,11 +1,12 @@
 /** The user's session: the tenant, and what the user may do. */
 import { useQuery } from "@tanstack/react-query";
-import { ApiError, getJson, sendJson } from "./client";
+import { getJson, sendJson } from "./client";
+import { hasStatus } from "./errors";
 import { keys } from "./keys";
 import type { Role, SessionInfo } from "./types";
 
 /** Roles in ascending order: each role includes the permissions of the roles before it. */
-const ROLES: readonly Role[] = ["viewer", "operator", "developer", "admin"];
+export const ROLES: readonly Role[] = ["viewer", "operator", "developer", "admin"];
 
 export function useSession() {
   return useQuery({ queryKey: keys.session, queryFn: () => getJson<SessionInfo>("/session"), staleTime: Infinity });
@@ -13,7 +14,12 @@ export function useSession() {
 
 /** Returns whether a request failed because it had no valid token. */
 export function isUnknown(error: Error | null): boolean {
-  return error instanceof ApiError && error.status === 401;
+  return hasStatus(error, 401);
+}
+
+/** Returns whether the session's error says that the tenant is suspended, or that there is no such tenant. */
+export function isRefused(error: Error | null): error is Error {
+  return [400, 403, 404].some((status) => hasStatus(error, status));
 }
 
 /**
@@ -23,6 +29,11 @@ export function isUnknown(error: Error | null): boolean {
 export function whyNot(session: SessionInfo | undefined, least: Role): string | null {
   if (session === undefined || ROLES.indexOf(session.role) >= ROLES.indexOf(least)) return null;
   return `This requires the role ${least}, but your role is ${session.role}.`;
+}
+
+/** Returns whether the user has at least this role. */
+export function useMay(least: Role): boolean {
+  return whyNot(useSession().data, least) === null;
 }
 
 export async function signIn(token: string): Promise<void> {

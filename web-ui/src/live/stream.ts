@@ -2,11 +2,11 @@
  * A stream of server-sent events. If the server offers no stream, the caller is told to poll, and the stream is retried
  * later. A stream that is silent for two keep-alive intervals is replaced, since it may be dead.
  */
-import { eventsUrl } from "../api/client";
+import { linkUrl } from "../api/urls";
 import { reportAnswer } from "./status";
 
 /** Two keep-alive intervals: the server sends an `alive` event after 15 s of silence. */
-const SILENCE_MS_MAX = 2 * 15_000;
+export const SILENCE_MS_MAX = 2 * 15_000;
 
 /** Maximum wait for the first event: a stream starts with a full snapshot. */
 const FIRST_EVENT_MS_MAX = 5_000;
@@ -48,7 +48,7 @@ export function openStream(path: string, makeHandlers: () => StreamHandlers, onL
   function open(): void {
     close();
     deadline = setTimeout(lose, FIRST_EVENT_MS_MAX);
-    source = new EventSource(eventsUrl(path));
+    source = new EventSource(linkUrl(path));
     source.onerror = lose;
     source.addEventListener("alive", heard);
     for (const [name, handle] of Object.entries(makeHandlers())) {

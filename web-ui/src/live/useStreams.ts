@@ -16,7 +16,7 @@ import { openStream, type StreamHandlers } from "./stream";
 /** Poll interval without a stream, in milliseconds. */
 export const POLL_MS = 2_000;
 
-function useVisible(): boolean {
+export function useVisible(): boolean {
   const [visible, setVisible] = useState(!document.hidden);
   useEffect(() => {
     const changed = () => setVisible(!document.hidden);

@@ -1,30 +1,21 @@
 /** The header: navigation, connection status and colour scheme. */
 import { ActionIcon, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
-import { useQueryClient } from "@tanstack/react-query";
 import { useConfig, useOverview } from "../api/queries";
-import { signOut, useSession, whyNot } from "../api/session";
-import type { ClusterConfig, SessionInfo } from "../api/types";
+import { useSession } from "../api/session";
+import type { ClusterConfig } from "../api/types";
 import { formatTime } from "../format/times";
 import { useConnection } from "../live/status";
 import { Link } from "../router";
-import { Icon, type IconName } from "../ui/Icon";
-
-const PAGES: { path: string; label: string; icon: IconName }[] = [
-  { path: "overview", label: "Overview", icon: "overview" },
-  { path: "submit", label: "Submit", icon: "submit" },
-  { path: "taskmanagers", label: "TaskManagers", icon: "workers" },
-  { path: "jobmanagers", label: "JobManagers", icon: "leader" },
-];
-
-/** Detail pages highlight the entry of the page that lists them. */
-const PARENTS: Record<string, string> = { job: "overview", taskmanager: "taskmanagers" };
+import { Icon } from "../ui/Icon";
+import { Account } from "./Account";
+import { PAGES, PARENTS } from "./pages";
 
 export function Header({ current }: { current: string }) {
   const active = PARENTS[current] ?? current;
   const config = useConfig().data;
   const session = useSession().data;
-  const submissions = (config?.features["web-submit"] ?? true) && whyNot(session, "developer") === null;
-  const pages = PAGES.filter((page) => page.path !== "submit" || submissions);
+  const submissions = config?.features["web-submit"] ?? true;
+  const pages = PAGES.filter(({ path, isFor }) => (path !== "submit" || submissions) && (session === undefined || (isFor?.(session) ?? true)));
   return (
     <>
       <header className="topbar">
@@ -39,7 +30,7 @@ export function Header({ current }: { current: string }) {
           ))}
         </nav>
         <span className="spread" />
-        {session?.authentication === true && <Account session={session} />}
+        {session !== undefined && <Account session={session} />}
         <Connection />
         <SchemeToggle />
       </header>
@@ -52,19 +43,6 @@ export function Header({ current }: { current: string }) {
 /** Returns Millrace's version. The server sends it as `flink-revision`: "millrace 0.1.0". */
 function versionOf(config: ClusterConfig | undefined): string {
   return /^millrace (\S+)$/.exec(config?.["flink-revision"] ?? "")?.[1] ?? "";
-}
-
-function Account({ session }: { session: SessionInfo }) {
-  const client = useQueryClient();
-  const leave = async () => {
-    await signOut();
-    await client.resetQueries();
-  };
-  return (
-    <span className="connection" data-testid="account">
-      {session.tenant} · {session.role} <button type="button" className="plainbutton" onClick={leave}>Sign out</button>
-    </span>
-  );
 }
 
 function Connection() {

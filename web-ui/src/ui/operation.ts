@@ -1,7 +1,7 @@
 /** Runs an operation and shows its progress as a notification, which stays when the user changes the page. */
 import { notifications } from "@mantine/notifications";
 
-interface Words {
+export interface Words {
   /** Shown while it runs: "Taking a savepoint of wordcount". */
   going: string;
   /** Shown when it is done, before the text of its result. */
@@ -20,16 +20,16 @@ interface Unfinished {
 
 /**
  * Returns whether the operation ended without an error. Notifications of failed and unfinished ones stay until they are
- * closed.
+ * closed. `run` can show its progress as a text.
  */
-export async function runOperation<T>(words: Words, run: () => Promise<T>, tell: (result: T) => string | Unfinished = () => ""): Promise<boolean> {
+export async function runOperation<T>(words: Words, run: (progress: (text: string) => void) => Promise<T>, tell: (result: T) => string | Unfinished = () => ""): Promise<boolean> {
   const going = { loading: true, color: "mill", title: words.going, message: "", autoClose: false, withCloseButton: false } as const;
   const id = notifications.show({ ...going, ...(words.topic === undefined ? {} : { id: words.topic }) });
   // `show` does not replace a notification of the same id that is still open.
   notifications.update({ ...going, id });
   const close = { id, loading: false, withCloseButton: true, closeButtonProps: { "aria-label": "Close the message" } };
   try {
-    const told = tell(await run());
+    const told = tell(await run((message) => notifications.update({ id, message })));
     if (typeof told === "string") notifications.update({ ...close, title: words.done, message: told, autoClose: told === "" ? 5_000 : 12_000 });
     else notifications.update({ ...close, color: "orange", ...told, autoClose: false });
     return true;

@@ -1,7 +1,7 @@
 /** Placeholders for missing data: loading, empty, not available, failed. */
 import { Button } from "@mantine/core";
 import type { ReactNode } from "react";
-import { ApiError } from "../api/client";
+import { ApiError } from "../api/errors";
 
 /** `busy`: the data is still loading. */
 export function Notice({ title, tone, busy, children }: { title: string; tone?: "bad"; busy?: boolean; children?: ReactNode }) {

@@ -17,6 +17,7 @@ import { ExceptionsTab } from "./ExceptionsTab";
 import { GraphTab } from "./GraphTab";
 import { JobHeader } from "./JobHeader";
 import { LogTab } from "./LogTab";
+import { ResultsTab } from "./ResultsTab";
 import { TimelineTab } from "./TimelineTab";
 import "./job.css";
 
@@ -51,6 +52,7 @@ function Found({ job, route, pollMs }: FoundProps) {
   const failures = exceptions.data?.exceptionHistory.entries ?? [];
   const tabs: Tab[] = [
     { value: "graph", label: "Graph" },
+    { value: "results", label: "Results" },
     { value: "checkpoints", label: "Checkpoints" },
     { value: "exceptions", label: failures.length === 0 ? "Exceptions" : <>Exceptions <span className="count">{failures.length}</span></> },
     { value: "log", label: "Log" },
@@ -63,6 +65,7 @@ function Found({ job, route, pollMs }: FoundProps) {
       <JobHeader job={job} failures={tab === "exceptions" ? [] : failures} />
       <RouteTabs label="Parts of the job" tabs={tabs} value={tab} onChange={(value) => navigate(href(["job", job.jid, value]))}>
         {tab === "graph" && <GraphTab job={job} history={history} route={route} />}
+        {tab === "results" && <ResultsTab job={job} />}
         {tab === "checkpoints" && <CheckpointsTab job={job} statistics={checkpoints} />}
         {tab === "exceptions" && <ExceptionsTab exceptions={exceptions} />}
         {tab === "log" && <LogTab job={job} route={route} />}

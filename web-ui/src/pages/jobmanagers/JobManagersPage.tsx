@@ -1,5 +1,6 @@
 /** The group of JobManagers: its leader, the lag of the others, its configuration, metrics and log. */
 import { useMembers, usePath } from "../../api/queries";
+import { useMay } from "../../api/session";
 import type { ConfigEntry, MemberInfo, GroupInfo } from "../../api/types";
 import { formatCount, plural } from "../../format/numbers";
 import { formatDuration } from "../../format/times";
@@ -12,9 +13,8 @@ import { Notice, Shown } from "../../ui/states";
 import { usePageTitle } from "../../ui/usePageTitle";
 import { listening } from "./address";
 
-const TABS: Tab[] = [
-  { value: "group", label: "Group" }, { value: "metrics", label: "Metrics" }, { value: "configuration", label: "Configuration" }, { value: "log", label: "Log" },
-];
+const TABS: Tab[] = [{ value: "group", label: "Group" }, { value: "metrics", label: "Metrics" }];
+const ADMIN_TABS: Tab[] = [...TABS, { value: "configuration", label: "Configuration" }, { value: "log", label: "Log" }];
 
 /** Metrics shown first. */
 const WANTED = ["numRunningJobs", "taskSlotsAvailable", "numRegisteredTaskManagers", "Status.JVM.Memory.Heap.Used", "Status.JVM.CPU.Load", "Status.Millrace.Connections"];
@@ -22,11 +22,12 @@ const WANTED = ["numRunningJobs", "taskSlotsAvailable", "numRegisteredTaskManage
 export default function JobManagersPage({ route }: { route: Route }) {
   usePageTitle("JobManagers");
   const members = useMembers();
-  const tab = tabOf(TABS, route.path[1]);
+  const tabs = useMay("admin") ? ADMIN_TABS : TABS;
+  const tab = tabOf(tabs, route.path[1]);
   return (
     <>
       <div className="pagehead"><h1>JobManagers</h1></div>
-      <RouteTabs label="Parts of the JobManagers" tabs={TABS} value={tab} onChange={(value) => navigate(href(["jobmanagers", value]))}>
+      <RouteTabs label="Parts of the JobManagers" tabs={tabs} value={tab} onChange={(value) => navigate(href(["jobmanagers", value]))}>
         {tab === "group" && <Shown of={members} what="The group">{(found) => <Group found={found} />}</Shown>}
         {tab === "metrics" && <Panel title="Metrics of the leader" flush><MetricCharts path="/jobmanager/metrics" wanted={WANTED} what="Metrics" /></Panel>}
         {tab === "configuration" && <Configuration />}

@@ -1,12 +1,16 @@
 /** The first page: the cluster's resources, its jobs and recent failures. */
+import { useLocalStorage } from "@mantine/hooks";
 import { useMemo } from "react";
 import type { ClusterOverview, ListedJob } from "../../api/types";
 import { useJobs, useOverview } from "../../api/queries";
+import { useMay, useSession } from "../../api/session";
 import { formatCount, formatRate } from "../../format/numbers";
 import { isTerminal, rateOf } from "../../live/jobs";
 import { Stat } from "../../ui/parts";
 import { Shown } from "../../ui/states";
 import { usePageTitle } from "../../ui/usePageTitle";
+import { EXAMPLE } from "../start/example";
+import { FirstSteps } from "../start/FirstSteps";
 import { Failures } from "./Failures";
 import { JobsTable } from "./JobsTable";
 import "./overview.css";
@@ -26,8 +30,11 @@ function Jobs({ jobs }: { jobs: ListedJob[] }) {
   const overview = useOverview();
   const running = useMemo(() => jobs.filter((job) => !isTerminal(job.state)), [jobs]);
   const ended = useMemo(() => jobs.filter((job) => isTerminal(job.state)), [jobs]);
+  const [isHidden, setHidden] = useLocalStorage({ key: `millrace-first-steps-hidden-${useSession().data?.tenant}`, defaultValue: false, getInitialValueInEffect: false });
+  const isNew = useMay("developer") && !isHidden && jobs.every(({ name }) => name === EXAMPLE.job);
   return (
     <div className="stack">
+      {isNew && <FirstSteps jobs={jobs} onHide={() => setHidden(true)} />}
       <Shown of={overview} what="Overview">{(found) => <Figures overview={found} running={running} />}</Shown>
       <div className="overview">
         <div className="stack">

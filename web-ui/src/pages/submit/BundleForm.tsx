@@ -3,7 +3,7 @@ import { Button, Checkbox, NumberInput, Select, Textarea, TextInput } from "@man
 import { useQuery } from "@tanstack/react-query";
 import { useDebouncedValue } from "@mantine/hooks";
 import { useState } from "react";
-import { ApiError } from "../../api/client";
+import { ApiError } from "../../api/errors";
 import { planBundle, runBundle } from "../../api/operations";
 import type { BundleFile, RunRequest } from "../../api/types";
 import { readOptions, splitArgs } from "../../format/args";
@@ -45,8 +45,8 @@ function runRequest(form: Form, options: Record<string, string>): RunRequest {
   };
 }
 
-export function BundleForm({ bundle }: { bundle: BundleFile }) {
-  const [form, setForm] = useState<Form>(EMPTY);
+export function BundleForm({ bundle, savepoint }: { bundle: BundleFile; savepoint: string }) {
+  const [form, setForm] = useState<Form>({ ...EMPTY, savepoint });
   const [running, setRunning] = useState(false);
   const change = (part: Partial<Form>) => setForm((before) => ({ ...before, ...part }));
   const options = readOptions(form.options);
@@ -73,7 +73,7 @@ export function BundleForm({ bundle }: { bundle: BundleFile }) {
           event.preventDefault();
           void run();
         }}>
-          <TextInput className="wide" label="Arguments" description="Separated by spaces, as in a shell" placeholder="such as --input /data/in --output /data/out" value={form.args} onChange={(event) => change({ args: event.currentTarget.value })} />
+          <TextInput className="wide" label="Arguments" description="Separated by spaces, as in a shell" placeholder="such as --input files://in --output files://out" value={form.args} onChange={(event) => change({ args: event.currentTarget.value })} />
           <Select label="Entry" description="The component with the builder" data={entries} value={form.entry} placeholder={entries[0] ?? "the bundle's own"} onChange={(entry) => change({ entry })} clearable clearButtonProps={{ "aria-label": "The bundle's own" }} />
           <NumberInput label="Parallelism" description="For operators that do not set their own" placeholder="the cluster's default" min={1} allowDecimal={false} value={form.parallelism ?? ""}
             onChange={(value) => change({ parallelism: typeof value === "number" ? value : null })} />

@@ -19,7 +19,8 @@ export default function SubmitPage({ route }: { route: Route }) {
   usePageTitle("Submit");
   const client = useQueryClient();
   const bundles = useBundles();
-  const choose = (id: string | null) => navigate(href(["submit"], { bundle: id }), true);
+  const savepoint = route.query.get("savepoint");
+  const choose = (id: string | null) => navigate(href(["submit"], { bundle: id, savepoint }), true);
   const upload = (file: File) => runOperation(
     { going: `Uploading ${file.name}`, done: `${file.name} is uploaded`, failed: `${file.name} was not uploaded` },
     async () => {
@@ -43,7 +44,7 @@ export default function SubmitPage({ route }: { route: Route }) {
           </Panel>
         </div>
         <div className="stack">
-          <Chosen bundle={bundles.data?.files.find((bundle) => bundle.id === route.query.get("bundle"))} />
+          <Chosen savepoint={savepoint} bundle={bundles.data?.files.find((bundle) => bundle.id === route.query.get("bundle"))} />
           <ConnectorManual />
         </div>
       </div>
@@ -51,9 +52,10 @@ export default function SubmitPage({ route }: { route: Route }) {
   );
 }
 
-function Chosen({ bundle }: { bundle: BundleFile | undefined }) {
+function Chosen({ bundle, savepoint }: { bundle: BundleFile | undefined; savepoint: string | null }) {
   if (bundle === undefined) {
-    return <Panel title="Selected bundle"><Notice title="Choose a bundle">Its manifest, requested capabilities and graph are shown before anything runs.</Notice></Panel>;
+    const text = savepoint === null ? "Its manifest, requested capabilities and graph are shown before anything runs." : `Its job will start from ${savepoint}`;
+    return <Panel title="Selected bundle"><Notice title="Choose a bundle">{text}</Notice></Panel>;
   }
-  return <BundleForm key={bundle.id} bundle={bundle} />;
+  return <BundleForm key={`${bundle.id} ${savepoint}`} bundle={bundle} savepoint={savepoint ?? ""} />;
 }

@@ -1,5 +1,6 @@
 /** One TaskManager: its resources, slots, metrics and log. */
 import { useJobs, useTaskManager } from "../../api/queries";
+import { useMay } from "../../api/session";
 import type { AllocatedSlot, TaskManagerDetails } from "../../api/types";
 import { formatBytes, formatCount, plural } from "../../format/numbers";
 import { formatAgo } from "../../format/times";
@@ -13,7 +14,8 @@ import { useNow } from "../../ui/useNow";
 import { usePageTitle } from "../../ui/usePageTitle";
 import "./taskmanagers.css";
 
-const TABS: Tab[] = [{ value: "overview", label: "Overview" }, { value: "metrics", label: "Metrics" }, { value: "log", label: "Log" }];
+const TABS: Tab[] = [{ value: "overview", label: "Overview" }, { value: "metrics", label: "Metrics" }];
+const ADMIN_TABS: Tab[] = [...TABS, { value: "log", label: "Log" }];
 
 /** Metrics shown first. */
 const WANTED = [
@@ -24,7 +26,8 @@ const WANTED = [
 export default function TaskManagerPage({ id, route }: { id: string; route: Route }) {
   usePageTitle(`TaskManager ${id}`);
   const found = useTaskManager(id);
-  const tab = tabOf(TABS, route.path[2]);
+  const tabs = useMay("admin") ? ADMIN_TABS : TABS;
+  const tab = tabOf(tabs, route.path[2]);
   const path = `/taskmanagers/${encodeURIComponent(id)}`;
   return (
     <>
@@ -32,7 +35,7 @@ export default function TaskManagerPage({ id, route }: { id: string; route: Rout
         <h1 className="wrap-anywhere">{id}</h1>
         <Link to={["taskmanagers"]} className="small">All TaskManagers</Link>
       </div>
-      <RouteTabs label="Parts of the TaskManager" tabs={TABS} value={tab} onChange={(value) => navigate(href(["taskmanager", id, value]))}>
+      <RouteTabs label="Parts of the TaskManager" tabs={tabs} value={tab} onChange={(value) => navigate(href(["taskmanager", id, value]))}>
         {tab === "overview" && <Shown of={found} what={`TaskManager ${id}`}>{(details) => <Details details={details} />}</Shown>}
         {tab === "metrics" && <Panel title="Metrics" flush><MetricCharts path={`${path}/metrics`} wanted={WANTED} what="Metrics" /></Panel>}
         {tab === "log" && <LogFiles path={path} />}

@@ -12,7 +12,7 @@ export interface DialogProps {
   onClose: () => void;
 }
 
-export const FOLDER_HINT = "A folder that all processes can access. If empty: the cluster's execution.checkpointing.savepoint-dir.";
+export const FOLDER_HINT = "A folder that all processes can access. If empty: your own, which the page Savepoints lists.";
 
 export function CancelDialog({ job, opened, onClose }: DialogProps) {
   const cancel = () => runOperation(

@@ -1,0 +1,25 @@
+/** Reads the rows of a job's `collect` sink. A request for row n makes the cluster drop the rows before n. */
+import { getJson } from "../../api/client";
+import { hasStatus } from "../../api/errors";
+import type { CollectedResults } from "../../api/types";
+
+export interface ResultPage extends CollectedResults {
+  /** The number of the first row. */
+  from: number;
+}
+
+/** Drops the rows before `from`. */
+export async function takeResults(job: string, from: number): Promise<ResultPage> {
+  return { ...await getJson<CollectedResults>(`/jobs/${job}/results?from=${from}`), from };
+}
+
+/** Returns the oldest rows that the cluster still has, and drops none. */
+export async function lookAtResults(job: string): Promise<ResultPage> {
+  try {
+    return await takeResults(job, 0);
+  } catch (error) {
+    const oldest = hasStatus(error, 410) ? /rows before (\d+)/.exec(error.message)?.[1] : undefined;
+    if (oldest === undefined) throw error;
+    return await takeResults(job, Number(oldest));
+  }
+}

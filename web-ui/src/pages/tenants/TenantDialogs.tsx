@@ -1,0 +1,70 @@
+/** Dialogs that add, suspend, resume, remove and purge a tenant, and delete a removed one's usage. */
+import { TextInput } from "@mantine/core";
+import { useState } from "react";
+import { sendJson } from "../../api/client";
+import { CHOSEN_TENANT } from "../../api/tenant";
+import type { NewTenant, TenantChange } from "../../api/types";
+import { pathOf } from "../../api/urls";
+import { href, navigate } from "../../router";
+import { FormDialog } from "../../ui/FormDialog";
+
+export function AddDialog({ onClose }: { onClose: () => void }) {
+  const [name, setName] = useState("");
+  return (
+    <FormDialog title="New tenant" confirm="Add the tenant" disabled={name === ""} send={() => sendJson("POST", "/tenants", { name } satisfies NewTenant)} onClose={onClose}>
+      <TextInput label="Name" description="Up to 40 lower-case letters, digits and hyphens, beginning with a letter" value={name} data-autofocus
+        onChange={(event) => setName(event.currentTarget.value.trim())} />
+      <p className="dim">A new tenant has no limits, grants or tokens. Its row in the list leads to them.</p>
+    </FormDialog>
+  );
+}
+
+const suspend = (name: string, suspended: boolean) => sendJson("PATCH", pathOf("tenants", name), { suspended } satisfies TenantChange);
+
+async function remove(name: string, purge: boolean): Promise<void> {
+  await sendJson("DELETE", `${pathOf("tenants", name)}?purge=${purge}`);
+  // The page cannot go on acting for it.
+  if (name === CHOSEN_TENANT) navigate(href(["tenants"], { tenant: null }), true);
+}
+
+const CHANGES = {
+  Suspend: {
+    verb: "Suspend",
+    effect: "Its tokens are refused, and its jobs are stopped with savepoints. All its data stays.",
+    send: (name: string) => suspend(name, true),
+  },
+  Resume: {
+    verb: "Resume",
+    effect: "Its tokens are accepted again. The customer starts the jobs again from their savepoints.",
+    send: (name: string) => suspend(name, false),
+  },
+  Remove: {
+    verb: "Remove",
+    effect: "This needs a tenant without jobs and bundles. Its tokens, secrets, quotas and grants are deleted. Its files, streams, savepoints and usage stay.",
+    send: (name: string) => remove(name, false),
+  },
+  Purge: {
+    verb: "Purge",
+    effect: "Its jobs are cancelled, it is removed, and all its data is deleted for good, including its folder in each file root. Only its usage stays.",
+    send: (name: string) => remove(name, true),
+  },
+  "Forget usage": {
+    verb: "Forget the usage of",
+    effect: "The usage of all removed tenants of this name is deleted for good. Download it first if you still have to bill it.",
+    send: (name: string) => sendJson("DELETE", pathOf("tenants", name, "usage")),
+  },
+};
+
+export type Change = keyof typeof CHANGES;
+
+export function ChangeDialog({ change, name, onClose }: { change: Change; name: string; onClose: () => void }) {
+  const { verb, effect, send } = CHANGES[change];
+  const [typed, setTyped] = useState("");
+  const asksName = change === "Purge";
+  return (
+    <FormDialog title={`${verb} ${name}?`} confirm={change} danger={change !== "Resume"} disabled={asksName && typed !== name} send={() => send(name)} onClose={onClose}>
+      <p>{effect}</p>
+      {asksName && <TextInput label="Type the tenant's name to confirm" autoComplete="off" value={typed} onChange={(event) => setTyped(event.currentTarget.value)} />}
+    </FormDialog>
+  );
+}

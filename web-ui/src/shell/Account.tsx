@@ -1,0 +1,34 @@
+/** In the header: who is signed in, and an admin's switch between tenants. */
+import { NativeSelect } from "@mantine/core";
+import { usePath } from "../api/queries";
+import { signOut } from "../api/session";
+import type { SessionInfo, TenantList } from "../api/types";
+import { href, navigate, useRoute } from "../router";
+import { runOperation } from "../ui/operation";
+import { listOf } from "./pages";
+
+export function Account({ session }: { session: SessionInfo }) {
+  const isAdmin = session.role === "admin";
+  const tenants = usePath<TenantList>("/tenants", { pollMs: false, enabled: isAdmin }).data?.tenants ?? [];
+  const route = useRoute();
+  const switches = tenants.length > 1;
+  if (!switches && !session.authentication) return null;
+  return (
+    <span className="connection account" data-testid="account">
+      {switches
+        ? <NativeSelect aria-label="Tenant" data={tenants.map(({ name }) => name)} value={session.tenant}
+          onChange={(event) => navigate(href(listOf(route.path), { tenant: event.currentTarget.value }))} />
+        : <span className="ellipsis">{session.tenant} · {session.role}</span>}
+      {session.authentication && <SignOut />}
+    </span>
+  );
+}
+
+/** Loads the page again, so that the next user finds nothing of this one. */
+export function SignOut() {
+  const leave = () => runOperation({ going: "Signing out", done: "You are signed out", failed: "You are still signed in" }, async () => {
+    await signOut();
+    location.replace(location.pathname);
+  });
+  return <button type="button" className="plainbutton" onClick={() => void leave()}>Sign out</button>;
+}

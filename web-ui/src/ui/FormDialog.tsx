@@ -1,0 +1,51 @@
+/**
+ * A dialog that sends a request. If the cluster refuses, it stays open with the reason and the user's input. It is open
+ * while it is mounted, so each use begins with empty fields.
+ */
+import { Button, Modal } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { type ReactNode, useEffect, useState } from "react";
+import { useRefresh } from "../api/queries";
+
+interface FormDialogProps<T> {
+  title: string;
+  confirm: string;
+  /** The safe button has the focus. */
+  danger?: boolean;
+  disabled?: boolean;
+  /** If it succeeds, the page's data is loaded again. */
+  send: () => Promise<T>;
+  /** Follows a success, in place of `onClose`. */
+  onSent?: (answer: T) => void;
+  onClose: () => void;
+  children: ReactNode;
+}
+
+export function FormDialog<T>({ title, confirm, danger = false, disabled = false, send, onSent, onClose, children }: FormDialogProps<T>) {
+  const refresh = useRefresh();
+  const sending = useMutation({ mutationFn: send, onSuccess: () => void refresh(), gcTime: 0 });
+  useFocusReturn();
+  return (
+    <Modal opened onClose={onClose} title={title} size="md">
+      <form className="stack" onSubmit={(event) => {
+        event.preventDefault();
+        if (!disabled && !sending.isPending) sending.mutate(undefined, { onSuccess: onSent ?? onClose });
+      }}>
+        {children}
+        {sending.error !== null && <p className="banner tone-bad wrap-anywhere" role="alert">{sending.error.message}</p>}
+        <div className="row" style={{ justifyContent: "flex-end" }}>
+          <Button variant="default" onClick={onClose} data-autofocus={danger || undefined}>Do nothing</Button>
+          <Button type="submit" color={danger ? "danger" : "mill"} disabled={disabled} loading={sending.isPending}>{confirm}</Button>
+        </div>
+      </form>
+    </Modal>
+  );
+}
+
+/** Returns the focus to the button that opened the dialog. Mantine does that only for dialogs that stay mounted. */
+function useFocusReturn(): void {
+  const [opener] = useState(document.activeElement);
+  useEffect(() => () => {
+    if (opener instanceof HTMLElement) opener.focus({ preventScroll: true });
+  }, [opener]);
+}
