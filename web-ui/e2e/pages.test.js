@@ -2,20 +2,19 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { accessibility, launch, open, overflow, screenshot, WIDTHS } from "./support/browser.js";
+import { accessibility, complete, launch, open, overflow, screenshot, settled } from "./support/browser.js";
 import { nativeBundle } from "./support/bundle.js";
-import { Cluster, until } from "./support/cluster.js";
+import { Cluster } from "./support/cluster.js";
 
-const SCHEMES = ["light", "dark"];
 const VERTEX_PANELS = [
   "load", "subtasks", "flamegraph", "metrics", "backpressure", "watermarks", "accumulators", "taskmanagers", "peek", "log",
 ];
 
 /**
- * Combinations of width and colour scheme. Each axe rule depends on the scheme or on the layout, never on both, so axe
- * checks only two combinations.
+ * Combinations of width and colour scheme. Each check depends on the scheme or on the layout, never on both, so two
+ * combinations are enough.
  */
-const VARIANTS = Object.keys(WIDTHS).map(Number).flatMap((width) => SCHEMES.map((scheme) => ({ width, scheme, checked: (scheme === "dark") === (width < 1_000) })));
+const VARIANTS = [{ width: 1440, scheme: "light" }, { width: 390, scheme: "dark" }];
 
 /** A query that never ends and leaves most CPU time to the browser. */
 const AUCTIONS = ["--query", "q5", "--rate", "200", "--events-per-second", "50"];
@@ -42,26 +41,6 @@ function viewsOf({ url }) {
 /** Adds a test that resets the cluster when it ends. */
 function onCluster(name, act) {
   test(name, () => cluster.lend(act));
-}
-
-/**
- * Waits until `look`, which runs in the page, finds nothing missing. Polls from the test's process, since a browser
- * that is short of CPU time draws no animation frames.
- */
-async function complete(page, look) {
-  let missing = [];
-  try {
-    await until("the page has what it shows", async () => {
-      missing = await page.evaluate(look);
-      return missing.length === 0;
-    });
-  } catch (error) {
-    throw new Error(`${page.url()} waits for ${missing.join("\n")}`, { cause: error });
-  }
-}
-
-function settled(page) {
-  return complete(page, () => [...document.querySelectorAll('[data-testid="loading"], [aria-busy="true"], .chartwait')].map((part) => part.outerHTML.slice(0, 200)));
 }
 
 async function visit(page, place) {
@@ -102,7 +81,7 @@ function dialogOf(job, action) {
 async function look(pages, seen = views) {
   const wrong = new Map();
   const note = (fault, where) => wrong.set(fault, { where: wrong.get(fault)?.where ?? where, pages: (wrong.get(fault)?.pages ?? 0) + 1 });
-  const lookAs = async ({ page, width, scheme, checked }) => {
+  const lookAs = async ({ page, width, scheme }) => {
     for (const [name, place] of Object.entries(pages)) {
       const variant = `${name}-${scheme}-${width}`;
       if (typeof place === "function") await place(page);
@@ -110,7 +89,6 @@ async function look(pages, seen = views) {
       await screenshot(page, variant);
       const wide = await overflow(page);
       if (wide > 0) note("wider than its window", `${variant}, by ${wide} pixels`);
-      if (!checked) continue;
       for (const { fault, where } of await accessibility(page)) note(fault, `${variant}: ${where}`);
     }
     page.faults.splice(0).forEach((fault) => note(fault, `${scheme} at ${width}`));
@@ -245,7 +223,7 @@ test("pages of a cluster on which nothing has run yet, and of one that is gone",
   const bare = await Cluster.start(1, 2);
   const seen = await viewsOf(bare);
   try {
-    await look({ "empty-submit": "submit", nowhere: "no/such/page", "empty-overview": "overview" }, seen);
+    await look({ "empty-submit": "submit", nowhere: "no/such/page", "empty-streams": "streams", "empty-secrets": "account/secrets", "all-jobs": "tenants/jobs", "empty-overview": "overview" }, seen);
     await bare.jobManager.kill();
     await look({ disconnected: (page) => page.getByTestId("disconnected").waitFor() }, seen);
   } finally {

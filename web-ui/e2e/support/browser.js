@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { chromium } from "playwright-core";
-import { PATIENCE_MS, repository } from "./cluster.js";
+import { PATIENCE_MS, repository, until } from "./cluster.js";
 
 const EXECUTABLE = process.env.CHROMIUM ?? "/usr/bin/chromium";
 const ARGUMENTS = [
@@ -12,7 +12,7 @@ const ARGUMENTS = [
 ];
 
 /** A folder with a build of the dashboard to test instead of the one in the binary. */
-const PAGE = process.env.MILLRACE_PAGE;
+export const PAGE = process.env.MILLRACE_PAGE;
 
 /** Widths of the tested windows, each with its height: a desktop's and a phone's. */
 export const WIDTHS = { 1440: 900, 390: 844 };
@@ -25,13 +25,16 @@ export function launch() {
   return chromium.launch({ executablePath: EXECUTABLE, args: ARGUMENTS });
 }
 
-/** Opens a page that collects its errors in `faults`. `first` runs in the page before its own scripts. */
-export async function open(browser, url, { width = 1440, scheme = "light", first } = {}) {
+/**
+ * Opens a page that collects its errors in `faults`. `first` runs in the page before its own scripts.
+ * `proxied`: the URL is that of `startProxy`.
+ */
+export async function open(browser, url, { width = 1440, scheme = "light", first, proxied = false } = {}) {
   const context = await browser.newContext({
     viewport: { width, height: WIDTHS[width] ?? 900 }, colorScheme: scheme, reducedMotion: "reduce",
   });
   context.setDefaultTimeout(PATIENCE_MS);
-  if (PAGE !== undefined) await serveFrom(resolve(PAGE), context, new URL(url));
+  if (PAGE !== undefined && !proxied) await serveFrom(resolve(PAGE), context, new URL(url));
   const page = await context.newPage();
   if (first !== undefined) await page.addInitScript(first);
   page.faults = [];
@@ -110,4 +113,24 @@ export async function screenshot(page, name) {
 /** Returns how many pixels wider the page is than its window: users should not have to scroll sideways. */
 export function overflow(page) {
   return page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
+}
+
+/**
+ * Waits until `look`, which runs in the page, finds nothing missing. Polls from the test's process, since a browser
+ * that is short of CPU time draws no animation frames.
+ */
+export async function complete(page, look) {
+  let missing = [];
+  try {
+    await until("the page has what it shows", async () => {
+      missing = await page.evaluate(look);
+      return missing.length === 0;
+    });
+  } catch (error) {
+    throw new Error(`${page.url()} waits for ${missing.join("\n")}`, { cause: error });
+  }
+}
+
+export function settled(page) {
+  return complete(page, () => [...document.querySelectorAll('[data-testid="loading"], [aria-busy="true"], .chartwait')].map((part) => part.outerHTML.slice(0, 200)));
 }

@@ -3,7 +3,7 @@
  * the test's process, however it ends.
  */
 import { spawn } from "node:child_process";
-import { existsSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,8 +11,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 export const repository = resolve(import.meta.dirname, "../../..");
 
 /** How long anything may take before a test gives up. Generous: machines are slow and busy. */
-export const PATIENCE_MS = 180_000;
+export const PATIENCE_MS = Number(process.env.MILLRACE_PATIENCE_MS ?? 180_000);
 const POLL_MS = 50;
+
+/** The first token of a hosted cluster. */
+export const ADMIN = "mrt_0123456789abcdef0123456789abcdef";
 
 const TERMINAL = new Set(["FINISHED", "CANCELED", "FAILED"]);
 
@@ -38,11 +41,15 @@ export async function until(what, ask, patience = PATIENCE_MS) {
   }
 }
 
+/** Returns a command line whose process dies with this one. */
+export function dyingWithUs(line) {
+  return existsSync("/usr/bin/setpriv") ? ["/usr/bin/setpriv", "--pdeathsig", "KILL", "--", ...line] : line;
+}
+
 /** Starts a process and waits until it prints where it listens. */
 async function start(folder, name, args) {
   const [out, log] = [join(folder, `${name}.out`), join(folder, `${name}.log`)];
-  const setpriv = existsSync("/usr/bin/setpriv") ? ["/usr/bin/setpriv", "--pdeathsig", "KILL", "--"] : [];
-  const [command, ...rest] = [...setpriv, program, ...args];
+  const [command, ...rest] = dyingWithUs([program, ...args]);
   const env = { ...process.env, MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER: join(repository, "tests/compile-once") };
   const child = spawn(command, rest, { env, stdio: ["ignore", openSync(out, "w"), openSync(log, "a")] });
   const exited = new Promise((done) => child.once("exit", done));
@@ -66,7 +73,10 @@ export class Cluster {
     cluster.folder = mkdtempSync(join(tmpdir(), "millrace-ui-"));
     cluster.slots = slots;
     cluster.wanted = taskManagers;
-    cluster.options = ["--file-root", "/", ...options];
+    // Tenants get folders in the root, so a cluster with tokens has a root of its own.
+    const root = token === undefined ? "/" : join(cluster.folder, "files");
+    mkdirSync(root, { recursive: true });
+    cluster.options = ["--file-root", root, ...options];
     cluster.taskManagers = [];
     cluster.bundles = new Map();
     cluster.started = 0;
@@ -78,6 +88,16 @@ export class Cluster {
     cluster.rpc = rpc;
     await cluster.complete();
     return cluster;
+  }
+
+  /** Starts a cluster with one TaskManager that requires tokens. */
+  static startHosted(slots, options = []) {
+    return Cluster.start(1, slots, ["-D", "security.authentication.enabled=true", "-D", `security.authentication.admin-token=${ADMIN}`, ...options], ADMIN);
+  }
+
+  /** Returns this cluster with requests that act for a tenant. */
+  as(tenant) {
+    return Object.assign(Object.create(this), { headers: { ...this.headers, "millrace-tenant": tenant } });
   }
 
   /** Starts the TaskManagers that are missing, and waits until all slots are free. */

@@ -43,7 +43,7 @@ export function FormDialog<T>({ title, confirm, danger = false, disabled = false
 }
 
 /** Returns the focus to the button that opened the dialog. Mantine does that only for dialogs that stay mounted. */
-function useFocusReturn(): void {
+export function useFocusReturn(): void {
   const [opener] = useState(document.activeElement);
   useEffect(() => () => {
     if (opener instanceof HTMLElement) opener.focus({ preventScroll: true });

@@ -6,7 +6,7 @@ import { ROLES, useSession, whyNot } from "../../api/session";
 import type { NewToken, Role, TokenCreated } from "../../api/types";
 import { pathOf, publicUrl } from "../../api/urls";
 import { Copyable } from "../../ui/Copyable";
-import { FormDialog } from "../../ui/FormDialog";
+import { FormDialog, useFocusReturn } from "../../ui/FormDialog";
 
 const RIGHTS: Record<Role, string> = {
   viewer: "Views jobs and usage, and reads streams and files.",
@@ -24,6 +24,7 @@ export function NewTokenDialog({ stream, onClose }: { stream?: string; onClose: 
   const [role, setRole] = useState<Role>("viewer");
   const [lifetime, setLifetime] = useState("");
   const [created, setCreated] = useState<TokenCreated | null>(null);
+  useFocusReturn();
   if (created !== null) return <Created token={created.token} stream={stream} onClose={onClose} />;
   const wanted: NewToken = { name, ...(stream === undefined ? { role } : { stream }), "expires-in-seconds": lifetime === "" ? null : Number(lifetime) };
   return (

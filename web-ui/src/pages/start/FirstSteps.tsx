@@ -36,7 +36,7 @@ export function FirstSteps({ jobs, onHide }: { jobs: readonly ListedJob[]; onHid
         </Step>
         <Step number={3} title="See it arrive">
           <p className="dim">It appears with the job's next checkpoint, in about a second.</p>
-          {job === undefined ? <p className="arrivals dim">The example does not run.</p> : <Arrivals />}
+          {job === undefined ? <p className="arrivals dim">Run the example first.</p> : <Arrivals />}
         </Step>
       </ol>
       <p className="partline dim">Then make it yours: <Link to={["submit"]}>run your own bundle</Link>, <Link to={["files"]}>upload files</Link>,

@@ -52,18 +52,16 @@ function Stream({ name }: { name: string }) {
       </div>
       <div className="stack">
         <Figures stream={stream} />
-        <div className="beside">
+        <div className={mayPost ? "beside" : undefined}>
           <LiveRecords name={name} />
-          <div className="stack">
-            {mayPost && <Panel title="Post records"><PostBox stream={name} /></Panel>}
-            <Panel title="With curl">
-              <div className="stack">
-                {mayPost && <Copyable what="the command that posts" text={`curl -H "Authorization: Bearer $TOKEN" --data-binary @records.txt ${url}`} />}
-                <Copyable what="the command that follows" text={`curl -H "Authorization: Bearer $TOKEN" -N "${url}?follow=true"`} />
-              </div>
-            </Panel>
-          </div>
+          {mayPost && <Panel title="Post records"><PostBox stream={name} /></Panel>}
         </div>
+        <Panel title="With curl">
+          <div className="stack">
+            {mayPost && <Copyable what="the command that posts" text={`curl -H "Authorization: Bearer $TOKEN" --data-binary @records.txt ${url}`} />}
+            <Copyable what="the command that follows" text={`curl -H "Authorization: Bearer $TOKEN" -N "${url}?follow=true"`} />
+          </div>
+        </Panel>
       </div>
       {open === "token" && <NewTokenDialog stream={name} onClose={close} />}
       {open === "retention" && stream !== undefined && <RetentionDialog stream={stream} onClose={close} />}

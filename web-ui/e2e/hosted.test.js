@@ -1,0 +1,361 @@
+/**
+ * Tests a hosted cluster as its customers and its operator use it: behind nginx with its defaults, below a path prefix.
+ * Each test has its own tenant. A customer has only the URL and a token.
+ */
+import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
+import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+import { after, before, test } from "node:test";
+import { drop, launch, open, screenshot } from "./support/browser.js";
+import { nativeBundle } from "./support/bundle.js";
+import { ADMIN, Cluster, until } from "./support/cluster.js";
+import { startProxy } from "./support/proxy.js";
+import { closeMessages, confirm, download, entries, follow, go, inspect, picture, press, record, row, send, signIn, upload } from "./support/user.js";
+
+const MARKUP = '<img src=x onerror="alert(1)">';
+
+let cluster;
+let browser;
+let proxy;
+
+before(async () => {
+  [cluster, browser] = await Promise.all([Cluster.startHosted(4, ["-D", `security.secrets.key=${"5a".repeat(32)}`]), launch()]);
+  proxy = await startProxy(cluster);
+});
+
+after(async () => {
+  await browser?.close();
+  await proxy?.stop();
+  await cluster?.stop();
+});
+
+/** Adds a tenant, and returns a token of it. */
+async function customer(name, role = "developer") {
+  await cluster.request("POST", "/tenants", { name });
+  return (await cluster.as(name).request("POST", "/tokens", { role, name: "laptop" })).token;
+}
+
+/** Signs in with a token, acts, and takes a screenshot if that fails. */
+async function signedIn(token, act) {
+  const page = await open(browser, proxy.url, { proxied: true });
+  page.on("dialog", (dialog) => page.faults.push(`a script has run: ${dialog.message()}`));
+  page.on("request", (request) => /^(blob|data):/.test(request.url()) || request.url().startsWith(proxy.url) || page.faults.push(`outside the prefix: ${request.url()}`));
+  try {
+    await signIn(page, token);
+    await page.locator('[data-testid="connection"][data-state="live"]').waitFor();
+    await act(page);
+    assert.deepEqual(page.faults, []);
+  } catch (error) {
+    await screenshot(page, `failed-hosted-${Date.now()}`);
+    throw error;
+  } finally {
+    await page.context().close();
+  }
+}
+
+function copying(name, source, sink) {
+  return nativeBundle(name, { read: `native-source = ${source}`, write: `native-sink = ${sink}` }, [["read", "write"]], { partitioning: "forward" });
+}
+
+const stream = (name) => `{ connector = "stream", options = { name = "${name}" } }`;
+const COLLECT = '{ connector = "collect" }';
+
+function stateIs(page, state) {
+  return page.locator(`[data-testid="job-state"][data-state="${state}"]`).waitFor();
+}
+
+async function submit(page, bundle, name) {
+  await go(page, "Submit");
+  await drop(page, page.getByTestId("drop-zone"), bundle, name);
+  await press(page, "Run the job");
+}
+
+async function post(page, lines) {
+  await page.getByLabel("Records to post").fill(lines.join("\n"));
+  await press(page, "Post");
+}
+
+test("a customer runs the example, posts to it, and goes on from a savepoint that was away", async () => {
+  await signedIn(await customer("acme"), async (page) => {
+    assert.deepEqual(await entries(page), ["Overview", "Submit", "Streams", "Files", "Savepoints", "Account"]);
+    await press(page, "Run the example");
+    await page.locator('[data-testid="example-state"][data-state="RUNNING"]').waitFor();
+    await press(page, "Post");
+    await record(page, "Hello, Millrace").waitFor();
+    await inspect(page, "first-steps");
+    await picture(page, "first-steps");
+
+    await follow(page, "example-in");
+    const orders = ["tea", "flour", "oats", "rye", "honey", "barley", "salt", "yeast"].map((item, at) => JSON.stringify({ order: 1041 + at, item, amount: (at * 7) % 5 + 1 }));
+    await post(page, orders);
+    await page.getByText("Stored as records 1 to 8.").waitFor();
+    await press(page, "Webhook");
+    await send(page, "Create the token", { Name: "shop" });
+    const hook = await page.getByTestId("webhook-url").textContent();
+    await confirm(page, "Done");
+    const sent = '{"order":1049,"item":"malt","amount":2}';
+    assert.equal((await fetch(hook, { method: "POST", body: sent })).status, 200);
+    await record(page, sent).waitFor();
+    await press(page, "Retention");
+    await confirm(page, "Change the retention", { "Keep records for": "36h" });
+    await page.getByTestId("stat-retention").getByText("36 h").waitFor();
+    await inspect(page, "stream");
+    await picture(page, "stream");
+
+    await go(page, "Streams");
+    await follow(page, "example-out");
+    await record(page, sent).waitFor();
+    await go(page, "Overview");
+    await follow(page.getByTestId("jobs-running"), "first-steps");
+    await press(page, "Stop");
+    await confirm(page, "Stop the job");
+    await stateIs(page, "FINISHED");
+    await go(page, "Savepoints");
+    const archive = await download(page, page.getByRole("link", { name: /^Download / }));
+    await closeMessages(page);
+    await inspect(page, "savepoints");
+    await page.getByRole("button", { name: /^Delete / }).click();
+    await confirm(page, "Delete the savepoint");
+    await page.getByText("No savepoint yet").waitFor();
+    await upload(page, "Upload a savepoint", "state.zip", archive);
+    await page.getByRole("link", { name: /^Start a job from / }).click();
+    await page.getByRole("button", { name: /^first-steps\.mrb/ }).click();
+    await press(page, "Run the job");
+    await stateIs(page, "RUNNING");
+    await fetch(hook, { method: "POST", body: "after the savepoint" });
+    await go(page, "Streams");
+    await follow(page, "example-out");
+    await record(page, "after the savepoint").waitFor();
+    assert.deepEqual(await page.getByTestId("record").allTextContents(), ["Hello, Millrace", ...orders, sent, "after the savepoint"]);
+
+    await until("the records are billed", async () => (await cluster.get("/tenants/acme/usage")).months.some(({ used }) => used.records > 0));
+    await go(page, "Account", "Usage");
+    await row(page, "Usage by job", "first-steps").first().waitFor();
+    assert.match(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /slot-seconds.*\r?\n.*acme/);
+    await picture(page, "usage");
+    await inspect(page, "usage");
+  });
+});
+
+test("a customer stores a secret and a file, sees a job's results, and gets an alert", async (context) => {
+  const alerts = [];
+  const receiver = createServer(async (request, response) => {
+    alerts.push({ headers: request.headers, body: await text(request) });
+    response.end();
+  });
+  await new Promise((done) => receiver.listen(0, "127.0.0.1", done));
+  context.after(() => receiver.close().closeAllConnections());
+  const origin = `http://127.0.0.1:${receiver.address().port}`;
+  const token = await customer("bakery");
+  await cluster.request("PUT", "/tenants/bakery/grants", { http: [`private:${origin}`] });
+
+  await signedIn(token, async (page) => {
+    await go(page, "Account", "Secrets");
+    await press(page, "New secret");
+    await confirm(page, "Store the secret", { Name: "alerts", Value: "open sesame" });
+    await row(page, "Secrets", "${secret:alerts}").waitFor();
+    await go(page, "Account", "Alerts");
+    await press(page, "Set a webhook");
+    await send(page, "Save the webhook", { URL: "http://127.0.0.1:1/not-granted", Secret: { value: "alerts" } });
+    await page.getByRole("dialog").getByRole("alert").waitFor();
+    await inspect(page, "dialog-refused");
+    await confirm(page, "Save the webhook", { URL: `${origin}/hook` });
+    await press(page, "Send a test");
+    const { headers, body } = await until("the alert arrives", () => alerts[0]);
+    const signature = createHmac("sha256", "open sesame").update(`${headers["webhook-id"]}.${headers["webhook-timestamp"]}.${body}`).digest("base64");
+    assert.equal(headers["webhook-signature"], `v1,${signature}`);
+
+    await go(page, "Files");
+    await press(page, "New folder");
+    await confirm(page, "Open the folder", { Name: "in" });
+    await upload(page, "Upload files", "large.bin", Buffer.alloc(1_100_000));
+    await page.getByRole("alert").filter({ hasText: "client_max_body_size" }).waitFor();
+    await upload(page, "Upload files", "book.txt", "a draft\n");
+    await row(page, "Files", "files://in/book.txt", "8 B").waitFor();
+    await upload(page, "Upload files", "book.txt", "one\ntwo\n=1+1\n");
+    await confirm(page, "Replace");
+    await row(page, "Files", "13 B").waitFor();
+    assert.equal(`${await download(page, page.getByRole("link", { name: "book.txt" }))}`, "one\ntwo\n=1+1\n");
+
+    await closeMessages(page);
+    await submit(page, copying("reader", '{ connector = "file", options = { paths = ["files://in/book.txt"] } }', COLLECT), "reader.mrb");
+    await stateIs(page, "FINISHED");
+    await page.getByRole("tab", { name: "Results" }).click();
+    await record(page, "=1+1").waitFor();
+    assert.equal(`${await download(page, page.getByRole("button", { name: "Download" }))}`, "one\ntwo\n=1+1\n");
+
+    await go(page, "Files");
+    await closeMessages(page);
+    await press(page, "Delete in");
+    await confirm(page, "Delete the folder");
+    await page.getByText("No files here").waitFor();
+    await go(page, "Submit");
+    await page.getByRole("button", { name: /^reader\.mrb/ }).click();
+    await press(page, "Run the job");
+    await stateIs(page, "FAILED");
+    await until("the failure is posted", () => alerts.some((alert) => JSON.parse(alert.body).type === "job.failed"));
+    await go(page, "Account", "Alerts");
+    await row(page, "Alerts", "job.failed", "reader", "DELIVERED").waitFor();
+    await closeMessages(page);
+    await inspect(page, "alerts");
+  });
+});
+
+test("markup, dots and a leading = stay text, and results are taken only on request", async () => {
+  const token = await customer("odd");
+  const odd = cluster.as("odd");
+  const name = `=cmd|${MARKUP}`;
+  const job = await odd.run(await odd.upload(copying("odd", stream("a..b"), COLLECT), "odd.mrb"), { options: { "pipeline.name": name } });
+  const lines = [MARKUP, "=SUM(A1)", "../..", "</li><script>alert(1)</script>", "  data: &amp; ü"];
+  const results = async (from) => (await odd.get(`/jobs/${job}/results?from=${from}`)).rows;
+  await signedIn(token, async (page) => {
+    await go(page, "Streams");
+    await follow(page, "a..b");
+    await post(page, lines);
+    await record(page, lines[3]).waitFor();
+    assert.deepEqual(await page.getByTestId("record").allTextContents(), lines);
+
+    await until("the job has the rows", async () => (await results(0)).length === lines.length);
+    await go(page, "Overview");
+    await follow(page, name);
+    await page.getByRole("tab", { name: "Results" }).click();
+    await record(page, MARKUP).waitFor();
+    assert.deepEqual(await results(0), lines);
+    await inspect(page, "job-results");
+    await press(page, "Next rows");
+    await confirm(page, "Drop the rows");
+    await assert.rejects(results(0), /410/);
+    await page.reload();
+    await page.getByText("The first 5 rows have been fetched").waitFor();
+
+    const [folder, file] = [`=${MARKUP} #?%2e`, "..=a&b #1?.html"];
+    await go(page, "Files");
+    await press(page, "New folder");
+    await confirm(page, "Open the folder", { Name: folder });
+    await upload(page, "Upload files", file, MARKUP);
+    await page.getByLabel("Show hidden").check();
+    await row(page, "Files", `files://${folder}/${file}`).waitFor();
+    assert.equal(`${await download(page, page.getByRole("link", { name: file }))}`, MARKUP);
+    await closeMessages(page);
+    await inspect(page, "files");
+    await page.goto(`${proxy.url}#/files/../tokens`);
+    await page.getByText('A name cannot be "." or "..".').waitFor();
+    await page.goto(`${proxy.url}#/stream/..`);
+    await page.getByText("A stream cannot have this name").waitFor();
+
+    await go(page, "Account", "Tokens");
+    await press(page, "New token");
+    await send(page, "Create the token", { Name: name, Role: { value: "developer" } });
+    const made = await page.getByTestId("new-token").textContent();
+    await confirm(page, "Done");
+    const ask = (method, path, body) => fetch(`${proxy.url}v1${path}`, { method, headers: { authorization: `Bearer ${made}` }, ...body });
+    await ask("POST", "/tokens", { body: JSON.stringify({ role: "viewer", name: "child" }) });
+    await page.reload();
+    await row(page, "Tokens", "child", `token ${name}`).waitFor();
+    await inspect(page, "tokens");
+    assert.equal(await page.locator("main img, main script").count(), 0);
+    await press(page, `Revoke ${name}`);
+    await confirm(page, "Revoke the token", { "Also revoke the tokens that it made, and theirs": true });
+    await row(page, "Tokens", "child").waitFor({ state: "detached" });
+    assert.equal((await ask("GET", "/session")).status, 401);
+
+    await odd.cancel(job);
+    await until("the job has usage", async () => (await odd.get("/tenants/odd/usage")).jobs.length > 0);
+    await go(page, "Account", "Usage");
+    await row(page, "Usage by job", name).waitFor();
+    assert.doesNotMatch(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /(^|,)"?=/m);
+    await go(page, "Streams");
+    await follow(page, "a..b");
+    await record(page, MARKUP).waitFor();
+    await press(page, "Delete");
+    await confirm(page, "Delete the stream");
+    await page.getByText("No stream yet").waitFor();
+  });
+});
+
+test("a viewer is offered nothing that the cluster refuses", async () => {
+  await signedIn(await customer("onlookers", "viewer"), async (page) => {
+    page.on("response", (response) => response.status() === 403 && page.faults.push(`refused: ${response.url()}`));
+    assert.deepEqual(await entries(page), ["Overview", "Streams", "Files", "Savepoints", "Account"]);
+    assert.equal(await page.getByTestId("first-steps").count(), 0);
+    const places = [["Streams", "No stream yet"], ["Files", "No files here"], ["Savepoints", "No savepoint yet"], ["Account", "Ask the operator", "Quotas"],
+      ["Account", "No secret yet", "Secrets"], ["Account", "No alerts", "Alerts"]];
+    for (const [name, words, tab] of places) {
+      await go(page, name, tab);
+      await page.getByText(words).first().waitFor();
+      assert.deepEqual(await page.locator("main").getByRole("button", { disabled: false }).allTextContents(), [], name);
+    }
+    await page.goto(`${proxy.url}#/files?tenant=default`);
+    await follow(page, "To your own tenant");
+    await page.getByText("No job is running").waitFor();
+  });
+});
+
+test("the operator adds a tenant, limits it, sees its job, suspends it and purges it", async () => {
+  await signedIn(ADMIN, async (page) => {
+    await go(page, "Tenants");
+    await press(page, "New tenant");
+    await confirm(page, "Add the tenant", { Name: "globex" });
+    await follow(page, "0 limits of globex");
+    for (const [quota, limit] of [["jobs", "1"], ["stream-bytes", "1.5 gb"]]) {
+      await press(page, `Change ${quota}`);
+      await confirm(page, "Change the quota", { Limit: limit });
+    }
+    await press(page, "Change the grants");
+    await confirm(page, "Save the grants", { "HTTP origins": "https://api.example.com", "Kafka brokers": "*.kafka.example.com:9092" });
+    await page.getByText("*.kafka.example.com:9092").waitFor();
+    const { quotas } = (await cluster.get("/tenants")).tenants.find(({ name }) => name === "globex");
+    assert.deepEqual(quotas, { jobs: 1, "stream-bytes": 3 * 2 ** 29 });
+
+    // Requests, events and downloads all have to name the tenant.
+    await go(page, "Overview");
+    await press(page, "Run the example");
+    await page.locator('[data-testid="example-state"][data-state="RUNNING"]').waitFor();
+    await post(page, ["for globex"]);
+    await record(page, "for globex").waitFor();
+    await go(page, "Files");
+    await upload(page, "Upload files", "own.txt", "of globex");
+    assert.equal(`${await download(page, page.getByRole("link", { name: "own.txt" }))}`, "of globex");
+    await go(page, "Account", "Quotas");
+    await row(page, "Quotas", "jobs", "REACHED").waitFor();
+    await closeMessages(page);
+    await inspect(page, "quotas");
+    await go(page, "Files");
+    await Promise.all([page.waitForEvent("load"), page.getByRole("combobox", { name: "Tenant" }).selectOption("default")]);
+    await page.getByRole("table", { name: "Files" }).or(page.getByText("No files here")).waitFor();
+    assert.equal(await page.getByRole("link", { name: "own.txt" }).count(), 0);
+
+    await go(page, "Tenants", "All jobs");
+    await follow(row(page, "Jobs of all tenants", "globex", "RUNNING"), "first-steps");
+    await stateIs(page, "RUNNING");
+    const { token } = await cluster.as("globex").request("POST", "/tokens", { role: "viewer" });
+    await signedIn(token, async (theirs) => {
+      await go(page, "Tenants");
+      await press(page, "Suspend globex");
+      await confirm(page, "Suspend");
+      await theirs.getByRole("heading", { name: /^(No access|Sign in)$/ }).waitFor();
+    });
+    await row(page, "Tenants", "globex", "SUSPENDED").waitFor();
+    await picture(page, "tenants");
+    await press(page, "Resume globex");
+    await confirm(page, "Resume");
+    await press(page, "Remove globex");
+    await send(page, "Remove");
+    await page.getByRole("dialog").getByRole("alert").waitFor();
+    await confirm(page, "Do nothing");
+    await until("there is usage", async () => (await cluster.get("/tenants/globex/usage")).months.length > 0);
+    await press(page, "Purge globex");
+    await confirm(page, "Purge", { "Type the tenant's name to confirm": "globex" });
+    await row(page, "Removed tenants", "globex", "Its usage").waitFor();
+    await inspect(page, "tenants");
+
+    await go(page, "Tenants", "All usage");
+    await row(page, "Usage of all tenants", "globex", "REMOVED").first().waitFor();
+    assert.match(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /globex/);
+    await go(page, "Tenants");
+    await press(page, "Forget usage globex");
+    await confirm(page, "Forget usage");
+    await page.getByText("Removed tenants").waitFor({ state: "detached" });
+  });
+});
