@@ -254,6 +254,9 @@ export type components = {
             name: string;
             options: components["schemas"]["OptionDescription"][];
         };
+        CreatorQuery: {
+            "created-by": string;
+        };
         DataSets: {
             dataSets: unknown[];
         };
@@ -493,6 +496,11 @@ export type components = {
             failed?: components["schemas"]["RescaleDetails"] | null;
             ignored?: components["schemas"]["RescaleDetails"] | null;
         };
+        ListQuery: {
+            after?: string;
+            hidden?: boolean;
+            recursive?: boolean;
+        };
         LogInfo: {
             mtime: number;
             name: string;
@@ -560,7 +568,8 @@ export type components = {
         NewToken: {
             "expires-in-seconds"?: number | null;
             name?: string;
-            role?: ("viewer" | "operator" | "developer" | "admin") | null;
+            /** @enum {string|null} */
+            role?: "viewer" | "operator" | "developer" | "admin" | null;
             stream?: string | null;
         };
         OperationState: {
@@ -681,13 +690,25 @@ export type components = {
             description: string;
             "is-bytes": boolean;
             limit?: number | null;
-            quota: string;
+            /** @enum {string} */
+            quota: "jobs" | "bundles" | "parallelism" | "weight" | "slots" | "instances" | "instance-memory" | "memory" | "bundle-bytes" | "checkpoint-bytes" | "log-lines" | "uploads" | "processor-percent" | "state-bytes" | "savepoint-bytes" | "file-bytes" | "streams" | "stream-bytes";
             used?: number | null;
+        };
+        ReadQuery: {
+            follow?: boolean;
+            from?: number | null;
+            limit?: number | null;
         };
         RemovedTenant: {
             name: string;
             purged: boolean;
             "removed-at": number;
+        };
+        RemoveQuery: {
+            purge?: boolean;
+        };
+        RemoveQuery2: {
+            recursive?: boolean;
         };
         RescaleConfig: {
             executingCooldownTimeoutInMillis: number;
@@ -776,6 +797,9 @@ export type components = {
         ResultsQuery: {
             from?: number | null;
             "wait-ms"?: number | null;
+        };
+        RevokeQuery: {
+            cascade?: boolean;
         };
         RunQuery: {
             allowNonRestoredState?: boolean | null;
@@ -1072,11 +1096,13 @@ export type components = {
         };
         TokenCreated: {
             "created-at": number;
+            "created-by"?: string | null;
             "expires-at"?: number | null;
             id: string;
             name: string;
             /** @enum {string} */
             role: "viewer" | "operator" | "developer" | "admin";
+            stream?: string | null;
             tenant: string;
             token: string;
         };
@@ -1285,6 +1311,7 @@ export type ClusterUsage = components['schemas']['ClusterUsage'];
 export type CollectedResults = components['schemas']['CollectedResults'];
 export type ConfigEntry = components['schemas']['ConfigEntry'];
 export type ConnectorDescription = components['schemas']['ConnectorDescription'];
+export type CreatorQuery = components['schemas']['CreatorQuery'];
 export type DataSets = components['schemas']['DataSets'];
 export type DisposalOutcome = components['schemas']['DisposalOutcome'];
 export type DisposalRequest = components['schemas']['DisposalRequest'];
@@ -1328,6 +1355,7 @@ export type JobUsage = components['schemas']['JobUsage'];
 export type JvmInfo = components['schemas']['JvmInfo'];
 export type LatestCheckpoints = components['schemas']['LatestCheckpoints'];
 export type LatestRescales = components['schemas']['LatestRescales'];
+export type ListQuery = components['schemas']['ListQuery'];
 export type LogInfo = components['schemas']['LogInfo'];
 export type LogList = components['schemas']['LogList'];
 export type LogQuery = components['schemas']['LogQuery'];
@@ -1367,7 +1395,10 @@ export type ProviderSignIn = components['schemas']['ProviderSignIn'];
 export type Quantile = components['schemas']['Quantile'];
 export type QuotaList = components['schemas']['QuotaList'];
 export type QuotaUse = components['schemas']['QuotaUse'];
+export type ReadQuery = components['schemas']['ReadQuery'];
 export type RemovedTenant = components['schemas']['RemovedTenant'];
+export type RemoveQuery = components['schemas']['RemoveQuery'];
+export type RemoveQuery2 = components['schemas']['RemoveQuery2'];
 export type RescaleConfig = components['schemas']['RescaleConfig'];
 export type RescaleCounts = components['schemas']['RescaleCounts'];
 export type RescaleDetails = components['schemas']['RescaleDetails'];
@@ -1379,6 +1410,7 @@ export type RescalesSummary = components['schemas']['RescalesSummary'];
 export type Resource = components['schemas']['Resource'];
 export type RestoredCheckpoint = components['schemas']['RestoredCheckpoint'];
 export type ResultsQuery = components['schemas']['ResultsQuery'];
+export type RevokeQuery = components['schemas']['RevokeQuery'];
 export type RunQuery = components['schemas']['RunQuery'];
 export type RunRequest = components['schemas']['RunRequest'];
 export type RunResponse = components['schemas']['RunResponse'];
