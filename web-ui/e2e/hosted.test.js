@@ -129,9 +129,10 @@ test("a customer runs the example, posts to it, and goes on from a savepoint tha
     await record(page, "after the savepoint").waitFor();
     assert.deepEqual(await page.getByTestId("record").allTextContents(), ["Hello, Millrace", ...orders, sent, "after the savepoint"]);
 
-    await until("the records are billed", async () => (await cluster.get("/tenants/acme/usage")).months.some(({ used }) => used.records > 0));
+    await until("the records are billed", async () => (await cluster.get("/tenants/acme/usage")).months.some(({ used }) => used.records >= 11));
     await go(page, "Account", "Usage");
     await row(page, "Usage by job", "first-steps").first().waitFor();
+    assert.equal(await page.locator(".stat").filter({ hasText: "Records read" }).locator("dd").evaluate((value) => value.firstChild.textContent), "11");
     assert.match(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /slot-seconds.*\r?\n.*acme/);
     await picture(page, "usage");
     await inspect(page, "usage");
@@ -157,7 +158,7 @@ test("a customer stores a secret and a file, sees a job's results, and gets an a
     await row(page, "Secrets", "${secret:alerts}").waitFor();
     await go(page, "Account", "Alerts");
     await press(page, "Set a webhook");
-    await send(page, "Save the webhook", { URL: "http://127.0.0.1:1/not-granted", Secret: { value: "alerts" } });
+    await send(page, "Save the webhook", { URL: `${origin.replace("http:", "https:")}/not-granted`, Secret: { value: "alerts" } });
     await page.getByRole("dialog").getByRole("alert").waitFor();
     await inspect(page, "dialog-refused");
     await confirm(page, "Save the webhook", { URL: `${origin}/hook` });
@@ -203,8 +204,8 @@ test("a customer stores a secret and a file, sees a job's results, and gets an a
 });
 
 test("markup, dots and a leading = stay text, and results are taken only on request", async () => {
-  const token = await customer("odd");
-  const odd = cluster.as("odd");
+  const token = await customer("initech");
+  const odd = cluster.as("initech");
   const name = `=cmd|${MARKUP}`;
   const job = await odd.run(await odd.upload(copying("odd", stream("a..b"), COLLECT), "odd.mrb"), { options: { "pipeline.name": name } });
   const lines = [MARKUP, "=SUM(A1)", "../..", "</li><script>alert(1)</script>", "  data: &amp; ü"];
@@ -261,13 +262,16 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
     assert.equal((await ask("GET", "/session")).status, 401);
 
     await odd.cancel(job);
-    await until("the job has usage", async () => (await odd.get("/tenants/odd/usage")).jobs.length > 0);
+    await until("the job has usage", async () => (await odd.get("/tenants/initech/usage")).jobs.length > 0);
     await go(page, "Account", "Usage");
     await row(page, "Usage by job", name).waitFor();
     assert.doesNotMatch(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /(^|,)"?=/m);
     await go(page, "Streams");
     await follow(page, "a..b");
     await record(page, MARKUP).waitFor();
+    await odd.answer("/streams/a..b", { method: "POST", body: `${"many\n".repeat(100_000)}the last` });
+    await record(page, "the last").waitFor();
+    assert.equal(await page.getByTestId("record").count(), 100);
     await press(page, "Delete");
     await confirm(page, "Delete the stream");
     await page.getByText("No stream yet").waitFor();
@@ -275,7 +279,7 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
 });
 
 test("a viewer is offered nothing that the cluster refuses", async () => {
-  await signedIn(await customer("onlookers", "viewer"), async (page) => {
+  await signedIn(await customer("umbrella", "viewer"), async (page) => {
     page.on("response", (response) => response.status() === 403 && page.faults.push(`refused: ${response.url()}`));
     assert.deepEqual(await entries(page), ["Overview", "Streams", "Files", "Savepoints", "Account"]);
     assert.equal(await page.getByTestId("first-steps").count(), 0);
@@ -336,7 +340,7 @@ test("the operator adds a tenant, limits it, sees its job, suspends it and purge
       await confirm(page, "Suspend");
       await theirs.getByRole("heading", { name: /^(No access|Sign in)$/ }).waitFor();
     });
-    await row(page, "Tenants", "globex", "SUSPENDED").waitFor();
+    await row(page, "Tenants", "globex", "SUSPENDED").getByRole("cell", { name: "0", exact: true }).waitFor();
     await picture(page, "tenants");
     await press(page, "Resume globex");
     await confirm(page, "Resume");

@@ -39,7 +39,6 @@ export async function startProvider() {
       clients: [{ ...CLIENT, redirect_uris: [url] }],
       jwks: { keys: [generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" })] },
       claims: { openid: ["sub"], team: ["tenant", "groups"] },
-      conformIdTokenClaims: false,
       findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, ...USERS[sub] }) }),
       pkce: { required: () => true },
       features: { devInteractions: { enabled: false } },

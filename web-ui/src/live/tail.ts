@@ -21,6 +21,13 @@ const RETRY_MS = 2_000;
 /** Records that arrive within this time are drawn together. */
 const DRAW_MS = 100;
 
+/**
+ * If more records than this arrive between two draws, the page would fall behind. It closes the connection, and takes
+ * the stream's end again after `SKIP_MS`.
+ */
+const FLOOD_RECORDS = 3 * TAIL_RECORDS;
+const SKIP_MS = 1_000;
+
 export interface Tail {
   records: readonly NumberedRecord[];
   live: boolean;
@@ -52,6 +59,7 @@ function follow(name: string, onChange: (change: Partial<Tail>) => void): () => 
 
   function listen(stream: StreamInfo | undefined): void {
     const records: NumberedRecord[] = [];
+    let undrawn = 0;
     if (stream === undefined || stream.first === stream.next) onChange({ records: [] });
     source = new EventSource(linkUrl(`${pathOf("streams", name)}?from=${startOf(stream)}`));
     connectIn(SILENCE_MS_MAX);
@@ -61,8 +69,14 @@ function follow(name: string, onChange: (change: Partial<Tail>) => void): () => 
     source.addEventListener("error", (event) => lose(event instanceof MessageEvent ? messageIn(event.data as string) : null));
     source.addEventListener("message", (event: MessageEvent<string>) => {
       if (records.push(recordOf(Number(event.lastEventId), event.data)) > TAIL_RECORDS) records.shift();
+      undrawn += 1;
+      if (undrawn > FLOOD_RECORDS) {
+        source?.close();
+        connectIn(SKIP_MS);
+      }
       draw ??= setTimeout(() => {
         draw = undefined;
+        undrawn = 0;
         if (source?.readyState === EventSource.OPEN) connectIn(SILENCE_MS_MAX);
         onChange({ records: [...records] });
       }, DRAW_MS);

@@ -65,7 +65,7 @@ function LimitDialog({ tenant, quota, onClose }: { tenant: string; quota: QuotaU
   return (
     <FormDialog title={`Change the quota ${quota.quota} of ${tenant}?`} confirm="Change the quota" disabled={isWrong} onClose={onClose}
       send={() => sendJson("PATCH", pathOf("tenants", tenant, "quotas"), { [quota.quota]: limit })}>
-      <p>{quota.description}</p>
+      <p>It limits {quota.description}.</p>
       <TextInput label="Limit" description={`${hint} If empty: no limit.`} value={text} error={isWrong && "This is not a valid limit."} data-autofocus
         onChange={(event) => setText(event.currentTarget.value)} />
       <p className="dim">Quotas of tasks and of file sinks apply from a job's next start.</p>

@@ -17,7 +17,7 @@ const DEFAULT = "default";
 const TENANTS: TableColumn<TenantInfo>[] = [
   { label: "Name", cell: ({ name }) => <Link to={["overview"]} query={{ tenant: name }}>{name}</Link> },
   { label: "State", cell: ({ suspended }) => <span className={`badge tone-${suspended ? "warn" : "ok"}`}>{suspended ? "SUSPENDED" : "ACTIVE"}</span> },
-  { label: "Running jobs", numeric: true, cell: ({ jobs }) => formatCount(jobs) },
+  { label: "Running jobs", cell: ({ jobs }) => formatCount(jobs) },
   { label: "Quotas", cell: ({ name, quotas }) => <AccountLink tenant={name} tab="quotas" text={plural(Object.keys(quotas).length, "limit")} /> },
   { label: "Grants", cell: ({ name, grants }) => <AccountLink tenant={name} tab="quotas" text={plural(Object.values(grants).flat().length, "grant")} /> },
   { label: "Account", cell: ({ name }) => <><AccountLink tenant={name} tab="tokens" text="Tokens" /> · <AccountLink tenant={name} tab="usage" text="Usage" /></> },
