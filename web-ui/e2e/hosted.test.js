@@ -226,7 +226,7 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
     await inspect(page, "job-results");
     await press(page, "Next rows");
     await confirm(page, "Drop the rows");
-    await assert.rejects(results(0), /410/);
+    await assert.rejects(results(0), /rows before 5/);
     await page.reload();
     await page.getByText("The first 5 rows have been fetched").waitFor();
 

@@ -1,6 +1,6 @@
 /** Reads the rows of a job's `collect` sink. A request for row n makes the cluster drop the rows before n. */
 import { getJson } from "../../api/client";
-import { hasStatus } from "../../api/errors";
+import { ApiError } from "../../api/errors";
 import type { CollectedResults } from "../../api/types";
 
 export interface ResultPage extends CollectedResults {
@@ -18,7 +18,8 @@ export async function lookAtResults(job: string): Promise<ResultPage> {
   try {
     return await takeResults(job, 0);
   } catch (error) {
-    const oldest = hasStatus(error, 410) ? /rows before (\d+)/.exec(error.message)?.[1] : undefined;
+    // Only the message says which row is the oldest.
+    const oldest = error instanceof ApiError ? /rows before (\d+)/.exec(error.message)?.[1] : undefined;
     if (oldest === undefined) throw error;
     return await takeResults(job, Number(oldest));
   }
