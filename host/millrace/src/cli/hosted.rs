@@ -104,7 +104,7 @@ pub(crate) enum SavepointsAction {
         cluster: ClusterArgs,
     },
     /// Download a savepoint as a ZIP archive.
-    #[command(after_help = "Example:\n  millrace savepoints download savepoint-5d1c0c-3bdb0e60a650 state.zip")]
+    #[command(after_help = "Example:\n  millrace savepoints download savepoint-5d1c0c-3bdb0e60a650 saved.zip")]
     Download {
         /// The savepoint's id, as `millrace savepoints list` shows it.
         id: String,
@@ -114,7 +114,7 @@ pub(crate) enum SavepointsAction {
         cluster: ClusterArgs,
     },
     /// Upload the archive of a savepoint, and print only its location.
-    #[command(after_help = "Example:\n  millrace run -s \"$(millrace savepoints upload state.zip)\" app.mrb")]
+    #[command(after_help = "Example:\n  millrace run -s \"$(millrace savepoints upload saved.zip)\" app.mrb")]
     Upload {
         /// An archive from `millrace savepoints download`.
         file: PathBuf,

@@ -36,7 +36,13 @@ pub(crate) async fn run(options: Files) -> Result<()> {
             let client = client(&cluster)?;
             let paths = paths.iter().map(|path| file_path(without_scheme(path))).collect::<Result<Vec<_>, _>>()?;
             for path in &paths {
-                client.remove_file(path, recursive).await?;
+                match client.remove_file(path, recursive).await {
+                    // The cluster's message names the request's parameter.
+                    Err(error) if error.is_status(409) && !recursive => {
+                        bail!("the folder {SCHEME}{path} is not empty: -r deletes it with all that is in it")
+                    }
+                    removed => removed?,
+                };
                 if !cluster.json {
                     println_stdout(&format!("{SCHEME}{path} was deleted."));
                 }
