@@ -190,7 +190,9 @@ impl ConnectorError {
             Self::OutsideRoots { .. } => {
                 "use files://PATH or a path inside one of these folders, or start the process with --file-root DIR for another one"
             }
-            Self::NotFound { .. } => "check the path; it is looked up on the machine that the cluster runs on",
+            Self::NotFound { .. } => {
+                "check the path: `millrace files ls` lists those that begin with files://, and others are looked up on the cluster's machine"
+            }
             Self::Path { .. } => "give another path",
             Self::Io { source, .. } => match source.kind() {
                 io::ErrorKind::PermissionDenied => "give the user that runs the cluster access to it",

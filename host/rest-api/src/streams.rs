@@ -19,6 +19,9 @@ pub struct StreamInfo {
     pub retention_ms: u64,
     /// When it was first used, in milliseconds since 1970.
     pub created_at: u64,
+    /// Why it cannot be opened, if so. `next` and `bytes` are not known then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 /// `GET /streams`.

@@ -39,16 +39,22 @@ pub(crate) fn is_open_ended(response: &Response) -> bool {
 
 /// Stops a response when `end` completes.
 pub(crate) fn until(response: Response, end: impl Future<Output = ()> + Send + 'static) -> Response {
-    let has_events = response.headers().get(header::CONTENT_TYPE) == Some(&EVENT_STREAM);
-    response.map(|body| {
-        let parts = body.into_data_stream().take_until(Box::pin(end));
-        Body::from_stream(stream::unfold(parts, move |mut parts| async move {
-            let part = parts.next().await;
-            let is_cut = part.is_none() && !has_events && parts.take_result().is_some();
-            let part = if is_cut { Err(axum::Error::new("the response cannot go on")) } else { part? };
-            Some((part, parts))
-        }))
-    })
+    if response.headers().get(header::CONTENT_TYPE) == Some(&EVENT_STREAM) {
+        return response.map(|body| Body::from_stream(body.into_data_stream().take_until(Box::pin(end))));
+    }
+    response.map(|body| broken_off(body, end, "the response cannot go on"))
+}
+
+/// Makes a body fail when `end` completes.
+pub(crate) fn broken_off(body: Body, end: impl Future<Output = ()> + Send + 'static, reason: &'static str) -> Body {
+    let parts = body.into_data_stream().take_until(Box::pin(end));
+    let parts = stream::unfold(parts, move |mut parts| async move {
+        match parts.next().await {
+            None if parts.take_result().is_some() => Some((Err(axum::Error::new(reason)), parts)),
+            part => Some((part?, parts)),
+        }
+    });
+    Body::from_stream(parts.fuse())
 }
 
 #[cfg(test)]

@@ -203,7 +203,7 @@ impl<S: Send + Sync> FromRequest<S> for Payload {
         }
         if headers.get(header::CONTENT_TYPE).is_some_and(|stated| stated.as_bytes().starts_with(b"multipart/form-data"))
         {
-            return unsupported("The body is a form: send the content itself, such as with curl --data-binary @FILE");
+            return unsupported("The body is a form: send the content itself, such as with curl -T FILE");
         }
         if headers.contains_key(header::CONTENT_RANGE) {
             return Err(RestError::bad_request("The body has a Content-Range: send it whole"));

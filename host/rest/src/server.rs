@@ -15,6 +15,9 @@ use crate::options::RestOptions;
 /// How long a stopping server waits for requests in progress. A long poll for results may exceed this limit.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
+/// How long a client may leave a response unread. It holds a share of the limits meanwhile.
+const UNREAD_MAX: Duration = Duration::from_secs(300);
+
 /// A REST server that is already listening.
 pub struct RestServer {
     listener: TcpListener,
@@ -47,6 +50,8 @@ impl RestServer {
     /// leader, and otherwise forwards them to the leader.
     pub async fn bind(options: RestOptions, job_manager: &JobManager) -> std::io::Result<Self> {
         let listener = TcpListener::bind(&options.listen).await?;
+        // Connections inherit it.
+        socket2::SockRef::from(&listener).set_tcp_user_timeout(Some(UNREAD_MAX))?;
         let address = listener.local_addr()?;
         let tls = options.tls.clone();
         let gate = Gate::new(job_manager.lead(), job_manager.group(), Arc::new(options), address)?;

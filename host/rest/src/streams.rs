@@ -3,9 +3,12 @@
 mod append;
 mod read;
 
+use std::sync::Arc;
+
 use aide::axum::ApiRouter;
 use axum::Json;
-use millrace_jobmanager::Stream;
+use millrace_jobmanager::{DispatcherError, Stream};
+use millrace_metadata_core::StreamRecord;
 use millrace_rest_api::{Empty, StreamInfo, StreamList, StreamSettings};
 use millrace_types::StreamName;
 
@@ -35,22 +38,18 @@ pub(crate) fn stream_name(text: &str) -> Result<StreamName, RestError> {
     text.parse::<StreamName>().map_err(|error| RestError::bad_request(error.to_string()))
 }
 
-fn info(name: &StreamName, stream: &Stream) -> Result<StreamInfo, RestError> {
-    let record = stream.record()?;
-    Ok(StreamInfo {
-        name: name.to_string(),
-        first: record.start.record,
-        next: stream.end().record,
-        bytes: stream.bytes(),
-        retention_ms: record.retention_ms,
-        created_at: record.created_at.0,
-    })
+fn info(name: &StreamName, record: &StreamRecord, opened: Result<Arc<Stream>, DispatcherError>) -> StreamInfo {
+    let first = record.start.record;
+    let (next, bytes) = opened.as_ref().map_or((first, 0), |stream| (stream.end().record, stream.bytes()));
+    let (retention_ms, created_at) = (record.retention_ms, record.created_at.0);
+    let error = opened.err().map(|error| error.to_string());
+    StreamInfo { name: name.to_string(), first, next, bytes, retention_ms, created_at, error }
 }
 
-/// `GET /streams`. Leaves out a stream that is deleted meanwhile.
-async fn list(Tenant(tenant): Tenant) -> Result<Json<StreamList>, RestError> {
-    let streams = tenant.streams().await?;
-    Ok(Json(StreamList { streams: streams.iter().filter_map(|(name, stream)| info(name, stream).ok()).collect() }))
+/// `GET /streams`.
+async fn list(Tenant(tenant): Tenant) -> Json<StreamList> {
+    let streams = tenant.streams().await.into_iter().map(|(name, record, opened)| info(&name, &record, opened));
+    Json(StreamList { streams: streams.collect() })
 }
 
 /// `PATCH /streams/:stream`.
@@ -65,7 +64,8 @@ async fn change(
             format!("retention-ms must be at least {RETENTION_MS_MIN}. To keep records for ever, state a large number");
         return Err(RestError::bad_request(text));
     }
-    info(&name, &*tenant.set_retention(&name, settings.retention_ms).await?).map(Json)
+    let stream = tenant.set_retention(&name, settings.retention_ms).await?;
+    Ok(Json(info(&name, &stream.record()?, Ok(stream))))
 }
 
 /// `DELETE /streams/:stream`.

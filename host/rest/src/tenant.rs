@@ -4,13 +4,14 @@
 //! - One layer, [`authenticate`], determines the [`Principal`] of a request. Everything that needs a principal fails
 //!   without one.
 //! - Each route states the role that it requires ([`Access`]), and [`restricted`] checks it before the handler runs.
-//! - An open-ended response stops when the token that opened it becomes invalid, or its tenant is suspended.
+//! - A body, a download and an open-ended response stop when their token becomes invalid, or its tenant is suspended.
 //! - Only a token that is limited to one stream may stand in a URL, which proxies log.
 
 use std::time::Duration;
 
 use aide::OperationInput;
 use aide::axum::routing::ApiMethodRouter;
+use axum::body::HttpBody;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
@@ -79,6 +80,10 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     let audited = state.options.audit.as_ref().and_then(|audit| audit.begin(&mut request));
     let by = asking.clone().or(owner).ok();
     let uri = request.uri().clone();
+    if let Some(by) = asking.as_ref().ok().filter(|_| !request.body().is_end_stream()) {
+        let revoked = loses_access(state.clone(), by.clone(), token.clone());
+        request = request.map(|body| open_ended::broken_off(body, revoked, "its token has lost its access"));
+    }
     request.extensions_mut().insert(Asking(asking));
     let answer = next.run(request).await;
     if let Some(entry) = audited {
@@ -89,7 +94,8 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
         let resource = uri.path().split('/').nth(1).unwrap_or_default();
         state.dispatcher.as_tenant(by.tenant.clone()).report_refusal(resource, reason.clone()).await;
     }
-    if is_open_ended(&answer) { open_ended::until(answer, loses_access(state, by, token)) } else { answer }
+    let lasts = is_open_ended(&answer) || answer.headers().contains_key(header::CONTENT_DISPOSITION);
+    if lasts { open_ended::until(answer, loses_access(state, by, token)) } else { answer }
 }
 
 /// Waits until a request would be refused that was accepted from this caller.

@@ -200,7 +200,7 @@ impl GuestError {
             GuestErrorKind::Blocked => "do not sleep or poll in an operator; use timers",
             GuestErrorKind::Memory => {
                 "keep less in the guest's memory, or raise taskmanager.sandbox.memory, and limits.memory in millrace.toml \
-                 if that is lower"
+                 or the tenant's quota if that is lower"
             }
             GuestErrorKind::OutputLimit => {
                 "emit less for one input, or raise taskmanager.sandbox.output-per-call, and limits.output-per-call in \

@@ -34,8 +34,8 @@ impl Refusal {
     pub(crate) fn message(self) -> String {
         match self {
             Self::Memory { asked_bytes, limit_bytes } => format!(
-                "asked for {asked_bytes} bytes ({}) of linear memory, limit {limit_bytes} ({}) (the lower one of \
-                 limits.memory in millrace.toml and taskmanager.sandbox.memory)",
+                "asked for {asked_bytes} bytes ({}) of linear memory, limit {limit_bytes} ({}) (the lowest of \
+                 limits.memory in millrace.toml, taskmanager.sandbox.memory and the tenant's quota instance-memory)",
                 format_bytes(asked_bytes),
                 format_bytes(limit_bytes)
             ),

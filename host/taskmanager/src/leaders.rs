@@ -144,6 +144,7 @@ mod tests {
     use millrace_network::control::{
         ControlHandler, ControlServer, ControlServerOptions, LeaderHandler, TaskManagerLink,
     };
+    use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest};
     use millrace_tls::PeerTls;
     use millrace_types::{Digest, Failure, FailureKind, LeaderEpoch, TenantId};
 
@@ -180,6 +181,10 @@ mod tests {
 
         async fn component(&self, _: &TenantId, _: &Digest) -> Result<Bytes, Failure> {
             Err(Failure::new(FailureKind::Internal, "there is none"))
+        }
+
+        async fn call(&self, _: LeaderRequest) -> Result<LeaderAnswer, CallError> {
+            Ok(LeaderAnswer::Done)
         }
     }
 

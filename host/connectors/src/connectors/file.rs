@@ -13,6 +13,7 @@ mod listing;
 mod locate;
 mod mark;
 mod monitor;
+mod moved;
 mod options;
 mod originals;
 mod part_commit;

@@ -196,8 +196,9 @@ mod tests {
         let configured =
             savepoint_folder(&options, Some(&elsewhere.path().into()), None, (&tenant(), job)).await.unwrap();
         assert!(configured.is_within(&elsewhere.path().into()));
-        let nowhere = savepoint_folder(&options, None, None, (&tenant(), job)).await.unwrap_err().to_string();
-        assert!(nowhere.contains("execution.checkpointing.savepoint-dir"), "{nowhere}");
+        let options = JobManagerOptions { tenants_dir: elsewhere.path().into(), ..options };
+        let unnamed = savepoint_folder(&options, None, None, (&tenant(), job)).await.unwrap();
+        assert!(unnamed.is_within(&options.tenants_dir.join(tenant().as_str())), "{unnamed}");
     }
 
     #[tokio::test]

@@ -20,6 +20,9 @@ const RESTARTS_WITHIN_MS: u64 = 600_000;
 /// Number of checkpoint intervals without a checkpoint that raise an alert.
 const INTERVALS_MISSED: u64 = 5;
 
+/// Tests must neither push out real alerts nor keep the metadata log busy.
+const TESTS_PER_MINUTE_MAX: usize = 5;
+
 /// The last restarts of a job, as far as they were seen.
 #[derive(Debug, Default)]
 pub(crate) struct Restarts {
@@ -62,6 +65,12 @@ impl TenantDispatcher {
 
     pub async fn raise_test_alert(&self) -> Result<(), DispatcherError> {
         let (message, at) = ("This is a test.".to_owned(), clock::now());
+        let is_recent_test =
+            |alert: &&Arc<Alert>| alert.kind == AlertKind::Test && at.since_ms(alert.raised_at) < 60_000;
+        if self.alerts().1.iter().filter(is_recent_test).count() >= TESTS_PER_MINUTE_MAX {
+            let text = format!("{TESTS_PER_MINUTE_MAX} tests in a minute are the limit: try again later");
+            return Err(DispatcherError::Conflict(text));
+        }
         let cause = Cause { kind: AlertKind::Test, subject: rand::random::<u64>().to_string(), job: None, message, at };
         self.services.alerts.raise(&self.tenant, cause, at).await
     }

@@ -185,9 +185,16 @@ impl TenantDispatcher {
         if check_path(path)?.is_empty() || path.ends_with('/') || path.split('/').any(is_upload) {
             return Err(DispatcherError::Invalid(format!("\"{path}\" cannot be the name of a file: choose another")));
         }
-        let entries = stored_bytes(0) * path.split('/').count() as u64;
-        // The folders may exist already, so only the file has to fit.
-        self.services.calls.files.reserve(&self.tenant, stored_bytes(length.unwrap_or(0)), entries).await?;
+        let missing = self
+            .with_path(path, |path| Ok(path.target.ancestors().skip(1).take_while(|above| !above.exists()).count()));
+        // The own folder itself is free.
+        let missing = missing.await.unwrap_or(0).min(path.matches('/').count());
+        let folders = stored_bytes(0) * missing as u64;
+        self.services
+            .calls
+            .files
+            .reserve(&self.tenant, folders + stored_bytes(length.unwrap_or(0)), folders + stored_bytes(0))
+            .await?;
         let dispatcher = self.clone();
         self.with_path(path, move |OwnPath { roots, name, target }| {
             if target.is_dir() {
@@ -200,6 +207,12 @@ impl TenantDispatcher {
             Ok(FileUpload { dispatcher, name, target, unfinished, file, length, written: 0, reserved: 0 })
         })
         .await
+        .map_err(|error| match error {
+            DispatcherError::NotFound(_) => DispatcherError::Conflict(format!(
+                "a folder in \"{path}\" is a file: delete that, or choose another path"
+            )),
+            error => error,
+        })
     }
 }
 

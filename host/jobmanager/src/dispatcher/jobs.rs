@@ -284,7 +284,6 @@ impl TenantDispatcher {
         };
         let found = entry.results.fetch(from, deadline).await;
         let found = found.map_err(|error| match error {
-            ResultsError::Gone { first, .. } if from < first => DispatcherError::Gone(error.to_string()),
             ResultsError::Gone { .. } => DispatcherError::Invalid(error.to_string()),
             ResultsError::Restarted => DispatcherError::Conflict(error.to_string()),
         })?;

@@ -135,9 +135,10 @@ impl TenantDispatcher {
         }
     }
 
-    /// Fails if the tenant's checkpoints or savepoints have reached their quota.
+    /// Fails if the tenant's checkpoints or savepoints have reached their quota, or the files among which it may put them.
     pub(crate) async fn check_state(&self) -> Result<(), DispatcherError> {
         self.check_savepoint_room(0).await?;
+        self.services.calls.files.check(&self.tenant).await?;
         let Some(limit) = self.services.records.state().quota(&self.tenant, Quota::CheckpointBytes) else {
             return Ok(());
         };
@@ -169,7 +170,7 @@ mod tests {
             sockets: vec!["REGION".to_owned()],
         };
         let http = BTreeSet::from(["https://api.example.com".parse().unwrap()]);
-        let grants = Grants { http, env: BTreeSet::from(["REGION".to_owned()]) };
+        let grants = Grants { endpoints: http, env: BTreeSet::from(["REGION".to_owned()]) };
         let found = asked_capabilities(&asked, &grants);
         let granted: Vec<_> = found.iter().filter(|asked| asked.is_granted).map(|asked| asked.name.as_str()).collect();
         assert_eq!((found.len(), granted), (5, vec!["env: REGION", "http: api.example.com"]));

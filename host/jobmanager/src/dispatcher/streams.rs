@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use millrace_metadata_core::{Rejection, TenantChange};
+use millrace_metadata_core::{Rejection, StreamRecord, TenantChange};
 use millrace_types::{StreamId, StreamName};
 
 use crate::dispatcher::TenantDispatcher;
@@ -15,11 +15,18 @@ impl TenantDispatcher {
         found.ok_or_else(|| DispatcherError::NotFound(Rejection::NoSuchStream(name.clone()).to_string()))
     }
 
-    /// Returns the streams, sorted by name.
-    pub async fn streams(&self) -> Result<Vec<(StreamName, Arc<Stream>)>, DispatcherError> {
-        let opened = self.services.calls.streams.open_all(&self.tenant).await.into_iter();
-        let existing = opened.filter(|opened| !matches!(opened, Err(DispatcherError::Gone(_))));
-        existing.map(|opened| opened.map(|stream| (stream.id.name.clone(), stream))).collect()
+    /// Returns the streams, sorted by name. One that cannot be opened has its error.
+    pub async fn streams(&self) -> Vec<(StreamName, StreamRecord, Result<Arc<Stream>, DispatcherError>)> {
+        let streams = &self.services.calls.streams;
+        // This opens them side by side.
+        streams.open_all(&self.tenant).await;
+        let tenant = self.services.records.state().tenant(&self.tenant).cloned().unwrap_or_default();
+        let mut listed = Vec::new();
+        for (name, record) in &tenant.streams {
+            let opened = streams.open(&self.tenant, &StreamId { name: name.clone(), id: record.id }).await;
+            listed.push((name.clone(), record.clone(), opened));
+        }
+        listed
     }
 
     pub async fn stream(&self, name: &StreamName) -> Result<Arc<Stream>, DispatcherError> {

@@ -61,6 +61,7 @@ fn count(lines: &[u8]) -> u64 {
 impl Stream {
     /// Finds the end and the recent keys of a stream that was just opened.
     pub(super) async fn load(&self) -> Result<(), DispatcherError> {
+        self.check_present().await?;
         let start = self.record()?.start;
         // Objects before `present` exist, and `absent` does not.
         let (mut present, mut absent) = (start.object, start.object);
@@ -102,7 +103,11 @@ impl Stream {
     }
 
     pub(super) async fn delete_committed(&self, writer: &mut Writer) -> Result<(), DispatcherError> {
+        if writer.committed.is_empty() {
+            return Ok(());
+        }
         self.delete_staged(&writer.committed).await?;
+        self.check_present().await?;
         writer.committed.clear();
         Ok(())
     }
@@ -147,8 +152,9 @@ impl Stream {
     }
 
     async fn write_queue(self: Arc<Self>) {
-        let mut writer = self.writer.lock().await;
         loop {
+            // For one object at a time, so that retention gets its turn on a stream that is never idle.
+            let mut writer = self.writer.lock().await;
             let mut waiting: Vec<Waiting> = {
                 let mut shared = self.lock();
                 shared.is_writing = !shared.queue.is_empty();
@@ -279,9 +285,9 @@ impl Stream {
         };
         let encoded = head.encode().map_err(|error| DispatcherError::Internal(error.to_string()))?;
         let next = head.next(encoded.len());
-        match self.store.write(&object::path(at.object), [encoded, lines.clone()]).await {
+        match self.store.write_once(&object::path(at.object), vec![encoded, lines.clone()]).await {
             Err(CheckpointStoreError::Taken { .. }) => return Ok(false),
-            written => drop(written?),
+            written => written?,
         }
         // A successor may have let this number expire, and a deletion may have overtaken the write.
         self.confirm_lease().await?;

@@ -11,16 +11,13 @@ use millrace_storage::StorageLocation;
 use millrace_types::{Quota, StreamId, StreamName, TenantId, Timestamp};
 use tokio::sync::OnceCell;
 
-use super::stream::{Catalog, Owner, Stream, deleted};
+use super::stream::{Catalog, MARKER, Owner, Stream, absent, deleted};
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::tenancy::folders;
-
-/// A file that each stream has. Without it, a storage that is not mounted would pass for an empty stream.
-const MARKER: &str = "created";
 
 /// How long beyond the retention the parts of ended jobs are kept, for those who restore their checkpoints.
 const ABANDONED_AFTER_MS: u64 = 7 * 86_400_000;
@@ -141,14 +138,7 @@ impl Streams {
             .with_tenant(tenant, |streams| (streams.owner.clone(), streams.by_id.entry(id.id).or_default().clone()));
         let load = || async {
             let folder = self.folder(tenant, id.id);
-            let lost = || {
-                let name = &id.name;
-                DispatcherError::Internal(format!(
-                    "the stream \"{name}\" is not in {folder}: ask an admin to check the storage, or delete the stream"
-                ))
-            };
-            let store = folders::open(&self.options.storage, &folder).await?.ok_or_else(lost)?;
-            store.read_start(MARKER, 1).await?.ok_or_else(lost)?;
+            let store = folders::open(&self.options.storage, &folder).await?.ok_or_else(|| absent(id, &folder))?;
             let stream = Stream::new(id.clone(), owner, store);
             stream.load().await?;
             Ok::<_, DispatcherError>(Arc::new(stream))
@@ -180,18 +170,17 @@ impl Streams {
     }
 
     pub(crate) async fn delete(&self, tenant: &TenantId, stream: StreamId) -> Result<(), DispatcherError> {
-        let id = stream.id;
+        let (id, folder) = (stream.id, self.folder(tenant, stream.id));
+        if let Some(store) = folders::open(&self.options.storage, &folder).await? {
+            // Without its marker, the rest is cleaned up even if this leader does not get to it.
+            store.delete([MARKER]).await?;
+        }
         self.records.change_tenant(tenant, TenantChange::RemoveStream { stream }).await?;
         let cell = self.with_tenant(tenant, |streams| streams.by_id.remove(&id));
         if let Some(stream) = cell.as_ref().and_then(|cell| cell.get()) {
             stream.recharge();
             // Wakes its readers.
             stream.end.send_modify(|_| ());
-        }
-        let folder = self.folder(tenant, id);
-        if let Some(store) = folders::open(&self.options.storage, &folder).await? {
-            // Without its marker, the rest is cleaned up even if this leader does not get to it.
-            store.delete([MARKER]).await?;
         }
         Ok(self.options.storage.delete_folder(&folder).await?)
     }

@@ -58,7 +58,7 @@ impl Stream {
         let bytes = stored_bytes((lines.len() + checksum.len()) as u64);
         let _reserved = self.owner.reserve(bytes)?;
         let _turn = self.owner.writes.acquire().await;
-        self.store.write(&path(STAGED, &part), [lines, checksum]).await?;
+        self.store.write_once(&path(STAGED, &part), vec![lines, checksum]).await?;
         self.lock().staged.insert(part, bytes);
         self.recharge();
         Ok(part)
@@ -67,7 +67,9 @@ impl Stream {
     /// Returns the lines of a part; `None` if it was committed.
     pub(super) async fn read_staged(&self, part: &StagedPart) -> Result<Option<Bytes>, DispatcherError> {
         let path = path(STAGED, part);
-        let Some(file) = self.store.read_start(&path, FILE_BYTES_MAX).await? else { return Ok(None) };
+        let Some(file) = self.store.read_start(&path, FILE_BYTES_MAX).await? else {
+            return self.check_present().await.map(|()| None);
+        };
         match file.split_last_chunk() {
             Some((lines, checksum)) if xxh3_64(lines) == u64::from_le_bytes(*checksum) => {
                 Ok(Some(file.slice(..lines.len())))
@@ -89,8 +91,7 @@ impl Stream {
     }
 
     pub(crate) async fn keep(&self, upto: StagedPart) -> Result<(), DispatcherError> {
-        self.store.write(&path(KEPT, &upto), [Bytes::from_static(b"\n")]).await?;
-        Ok(())
+        Ok(self.store.write_once(&path(KEPT, &upto), vec![Bytes::from_static(b"\n")]).await?)
     }
 
     /// Deletes what earlier attempts have staged after the checkpoint that `writer` is restored from. It has committed

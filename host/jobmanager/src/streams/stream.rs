@@ -8,13 +8,16 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_metadata_core::{StreamPosition, StreamRecord, TenantChange};
 use millrace_protocol::{StagedPart, StreamRecords};
-use millrace_storage::CheckpointStore;
+use millrace_storage::{CheckpointStore, StorageLocation};
 use millrace_types::{Quota, StreamId, Timestamp};
 use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::keys::Keys;
 use super::object::{self, Decoded, Head};
 use crate::error::DispatcherError;
+
+/// A file that each stream has. Without it, a storage that is not mounted would pass for an empty stream.
+pub(super) const MARKER: &str = "created";
 
 /// Number of bytes that are read to get an object's head, unless it turns out to be longer.
 const HEAD_BYTES: u64 = 16 * 1024;
@@ -118,7 +121,7 @@ pub(super) struct Shared {
 }
 
 pub struct Stream {
-    pub(crate) id: StreamId,
+    pub id: StreamId,
     pub(super) owner: Arc<Owner>,
     pub(super) store: CheckpointStore,
     /// The place of the next object.
@@ -178,6 +181,13 @@ impl Stream {
         ))
     }
 
+    /// Checks that a file which was not found is really gone, and not just out of sight with the whole storage.
+    pub(super) async fn check_present(&self) -> Result<(), DispatcherError> {
+        let marker = self.store.read_start(MARKER, 1).await?;
+        self.record()?;
+        marker.map(drop).ok_or_else(|| absent(&self.id, self.store.location()))
+    }
+
     /// Returns an object's head, the offset of its lines, and about `bytes` of it; `None` if it does not exist.
     pub(super) async fn read_start(
         &self,
@@ -223,5 +233,12 @@ pub(super) fn deleted(stream: &StreamId) -> DispatcherError {
     DispatcherError::Gone(format!(
         "the stream \"{}\" was deleted; a job that has read it can start again, also from a savepoint",
         stream.name
+    ))
+}
+
+pub(super) fn absent(stream: &StreamId, folder: &StorageLocation) -> DispatcherError {
+    let name = &stream.name;
+    DispatcherError::Unavailable(format!(
+        "the stream \"{name}\" is not in {folder}: ask an admin to check the storage, or delete the stream"
     ))
 }

@@ -12,7 +12,7 @@ use millrace_types::{JobId, StreamId, Timestamp};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::stream::{Appended, Catalog, Owner, Stream};
+use super::stream::{Appended, Catalog, MARKER, Owner, Stream};
 use crate::error::DispatcherError;
 
 /// One stream's part of the metadata log.
@@ -47,7 +47,9 @@ impl Stored {
     fn new(quota: Option<u64>) -> Self {
         let start = StreamPosition::default();
         let record = StreamRecord { id: 1, created_at: Timestamp(0), retention_ms: 0, start, deleted_until: 0 };
-        Self(tempfile::tempdir().unwrap(), Recorded(Arc::new(Mutex::new(record)), quota))
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join(MARKER), "\n").unwrap();
+        Self(folder, Recorded(Arc::new(Mutex::new(record)), quota))
     }
 
     /// Opens the stream as a new leader does.
@@ -186,4 +188,36 @@ async fn a_damaged_object_is_an_error_and_never_other_records() {
             assert!(reader.wait_and_read(0).await.is_err(), "byte {at}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_storage_that_is_away_acknowledges_nothing() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    stream.append(None, Bytes::from("before\n")).await.unwrap();
+    let part = stream.stage(writer(0, 0), 0, Bytes::from("staged\n")).await.unwrap();
+    let away = stored.0.path().with_extension("away");
+    std::fs::rename(stored.0.path(), &away).unwrap();
+    assert!(stream.append(None, Bytes::from("lost\n")).await.is_err());
+    assert!(stream.stage(writer(0, 0), 1, Bytes::from("lost\n")).await.is_err());
+    assert!(stream.commit(vec![part]).await.is_err());
+    std::fs::rename(&away, stored.0.path()).unwrap();
+    stream.commit(vec![part]).await.unwrap();
+    assert_eq!(read(&*stored.open().await, 0).await, ["before", "staged"]);
+}
+
+#[tokio::test]
+async fn records_expire_in_a_stream_that_is_never_idle() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    stream.append(None, Bytes::from("old\n")).await.unwrap();
+    let post = async || loop {
+        stream.append(None, Bytes::from("new\n")).await.unwrap();
+        tokio::task::yield_now().await;
+    };
+    tokio::select! {
+        _ = futures::future::join_all((0..3_000).map(|_| post())) => unreachable!(),
+        expired = stream.expire(Timestamp(u64::MAX)) => expired.unwrap(),
+    }
+    assert!(stream.record().unwrap().start.record > 0);
 }

@@ -74,6 +74,12 @@ impl FileMeter {
         Ok(())
     }
 
+    /// Fails if the files exceed the quota. Measures them, since savepoints are written without reservations.
+    pub(crate) async fn check(&self, tenant: &TenantId) -> Result<(), DispatcherError> {
+        *self.turn(tenant).await = None;
+        self.reserve(tenant, 0, 0).await
+    }
+
     async fn add_up(&self, tenant: &TenantId) -> Result<u64, DispatcherError> {
         let (options, tenant) = (self.options.clone(), tenant.clone());
         blocking(move || {

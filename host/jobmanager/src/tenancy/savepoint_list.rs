@@ -6,10 +6,14 @@ use millrace_types::{JobId, TenantId, Timestamp, stored_bytes};
 
 use super::folders;
 use crate::checkpoints::checkpoint_folders::of_tenant;
+use crate::clock;
 use crate::error::DispatcherError;
 use crate::options::JobManagerOptions;
 
-/// A complete savepoint or checkpoint.
+/// Time without a write after which a savepoint without metadata is listed, so that its room can be freed.
+const UNFINISHED_AFTER_MS: u64 = 600_000;
+
+/// A savepoint or checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredSavepoint {
     pub id: String,
@@ -69,8 +73,11 @@ impl Found {
             let objects = store.objects(Some(&id)).await?;
             let bytes = size(&objects);
             self.bytes += bytes;
-            if let Some(metadata) = objects.iter().find(|object| object.path == format!("{id}/{METADATA_FILE}")) {
-                let (location, created_at) = (store.location().join(&id), metadata.modified_at);
+            let metadata = objects.iter().find(|object| object.path == format!("{id}/{METADATA_FILE}"));
+            let newest = objects.iter().max_by_key(|object| object.modified_at);
+            let abandoned = newest.filter(|newest| clock::now().since_ms(newest.modified_at) > UNFINISHED_AFTER_MS);
+            if let Some(last) = metadata.or(abandoned) {
+                let (location, created_at) = (store.location().join(&id), last.modified_at);
                 self.savepoints.push(StoredSavepoint {
                     id,
                     location,

@@ -188,7 +188,12 @@ const STATE_OPTIONS: &[OptionSpec] = &[
         "folder for checkpoints, shared by all processes, or s3://bucket/prefix; unless set, checkpoints in \
          high-availability.storageDir or else in data.dir",
     ),
-    option(SAVEPOINT_DIR, Kind::Text, "", "default folder for savepoints"),
+    option(
+        SAVEPOINT_DIR,
+        Kind::Text,
+        "",
+        "default folder for savepoints; unless set, the tenant's own in the cluster's storage",
+    ),
     option(
         HA_STORAGE_DIR,
         Kind::Text,

@@ -33,6 +33,9 @@ use crate::tenant::Tenant;
 
 const LINES: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 
+/// The header that tells a stream from an earlier one of its name.
+const STREAM_ID: &str = "millrace-stream";
+
 /// How long a reader waits for a stream to exist before it sends a keep-alive.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
@@ -90,6 +93,11 @@ pub(super) async fn read(
         Err(DispatcherError::NotFound(_)) if follows && from.unwrap_or(0) == 0 => None,
         opened => Some(opened?),
     };
+    let id = stream.as_ref().map(|stream| stream.id.id);
+    if text(STREAM_ID).is_some_and(|known| Some(known) != id.map(|id| id.to_string())) {
+        let text = format!("The stream \"{name}\" that you have read was deleted: read the new one from its beginning");
+        return Err(RestError::new(StatusCode::GONE, text));
+    }
     let (mut next, mut stored) = (0, 0);
     if let Some(stream) = &stream {
         next = from.unwrap_or(stream.record()?.start.record);
@@ -107,6 +115,9 @@ pub(super) async fn read(
     let greeting = stream::iter(has_events.then_some(Ok(ALIVE)));
     let mut response = open_ended::response(if has_events { EVENT_STREAM } else { LINES }, greeting.chain(parts));
     response.headers_mut().insert("millrace-first", next.into());
+    if let Some(id) = id {
+        response.headers_mut().insert(STREAM_ID, id.into());
+    }
     if !follows {
         response.headers_mut().insert("millrace-next", end.into());
     }

@@ -1,11 +1,19 @@
-//! Reads files whose length and checksum the reader does not know beforehand. It has to check their content itself.
+//! Files that are found by their names, and not through metadata that has their lengths and checksums. The reader has
+//! to check their content itself.
+
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use millrace_types::Timestamp;
-use object_store::{Error, GetOptions, GetRange, ObjectStoreExt};
+use object_store::{Error, GetOptions, GetRange, ObjectStoreExt, PutPayload};
+use xxhash_rust::xxh3::Xxh3;
 
+use super::create::Found;
 use super::path::StorePath;
 use super::{CheckpointStore, CheckpointStoreError};
 
@@ -18,7 +26,56 @@ pub struct StoredObject {
     pub modified_at: Timestamp,
 }
 
+/// Gives a complete, durable file its name if that is free. Never creates `root`, which may be a missing mount.
+fn create_local(root: &Path, name: &str, chunks: &[Bytes]) -> io::Result<()> {
+    let path = root.join(name);
+    let folder = path.parent().unwrap_or(root);
+    if folder != root && !folder.exists() {
+        fs::create_dir(folder)
+            .or_else(|error| if error.kind() == ErrorKind::AlreadyExists { Ok(()) } else { Err(error) })?;
+        File::open(root)?.sync_all()?;
+    }
+    let mut file = tempfile::Builder::new().permissions(Permissions::from_mode(0o666)).tempfile_in(folder)?;
+    chunks.iter().try_for_each(|chunk| file.as_file_mut().write_all(chunk))?;
+    file.as_file().sync_all()?;
+    file.persist_noclobber(&path)?;
+    File::open(folder)?.sync_all()
+}
+
 impl CheckpointStore {
+    /// Writes a file whose name other writers may want, too. One of them gets it, and it never names part of a file.
+    ///
+    /// # Errors
+    /// [`CheckpointStoreError::Taken`] if the name has other content; else as [`CheckpointStore::write`].
+    pub async fn write_once(&self, path: &str, chunks: Vec<Bytes>) -> Result<(), CheckpointStoreError> {
+        let path = StorePath::parse(path)?;
+        let checksum = || {
+            let mut hasher = Xxh3::new();
+            chunks.iter().for_each(|chunk| hasher.update(chunk));
+            hasher.digest()
+        };
+        let crate::StorageLocation::Local(root) = &self.location else {
+            // One request whatever the size: not all servers complete a multipart upload atomically.
+            return self.create(&path, PutPayload::from_iter(chunks.clone()), checksum()).await;
+        };
+        let (root, name, content) = (root.clone(), path.as_str().to_owned(), chunks.clone());
+        let created = tokio::task::spawn_blocking(move || create_local(&root, &name, &content));
+        match created.await.map_err(|_| CheckpointStoreError::Closed)? {
+            Ok(()) => Ok(()),
+            // NFS may answer so to its own repeated request.
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                match self.find(&path, chunks.iter().map(|chunk| chunk.len() as u64).sum(), checksum()).await? {
+                    Found::Same => Ok(()),
+                    Found::Other | Found::Nothing => Err(CheckpointStoreError::Taken { path: self.name_of(&path) }),
+                }
+            }
+            Err(error) => {
+                let cause = Error::Generic { store: "a local folder", source: Box::new(error) };
+                Err(CheckpointStoreError::write(self.name_of(&path), cause))
+            }
+        }
+    }
+
     /// Returns the first bytes of a file that is not empty, at most `bytes_max`; `None` if it does not exist.
     ///
     /// # Errors
@@ -80,5 +137,26 @@ impl CheckpointStore {
             Some(StoredObject { path: path.into(), bytes: object.size, modified_at })
         });
         Ok(described.collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn one_of_several_writers_gets_a_name_whatever_the_size() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = CheckpointStore::open_local(folder.path()).unwrap();
+        for name in (0..20).map(|round| format!("below/{round}")) {
+            let write = |writer| store.write_once(&name, vec![vec![writer; 1_100_000].into()]);
+            let outcomes = futures::future::join_all((0..4).map(write)).await;
+            let stored = store.read_start(&name, 1).await.unwrap().unwrap()[0];
+            for (writer, outcome) in (0..).zip(outcomes) {
+                assert_eq!(matches!(outcome, Err(CheckpointStoreError::Taken { .. })), writer != stored, "{outcome:?}");
+            }
+        }
+        assert_eq!(store.objects(None).await.unwrap().len(), 20);
     }
 }

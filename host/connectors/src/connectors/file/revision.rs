@@ -7,6 +7,7 @@ use super::corrected::{Correction, Unfinished, by_file, open};
 use super::known::Seen;
 use super::listing::{Need, list_files};
 use super::locate::locate;
+use super::moved::follow_own_folder;
 use super::options::FileSourceOptions;
 use super::planning::{Piece, cut};
 use super::split::FileSplit;
@@ -34,7 +35,8 @@ pub fn revise(
     }
     let listed = list_files(&options.paths, roots, Need::Nothing)?;
     let by_path: HashMap<&Path, &FoundFile> = listed.iter().map(|file| (file.path.as_path(), file)).collect();
-    let files = by_file(&saved.splits)?;
+    let moved = follow_own_folder(saved, seen.as_ref(), options, roots, &listed)?;
+    let files = by_file(&moved.splits)?;
     let mut dropped = Vec::new();
     let mut replaced = HashSet::new();
     let mut pieces = Vec::new();
@@ -70,10 +72,10 @@ pub fn revise(
     }
     let missing = list_files(&options.paths, roots, Need::Paths).err().filter(|_| is_monitored);
     let missing = missing.map(|error| format!("{error}: the job waits for it"));
-    if replaced.is_empty() && revised.seen == saved.seen && missing.is_none() {
+    if replaced.is_empty() && moved.splits == saved.splits && revised.seen == saved.seen && missing.is_none() {
         return Ok(None);
     }
-    for (split, offset) in &saved.splits {
+    for (split, offset) in &moved.splits {
         if !replaced.contains(FileSplit::decode(split)?.path()) {
             revised.splits.push((split.clone(), offset.clone()));
         }

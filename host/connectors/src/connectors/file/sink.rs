@@ -49,7 +49,7 @@ impl FileSinkPlan {
         for part in gone {
             log.line(&format!(
                 "\"{}\" is part of the restored checkpoint and is not there: it was moved away or removed after it had \
-                 been published",
+                 been published, or lies in the folder of another tenant or cluster",
                 part.display()
             ));
         }

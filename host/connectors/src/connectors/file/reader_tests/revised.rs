@@ -75,3 +75,41 @@ fn a_monitored_path_that_does_not_exist_is_named() {
     let (_, notes) = resume(&case, &saved);
     assert!(notes.iter().any(|note| note.contains("no file or folder") && note.contains("mistyped.txt")), "{notes:?}");
 }
+
+#[test]
+fn a_job_that_moves_to_another_folder_goes_on_in_the_copies_of_its_files() {
+    let lines = numbered(0..2_000);
+    for more in ["", r#", "monitor-interval": "1 s""#] {
+        let case = Case::new("unused", b"", "").sized(1 << 16, 1_000);
+        let case = Case { options: format!(r#"{{"paths": ["files://in"], "split-size": 8000{more}}}"#), ..case };
+        let (plan, options) =
+            (FileSourcePlan::parse(&case.options).unwrap(), FileSourceOptions::parse(&case.options).unwrap());
+        let [(old, old_roots), (new, roots)] = ["old", "new"].map(|name| {
+            let folder = case.file.with_file_name(name);
+            fs::create_dir_all(folder.join("in")).unwrap();
+            let own = millrace_protocol::OwnFolder { path: folder.display().to_string(), is_stored: true };
+            (folder.join("in/a"), FileRoots::none().with_own(Some(&own)))
+        });
+        fs::write(&old, joined(&lines)).unwrap();
+        let listing = plan.enumerate(None, &[], 1, &old_roots, 0).unwrap();
+        let mut splits: Vec<_> = listing.splits.into_iter().map(|split| (split, Vec::new())).collect();
+        let (before, offset, _) = case.poll(&mut case.reader(), &splits[0].0, &[]).unwrap();
+        splits[0].1 = offset;
+        let saved = Saved { splits, seen: listing.seen };
+
+        fs::write(&new, joined(&numbered(5..900))).unwrap();
+        assert!(revise(&saved, &options, &roots).err().unwrap().to_string().contains("no copy"));
+        fs::copy(&old, &new).unwrap();
+        fs::remove_file(&old).unwrap();
+        let moved = revise(&saved, &options, &roots).unwrap().unwrap().saved;
+        let mut splits = moved.splits;
+        if !more.is_empty() {
+            let unfinished: Vec<_> =
+                splits.iter().map(|(split, at)| (split.clone().into(), at.clone().into())).collect();
+            let found = plan.enumerate(moved.seen.as_deref(), &unfinished, 1, &roots, i64::MAX / 2).unwrap();
+            splits.extend(found.splits.into_iter().map(|split| (split, Vec::new())));
+        }
+        let after = splits.iter().flat_map(|(split, offset)| texts(&case.read_split(split, offset).unwrap().0));
+        assert_eq!(texts(&before).into_iter().chain(after).collect::<Vec<_>>(), lines, "{more}");
+    }
+}
