@@ -75,6 +75,13 @@ spec:
                   name: millrace-admin
                   key: token
                   optional: true
+            # Encrypts the tenants' secrets, if you set it (README.md). Otherwise tenants cannot store any.
+            - name: MILLRACE_SECURITY_SECRETS_KEY
+              valueFrom:
+                secretKeyRef:
+                  name: millrace-secrets
+                  key: key
+                  optional: true
           ports:
             - name: rpc
               containerPort: 6123

@@ -90,8 +90,11 @@ fn the_binary_takes_what_the_units_start_it_with() -> Result<()> {
         let arguments = arguments(&unit, &variables)?;
         assert_eq!(arguments[0], role, "{name}");
         deployment::check_arguments(&arguments)?;
+        let own = environment_file.map(|file| format!("/etc/millrace/{file}"));
+        // Only JobManagers get the key of the tenants' secrets.
+        let key = (role == "jobmanager").then(|| "-/etc/millrace/secrets.env".to_owned());
+        assert!(unit["Service"]["EnvironmentFile"].iter().eq(own.iter().chain(&key)), "{name}");
         if let Some(file) = environment_file {
-            assert_eq!(only(&unit, "Service", "EnvironmentFile")?, format!("/etc/millrace/{file}"));
             let used: Vec<&String> = variables.keys().filter(|name| !unit_uses(&unit, name)).collect();
             assert!(used.is_empty(), "{file} sets {used:?}, which {name} does not use");
         }
