@@ -22,6 +22,11 @@ const CLAIMS = {
   etl: { tenant: 'acme', groups: ['data-team', 'others'] },
   nobody: { tenant: 'acme', groups: ['others'] },
   lost: { tenant: 'nowhere', groups: ['data-team'] },
+  // As Keycloak writes claims. Some providers write a single name as a text.
+  analyst: { org: { name: 'acme' }, realm_access: { roles: 'Data Team' } },
+  oncall: { org: { name: 'acme' }, realm_access: { roles: ['offline_access', 'cn=sre,ou=groups'] } },
+  editor: { org: { name: 'acme' }, realm_access: { roles: 'wiki admin' } },
+  owner: { org: { name: 'acme' }, realm_access: { roles: ['admin', 'Data', 'Team'] } },
 }
 
 const server = createServer()
@@ -29,7 +34,9 @@ server.listen(Number(process.argv[2] ?? 0), '127.0.0.1', () => {
   const issuer = `http://127.0.0.1:${server.address().port}`
   const provider = new Provider(issuer, {
     clients: Object.keys(CLAIMS).map(client),
-    jwks: { keys: [key('rsa', { modulusLength: 2048 }, 'RS256'), key('ec', { namedCurve: 'P-256' }, 'ES256')] },
+    jwks: {
+      keys: [key('rsa', { modulusLength: 2048 }, 'RS256'), key('ec', { namedCurve: 'P-256' }, 'ES256'), key('ed25519', {}, 'EdDSA')],
+    },
     extraTokenClaims: (_, token) => CLAIMS[token.clientId],
     features: {
       clientCredentials: { enabled: true },

@@ -9,7 +9,7 @@ use crate::jobs::Jobs;
 use crate::process::run_to_end;
 
 /// The admin's token, as the configuration names it.
-const ADMIN: &str = "mrt_89abcdef0123456789abcdef0123456789abcdef0123456789abcdef01234567";
+pub const ADMIN: &str = "mrt_89abcdef0123456789abcdef0123456789abcdef0123456789abcdef01234567";
 
 /// Security settings of a cluster's clients and processes.
 #[derive(Debug, Clone, Default)]
@@ -40,6 +40,18 @@ impl Access {
         let options =
             ClientOptions { token: Some(Token::new(ADMIN)), certificate_authority, ..ClientOptions::default() };
         Ok(Self { options, is_encrypted: true, arguments: arguments.into_iter().flatten().collect() })
+    }
+
+    /// Requires a token from clients, without TLS. The cluster has a key for its tenants' secrets.
+    pub fn hosted() -> Self {
+        let options = [
+            "security.authentication.enabled=true".to_owned(),
+            format!("security.authentication.admin-token={ADMIN}"),
+            format!("security.secrets.key={}", "5ec2e7".repeat(10) + "0123"),
+        ];
+        let arguments = options.into_iter().flat_map(|option| ["-D".to_owned(), option]).collect();
+        let options = ClientOptions { token: Some(Token::new(ADMIN)), ..ClientOptions::default() };
+        Self { options, is_encrypted: false, arguments }
     }
 
     /// Returns the same access, acting for a tenant.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use millrace_client::api;
-use millrace_connectors::{HttpOrigins, Reach, connectors, operator, sink, source};
+use millrace_connectors::{Endpoints, Reach, connectors, operator, sink, source};
 use millrace_graph::{GraphContext, GraphLimits, JobGraph, NativeConnector, SlotSharing, StreamGraph};
 use millrace_types::Quota;
 
@@ -30,7 +30,7 @@ pub fn connector_options(bytes: &[u8]) {
         LazyLock::new(|| connectors().iter().map(|connector| connector.name.to_string()).collect());
     let Ok(options) = std::str::from_utf8(bytes) else { return };
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().build() else { return };
-    let reach = Reach { http: HttpOrigins::unrestricted(), ..Reach::none() };
+    let reach = Reach { endpoints: Endpoints::unrestricted(), ..Reach::none() };
     for name in NAMES.iter() {
         let connector = NativeConnector { connector: name.clone(), options: options.to_owned() };
         let _any_answers = (
@@ -55,13 +55,18 @@ pub fn json_body(bytes: &[u8]) {
         api::NewTenant,
         api::NewToken,
         api::PlanRequest,
+        api::ProviderCode,
+        api::ProviderSignIn,
         api::ResourceRequirements,
         api::RunRequest,
         api::SavepointTriggerRequest,
         api::SignIn,
         api::StopRequest,
+        api::StreamSettings,
+        api::TenantChange,
         api::TenantGrants,
         api::UpgradeRequest,
+        api::Webhook,
         BTreeMap<Quota, Option<u64>>
     );
 }

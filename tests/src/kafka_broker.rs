@@ -44,7 +44,12 @@ pub struct KafkaBroker {
     process: Option<Mutex<Process>>,
     port: u16,
     secured_port: u16,
+    jvm: &'static [&'static str],
 }
+
+/// Options of a JVM that starts quickly, and of one that is as fast as it can be after a while.
+const QUICK: [&str; 3] = ["-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+const OPTIMISING: [&str; 1] = ["-Xmx1g"];
 
 /// Returns the version of the brokers that tests start.
 pub fn version() -> String {
@@ -58,10 +63,9 @@ fn class_path() -> Result<String> {
     Ok(format!("{}/*", jars.display()))
 }
 
-fn java(class: &str, arguments: &[&str]) -> Result<Vec<String>> {
+fn java(jvm: &[&str], class: &str, arguments: &[&str]) -> Result<Vec<String>> {
     let path = class_path()?;
-    let fixed = ["-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", &path, class];
-    Ok(fixed.iter().chain(arguments).map(ToString::to_string).collect())
+    Ok(jvm.iter().chain(&["-cp", &path, class]).chain(arguments).map(ToString::to_string).collect())
 }
 
 impl KafkaBroker {
@@ -79,7 +83,7 @@ impl KafkaBroker {
         if let Ok(address) = std::env::var(RUNNING_VARIABLE) {
             let port = address.strip_prefix("127.0.0.1:").and_then(|port| port.parse().ok());
             let port = port.with_context(|| format!("{RUNNING_VARIABLE} has to be 127.0.0.1:PORT"))?;
-            return Ok(Self { folder: PathBuf::new(), process: None, port, secured_port: 0 });
+            return Ok(Self { folder: PathBuf::new(), process: None, port, secured_port: 0, jvm: &QUICK });
         }
         let folder = tempfile::tempdir()?.keep();
         // Statics are never dropped. The shell's input ends when this process does, and the broker with it.
@@ -90,7 +94,7 @@ impl KafkaBroker {
         // A process dies with the thread that started it, so this thread never ends.
         std::thread::spawn(move || {
             let _remover = remover;
-            let _ = started.send(Self::launch(&folder, ""));
+            let _ = started.send(Self::launch(&folder, "", &QUICK));
             loop {
                 std::thread::park();
             }
@@ -112,12 +116,21 @@ impl KafkaBroker {
 
     /// Like [`Self::start`], with additional lines for `server.properties`.
     pub async fn start_with(folder: &Path, more_properties: &str) -> Result<Self> {
-        let broker = Self::launch(folder, more_properties)?;
+        let broker = Self::launch(folder, more_properties, &QUICK)?;
         broker.client().await?;
         Ok(broker)
     }
 
-    fn launch(folder: &Path, more_properties: &str) -> Result<Self> {
+    /// Like [`Self::start_with`], for a broker whose own speed is measured. Returns it with the id of its process.
+    pub async fn start_measured(folder: &Path, more_properties: &str) -> Result<(Self, u32)> {
+        let mut broker = Self::launch(folder, more_properties, &OPTIMISING)?;
+        broker.client().await?;
+        let process = broker.process.as_mut().context("a process")?.get_mut();
+        let id = process.unwrap_or_else(PoisonError::into_inner).id();
+        Ok((broker, id))
+    }
+
+    fn launch(folder: &Path, more_properties: &str, jvm: &'static [&'static str]) -> Result<Self> {
         let folder = folder.join("kafka");
         std::fs::create_dir_all(&folder)?;
         let certificates = folder.join("certificates");
@@ -152,9 +165,9 @@ impl KafkaBroker {
         let user = format!("SCRAM-SHA-256=[name={USER},password={PASSWORD}]");
         let path = properties.to_str().context("a path")?;
         let format = ["format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", path, "--add-scram", &user];
-        let output = Command::new("java").args(java("kafka.tools.StorageTool", &format)?).output()?;
+        let output = Command::new("java").args(java(&QUICK, "kafka.tools.StorageTool", &format)?).output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        Ok(Self { process: Some(Mutex::new(run_broker(&folder)?)), folder, port, secured_port })
+        Ok(Self { process: Some(Mutex::new(run_broker(&folder, jvm)?)), folder, port, secured_port, jvm })
     }
 
     /// Kills the broker, as a power cut would, and restarts it on the same data.
@@ -162,7 +175,7 @@ impl KafkaBroker {
         let process = self.process.as_ref().context("the broker is not this test's own")?;
         let mut process = process.lock().unwrap_or_else(PoisonError::into_inner);
         process.kill()?;
-        *process = run_broker(&self.folder)?;
+        *process = run_broker(&self.folder, self.jvm)?;
         Ok(())
     }
 
@@ -268,8 +281,8 @@ async fn partitions(client: &Client, topic: &str) -> Result<Vec<TopicPartition>>
     Ok(found.map(|partition| TopicPartition { topic: Arc::from(topic), partition }).collect())
 }
 
-fn run_broker(folder: &Path) -> Result<Process> {
+fn run_broker(folder: &Path, jvm: &[&str]) -> Result<Process> {
     let properties = folder.join("server.properties");
-    let arguments = java("kafka.Kafka", &[properties.to_str().context("a path")?])?;
+    let arguments = java(jvm, "kafka.Kafka", &[properties.to_str().context("a path")?])?;
     Process::launch(folder, "broker", Path::new("java"), &arguments)
 }

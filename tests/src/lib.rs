@@ -4,6 +4,7 @@
 //! A test starts its own cluster on a free port with its own data folder; when the test ends, the process is killed.
 
 pub mod access;
+pub mod answer;
 pub mod chaos;
 pub mod checkpoints;
 pub mod clock;
@@ -13,10 +14,12 @@ pub mod events;
 pub mod expected;
 pub mod exposition;
 pub mod flink;
+pub mod follower;
 pub mod fuzz_files;
 pub mod fuzz_formats;
 pub mod fuzz_jobs;
 pub mod fuzz_targets;
+pub mod hosted;
 pub mod jobs;
 pub mod kafka_broker;
 pub mod kafka_client;
@@ -30,9 +33,11 @@ pub mod processes;
 pub mod project;
 pub mod python;
 pub mod query;
+pub mod raw_request;
 pub mod repository;
 pub mod rows;
 pub mod s3_server;
 pub mod stories;
+pub mod user;
 pub mod wait;
 pub mod workers;

@@ -17,3 +17,33 @@ pub fn write_bundle(folder: &Path, graph: &str) -> Result<PathBuf> {
     std::fs::write(&path, zip.finish()?.into_inner())?;
     Ok(path)
 }
+
+/// A source and a sink with one edge between them.
+#[derive(Debug, Clone, Copy)]
+pub struct Pipe<'a> {
+    /// Each a connector's name, and its options as the inside of a TOML table.
+    pub from: (&'a str, &'a str),
+    pub to: (&'a str, &'a str),
+    pub partitioning: &'a str,
+    pub format: &'a str,
+}
+
+impl<'a> Pipe<'a> {
+    /// Ten numbers a second, without end and to nowhere.
+    pub const IDLE: Self = Self::new(("datagen", "rows-per-second = 10"), ("discard", ""));
+
+    pub const fn new(from: (&'a str, &'a str), to: (&'a str, &'a str)) -> Self {
+        Self { from, to, partitioning: "forward", format: "raw" }
+    }
+
+    /// Writes its bundle into a folder.
+    pub fn write(&self, folder: &Path) -> Result<PathBuf> {
+        let Self { from: (source, reading), to: (sink, writing), partitioning, format } = self;
+        let graph = format!(
+            "[graph.nodes.from]\nnative-source = {{ connector = {source:?}, options = {{ {reading} }} }}\n\
+             [graph.nodes.to]\nnative-sink = {{ connector = {sink:?}, options = {{ {writing} }} }}\n\
+             [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = {partitioning:?}\nformat = {format:?}\n"
+        );
+        write_bundle(folder, &graph)
+    }
+}

@@ -223,7 +223,8 @@ fn has_token(text: &str) -> bool {
 fn secrets_of<'a>(values: impl Iterator<Item = &'a str>) -> Vec<String> {
     let secret = |text: &str| {
         let (name, value) = text.split_once('=')?;
-        let is_secret = ["admin-token", "access-key", "secret-key"].iter().any(|kind| name.ends_with(kind));
+        let is_secret =
+            ["admin-token", "access-key", "secret-key", "secrets.key"].iter().any(|kind| name.ends_with(kind));
         (is_secret && !value.is_empty()).then(|| value.to_owned())
     };
     values.filter_map(secret).collect()

@@ -175,7 +175,9 @@ impl Processes {
             let (_, port) = rest.rsplit_once(':').context("an address")?;
             peers.push(format!("{}={reached}:{port}", index + 1));
         }
-        let storage = format!("high-availability.storageDir={}", folder.join("shared").display());
+        let given = arguments.iter().find(|argument| argument.starts_with("high-availability.storageDir="));
+        let shared = || format!("high-availability.storageDir={}", folder.join("shared").display());
+        let storage = given.cloned().unwrap_or_else(shared);
         let mut job_managers = Vec::new();
         for (index, (rest, rpc)) in addresses.iter().enumerate() {
             let id = (index + 1).to_string();

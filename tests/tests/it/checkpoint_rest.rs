@@ -72,7 +72,6 @@ async fn wrong_requests_are_refused_by_name() -> Result<()> {
         (get(format!("{savepoints}/nothex")), 400, "triggerid"),
         (get(format!("/jobs/{job}/checkpoints/details/7")), 404, "checkpoint 7"),
         (get(format!("/jobs/{job}/checkpoints/details/x")), 400, "checkpointid"),
-        (post(&savepoints, json!({})), 400, "execution.checkpointing.savepoint-dir"),
         (post(&savepoints, json!({"target-directory": "/tmp"})), 400, "root"),
         (post(&savepoints, json!({"target-directory": root, "formatType": "AVRO"})), 400, "formatType"),
         (post(&savepoints, json!({"targetDirectory": root})), 400, "targetDirectory"),

@@ -137,7 +137,7 @@ async fn the_command_line_of_flink_shows_the_jobs_of_its_token() -> Result<()> {
         let bundle = client.upload(&repository::bundle("nexmark")?).await?;
         client.run(&bundle, &Run { args, parallelism: 1, options, ..Run::default() }.request()).await?;
     }
-    let wanted = NewToken { role: Role::Viewer, name: "flink".to_owned(), expires_in_seconds: None };
+    let wanted = NewToken { role: Some(Role::Viewer), name: "flink".to_owned(), ..NewToken::default() };
     let token = acme.create_token(&wanted).await?.token;
     let mut flink = Flink::new(folder.path(), &cluster.address())?;
     let refused = flink.output(&["list"])?;

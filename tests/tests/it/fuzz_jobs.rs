@@ -25,7 +25,8 @@ partitioning = "hash"
 format = "json"
 "#;
 
-const OPTIONS: [&str; 5] = [
+const OPTIONS: [&str; 6] = [
+    r#"{"name": "orders", "start": 17, "bounded": true, "undecodable": "skip"}"#,
     r#"{"paths": ["/in/**/{a,{b,c}}-[0-9]?*.csv"], "format": "csv", "monitor-interval": "10 s"}"#,
     r#"{"path": "/out", "roll-size": "2 mb"}"#,
     r#"{"url": "http://127.0.0.1:1/a/{name}?b={}"}"#,

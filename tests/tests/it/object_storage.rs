@@ -40,6 +40,13 @@ fn reached(server: &S3Server) -> Vec<String> {
     options.into_iter().flat_map(|option| ["-D".to_owned(), option]).collect()
 }
 
+/// Returns the command line arguments of a cluster that has all its storage on the server.
+pub(crate) fn stored_in(server: &S3Server) -> Vec<String> {
+    let options = [("execution.checkpointing.dir", "checkpoints"), ("high-availability.storageDir", "ha")];
+    let options = options.map(|(key, prefix)| ["-D".to_owned(), format!("{key}={}", server.prefix(prefix))]);
+    [reached(server), options.concat()].concat()
+}
+
 struct InS3 {
     server: S3Server,
     cluster: Processes,
@@ -48,14 +55,8 @@ struct InS3 {
 impl InS3 {
     async fn start(folder: &Path) -> Result<Self> {
         let server = S3Server::start()?;
-        let mut options = reached(&server);
-        for (key, prefix) in [
-            ("execution.checkpointing.dir", "checkpoints"),
-            ("high-availability.storageDir", "ha"),
-            ("file.roots", "mine"),
-        ] {
-            options.extend(["-D".to_owned(), format!("{key}={}", server.prefix(prefix))]);
-        }
+        let mut options = stored_in(&server);
+        options.extend(["-D".to_owned(), format!("file.roots={}", server.prefix("mine"))]);
         // Inlines little state in the checkpoint's metadata, because the test is about state files.
         options.extend(["-D", "execution.checkpointing.data-inline-threshold=100 b"].map(str::to_owned));
         options.extend(["--file-root".to_owned(), folder.display().to_string()]);

@@ -5,11 +5,13 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use millrace_client::{Client, ClientError, ClientOptions, Token};
 use millrace_tests::cluster::Cluster;
+use millrace_tests::hosted::Hosted;
 use millrace_tests::ports::free_port;
 use millrace_tests::process::Process;
 use millrace_tests::{repository, wait};
 use millrace_types::Role;
-use serde_json::Value;
+use reqwest::Method;
+use serde_json::{Value, json};
 
 /// Secret of the provider's clients.
 const SECRET: &str = "a-secret-of-the-test";
@@ -60,7 +62,7 @@ async fn tokens_of_a_provider_count_by_audience_and_claims() -> Result<()> {
     let cluster = Cluster::start(folder.path(), &arguments)?;
     client(&cluster, admin.to_owned())?.add_tenant("acme").await?;
 
-    for algorithm in ["RS256", "ES256"] {
+    for algorithm in ["RS256", "ES256", "EdDSA"] {
         let known = client(&cluster, token(&issuer, "etl", &format!("https://millrace/{algorithm}")).await?)?;
         let session = known.session().await?;
         assert_eq!((session.tenant.as_str(), session.role), ("acme", Role::Developer));
@@ -93,5 +95,31 @@ async fn tokens_of_a_provider_count_by_audience_and_claims() -> Result<()> {
     let renewed = client(&cluster, token(&issuer, "etl", "https://millrace/ES256").await?)?;
     wait::until("the new keys", async || Ok(renewed.session().await.ok())).await?;
     assert!(refused(valid).await?.is_status(401), "the old key is gone");
+    Ok(())
+}
+
+#[tokio::test]
+async fn claims_are_found_by_path_and_only_whole_mapped_names_give_roles() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (_provider, issuer) = start(folder.path(), "provider", "0").await?;
+    let hosted = Hosted::start(&[
+        &format!("security.oidc.issuer={issuer}"),
+        "security.oidc.tenant-claim=org.name",
+        "security.oidc.role-claim=realm_access.roles",
+        "security.oidc.roles=Data Team=developer,\"cn=sre,ou=groups\"=admin",
+    ])?;
+    let colleague = hosted.tenant("acme").await?;
+    let user = async |who: &str| hosted.user(&token(&issuer, who, "https://millrace/EdDSA").await?);
+    for (who, role) in [("analyst", "developer"), ("oncall", "admin")] {
+        let session = user(who).await?.get("/session").await?.ok()?;
+        assert_eq!((&session["tenant"], &session["role"]), (&json!("acme"), &json!(role)), "{who}");
+    }
+    for who in ["editor", "owner"] {
+        user(who).await?.get("/session").await?.refused(401, "role")?;
+    }
+    // What a user has made can be revoked when they leave.
+    let made = user("analyst").await?.json(Method::POST, "/tokens", json!({ "role": "viewer" })).await?.ok()?;
+    assert_eq!(made["created-by"], "user:analyst");
+    assert_eq!(colleague.delete("/tokens?created-by=user:analyst").await?.ok()?["revoked"], json!([made["id"]]));
     Ok(())
 }

@@ -1,5 +1,7 @@
 //! Access control: every path, with every role, for the tenant's own objects and for those of another tenant.
 
+mod documented;
+
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -8,6 +10,7 @@ use anyhow::{Context, Result, ensure};
 use millrace_client::api::NewToken;
 use millrace_client::{Client, ClientOptions, Token};
 use millrace_tests::cluster::{Cluster, Run};
+use millrace_tests::user::User;
 use millrace_tests::{repository, wait};
 use millrace_types::{JobStatus, Role};
 use reqwest::{Method, StatusCode};
@@ -38,7 +41,7 @@ fn client(cluster: &Cluster, token: &str, tenant: Option<&str>) -> Result<Client
 
 /// Creates a token of a tenant, as an admin.
 async fn token(cluster: &Cluster, tenant: &str, role: Role) -> Result<String> {
-    let wanted = NewToken { role, name: "test".to_owned(), expires_in_seconds: None };
+    let wanted = NewToken { role: Some(role), name: "test".to_owned(), ..NewToken::default() };
     Ok(client(cluster, ADMIN, Some(tenant))?.create_token(&wanted).await?.token)
 }
 
@@ -84,7 +87,8 @@ fn of_nothing(name: &str) -> String {
         "jarid" => format!("{}_none.mrb", "0".repeat(64)),
         "memberid" | "subtaskindex" | "attempt" | "checkpointid" => "99".to_owned(),
         "tokenid" => "0".repeat(16),
-        "taskmanagerid" | "filename" | "tenant" => "none".to_owned(),
+        "taskmanagerid" | "filename" | "tenant" | "stream" | "path" | "secret" => "none".to_owned(),
+        "savepointid" => "savepoint-000000-000000000000".to_owned(),
         _ => "0".repeat(32),
     }
 }
@@ -123,6 +127,26 @@ async fn every_path_asks_who_it_is_for() -> Result<()> {
     let operations = operations(&http, &address).await?;
     ensure!(operations.len() > 100, "{} operations", operations.len());
     let mut wrong = Vec::new();
+    for (method, path, least) in documented::ROUTES {
+        let is_it = |known: &&Operation| known.method == method && known.path.trim_start_matches("/v1") == path;
+        let described = operations.iter().find(is_it).map(|known| known.least);
+        if described != Some(least) {
+            wrong.push(format!("{method} {path} needs {least:?}, but the description says {described:?}"));
+        }
+    }
+    let wanted = NewToken { stream: Some("hook".to_owned()), ..NewToken::default() };
+    let webhook = client(&cluster, ADMIN, None)?.create_token(&wanted).await?.token;
+    // Neither other streams nor other requests about its own are open to a token for one stream.
+    for (operation, stream) in operations.iter().flat_map(|operation| [(operation, "hook"), (operation, "hook2")]) {
+        let path = filled(&operation.path, |name| if name == "stream" { stream.to_owned() } else { of_nothing(name) });
+        let is_its_own = operation.method == Method::POST && path.ends_with("/streams/hook");
+        if operation.least.is_some() && !is_its_own && (stream == "hook" || path.contains(stream)) {
+            let (status, text) = ask(&http, &address, operation, &path, Some(&webhook)).await?;
+            if status != StatusCode::FORBIDDEN {
+                wrong.push(format!("{} {path} with the token of a stream: {status}: {text}", operation.method));
+            }
+        }
+    }
     for operation in operations.iter().filter(|operation| !REFUSED_TO_ALL.contains(&operation.id.as_str())) {
         let path = filled(&operation.path, of_nothing);
         for (role, token) in &callers {
@@ -152,7 +176,8 @@ async fn what_is_another_tenants_is_not_there() -> Result<()> {
     for tenant in ["acme", "rival"] {
         client(&cluster, ADMIN, None)?.add_tenant(tenant).await?;
     }
-    let owner = client(&cluster, &token(&cluster, "acme", Role::Developer).await?, None)?;
+    let acme = User::new(&address, &token(&cluster, "acme", Role::Developer).await?)?;
+    let owner = &acme.client;
     let rival = token(&cluster, "rival", Role::Developer).await?;
     let bundle = owner.upload(&repository::bundle("nexmark")?).await?;
     let output = folder.path().join("acme/rows").to_string_lossy().into_owned();
@@ -166,7 +191,17 @@ async fn what_is_another_tenants_is_not_there() -> Result<()> {
     })
     .await?;
 
+    let stored = ["/streams/shared", "/files/shared"];
+    for (method, path) in [Method::POST, Method::PUT].into_iter().zip(stored) {
+        acme.send(method, path, "a-secret-of-acme\n").await?.ok()?;
+    }
+    acme.wait_running(&job).await?;
+    acme.savepoint(&job).await?;
+    let savepoint = acme.savepoints().await?.pop().context("a savepoint")?.id;
+
     let ids = |name: &str| match name {
+        "stream" | "path" => "shared".to_owned(),
+        "savepointid" => savepoint.clone(),
         "jobid" | "applicationid" => job.clone(),
         "jarid" => bundle.clone(),
         "vertexid" => details.vertices[0].id.clone(),
@@ -178,7 +213,8 @@ async fn what_is_another_tenants_is_not_there() -> Result<()> {
     for operation in operations(&http, &address).await? {
         let path = filled(&operation.path, ids);
         let (status, text) = ask(&http, &address, &operation, &path, Some(&rival)).await?;
-        let names_it = ["{jobid}", "{applicationid}", "{jarid}"].iter().any(|name| operation.path.contains(name));
+        let names_it =
+            ["{jobid}", "{applicationid}", "{jarid}", "{savepointid}"].iter().any(|name| operation.path.contains(name));
         // A missing part of the body may be reported before the object is looked up.
         let refusals = [StatusCode::NOT_FOUND, StatusCode::FORBIDDEN, StatusCode::BAD_REQUEST];
         if (names_it && !refusals.contains(&status)) || text.contains("a-secret-of-acme") {
@@ -187,6 +223,10 @@ async fn what_is_another_tenants_is_not_there() -> Result<()> {
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert_eq!(owner.job(&job).await?.state, JobStatus::Running);
+    for path in stored {
+        assert_eq!(acme.get(path).await?.lines()?, ["a-secret-of-acme"]);
+    }
+    assert_eq!(acme.savepoints().await?.len(), 1);
     // Job ids are unique across the cluster. A tenant that uses another tenant's id learns only that the id is taken.
     let theirs = client(&cluster, &rival, None)?;
     let same = theirs.upload(&repository::bundle("nexmark")?).await?;
@@ -207,7 +247,7 @@ async fn a_revoked_token_opens_nothing_and_ends_what_it_has_opened() -> Result<(
     let folder = tempfile::tempdir()?;
     let mut cluster = start(folder.path())?;
     let admin = client(&cluster, ADMIN, None)?;
-    let wanted = |role| NewToken { role, name: "ci".to_owned(), expires_in_seconds: None };
+    let wanted = |role| NewToken { role: Some(role), name: "ci".to_owned(), ..NewToken::default() };
     let created = admin.create_token(&wanted(Role::Developer)).await?;
     let developer = client(&cluster, &created.token, None)?;
     let stronger = developer.create_token(&wanted(Role::Admin)).await.err().context("a developer made an admin")?;

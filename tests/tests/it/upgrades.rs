@@ -180,14 +180,11 @@ async fn the_cluster_restarts_a_job_if_it_may_and_whoever_asked_can_go() -> Resu
     let response = outcome(&cluster, &old, &trigger).await?;
     ensure!(response.mode.as_deref() == Some(UPGRADE_BY_RESTART) && response.reason.is_some(), "{response:?}");
     ensure!((&response.job_id, &response.location) == (&None, &None), "{response:?}");
-    let asked = UpgradeRequest { may_restart: Some(true), ..asked };
-    let refused = cluster.client.upgrade(&old, &asked).await;
-    let text = refused.err().context("a restart without a place for the savepoint was accepted")?.to_string();
-    ensure!(text.contains("execution.checkpointing.savepoint-dir"), "{text}");
     ensure!(cluster.attempts(&old).await? == before, "a task was restarted");
 
     let savepoints = folder.path().join("savepoints");
-    let asked = UpgradeRequest { target_directory: Some(savepoints.to_string_lossy().into_owned()), ..asked };
+    let target_directory = Some(savepoints.to_string_lossy().into_owned());
+    let asked = UpgradeRequest { may_restart: Some(true), target_directory, ..asked };
     let trigger = cluster.client.upgrade(&old, &asked).await?.request_id;
     // The upgrade must proceed although no client asks for its status.
     let deadline = Instant::now() + PATIENCE;

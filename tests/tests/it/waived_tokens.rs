@@ -55,7 +55,7 @@ async fn a_data_folder_from_before_tokens_needs_none_until_it_has_one() -> Resul
     }
 
     let (process, address) = start(folder.path(), "third", &[])?;
-    let wanted = NewToken { role: Role::Admin, name: "first".to_owned(), expires_in_seconds: None };
+    let wanted = NewToken { role: Some(Role::Admin), name: "first".to_owned(), ..NewToken::default() };
     let created = client(&address, None)?.create_token(&wanted).await?;
     assert!(requires_tokens(&address).await?);
     let admin = client(&address, Some(&created.token))?;
