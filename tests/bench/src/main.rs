@@ -21,6 +21,7 @@ mod recovery;
 mod snapshots;
 mod start;
 mod stateful;
+mod streams;
 mod tenants;
 
 use std::collections::BTreeSet;
@@ -37,8 +38,9 @@ use stateful::STATEFUL;
 fn main() -> Result<()> {
     let wanted: Vec<String> = std::env::args().skip(1).collect();
     let queries = QUERIES.iter().map(|query| query.name).chain(STATEFUL.iter().map(|query| query.name));
-    let known: BTreeSet<&str> =
-        queries.chain([RECOVERY, CHECKPOINT, GROUP, TENANTS, NEIGHBOURS, CROWD, GROWTH, KAFKA, PEERS]).collect();
+    let known: BTreeSet<&str> = queries
+        .chain([RECOVERY, CHECKPOINT, GROUP, TENANTS, NEIGHBOURS, CROWD, GROWTH, KAFKA, STREAMS, PEERS])
+        .collect();
     let names = Vec::from_iter(known.iter().copied()).join("|");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     if let [command, binary, bundle] = wanted.as_slice()
@@ -76,6 +78,9 @@ const GROWTH: &str = "growth";
 /// Measures reading and writing Kafka. Runs only if named, because the broker is a Java process.
 const KAFKA: &str = "kafka";
 
+/// Measures streams beside Kafka. Runs only if named, for the same reason.
+const STREAMS: &str = "streams";
+
 /// Compares other engines with Millrace. Runs only if named, because it needs a JDK, Maven and fifteen minutes.
 const PEERS: &str = "peers";
 
@@ -93,6 +98,7 @@ struct Report {
     crowd: Option<tenants::Crowd>,
     growth: Vec<growth::Measured>,
     kafka: Vec<kafka::Way>,
+    streams: Option<streams::Measured>,
     beside_peers: Vec<peers::Measured>,
 }
 
@@ -167,6 +173,9 @@ async fn measure(wanted: &[String]) -> Result<()> {
     }
     if wanted.iter().any(|name| name == KAFKA) {
         report.kafka = kafka::measure(folder.path()).await?;
+    }
+    if wanted.iter().any(|name| name == STREAMS) {
+        report.streams = Some(Box::pin(streams::measure(folder.path())).await?);
     }
     if wanted.iter().any(|name| name == PEERS) {
         report.beside_peers = peers::measure(folder.path()).await?;

@@ -122,6 +122,12 @@ impl Standalone {
         self.memory_mb("VmRSS:")
     }
 
+    /// Returns the resident memory without mapped files after some idle time, in MB.
+    pub async fn private_memory_mb(&self) -> Result<u64> {
+        tokio::time::sleep(IDLE_TIME).await;
+        self.memory_mb("RssAnon:")
+    }
+
     /// Returns the peak resident memory since [`Self::forget_peak`], in MB.
     pub fn peak_memory_mb(&self) -> Result<u64> {
         self.memory_mb("VmHWM:")
