@@ -147,6 +147,7 @@ impl JobCore {
             Input::SplitRequested(request) => self.sources.request(&mut self.job, &request, out),
             Input::FiguresUpdated(figures) => self.figures_updated(&figures),
             Input::CancelRequested => self.cancel_requested(out),
+            Input::Abandon(failure) => self.abandon(failure, out),
             Input::DeployFailed { attempt, failure } => self.deploy_failed(&attempt, &failure, out),
             Input::MetadataWritten { write } => self.metadata_written(write, out),
             Input::MetadataWriteFailed { write, reason: _ } => self.metadata_write_failed(write, out),

@@ -113,6 +113,8 @@ pub enum Input {
     FiguresUpdated(Vec<(AttemptId, TaskFigures)>),
     /// The user cancels the job.
     CancelRequested,
+    /// The job must end although it cannot take a savepoint. It fails, and keeps its checkpoints whatever its options.
+    Abandon(Failure),
     /// A deployment could not be delivered or was refused.
     DeployFailed {
         /// Attempt that was not deployed.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use millrace_graph::SlotSharing;
 use millrace_protocol::TaskOrder;
-use millrace_types::{AttemptId, ExecutionState, Failure, TaskManagerId, Timestamp, VertexId};
+use millrace_types::{AttemptId, ExecutionState, Failure, JobStatus, TaskManagerId, Timestamp, VertexId};
 
 use crate::checkpoints::CheckpointsView;
 use crate::dropped::DropReason;
@@ -145,6 +145,18 @@ impl Job {
     /// Returns whether the job's tasks are deployed, and none of them is being stopped.
     pub(crate) fn is_running(&self) -> bool {
         matches!(self.phase, Phase::Running)
+    }
+
+    /// Says why a job that is not running takes no savepoint or upgrade, and how to keep its state.
+    pub(crate) fn why_no_snapshot(&self) -> String {
+        let why = format!("the job is {}: its tasks must be running", self.view.status);
+        let newest = self.view.checkpoints.latest_completed.as_ref().and_then(|newest| newest.location.as_ref());
+        match newest.filter(|_| self.view.status == JobStatus::Restarting) {
+            Some(location) => {
+                format!("{why}. If it keeps restarting, run a new job with -s {location}, and then cancel this one")
+            }
+            None => why,
+        }
     }
 
     /// Returns whether the job has started and is not failing, cancelling or ending.

@@ -3,6 +3,7 @@
 
 use millrace_types::{ExecutionState, Failure, FailureKind, JobStatus};
 
+use crate::checkpoints::Retention;
 use crate::core::JobCore;
 use crate::dropped::DropReason;
 use crate::event::Command;
@@ -22,6 +23,13 @@ impl JobCore {
             }
             Phase::Stopping(_) => self.job.drop_message(DropReason::AlreadyAnswered),
             Phase::Persisting { .. } | Phase::Ended => self.job.drop_message(DropReason::TooLate),
+        }
+    }
+
+    pub(crate) fn abandon(&mut self, failure: Failure, out: &mut Vec<Command>) {
+        if matches!(self.job.phase, Phase::Initializing | Phase::Waiting | Phase::Running | Phase::Restarting { .. }) {
+            self.job.spec.checkpoints.retention = Retention::RetainOnCancellation;
+            self.fail_permanently(failure, out);
         }
     }
 

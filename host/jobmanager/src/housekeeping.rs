@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use millrace_job_core::StopMode;
-use millrace_types::{JobId, JobStatus, TenantId, TriggerId, Usage};
+use millrace_job_core::{Input, StopMode};
+use millrace_types::{Failure, FailureKind, JobId, JobStatus, TenantId, TriggerId, Usage};
 use tokio::time::{Instant, sleep};
 
 use crate::alerts::delivery::Senders;
@@ -22,7 +22,7 @@ const MEASURING_INTERVAL: Duration = Duration::from_secs(60);
 const MEASUREMENTS_PER_CLEAN_UP: u64 = 60;
 
 /// The pause after an attempt to stop a suspended tenant's job.
-const STOP_INTERVAL: Duration = Duration::from_secs(30);
+const STOP_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Number of tenants whose records expire at the same time.
 const TENANTS_AT_ONCE: usize = 4;
@@ -65,9 +65,9 @@ async fn watch_jobs(dispatcher: Dispatcher) {
     }
 }
 
-/// Stops the jobs of suspended tenants with savepoints. A job that cannot take one stays, since its state would be lost.
+/// Stops the jobs of suspended tenants with savepoints. A job that keeps restarting or waiting leaves its checkpoints.
 async fn stop_suspended(dispatcher: Dispatcher) {
-    let mut asked = BTreeMap::<JobId, (TriggerId, Instant)>::new();
+    let mut asked = BTreeMap::<JobId, (Option<TriggerId>, Instant)>::new();
     loop {
         sleep(WATCH_INTERVAL).await;
         let state = dispatcher.services.records.state();
@@ -75,16 +75,22 @@ async fn stop_suspended(dispatcher: Dispatcher) {
         asked.retain(|job, _| jobs.iter().any(|(_, record)| record.submission.id == *job));
         for (tenant, record) in jobs {
             let (tenant, job) = (dispatcher.as_tenant(tenant.clone()), record.submission.id);
-            let is_waiting = |(trigger, at): &(TriggerId, Instant)| {
-                at.elapsed() < STOP_INTERVAL || matches!(tenant.savepoint_outcome(job, *trigger), Ok(None))
-            };
-            let view = tenant.job_of(record).view;
-            if !asked.get(&job).is_some_and(is_waiting) && view.status == JobStatus::Running {
+            let (trigger, at) = asked.entry(job).or_insert((None, Instant::now()));
+            let is_pending = trigger.is_some_and(|trigger| matches!(tenant.savepoint_outcome(job, trigger), Ok(None)));
+            let is_due = at.elapsed() >= STOP_INTERVAL && !is_pending;
+            if tenant.job_of(record).view.status == JobStatus::Running && (is_due || trigger.is_none()) {
                 let request = SavepointRequest { stop: Some(StopMode { drain: false }), ..SavepointRequest::default() };
                 match tenant.savepoint(job, request).await {
-                    Ok(trigger) => drop(asked.insert(job, (trigger, Instant::now()))),
+                    Ok(asked) => (*trigger, *at) = (Some(asked), Instant::now()),
                     Err(error) => tracing::debug!(%job, %error, "a suspended tenant's job cannot be stopped yet"),
                 }
+            } else if let Some(master) = dispatcher.services.registry.master(job).filter(|_| is_due) {
+                let failure = Failure::new(
+                    FailureKind::Quota,
+                    "the tenant was suspended, and the job could not take a savepoint",
+                )
+                .with_remedy("start it from its last checkpoint, if it has one: `millrace savepoints list` shows it");
+                master.apply(Input::Abandon(failure)).await;
             }
         }
     }

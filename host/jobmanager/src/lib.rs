@@ -40,7 +40,7 @@ pub use clock::now;
 pub use dispatcher::access::{NewToken, Principal};
 pub use dispatcher::files::{FileEntry, FileListing, FileUpload, ListOptions, OpenedPath};
 pub use dispatcher::flows::{JobFlow, VertexFlow, input_watermark, time_share};
-pub use dispatcher::jobs::{JobInfo, RunRequest};
+pub use dispatcher::jobs::{JobInfo, RunRequest, Submitted};
 pub use dispatcher::peeks::PeekedRecords;
 pub use dispatcher::quotas::AskedCapability;
 pub use dispatcher::savepoints::SavepointRequest;

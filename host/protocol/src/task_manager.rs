@@ -110,6 +110,12 @@ pub enum ToTaskManager {
         attempt: AttemptId,
         order: TaskOrder,
     },
+    /// Deletes the task logs of a tenant that was removed.
+    DeleteLogs {
+        /// The sender's epoch.
+        epoch: LeaderEpoch,
+        tenant: TenantId,
+    },
 }
 
 /// An order to a running task. To add one, define it here, issue it in the JobMaster's core and carry it out in the

@@ -33,12 +33,15 @@ pub struct FileList {
 pub struct SavepointInfo {
     /// Its id.
     pub id: String,
-    /// What a run takes as `savepointPath`.
+    /// Where it lies. A run takes this or the id as `savepointPath`.
     pub location: String,
     /// Whether it is a checkpoint. Only savepoints can be downloaded.
     pub is_checkpoint: bool,
     /// The job that wrote it; `null` if its metadata cannot be read.
     pub job: Option<String>,
+    /// That job's name, while it is in the history.
+    #[serde(default)]
+    pub job_name: Option<String>,
     /// Its size.
     pub bytes: u64,
     /// When it was written or uploaded, in milliseconds since 1970.

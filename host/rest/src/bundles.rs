@@ -191,9 +191,9 @@ async fn run(
 ) -> Answer<RunResponse> {
     let bundle = bundle_id(&id)?;
     let run = run_of(request, query)?;
-    let job = tenant.run(&bundle, run).await?;
+    let millrace_jobmanager::Submitted { job, notes } = tenant.run(&bundle, run).await?;
     audit.name("job", [job]);
-    let warnings = tenant.warnings(job).await?;
+    let warnings = [tenant.warnings(job).await?, notes].concat();
     Ok(Json(RunResponse { jobid: job.to_string(), application_id: job.to_string(), warnings }))
 }
 
@@ -207,7 +207,7 @@ async fn run_application(
     Body(request): Body<RunRequest>,
 ) -> Result<Accepted<ApplicationRunResponse>, RestError> {
     let bundle = bundle_id(&id)?;
-    let job = tenant.run(&bundle, run_of(request, query)?).await?;
+    let job = tenant.run(&bundle, run_of(request, query)?).await?.job;
     audit.name("job", [job]);
     Ok(Accepted(ApplicationRunResponse { applicationid: job.to_string() }))
 }

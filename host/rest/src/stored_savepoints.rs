@@ -4,7 +4,7 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use millrace_jobmanager::StoredSavepoint;
+use millrace_jobmanager::{StoredSavepoint, TenantDispatcher};
 use millrace_rest_api::{Empty, SavepointInfo, SavepointList};
 
 use crate::audit::Audit;
@@ -24,14 +24,18 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         .api_route("/savepoints/{savepointid}", delete(DEVELOPER, remove, "Delete a savepoint"))
 }
 
-fn info(StoredSavepoint { id, location, is_checkpoint, job, bytes, created_at }: StoredSavepoint) -> SavepointInfo {
+fn info(tenant: &TenantDispatcher, stored: StoredSavepoint) -> SavepointInfo {
+    let StoredSavepoint { id, location, is_checkpoint, job, bytes, created_at } = stored;
+    let job_name = job.and_then(|job| tenant.job(job).ok()).map(|job| job.view.name);
     let job = job.map(|job| job.to_string());
-    SavepointInfo { id, location: location.to_string(), is_checkpoint, job, bytes, created_at: created_at.0 }
+    SavepointInfo { id, location: location.to_string(), is_checkpoint, job, job_name, bytes, created_at: created_at.0 }
 }
 
 /// `GET /savepoints`.
 async fn list(Tenant(tenant): Tenant) -> Result<Json<SavepointList>, RestError> {
-    Ok(Json(SavepointList { savepoints: tenant.savepoints().await?.into_iter().map(info).collect() }))
+    Ok(Json(SavepointList {
+        savepoints: tenant.savepoints().await?.into_iter().map(|stored| info(&tenant, stored)).collect(),
+    }))
 }
 
 /// `POST /savepoints`.
@@ -49,7 +53,7 @@ async fn upload(
     });
     let stored = tenant.unpack_savepoint(length, Box::pin(chunks)).await?;
     audit.name("savepoint", [&stored.id]);
-    Ok(Json(info(stored)))
+    Ok(Json(info(&tenant, stored)))
 }
 
 /// `GET /savepoints/:id`. Each request packs the archive anew, so it has no ranges.

@@ -67,6 +67,13 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     }
     let in_url = take_parameter(request.uri_mut(), "token");
     let is_in_url = in_url.is_some();
+    // Senders of webhooks add parameters of their own.
+    if let Some(Ok(path)) = is_in_url
+        .then(|| request.uri().path().parse())
+        .filter(|_| request.method() == Method::POST && request.uri().path().starts_with("/streams/"))
+    {
+        *request.uri_mut() = path;
+    }
     let token = in_url.or_else(|| token_of(request.headers()).map(str::to_owned));
     let (owner, token) = match token {
         _ if !state.requires_tokens() => (Ok(Principal::anonymous()), None),

@@ -70,6 +70,8 @@ enum Order {
     Line(Arc<LogKey>, String),
     /// The task has ended.
     Close(Arc<LogKey>),
+    /// Delete the logs of a tenant.
+    Delete(TenantId),
     /// Flush all files, then answer.
     Flush(oneshot::Sender<()>),
 }
@@ -113,6 +115,11 @@ impl TaskLogs {
         let folder = files::job_folder(&self.root, &wanted.tenant, wanted.job);
         let reading = tokio::task::spawn_blocking(move || reader::read(&folder, &wanted));
         reading.await.map_err(|_| TaskManagerError::Stopped)
+    }
+
+    pub(crate) async fn delete(self, tenant: TenantId) {
+        // The thread ends only with the process.
+        let _ = self.orders.send(Order::Delete(tenant)).await;
     }
 
     /// Returns the number of lines dropped because the queue was full.
@@ -181,6 +188,7 @@ fn write_out(mut orders: mpsc::Receiver<Order>, mut files: LogFiles) {
             Order::Open(key) => files.open(&key),
             Order::Line(key, line) => files.write(&key, &line),
             Order::Close(key) => files.close(&key),
+            Order::Delete(tenant) => files.delete(&tenant),
             Order::Flush(done) => {
                 files.flush();
                 // The reader may have stopped waiting.

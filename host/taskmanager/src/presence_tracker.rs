@@ -92,6 +92,7 @@ impl PresenceTracker {
             ToTaskManager::Order { .. }
             | ToTaskManager::RequestSlot(_)
             | ToTaskManager::CollectAcknowledged { .. }
+            | ToTaskManager::DeleteLogs { .. }
             | ToTaskManager::Prefetch { .. } => {}
         }
     }

@@ -246,6 +246,10 @@ impl TaskManager {
                 self.tasks.acknowledge(attempt, node, received)
             }
             ToTaskManager::Order { attempt, order, .. } => self.tasks.order(attempt, order),
+            ToTaskManager::DeleteLogs { tenant, .. } => {
+                tokio::spawn(self.gauges.logs.clone().delete(tenant));
+                Ok(())
+            }
             ToTaskManager::Prefetch { tenant, components, .. } => {
                 self.prefetches.add(&tenant, components);
                 Ok(())
@@ -345,6 +349,7 @@ fn epoch(message: &ToTaskManager) -> LeaderEpoch {
         | ToTaskManager::AssignSplits { epoch, .. }
         | ToTaskManager::CollectAcknowledged { epoch, .. }
         | ToTaskManager::Order { epoch, .. }
+        | ToTaskManager::DeleteLogs { epoch, .. }
         | ToTaskManager::Prefetch { epoch, .. } => *epoch,
     }
 }

@@ -121,7 +121,9 @@ impl TaskManager {
                 }
             }
             ToTaskManager::Order { attempt, order, .. } => self.order(attempt, order),
-            ToTaskManager::CollectAcknowledged { .. } | ToTaskManager::Prefetch { .. } => {}
+            ToTaskManager::CollectAcknowledged { .. }
+            | ToTaskManager::Prefetch { .. }
+            | ToTaskManager::DeleteLogs { .. } => {}
         }
         None
     }
@@ -209,6 +211,7 @@ fn epoch(message: &ToTaskManager) -> LeaderEpoch {
         | ToTaskManager::AssignSplits { epoch, .. }
         | ToTaskManager::CollectAcknowledged { epoch, .. }
         | ToTaskManager::Order { epoch, .. }
+        | ToTaskManager::DeleteLogs { epoch, .. }
         | ToTaskManager::Prefetch { epoch, .. } => *epoch,
     }
 }

@@ -28,6 +28,7 @@ mod fuzz_targets;
 mod group;
 mod growing_input;
 mod hosted_cli;
+mod hosted_leftovers;
 mod hosted_walk;
 mod kafka;
 mod kafka_access;

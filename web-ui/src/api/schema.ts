@@ -835,6 +835,7 @@ export type components = {
             id: string;
             "is-checkpoint": boolean;
             job?: string | null;
+            "job-name"?: string | null;
             location: string;
         };
         SavepointList: {
@@ -894,6 +895,7 @@ export type components = {
         StreamInfo: {
             bytes: number;
             "created-at": number;
+            error?: string | null;
             first: number;
             name: string;
             next: number;

@@ -41,7 +41,7 @@ impl Coordinator {
     fn snapshot_requested(&mut self, job: &Job, request: Request, out: &mut Vec<Command>) {
         // A source may finish while the request is on its way. Once all tasks have ended, it is too late.
         let why = if !job.is_running() || job.unfinished == 0 {
-            Some(format!("the job is {}: its tasks must be running", job.view.status))
+            Some(job.why_no_snapshot())
         } else if self.stop.is_some() {
             Some("the job is being stopped".to_owned())
         } else if request.stop.is_some() && self.upgrade.is_some() {

@@ -74,7 +74,7 @@ impl Coordinator {
     ) -> Result<Option<Graphs>, Failure> {
         let all_tasks = job.all_tasks();
         let why = if !job.is_running() || job.unfinished == 0 {
-            Some(format!("the job is {}: its tasks must be running", job.view.status))
+            Some(job.why_no_snapshot())
         } else if self.upgrade.is_some() {
             Some("another upgrade is in progress".to_owned())
         } else if self.stop.is_some() {

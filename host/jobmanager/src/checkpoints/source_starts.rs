@@ -38,7 +38,12 @@ enum Start {
 
 /// The sources whose start was decided, by uid.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub(crate) struct SourceStarts(BTreeMap<String, Start>);
+pub(crate) struct SourceStarts {
+    by_uid: BTreeMap<String, Start>,
+    /// What the sources have changed in the saved state, for whoever has submitted the job.
+    #[serde(skip)]
+    pub(crate) notes: Vec<String>,
+}
 
 impl SourceStarts {
     /// Asks the sources of a graph where they begin. `from` is the checkpoint that the job starts from.
@@ -51,18 +56,19 @@ impl SourceStarts {
         from: Option<&CompletedCheckpoint>,
         reach: &Reach,
     ) -> Result<Self, Failure> {
-        let mut starts = BTreeMap::new();
+        let (mut by_uid, mut notes) = (BTreeMap::new(), Vec::new());
         for (vertex, node, source) in native_sources(graph) {
             let operator = from.and_then(|checkpoint| checkpoint.operators.get(&node.uid));
             let saved = match operator.and_then(|operator| Some((operator.source.as_ref()?, operator.is_finished()))) {
-                Some((state, is_finished)) => revise(job, node, &*source, state, is_finished, reach).await,
+                Some((state, is_finished)) => revise(node, &*source, state, is_finished, reach, &mut notes).await,
                 None => list(&*source, graph.vertices[vertex].parallelism, reach).await,
             };
             if let Some(Saved { splits, seen }) = saved.map_err(|failure| failure.in_operator(&node.name))? {
-                starts.insert(node.uid.clone(), Start::V1 { splits, seen });
+                by_uid.insert(node.uid.clone(), Start::V1 { splits, seen });
             }
         }
-        Ok(Self(starts))
+        notes.iter().for_each(|note| tracing::warn!(%job, "{note}"));
+        Ok(Self { by_uid, notes })
     }
 
     /// Returns false if [`Self::decide`] has nothing to decide for such a job.
@@ -71,12 +77,12 @@ impl SourceStarts {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_uid.is_empty()
     }
 
     /// Replaces the splits that were revised in the checkpoint that the job starts from.
     pub(crate) fn apply(&self, start_from: &mut StartFrom) {
-        for (uid, Start::V1 { splits, seen }) in &self.0 {
+        for (uid, Start::V1 { splits, seen }) in &self.by_uid {
             let operator = Arc::make_mut(&mut start_from.from.checkpoint).operators.get_mut(uid);
             let Some(state) = operator.and_then(|operator| operator.source.as_mut()) else { continue };
             let split = |(id, (split, offset)): (u32, &(Vec<u8>, Vec<u8>))| SplitState {
@@ -92,7 +98,7 @@ impl SourceStarts {
 
     /// Returns the first listing of a source, if it was decided.
     pub(crate) fn listing(&self, uid: &str) -> Option<SplitListing> {
-        let Start::V1 { splits, seen } = self.0.get(uid)?;
+        let Start::V1 { splits, seen } = self.by_uid.get(uid)?;
         let splits = splits.iter().map(|(split, _)| split.clone()).collect();
         Some(SplitListing { splits, seen: seen.clone().map(Bytes::from) })
     }
@@ -169,12 +175,12 @@ async fn list(source: &dyn SourceConnector, readers: u32, reach: &Reach) -> Resu
 }
 
 async fn revise(
-    job: JobId,
     node: &StreamNode,
     source: &dyn SourceConnector,
     state: &SourceState,
     is_finished: bool,
     reach: &Reach,
+    all_notes: &mut Vec<String>,
 ) -> Result<Option<Saved>, Failure> {
     let refused = |message: String| Failure::new(FailureKind::InvalidApplication, message).with_remedy(START_ANEW);
     let splits = state.splits.iter().map(|split| (split.split.to_vec(), split.offset.to_vec())).collect();
@@ -191,8 +197,6 @@ async fn revise(
         let splits = counted(saved.splits.len(), "new split");
         return Err(refused(format!("the source had ended or was drained, so it cannot read {splits} of its input")));
     }
-    for note in notes {
-        tracing::warn!(%job, source = %node.name, "{note}");
-    }
+    all_notes.extend(notes.iter().map(|note| format!("source \"{}\": {note}", node.name)));
     Ok(Some(saved))
 }

@@ -89,9 +89,9 @@ fn failed(name: &str) -> impl Fn(io::Error) -> DispatcherError {
         ErrorKind::NotFound | ErrorKind::NotADirectory => {
             DispatcherError::NotFound(format!("there is no file or folder \"{name}\": `millrace files ls` lists them"))
         }
-        ErrorKind::DirectoryNotEmpty => {
-            DispatcherError::Conflict(format!("the folder \"{name}\" is not empty: delete it with recursive=true"))
-        }
+        ErrorKind::DirectoryNotEmpty => DispatcherError::Conflict(format!(
+            "the folder \"{name}\" is not empty: delete it with recursive=true, or `millrace files rm -r`"
+        )),
         ErrorKind::IsADirectory => DispatcherError::Conflict(format!("\"{name}\" is a folder: choose another path")),
         _ => DispatcherError::Unavailable(format!("the cluster cannot use \"{name}\": {error}")),
     }
@@ -202,7 +202,11 @@ impl TenantDispatcher {
             }
             let folder = target.parent().and_then(Path::to_str).unwrap_or_default();
             let unfinished = roots.create_folder(folder).map_err(|error| refused(&error))?;
-            let unfinished = unfinished.join(format!("{UPLOAD_PREFIX}{:016x}", rand::random::<u64>()));
+            let unfinished = unfinished.join(format!(
+                "{UPLOAD_PREFIX}{}-{:016x}",
+                dispatcher.services.records.epoch.0,
+                rand::random::<u64>()
+            ));
             let file = roots.create_file(&unfinished).map_err(|error| refused(&error))?.into();
             Ok(FileUpload { dispatcher, name, target, unfinished, file, length, written: 0, reserved: 0 })
         })

@@ -24,7 +24,7 @@ use crate::error::DispatcherError;
 use crate::job::archive;
 use crate::job::job_spec::{JobInputs, job_spec};
 use crate::job::results::{ResultRows, ResultsError};
-use crate::job::run_settings::{RunSettings, option_bytes_max};
+use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max};
 use crate::job::views::{note_earlier, view_of_record};
 use crate::job_master::inbox::MasterInput;
 
@@ -58,10 +58,23 @@ pub struct JobInfo {
     pub view: JobView,
 }
 
+/// A job that was just submitted.
+#[derive(Debug, Clone)]
+pub struct Submitted {
+    pub job: JobId,
+    /// How its sources depart from the savepoint that it starts from.
+    pub notes: Vec<String>,
+}
+
 impl TenantDispatcher {
     /// Runs a bundle. When this returns, the job is in the metadata log and survives the client and this process.
-    pub async fn run(&self, id: &BundleId, request: RunRequest) -> Result<JobId, DispatcherError> {
+    pub async fn run(&self, id: &BundleId, mut request: RunRequest) -> Result<Submitted, DispatcherError> {
         let services = &self.services;
+        if let Some(path) = request.options.get_mut(RECOVERY_PATH).filter(|path| !path.contains('/'))
+            && let Ok(stored) = self.find_savepoint(path).await
+        {
+            *path = stored.location.to_string();
+        }
         let settings = RunSettings::parse(&request.options)?;
         self.check_state().await?;
         settings.job_options(&services.options)?;
@@ -89,6 +102,7 @@ impl TenantDispatcher {
             true => self.decide_starts(job, &plan.job_graph, from, &folder, checkpoints.interval_ms.is_some()).await?,
             false => SourceStarts::read(&services.options.storage, &folder).await?.unwrap_or_default(),
         };
+        let notes = starts.notes.clone();
         let name = settings.name().unwrap_or(&plan.stream_graph.name).to_owned();
         let encode = |error: postcard::Error| DispatcherError::Internal(format!("a graph cannot be encoded: {error}"));
         let submitted_at = clock::now();
@@ -114,7 +128,7 @@ impl TenantDispatcher {
                 tracing::info!(tenant = %self.tenant, %job, "a job was resubmitted");
                 let ended = self.job(job)?.record.status.is_terminal();
                 if ended || services.unready.because(job).is_some() || services.registry.get(job).is_some() {
-                    return Ok(job);
+                    return Ok(Submitted { job, notes });
                 }
                 // The earlier write succeeded, but this leader has not started the job. Start it below.
             }
@@ -142,7 +156,7 @@ impl TenantDispatcher {
         let spec = job_spec(&services.options, &services.records, (&self.tenant, record), inputs)?;
         services.launcher.launch(spec, starts);
         tracing::info!(tenant = %self.tenant, %job, "a job was submitted");
-        Ok(job)
+        Ok(Submitted { job, notes })
     }
 
     /// Decides where the sources of a new job begin, and stores that in the job's folder.

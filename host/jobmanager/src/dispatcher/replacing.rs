@@ -135,7 +135,7 @@ impl TenantDispatcher {
     async fn submitted(&self, replaced: JobId, bundle: &BundleId, run: RunRequest) -> Result<JobId, DispatcherError> {
         let mut submissions = 1;
         loop {
-            match self.run(bundle, run.clone()).await {
+            match self.run(bundle, run.clone()).await.map(|submitted| submitted.job) {
                 Err(DispatcherError::Unavailable(reason)) if submissions < SUBMISSIONS_MAX => {
                     tracing::warn!(tenant = %self.tenant, %replaced, reason, "cannot submit the replacement job yet");
                     submissions += 1;

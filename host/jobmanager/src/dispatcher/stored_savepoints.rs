@@ -23,7 +23,7 @@ impl TenantDispatcher {
         Ok(savepoint_list::find(&self.services.options, &self.services.records.state(), &self.tenant).await?.savepoints)
     }
 
-    async fn find_savepoint(&self, id: &str) -> Result<StoredSavepoint, DispatcherError> {
+    pub(super) async fn find_savepoint(&self, id: &str) -> Result<StoredSavepoint, DispatcherError> {
         self.find_savepoints().await?.into_iter().find(|savepoint| savepoint.id == id).ok_or_else(|| {
             let id: String = id.chars().take(200).collect();
             DispatcherError::NotFound(format!("there is no savepoint \"{id}\": `millrace savepoints list` lists them"))

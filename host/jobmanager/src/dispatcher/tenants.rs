@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_metadata_core::{Command, RemovedTenant, TenantChange, TenantRecord};
+use millrace_protocol::ToTaskManager;
 use millrace_storage::{S3Roots, StorageLocation};
 use millrace_types::{Grants, JobId, Quota, TenantId};
 
@@ -64,6 +65,12 @@ impl Dispatcher {
         let services = &self.services;
         services.monitoring.meters.write().await;
         services.records.write(Command::RemoveTenant { tenant: tenant.clone(), at: clock::now() }).await?;
+        for id in services.gateways.by_id().into_keys() {
+            let message = ToTaskManager::DeleteLogs { epoch: services.records.epoch, tenant: tenant.clone() };
+            if let Err(error) = services.gateways.send(&id, message).await {
+                tracing::warn!(%tenant, task_manager = %id, %error, "a removed tenant's task logs stay on a TaskManager");
+            }
+        }
         services.calls.streams.forget(&tenant);
         services.calls.files.forget(&tenant);
         services.monitoring.meters.set_stored(&tenant, None);

@@ -18,11 +18,8 @@ use crate::records::Records;
 /// For how long reservations build on a measurement. The operator may add files, too.
 const MEASUREMENT_VALID_FOR: Duration = Duration::from_secs(60);
 
-/// The beginning of the name of a file that is being uploaded.
-pub(crate) const UPLOAD_PREFIX: &str = ".upload-";
-
-/// Time without a write after which an upload's file counts as left by a killed process.
-const UPLOAD_ABANDONED_AFTER: Duration = Duration::from_secs(3_600);
+/// The beginning of the name of a file that is being uploaded. The leader's epoch follows.
+pub(crate) const UPLOAD_PREFIX: &str = ".millrace-upload-";
 
 /// The last measurement plus the reservations since, and the time of that measurement.
 type Estimate = Option<(u64, Instant)>;
@@ -81,18 +78,16 @@ impl FileMeter {
     }
 
     async fn add_up(&self, tenant: &TenantId) -> Result<u64, DispatcherError> {
-        let (options, tenant) = (self.options.clone(), tenant.clone());
+        let (options, tenant, epoch) = (self.options.clone(), tenant.clone(), self.records.epoch.0);
         blocking(move || {
             let roots = folders::roots_with_own(&options, &tenant).of_tenant(&tenant);
             let mut bytes = 0u64;
             for folder in folders::file_folders(&options, &tenant) {
                 let walked = walk::walk(&roots, &folder, |path, metadata| {
-                    let is_upload =
-                        path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(UPLOAD_PREFIX));
-                    let is_old = || {
-                        metadata.modified().is_ok_and(|at| at.elapsed().is_ok_and(|age| age > UPLOAD_ABANDONED_AFTER))
-                    };
-                    if !(is_upload && is_old() && std::fs::remove_file(path).is_ok()) {
+                    let upload = path.file_name().and_then(|name| name.to_str()?.strip_prefix(UPLOAD_PREFIX));
+                    let begun_in = upload.and_then(|name| name.split_once('-')?.0.parse::<u64>().ok());
+                    let is_abandoned = begun_in.is_some_and(|begun_in| begun_in < epoch);
+                    if !(is_abandoned && std::fs::remove_file(path).is_ok()) {
                         bytes = bytes.saturating_add(stored_bytes(if metadata.is_dir() { 0 } else { metadata.len() }));
                     }
                     Ok(true)

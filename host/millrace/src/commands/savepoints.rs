@@ -20,7 +20,11 @@ pub(crate) async fn run(options: Savepoints) -> Result<()> {
             for entry in &found.savepoints {
                 let kind = if entry.is_checkpoint { "checkpoint" } else { "savepoint" };
                 let (size, age) = (format_bytes(entry.bytes), ago(entry.created_at));
-                println_stdout(&format!("{:<30} {kind:<10} {size:>10} {age:>12}  {}", entry.id, entry.location));
+                let job = entry.job_name.as_deref().or(entry.job.as_deref()).unwrap_or("unreadable");
+                println_stdout(&format!(
+                    "{:<30} {kind:<10} {size:>10} {age:>12}  {}  {job:?}",
+                    entry.id, entry.location
+                ));
             }
             if found.savepoints.is_empty() {
                 println_stdout("No savepoints. `millrace savepoint JOB` takes one.");

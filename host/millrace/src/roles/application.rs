@@ -79,7 +79,7 @@ async fn submit(dispatcher: &Dispatcher, name: &str, bytes: Bytes, request: RunR
         return Ok(unfinished.record.submission.id);
     }
     let bundle = tenant.upload_bundle(name, bytes).await?;
-    Ok(tenant.run(&bundle.id, request).await?)
+    Ok(tenant.run(&bundle.id, request).await?.job)
 }
 
 /// Turns the job's final status into the result of the process. Only a finished job is a success.

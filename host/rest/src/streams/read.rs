@@ -84,7 +84,10 @@ pub(super) async fn read(
     let number = |name, text: Option<String>| text.map(|text| query_parameter::<u64>(name, &text)).transpose();
     let has_events = text(header::ACCEPT.as_str()).is_some_and(|accepted| accepted.contains("text/event-stream"));
     let follows = query.follow || has_events;
-    let last_seen = number("Last-Event-ID", text("last-event-id").filter(|id| has_events && !id.is_empty()))?;
+    let last_seen =
+        text("last-event-id").filter(|id| has_events && !id.is_empty()).map(|id| id.parse::<u64>()).transpose();
+    let last_seen =
+        last_seen.map_err(|_| RestError::bad_request("The header Last-Event-ID is not the number of a record."))?;
     let from = last_seen.map(|seen| seen.saturating_add(1)).or(number("from", query.from)?);
     let limit = number("limit", query.limit)?.unwrap_or(u64::MAX);
 

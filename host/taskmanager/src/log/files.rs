@@ -121,6 +121,14 @@ impl LogFiles {
         }
     }
 
+    pub(super) fn delete(&mut self, tenant: &TenantId) {
+        let folder = self.root.join(tenant.as_str());
+        self.idle.retain(|job| !job.starts_with(&folder));
+        if folder.exists() {
+            report(fs::remove_dir_all(&folder), &folder);
+        }
+    }
+
     /// Removes the oldest logs of ended jobs until the limit is met. Logs of running jobs stay.
     fn forget_old_jobs(&mut self) {
         while self.live.len() + self.idle.len() > self.jobs_max

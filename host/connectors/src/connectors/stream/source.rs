@@ -22,7 +22,7 @@ use crate::{ConnectorError, Reach, SourceContext, SourceReader};
 pub struct SourceOptions {
     /// The stream. It is created if there is none.
     name: String,
-    /// Where a job without state begins; by default with the oldest record.
+    /// Where a job begins that has no state, or whose next record has expired; by default with the oldest record.
     start: Option<Start>,
     /// Whether the source ends with the last record that the stream has when the job is submitted.
     #[serde(default)]

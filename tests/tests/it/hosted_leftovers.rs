@@ -1,0 +1,141 @@
+//! What is under way when a token, a tenant, a stream or a process ends.
+
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use millrace_client::api::ClusterJobs;
+use millrace_tests::answer::Answer;
+use millrace_tests::hosted::Hosted;
+use millrace_tests::jobs::Run;
+use millrace_tests::native_bundle::Pipe;
+use millrace_tests::raw_request::RawRequest;
+use millrace_tests::{checkpoints, side_by_side, wait};
+use millrace_types::JobStatus;
+use reqwest::Method;
+use serde_json::json;
+
+#[tokio::test]
+async fn nothing_outlasts_its_owner() -> Result<()> {
+    let mut hosted = Hosted::start(&[])?;
+    side_by_side!(
+        &hosted,
+        a_request_of_a_purged_tenant_does_not_reach_the_next,
+        a_revoked_token_gets_no_more_of_a_download,
+        a_purge_deletes_task_logs,
+        a_restarting_job_of_a_suspended_tenant_ends_and_leaves_its_checkpoint,
+        a_reader_can_tell_a_new_stream_from_the_deleted_one,
+        savepoints_among_the_files_count_as_files,
+    )?;
+    an_upload_that_a_kill_has_cut_off_frees_its_room(&mut hosted).await
+}
+
+async fn a_request_of_a_purged_tenant_does_not_reach_the_next(hosted: &Hosted) -> Result<()> {
+    let former = hosted.tenant("reused").await?;
+    let mut unfinished = Vec::new();
+    for (method, path) in [("POST", "/streams/s"), ("PUT", "/secrets/s"), ("PUT", "/files/s")] {
+        let mut request = RawRequest::begin(&former, method, path, "Content-Length: 2").await?;
+        request.write(b"x").await?;
+        unfinished.push(request);
+    }
+    hosted.admin.delete("/tenants/reused?purge=true").await?.ok()?;
+    let next = hosted.tenant("reused").await?;
+    for mut request in unfinished {
+        request.write(b"y").await?;
+        ensure!(request.status().await? >= 400);
+    }
+    for list in ["streams", "secrets", "files"] {
+        ensure!(next.get(&format!("/{list}")).await?.ok()?[list] == json!([]), "{list}");
+    }
+    Ok(())
+}
+
+async fn a_revoked_token_gets_no_more_of_a_download(hosted: &Hosted) -> Result<()> {
+    let owner = hosted.tenant("revoking").await?;
+    // More than the buffers of the sockets hold.
+    owner.put("/files/large", vec![7; 48 << 20]).await?.ok()?;
+    let made = owner.json(Method::POST, "/tokens", json!({ "role": "viewer" })).await?.ok()?;
+    let reader = hosted.user(made["token"].as_str().context("a token")?)?;
+    let download = reader.request(Method::GET, "/files/large").send().await?.error_for_status()?;
+    owner.delete(&format!("/tokens/{}", made["id"].as_str().context("an id")?)).await?.ok()?;
+    ensure!(download.bytes().await.is_err());
+    Ok(())
+}
+
+async fn a_purge_deletes_task_logs(hosted: &Hosted) -> Result<()> {
+    let user = hosted.tenant("printing").await?;
+    user.append("cards", "4111-PRIVATE").await?;
+    let job = user.start(Pipe::new(("stream", "name = \"cards\""), ("print", "")), Run::default()).await?;
+    let is_logged = async || Ok(user.client.log(&job, None, None).await?.log.contains("4111-PRIVATE").then_some(()));
+    wait::until("the record to be logged", is_logged).await?;
+    hosted.admin.delete("/tenants/printing?purge=true").await?.ok()?;
+    wait::until("no file to have the record", async || {
+        let found = Command::new("grep").args(["-rqs", "4111-PRIVATE"]).arg(hosted.folder.path()).status()?;
+        Ok((!found.success()).then_some(()))
+    })
+    .await
+}
+
+async fn a_restarting_job_of_a_suspended_tenant_ends_and_leaves_its_checkpoint(hosted: &Hosted) -> Result<()> {
+    let user = hosted.tenant("stuck").await?;
+    let pipe = || Pipe::new(("stream", "name = \"in\""), ("stream", "name = \"out\""));
+    let checkpointed = ("execution.checkpointing.interval", "300 ms");
+    let slowly = [
+        ("restart-strategy.type", "fixed-delay"),
+        ("restart-strategy.fixed-delay.attempts", "9"),
+        ("restart-strategy.fixed-delay.delay", "1 h"),
+    ];
+    let job = user.start(pipe(), Run { options: [&[checkpointed][..], &slowly].concat(), ..Run::default() }).await?;
+    checkpoints::wait_for(&user, &job, |figures| figures.completed > 0).await?;
+    user.delete("/streams/in").await?.ok()?;
+    let reaches = async |state| {
+        let all: ClusterJobs = hosted.admin.get("/cluster/jobs").await?.parsed()?;
+        Ok(all.jobs.into_iter().find(|listed| listed.job.jid == job && listed.job.state == state))
+    };
+    wait::until("the job to restart", async || reaches(JobStatus::Restarting).await).await?;
+    wait::until("advice on how to keep the state", async || {
+        let refusal = user.stop(&job).await.err().context("a failing job was stopped")?;
+        Ok(refusal.to_string().contains("run a new job with -s").then_some(()))
+    })
+    .await?;
+
+    let suspend = async |is: bool| hosted.admin.json(Method::PATCH, "/tenants/stuck", json!({ "suspended": is })).await;
+    suspend(true).await?.ok()?;
+    wait::until("the job to end", async || reaches(JobStatus::Failed).await).await?;
+    suspend(false).await?.ok()?;
+    let left = user.savepoints().await?.pop().context("no checkpoint is left")?;
+    user.append("in", "anew").await?;
+    user.start(pipe(), Run { from: Some(&left.id), options: vec![checkpointed], ..Run::default() }).await?;
+    ensure!(user.follow("out").await?.lines(1).await? == ["anew"]);
+    Ok(())
+}
+
+async fn a_reader_can_tell_a_new_stream_from_the_deleted_one(hosted: &Hosted) -> Result<()> {
+    let user = hosted.tenant("recreating").await?;
+    user.append("s", "old").await?;
+    let id = user.get("/streams/s").await?.header("Millrace-Stream").to_owned();
+    let go_on = || Answer::to(user.request(Method::GET, "/streams/s?from=1").header("Millrace-Stream", &id));
+    ensure!(go_on().await?.lines()?.is_empty());
+    user.delete("/streams/s").await?.ok()?;
+    user.append("s", "a\nb").await?;
+    go_on().await?.refused(410, "deleted")
+}
+
+async fn savepoints_among_the_files_count_as_files(hosted: &Hosted) -> Result<()> {
+    let user = hosted.limited("saving", json!({ "file-bytes": 20 << 10 })).await?;
+    let job = user.start(Pipe::IDLE, Run::default()).await?;
+    user.wait_running(&job).await?;
+    let path = format!("/jobs/{job}/savepoints");
+    let refused = wait::until("a savepoint to be refused", async || {
+        let answer = user.json(Method::POST, &path, json!({ "target-directory": "files://mine" })).await?;
+        Ok((!answer.is_success()).then_some(answer))
+    });
+    refused.await?.refused(429, "file-bytes")
+}
+
+async fn an_upload_that_a_kill_has_cut_off_frees_its_room(hosted: &mut Hosted) -> Result<()> {
+    let user = hosted.limited("uploading", json!({ "file-bytes": 1 << 20 })).await?;
+    let mut unfinished = RawRequest::begin(&user, "PUT", "/files/f", "Content-Length: 900000").await?;
+    unfinished.write(&vec![0; 800_000]).await?;
+    wait::until("the bytes to arrive", async || Ok((user.used("file-bytes").await? > 500_000).then_some(()))).await?;
+    hosted.kill_and_restart(&user)?.put("/files/f", vec![0; 900_000]).await?.ok().map(drop)
+}
