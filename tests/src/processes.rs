@@ -267,7 +267,11 @@ impl Processes {
     async fn found_running(&self, job: &str) -> Result<Option<usize>> {
         for vertex in &self.jobs.client.job(job).await?.vertices {
             for subtask in self.jobs.client.vertex(job, &vertex.id).await?.subtasks {
-                let runs_it = |process: &Process| process.announcement.contains(&subtask.taskmanager_id);
+                // A TaskManager that was declared lost comes back under a new id, which has its process id too.
+                let id = &subtask.taskmanager_id;
+                let runs_it = |process: &Process| {
+                    process.announcement.contains(id) || id.contains(&format!("-{}-", process.id()))
+                };
                 if let Some(found) = self.task_managers.iter().position(runs_it) {
                     return Ok(Some(found));
                 }

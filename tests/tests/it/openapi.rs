@@ -113,8 +113,7 @@ async fn no_request_that_the_description_allows_or_forbids_is_answered_by_a_faul
     dictionaries["waits"] = json!({ "values": [0, 10] });
     parameters["query.wait-ms"] = json!({ "dictionary": "waits", "probability": 1.0 });
     // A response that follows a stream has no end.
-    dictionaries["never"] = json!({ "values": ["false"] });
-    parameters["query.follow"] = json!({ "dictionary": "never", "probability": 1.0 });
+    parameters["query.follow"] = json!("false");
     let configuration = json!({
         // A stream of events has no end: only its beginning is checked.
         "max-stream-events": 1,

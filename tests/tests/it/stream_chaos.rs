@@ -2,6 +2,7 @@
 //! processes are killed and suspended. `MILLRACE_SEED=N` tells one story again; `just acceptance streams` tells more.
 
 mod clients;
+mod harms;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,64 +24,13 @@ use tokio::sync::watch;
 
 use crate::object_storage::stored_in;
 use clients::{Doors, Posted};
+use harms::Harm;
 
 const CLIENTS: u64 = 3;
 const ACCEPTANCE_STORIES: u64 = 20;
 
 /// Detects dead and silent TaskManagers sooner than by default.
 const HEARTBEATS: [&str; 4] = ["-D", "heartbeat.interval=200 ms", "-D", "heartbeat.timeout=2 s"];
-
-#[derive(Debug, Clone, Copy)]
-enum Harm {
-    KillLeader,
-    SuspendLeader,
-    KillTaskManager,
-    SuspendTaskManager,
-    KillEverything,
-}
-
-impl Harm {
-    const ALL: [Self; 5] =
-        [Self::KillLeader, Self::SuspendLeader, Self::KillTaskManager, Self::SuspendTaskManager, Self::KillEverything];
-
-    async fn befall(self, cluster: &mut Processes, job: &str) -> Result<()> {
-        match self {
-            Self::KillLeader => cluster.restart_job_manager().await,
-            Self::SuspendLeader => {
-                let leader = cluster.leader().await?;
-                let mut addresses: Vec<String> = cluster.job_managers.iter().map(|one| one.rest.clone()).collect();
-                let all = addresses.join(",");
-                addresses.remove(leader);
-                cluster.job_managers[leader].freeze()?;
-                cluster.speak_to(&addresses.join(","))?;
-                cluster.leader_after(leader).await?;
-                // The old leader wakes up with writes in hand, after the new one has written.
-                let before = checkpoints::wait_for(cluster, job, |figures| figures.latest.is_some()).await?;
-                checkpoints::wait_for(cluster, job, |figures| figures.latest > before.latest).await?;
-                cluster.job_managers[leader].thaw()?;
-                cluster.speak_to(&all)
-            }
-            Self::KillTaskManager => {
-                let victim = cluster.running(job).await?;
-                cluster.kill_task_manager(victim)?;
-                cluster.add_task_manager()
-            }
-            Self::SuspendTaskManager => {
-                let victim = cluster.running(job).await?;
-                cluster.task_managers[victim].freeze()?;
-                let is_missed = async || Ok(cluster.client.overview().await.ok().filter(|all| all.taskmanagers < 2));
-                wait::until("the TaskManager to be missed", is_missed).await?;
-                cluster.task_managers[victim].thaw()
-            }
-            Self::KillEverything => {
-                cluster.job_managers.iter_mut().try_for_each(|one| one.kill())?;
-                (0..2).try_for_each(|_| cluster.kill_task_manager(0))?;
-                cluster.replace_dead_job_managers()?;
-                (0..2).try_for_each(|_| cluster.add_task_manager())
-            }
-        }
-    }
-}
 
 async fn start_job(user: &User, from: &str, to: &str, random: &mut StdRng) -> Result<String> {
     let (from, to) = (format!("name = {from:?}"), format!("name = {to:?}"));
@@ -114,7 +64,7 @@ fn each_once(stream: &str, records: &[String], found: &[String]) -> Result<()> {
 
 async fn tell(seed: u64, folder: &std::path::Path) -> Result<()> {
     let mut random = StdRng::seed_from_u64(seed);
-    let mut harms = Harm::ALL;
+    let mut harms = Harm::all(seed);
     harms.shuffle(&mut random);
     let s3 = (seed % 4 == 3).then(S3Server::start).transpose()?;
     println!("MILLRACE_SEED={seed}: {harms:?}, {}", if s3.is_some() { "on S3" } else { "on a disk" });
