@@ -70,7 +70,11 @@ impl FileRoots {
         let roots = match &self.roots {
             _ if *tenant == TenantId::default_tenant() => self.roots.clone(),
             Roots::Unrestricted => Roots::Only(Arc::from([])),
-            Roots::Only(roots) => Roots::Only(roots.iter().map(|root| root.join(tenant.as_str())).collect()),
+            Roots::Only(roots) => {
+                // A folder with another root in it has the files of other tenants.
+                let own = roots.iter().map(|root| root.join(tenant.as_str()));
+                Roots::Only(own.filter(|own| !roots.iter().any(|root| root.starts_with(own))).collect())
+            }
         };
         Self { roots, ..self.clone() }
     }
@@ -143,6 +147,16 @@ impl FileRoots {
     /// Returns whether deleting a folder would delete one of the cluster's.
     pub fn encloses_reserved(&self, folder: &Path) -> bool {
         self.reserved.iter().any(|reserved| reserved.path.starts_with(folder))
+    }
+
+    /// Returns whether a folder has a root or files of the cluster in it, or is one of the cluster's entries in a shared
+    /// folder. Does blocking IO.
+    pub fn overlaps(&self, folder: &Path) -> bool {
+        let folder = Reserved::whole(folder).canonical().path;
+        let mut with_entries = self.reserved.iter().filter(|reserved| matches!(reserved.contents, Contents::Named(_)));
+        self.encloses_reserved(&folder)
+            || self.folders().iter().any(|root| root.starts_with(&folder))
+            || with_entries.any(|reserved| Reserved { is_shared: true, ..reserved.clone() }.holds(&folder))
     }
 
     /// Allows these folders and all below them. Does blocking IO.

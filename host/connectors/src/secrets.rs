@@ -172,8 +172,12 @@ impl Secrets {
         let Some(path) = self.folder.as_ref().map(|folder| folder.join(name)) else { return Ok(None) };
         match blocking(move || Ok(std::fs::read(path))).await? {
             Ok(bytes) => Ok(Some(bytes)),
-            // The folder of another tenant may have the name.
-            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory) => Ok(None),
+            // A tenant may have the name of the default tenant's secret.
+            Err(error)
+                if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory) =>
+            {
+                Ok(None)
+            }
             Err(error) => Err(missing(name, &error.to_string())),
         }
     }

@@ -358,7 +358,10 @@ impl StateArgs {
             ClaimModeArg::NoClaim => "NO_CLAIM".to_owned(),
             ClaimModeArg::Claim => "CLAIM".to_owned(),
         });
-        recovery_options(make_absolute(path, folder), claim, self.allow_non_restored_state.then_some(true))
+        // The cluster looks up the id of one of its savepoints.
+        let is_id = !path.contains('/') && !folder.join(path).exists();
+        let path = if is_id { path.clone() } else { make_absolute(path, folder) };
+        recovery_options(path, claim, self.allow_non_restored_state.then_some(true))
     }
 }
 

@@ -195,6 +195,8 @@ impl Gate {
             parts.headers.remove(name);
         }
         parts.headers.remove(header::HOST);
+        // The relay sends the body at once. A leader that expected it to wait would refuse it by closing the connection.
+        parts.headers.remove(header::EXPECT);
         parts.headers.insert(FORWARDED, HeaderValue::from_static("1"));
         if self.options.authentication && self.options.has_credentials {
             parts.headers.insert(NEEDS_TOKEN, HeaderValue::from_static("1"));

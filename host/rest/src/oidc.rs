@@ -17,6 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
 use millrace_http::{Proxies, SetupError, Tls};
@@ -98,9 +99,10 @@ struct Keys {
 }
 
 impl Keys {
-    /// Returns whether to fetch the keys again before looking for this key.
-    fn is_stale_for(&self, kid: &str) -> bool {
-        let is_missing = self.set.as_ref().is_none_or(|set| !kid.is_empty() && set.keys.find(kid).is_none());
+    /// Returns whether to fetch the keys again before looking for this key. `None`: a known key did not fit.
+    fn is_stale_for(&self, kid: Option<&str>) -> bool {
+        let is_missing =
+            self.set.as_ref().zip(kid).is_none_or(|(set, kid)| !kid.is_empty() && set.keys.find(kid).is_none());
         let age = if is_missing { REFRESH_MIN } else { REFRESH_AFTER };
         self.fetched_at.is_none_or(|at| at.elapsed() >= age)
     }
@@ -166,8 +168,7 @@ impl Oidc {
             None if role == Role::Admin => TenantId::default_tenant(),
             None => return Err(unauthorized(&format!("it has no claim \"{}\"", self.options.tenant_claim))),
         };
-        let expires_at =
-            claims.get("exp").and_then(Value::as_u64).map(|seconds| Timestamp(seconds.saturating_mul(1_000)));
+        let expires_at = claims.get("exp").and_then(Value::as_f64).map(|seconds| Timestamp((seconds * 1e3) as u64));
         let subject = claims.get("sub").and_then(Value::as_str).map(str::to_owned);
         Ok(Principal { tenant, role, token: None, subject, expires_at, scope: TokenScope::Role })
     }
@@ -179,12 +180,17 @@ impl Oidc {
             return Err(unauthorized(&format!("its signature algorithm {:?} is not accepted", header.alg)));
         }
         let kid = header.kid.unwrap_or_default();
-        let keys = &self.published(&kid).await?.keys;
-        // A provider with a single key need not name it.
-        let key = keys.find(&kid).or_else(|| keys.keys.first().filter(|_| kid.is_empty() && keys.keys.len() == 1));
-        let key = key.ok_or_else(|| unauthorized("the provider has no such key"))?;
-        let key = DecodingKey::from_jwk(key).map_err(|error| unauthorized(&error.to_string()))?;
-        let decoded = decode(token, &key, &self.validation(header.alg, audience));
+        let verify = |keys: &JwkSet| {
+            // A provider with a single key need not name it.
+            let key = keys.find(&kid).or_else(|| keys.keys.first().filter(|_| kid.is_empty() && keys.keys.len() == 1));
+            key.map(|key| decode(token, &DecodingKey::from_jwk(key)?, &self.validation(header.alg, audience)))
+        };
+        let mut decoded = verify(&self.published(Some(&kid)).await?.keys);
+        // Some providers give a new key the id of the old one.
+        if matches!(&decoded, Some(Err(error)) if *error.kind() == ErrorKind::InvalidSignature) {
+            decoded = verify(&self.published(None).await?.keys);
+        }
+        let decoded = decoded.ok_or_else(|| unauthorized("the provider has no such key"))?;
         decoded.map(|decoded| decoded.claims).map_err(|error| unauthorized(&error.to_string()))
     }
 
@@ -215,7 +221,7 @@ impl Oidc {
     }
 
     /// Returns the provider's keys and endpoints. Fetches them again if the cached keys are stale or lack `kid`.
-    async fn published(&self, kid: &str) -> Result<Arc<Published>, RestError> {
+    async fn published(&self, kid: Option<&str>) -> Result<Arc<Published>, RestError> {
         let known = self.lock_keys().clone();
         if known.is_stale_for(kid) {
             let _turn = self.asking.lock().await;

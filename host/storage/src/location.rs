@@ -165,7 +165,11 @@ impl S3Roots {
     pub fn of_tenant(&self, tenant: &TenantId) -> Self {
         match self {
             _ if *tenant == TenantId::default_tenant() => self.clone(),
-            Self::Only(roots) => Self::Only(roots.iter().map(|root| root.join(tenant.as_str())).collect()),
+            Self::Only(roots) => {
+                // A prefix with another root below it has the state of other tenants.
+                let own = roots.iter().map(|root| root.join(tenant.as_str()));
+                Self::Only(own.filter(|own| !roots.iter().any(|root| root.is_within(own))).collect())
+            }
             Self::None | Self::Unrestricted => Self::None,
         }
     }

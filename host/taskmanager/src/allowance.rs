@@ -15,8 +15,11 @@ use tokio::time::Instant;
 /// For how long a tenant can save up unused processor time.
 const CREDIT_MAX: Duration = Duration::from_millis(500);
 
+/// One call may add about so much state before a quota refuses it by name.
+const RESTORED_BYTES_MIN: u64 = 64 * 1024 * 1024;
+
 /// Longest pause. A task takes part in no checkpoint meanwhile.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 /// What all tasks of a tenant use on this TaskManager.
 #[derive(Debug)]
@@ -80,13 +83,21 @@ impl Allowance {
         self.totals.state_disk_bytes.fetch_add(after.disk.wrapping_sub(before.disk), Ordering::Relaxed);
     }
 
+    /// Returns a bound for one backend in memory, well above the quotas. They are checked only after a restore.
+    pub(crate) fn restored_bytes_max(&self) -> u64 {
+        let quotas = self.state_bytes_max.into_iter().chain(self.memory.as_ref().map(|(limit, ..)| *limit));
+        quotas.min().map_or(u64::MAX, |limit| limit.saturating_mul(2).max(RESTORED_BYTES_MIN))
+    }
+
     /// Checks the tenant's state against its quotas. The error has the excess in bytes.
     pub(crate) fn check_state(&self) -> Result<(), (u64, Box<Failure>)> {
         let in_memory = self.totals.state_memory_bytes.load(Ordering::Relaxed);
         let state = in_memory + self.totals.state_disk_bytes.load(Ordering::Relaxed);
         let exceeded = |quota: Quota, limit: u64, used: u64, what: &str, remedy: &str| {
             let message = format!("{}: {what} take {} on this TaskManager", quota.reached(limit), format_bytes(used));
-            let remedy = format!("{remedy}give state a time to live, or ask an admin of the cluster for more");
+            let remedy = format!(
+                "{remedy}give state a time to live, or ask an admin of the cluster for more and run the job anew"
+            );
             Err((used - limit, Box::new(Failure::new(FailureKind::Quota, message).with_remedy(remedy))))
         };
         if let Some(limit) = self.state_bytes_max.filter(|limit| state > *limit) {

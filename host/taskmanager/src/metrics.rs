@@ -247,8 +247,7 @@ impl TaskMetrics {
         let now = self.began.elapsed();
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
         let (taken_at, before) = *used;
-        // The host's time is a difference of two counters that are updated at different moments, so it may shrink.
-        let more = self.used_so_far() - before;
+        let more = self.used_so_far(before.host_processor_us) - before;
         used.0 = now;
         used.1 += more;
         let memory_bytes: u64 =
@@ -260,10 +259,14 @@ impl TaskMetrics {
         Usage { memory_kib_ms, live_state_kib_ms: Usage::kib_ms(state_bytes, since_ms), ..more }
     }
 
-    fn used_so_far(&self) -> Usage {
+    /// `host_us` is the host's time that is billed already.
+    fn used_so_far(&self, host_us: u64) -> Usage {
         let of = |operator: &OperatorMetrics, counter| operator.counters[usize::from(counter)].load(Ordering::Relaxed);
         let guests_ns: u64 = self.operators.values().map(|operator| of(operator, OperatorCounter::CpuNs)).sum();
-        let host_ns = self.processor_ns.load(Ordering::Relaxed).saturating_sub(guests_ns);
+        // Guests are timed by the clock, which also runs while their thread waits for a processor. So their time only
+        // divides the task's.
+        let task_us = self.processor_ns.load(Ordering::Relaxed) / 1_000;
+        let processor_us = (guests_ns / 1_000).min(task_us.saturating_sub(host_us));
         // A record counts where it enters the job. The host does not see records between fused operators, so for a
         // source in a guest it counts those that first leave the guest.
         let chain =
@@ -271,13 +274,7 @@ impl TaskMetrics {
         let mut emitted =
             chain.map(|operator| (of(operator, OperatorCounter::RecordsOut), of(operator, OperatorCounter::BytesOut)));
         let (records, bytes) = emitted.find(|(records, _)| *records > 0).unwrap_or_default();
-        Usage {
-            processor_us: guests_ns / 1_000,
-            host_processor_us: host_ns / 1_000,
-            records,
-            bytes,
-            ..Usage::default()
-        }
+        Usage { processor_us, host_processor_us: task_us - processor_us, records, bytes, ..Usage::default() }
     }
 
     /// Returns all cumulative counters: those of the task, then of each operator, then of the gates.
@@ -344,15 +341,21 @@ mod tests {
 
     #[test]
     fn usage_is_told_once() {
-        let metrics = TaskMetrics::new([NodeId(1), NodeId(2)]);
+        let metrics = TaskMetrics::new([NodeId(1), NodeId(2)]).with_source(Some(NodeId(1)));
         // A source hands three records to the next operator, which drops one.
         metrics.operator_out(NodeId(1), 3, 30);
         metrics.operator_in(NodeId(2), 3, 30);
         metrics.operator_out(NodeId(2), 2, 20);
         metrics.operator(NodeId(2)).unwrap().add(OperatorCounter::CpuNs, 5_000);
+        metrics.add_processor_time(7_000);
         let used = metrics.take_usage();
         assert_eq!((used.records, used.bytes, used.processor_us), (3, 30, 5));
         assert_eq!(Usage { memory_kib_ms: 0, ..metrics.take_usage() }, Usage::default());
+        // The guest's thread has mostly waited for a processor.
+        metrics.operator(NodeId(2)).unwrap().add(OperatorCounter::CpuNs, 90_000);
+        metrics.add_processor_time(10_000);
+        let more = metrics.take_usage();
+        assert_eq!((used.host_processor_us, more.processor_us, more.host_processor_us), (2, 10, 0));
     }
 
     #[test]

@@ -139,3 +139,22 @@ async fn an_upload_that_a_kill_has_cut_off_frees_its_room(hosted: &mut Hosted) -
     wait::until("the bytes to arrive", async || Ok((user.used("file-bytes").await? > 500_000).then_some(()))).await?;
     hosted.kill_and_restart(&user)?.put("/files/f", vec![0; 900_000]).await?.ok().map(drop)
 }
+
+#[tokio::test]
+async fn no_name_gives_a_tenant_the_folders_of_others() -> Result<()> {
+    let outer = tempfile::tempdir()?;
+    let inner = outer.path().join("team");
+    std::fs::create_dir_all(inner.join("acme"))?;
+    std::fs::write(inner.join("acme/private"), "of acme")?;
+    let roots = format!("file.roots={}:{}", outer.path().display(), inner.display());
+    let hosted = Hosted::start(&[&roots, "execution.checkpointing.savepoint-dir={}/data"])?;
+    hosted.admin.json(Method::POST, "/tenants", json!({ "name": "blobs" })).await?.refused(409, "in use")?;
+    let team = hosted.tenant("team").await?;
+    team.put("/files/own", "of team").await?.ok()?;
+    team.get("/files/acme/private").await?.refused(404, "")?;
+    let private = format!("paths = [\"{}\"]", inner.join("acme/private").display());
+    ensure!(team.collect(("file", &private), "raw").await.is_err());
+    hosted.admin.delete("/tenants/team?purge=true").await?.ok()?;
+    ensure!(inner.join("acme/private").exists());
+    Ok(())
+}

@@ -28,7 +28,10 @@ pub(crate) struct Target {
 
 /// Checks a webhook against the tenant's grants and secrets as they are now.
 pub(crate) async fn target(webhook: &Webhook, reach: &Reach) -> Result<Target, String> {
-    let explain = |error: ConnectorError| format!("{error}: {}", error.remedy().unwrap_or_default());
+    let explain = |error: ConnectorError| match error.remedy().filter(|remedy| !remedy.is_empty()) {
+        Some(remedy) => format!("{error}: {remedy}"),
+        None => error.to_string(),
+    };
     let url = Url::parse(&webhook.url).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     let url = url.filter(|url| url.username().is_empty() && url.password().is_none());
     let url = url.ok_or("the webhook's URL is not valid: write https://HOST/PATH, without a user name")?;

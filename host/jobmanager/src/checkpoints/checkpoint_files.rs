@@ -84,7 +84,7 @@ pub(crate) async fn read_pointer(
     if payload.len() as u64 != pointer.metadata_bytes || xxh3_64(&payload) != pointer.metadata_checksum {
         return Err(unreadable(format!("{}/_metadata has changed since it was written", pointer.folder)));
     }
-    let Description { mut checkpoint, .. } = decode(location, &payload)?;
+    let Description { mut checkpoint, .. } = Description::decode(&payload).map_err(undecodable(location))?;
     if checkpoint.id != pointer.id {
         return Err(unreadable(format!("{} is checkpoint {}, and not {}", pointer.folder, checkpoint.id, pointer.id)));
     }
@@ -98,7 +98,7 @@ pub(crate) async fn read_pointer(
 /// Reads a savepoint, or any job's retained checkpoint, at a location that a client named.
 pub(crate) async fn read_foreign(storage: &StorageAccess, location: &StorageLocation) -> Result<Description, Failure> {
     let payload = read_payload(storage, location).await?;
-    let mut description = decode(location, &payload)?;
+    let mut description = Description::decode_foreign(payload).await.map_err(undecodable(location))?;
     let folder = files_folder(location, &description.checkpoint);
     description.checkpoint.folder = Some(folder.to_string().into());
     Ok(description)
@@ -199,7 +199,8 @@ async fn needed_beside(job_folder: &CheckpointStore, without: &StorageLocation) 
         let described = match job_folder.read_metadata(Some(&name)).await {
             // The checkpoint was never complete, so it needs no files.
             Err(CheckpointStoreError::Missing { .. }) => continue,
-            read => read.map_err(of_store).and_then(|payload| decode(&location, &payload)),
+            Err(error) => Err(of_store(error)),
+            Ok(payload) => Description::decode_foreign(payload).await.map_err(undecodable(&location)),
         };
         let other = described.map_err(|failure| {
             let message = format!("nothing was deleted, since {location} may need the same files: {}", failure.message);
@@ -215,11 +216,11 @@ async fn read_payload(storage: &StorageAccess, location: &StorageLocation) -> Re
     open(storage, location, false).await?.read_metadata(None).await.map_err(of_store)
 }
 
-fn decode(location: &StorageLocation, payload: &[u8]) -> Result<Description, Failure> {
-    Description::decode(payload).map_err(|error| {
+fn undecodable(location: &StorageLocation) -> impl Fn(String) -> Failure {
+    move |error| {
         unreadable(format!("{location}/_metadata cannot be read: {error}"))
             .with_remedy("it was written by another version of Millrace, or is damaged: use another snapshot")
-    })
+    }
 }
 
 pub(super) async fn open(

@@ -61,21 +61,22 @@ pub(crate) async fn named(
     Ok((folder, found))
 }
 
-/// Reads the savepoint or checkpoint that a run starts from, if any.
+/// Reads the savepoint or checkpoint that a run starts from, if any. Also returns the job that has written it.
 pub(crate) async fn start_from(
     options: &JobManagerOptions,
     tenant: &TenantId,
     settings: &RunSettings,
-) -> Result<Option<StartFrom>, DispatcherError> {
+) -> Result<Option<(StartFrom, JobId)>, DispatcherError> {
     let recovery = settings.recovery();
     let Some(path) = recovery.path.as_deref() else { return Ok(None) };
     let (folder, description) = named(options, tenant, path).await?;
     let location = folder.to_string().into();
-    Ok(Some(StartFrom {
+    let start = StartFrom {
         from: StoredCheckpoint { checkpoint: Arc::new(description.checkpoint), location },
         allow_non_restored_state: recovery.allow_non_restored_state,
         claim: recovery.claim == ClaimMode::Claim,
-    }))
+    };
+    Ok(Some((start, description.job)))
 }
 
 /// Returns a job's own readable checkpoints, the newest last. Skips unreadable checkpoints, so that the job falls back

@@ -81,7 +81,7 @@ impl TenantDispatcher {
         let checkpoints = settings.checkpoint_options(&services.options)?;
         // Held until the job is recorded.
         let _held = services.folders.hold(&self.tenant, &settings).await?;
-        let start_from = start::start_from(&services.options, &self.tenant, &settings).await?;
+        let (start_from, saved_by) = start::start_from(&services.options, &self.tenant, &settings).await?.unzip();
         if let Some(start) = start_from.as_ref().filter(|start| start.claim) {
             services.folders.check_claim(&self.tenant, &start.from.location, request.job).await?;
         }
@@ -102,7 +102,8 @@ impl TenantDispatcher {
             true => self.decide_starts(job, &plan.job_graph, from, &folder, checkpoints.interval_ms.is_some()).await?,
             false => SourceStarts::read(&services.options.storage, &folder).await?.unwrap_or_default(),
         };
-        let notes = starts.notes.clone();
+        let foreign = from.filter(|_| saved_by.is_some_and(|job| self.job(job).is_err()));
+        let notes = starts.notes.iter().cloned().chain(foreign.and_then(warnings::of_foreign)).collect();
         let name = settings.name().unwrap_or(&plan.stream_graph.name).to_owned();
         let encode = |error: postcard::Error| DispatcherError::Internal(format!("a graph cannot be encoded: {error}"));
         let submitted_at = clock::now();

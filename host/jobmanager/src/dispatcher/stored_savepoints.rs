@@ -113,7 +113,8 @@ impl TenantDispatcher {
     async fn store_savepoint(&self, archive: File) -> Result<StoredSavepoint, DispatcherError> {
         let options = &self.services.options;
         let archive = SavepointArchive::open(archive).await?;
-        let Description { job, checkpoint, .. } = Description::decode(archive.metadata())
+        let Description { job, checkpoint, .. } = Description::decode_foreign(archive.metadata().clone())
+            .await
             .map_err(|reason| ArchiveError::Invalid(format!("its _metadata cannot be read: {reason}")))?;
         if !checkpoint.kind.is_savepoint() {
             return Err(ArchiveError::Invalid("it is a checkpoint".to_owned()).into());

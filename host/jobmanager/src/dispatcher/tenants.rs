@@ -45,6 +45,15 @@ impl Dispatcher {
                 "{tenant} could be the name of a folder with a savepoint or checkpoints: choose another name"
             )));
         }
+        let options = &self.services.options;
+        if let Some(folder) = state_folders(options, &tenant)
+            .find(|folder| tenant != TenantId::default_tenant() && overlaps(options, folder))
+        {
+            let text = format!(
+                "the checkpoints or savepoints of {tenant} would lie in {folder}, which is in use: choose another name"
+            );
+            return Err(DispatcherError::Conflict(text));
+        }
         self.services.records.write(Command::AddTenant { tenant, at: clock::now() }).await?;
         Ok(())
     }
@@ -160,22 +169,25 @@ impl TenantDispatcher {
     }
 }
 
+fn state_folders(options: &JobManagerOptions, tenant: &TenantId) -> impl Iterator<Item = StorageLocation> {
+    [&options.checkpoint_dir].into_iter().chain(&options.savepoint_dir).map(|folder| of_tenant(folder, tenant))
+}
+
+/// A tenant may have the name of a folder that the cluster or a file root lies in.
+fn overlaps(options: &JobManagerOptions, folder: &StorageLocation) -> bool {
+    options.reach.files.overlaps(std::path::Path::new(&folder.to_string()))
+}
+
 /// Returns the folders of the cluster's storage and of S3 that have a tenant's data.
 fn stored_folders(options: &JobManagerOptions, tenant: &TenantId) -> Vec<StorageLocation> {
-    let of_state =
-        [&options.checkpoint_dir].into_iter().chain(&options.savepoint_dir).map(|folder| of_tenant(folder, tenant));
     let in_s3 = match options.s3_roots.of_tenant(tenant) {
         S3Roots::Only(roots) => roots,
         S3Roots::None | S3Roots::Unrestricted => Vec::new(),
     };
     let of_secrets = options.reach.secrets.folder_of(tenant).and_then(|folder| std::path::absolute(folder).ok());
     let of_secrets = of_secrets.filter(|folder| folder.is_dir()).map(StorageLocation::Local);
-    let roots = options.reach.files.of_tenant(tenant);
-    let shared = of_state.chain(in_s3).chain(of_secrets).filter(|folder| {
-        // A tenant may have the name of a folder that the cluster or a file root lies in.
-        let path = std::path::PathBuf::from(folder.to_string());
-        !roots.encloses_reserved(&path) && !options.reach.files.folders().iter().any(|root| root.starts_with(&path))
-    });
+    let shared =
+        state_folders(options, tenant).chain(in_s3).chain(of_secrets).filter(|folder| !overlaps(options, folder));
     shared.chain([folders::stored(options, tenant)]).collect()
 }
 

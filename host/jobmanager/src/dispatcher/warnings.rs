@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use millrace_connectors::{sink, source};
 use millrace_graph::{NodeKind, StreamGraph, StreamNode};
-use millrace_types::{JobId, NodeId};
+use millrace_job_core::CompletedCheckpoint;
+use millrace_types::{JobId, NodeId, SnapshotKind};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
@@ -31,6 +32,15 @@ impl TenantDispatcher {
         }));
         Ok(warnings)
     }
+}
+
+/// Returns the warning about a savepoint that may be from another tenant or cluster. Only a stop commits its output.
+pub(crate) fn of_foreign(saved: &CompletedCheckpoint) -> Option<String> {
+    let mut snapshots = saved.operators.values().flat_map(|operator| operator.subtasks.values());
+    let has_output = snapshots.any(|snapshot| !snapshot.committables.is_empty());
+    let warning = "the savepoint was taken while its job went on, and its last output was not committed yet. If that \
+                   lies in another cluster, this job cannot commit it: move a job with `millrace stop`";
+    (has_output && saved.kind == SnapshotKind::Savepoint { stop: false }).then(|| warning.to_owned())
 }
 
 /// Returns the warnings about a job with this graph. Ignores guest sources, since their boundedness is unknown.

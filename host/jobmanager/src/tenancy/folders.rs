@@ -29,7 +29,9 @@ pub(crate) fn streams(options: &JobManagerOptions, tenant: &TenantId) -> Storage
 /// Returns what `files://` stands for.
 pub(crate) fn own_folder(options: &JobManagerOptions, tenant: &TenantId) -> Option<OwnFolder> {
     // The root `/` allows everything, but is no place for new folders.
-    let root = options.reach.files.folders().first().filter(|root| root.parent().is_some());
+    let roots = options.reach.files.folders();
+    let has_root = |root: &&PathBuf| roots.iter().any(|other| other.starts_with(root.join(tenant.as_str())));
+    let root = roots.iter().find(|root| !has_root(root)).filter(|root| root.parent().is_some());
     let (path, is_stored) = match (root, stored(options, tenant)) {
         (Some(root), _) => (root.join(tenant.as_str()), false),
         (None, StorageLocation::Local(stored)) => (stored.join("files"), true),

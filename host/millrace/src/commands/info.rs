@@ -5,6 +5,7 @@ use millrace_client::api::PlanResponse;
 use millrace_connectors::Reach;
 use millrace_graph::{JobGraph, NodeKind, SlotSharing};
 use millrace_jobmanager::{InstanceQuotas, PlanInput, Planner};
+use millrace_protocol::OwnFolder;
 use millrace_rest::plan_of;
 use millrace_sandbox::{CompilerCommand, Sandbox, SandboxOptions};
 use millrace_storage::{Bundle, BundleLimits, read_bundle};
@@ -32,9 +33,11 @@ pub(crate) async fn run(options: Info) -> Result<()> {
         None => None,
     };
     let components = bundle.components.iter().map(|(name, component)| (name.clone(), component.digest)).collect();
+    // Planning runs locally with the user's own permissions, and the working folder stands in for the tenant's.
+    let own = OwnFolder { path: std::env::current_dir()?.to_string_lossy().into_owned(), is_stored: false };
+    let reach = Reach { files: Reach::unrestricted().files.with_own(Some(&own)), ..Reach::unrestricted() };
     let input = PlanInput {
-        // Planning runs locally with the user's own permissions.
-        reach: &Reach::unrestricted(),
+        reach: &reach,
         quotas: InstanceQuotas::default(),
         manifest: &bundle.manifest,
         components: &components,

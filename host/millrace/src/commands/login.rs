@@ -20,7 +20,11 @@ pub(crate) async fn run(options: Login) -> Result<()> {
         bail!("no cluster is called \"{name}\" here: `millrace login {name} -m HOST:PORT` adds it");
     }
     let mut found = clusters::resolve(&args)?;
-    if found.token.is_none() {
+    if args.jobmanager.is_some() && args.token.is_none() && found.token.is_some() {
+        // That token is another login's at this address, and serves only if none is entered.
+        let entered = prompt::hidden_line("Token").context("cannot read the token")?;
+        found.token = Some(entered.trim().to_owned()).filter(|token| !token.is_empty()).or(found.token);
+    } else if args.token.is_none() {
         match clusters::client(&args, &ClientOptions::default())?.session().await {
             Err(error) if error.is_status(401) => found.token = Some(ask_for_token()?),
             // A cluster without authentication answers without a token.

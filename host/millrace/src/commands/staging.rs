@@ -38,6 +38,13 @@ impl Staging {
         for path in uploads {
             Path::new(path).metadata().with_context(|| format!("cannot read {path}"))?;
         }
+        for path in downloads {
+            let is_used = Path::new(path).read_dir().is_ok_and(|mut entries| entries.next().is_some());
+            ensure!(
+                !is_used,
+                "--download {path}: the folder has files, which would mix with this run's: name another one"
+            );
+        }
         let folder = format!("runs/{}", fresh_id());
         let all: BTreeSet<&String> = uploads.iter().chain(downloads).collect();
         let placed = |paths: &[String]| {

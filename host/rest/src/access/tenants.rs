@@ -94,10 +94,12 @@ fn endpoints(stated: &TenantGrants) -> Result<BTreeSet<Grant>, String> {
 /// `PUT /tenants/:tenant/grants`.
 async fn set_grants(
     State(state): State<RestState>,
+    audit: Audit,
     Path(name): Path<String>,
     Body(stated): Body<TenantGrants>,
 ) -> Answer<Empty> {
     let endpoints = endpoints(&stated).map_err(RestError::bad_request)?;
+    audit.name("grant", &endpoints);
     state
         .dispatcher
         .set_grants(&tenant_of(&name)?, Grants { endpoints, env: stated.env.into_iter().collect() })
@@ -154,9 +156,12 @@ async fn remove_tenant(
 /// `PATCH /tenants/:tenant/quotas`: changes the quotas that are named; `null` removes a limit.
 async fn set_quotas(
     State(state): State<RestState>,
+    audit: Audit,
     Path(name): Path<String>,
     Body(quotas): Body<BTreeMap<Quota, Option<u64>>>,
 ) -> Answer<Empty> {
+    let shown = |limit: &Option<u64>| limit.map_or_else(|| "none".to_owned(), |limit| limit.to_string());
+    audit.name("quota", quotas.iter().map(|(quota, limit)| format!("{}={}", quota.name(), shown(limit))));
     state.dispatcher.set_quotas(tenant_of(&name)?, quotas).await?;
     Ok(Json(Empty {}))
 }

@@ -57,7 +57,7 @@ impl<'a> ProviderLogin<'a> {
 
     /// Returns where the browser goes to sign in. The provider checks `redirect_uri` against the registration.
     pub(crate) async fn begin(&self, redirect_uri: &str) -> Result<ProviderRedirect, RestError> {
-        let published = self.oidc.published("").await?;
+        let published = self.oidc.published(Some("")).await?;
         let url = published.discovery.authorization_endpoint.as_deref().and_then(|url| Url::parse(url).ok());
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
         let mut url = url.ok_or_else(|| failed("it names no authorization_endpoint"))?;
@@ -81,7 +81,7 @@ impl<'a> ProviderLogin<'a> {
         let oidc = self.oidc;
         let _turn =
             oidc.sign_ins.try_acquire().map_err(|_| RestError::try_again("Many users are signing in: try again"))?;
-        let discovery = &oidc.published("").await?.discovery;
+        let discovery = &oidc.published(Some("")).await?.discovery;
         let Tokens { id_token, access_token, error, error_description } = self.redeem(discovery, code).await?;
         if let Some(error) = error {
             let text = format!(

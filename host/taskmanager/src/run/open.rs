@@ -413,6 +413,10 @@ impl Opener<'_> {
         let settings = &self.task.settings;
         let subtask = self.task.attempt.subtask;
         let vertex = &self.task.vertex;
+        let mut limits = self.environment.state_limits.clone();
+        if settings.state_backend == StateBackendKind::Hashmap {
+            limits.total_bytes_max = limits.total_bytes_max.min(self.shared.allowance.restored_bytes_max());
+        }
         let mut backend = KeyedBackend::open(BackendOptions {
             storage: match settings.state_backend {
                 StateBackendKind::Hashmap => Storage::Hashmap,
@@ -420,7 +424,7 @@ impl Opener<'_> {
             },
             key_groups: KeyGroupRange::of_subtask(subtask, vertex.parallelism, vertex.max_parallelism),
             max_parallelism: vertex.max_parallelism,
-            limits: self.environment.state_limits.clone(),
+            limits,
         })
         .map_err(Failure::from)?;
         backend.set_tracking(settings.checkpoints.periodic);

@@ -17,7 +17,7 @@ import { isStreamName, NAME_RULE } from "./names";
 
 const COLUMNS: TableColumn<StreamInfo>[] = [
   { label: "Name", cell: ({ name }) => <Link to={["stream", name]}>{name}</Link> },
-  { label: "Records", numeric: true, cell: ({ first, next }) => formatCount(next - first) },
+  { label: "Records", numeric: true, cell: ({ first, next, error }) => error ?? formatCount(next - first) },
   { label: "Size", numeric: true, cell: ({ bytes }) => formatBytes(bytes) },
   { label: "Retention", numeric: true, cell: (stream) => writeSpan(stream["retention-ms"]) },
   { label: "Created", numeric: true, cell: (stream) => formatDateTime(stream["created-at"]) },

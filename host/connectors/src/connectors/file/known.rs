@@ -9,9 +9,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::compression::Codec;
 use super::mark::{Fingerprint, Mark};
+use super::options::FileSourceOptions;
 use super::split::unreadable;
 use super::stamp::FoundFile;
-use crate::ConnectorError;
+use crate::{ConnectorError, FileRoots, OWN_FOLDER_SCHEME};
 
 /// What a source has listed.
 pub enum Seen {
@@ -140,13 +141,23 @@ impl Seen {
         })
     }
 
-    pub fn encode(self) -> Result<Vec<u8>, ConnectorError> {
+    /// For a source with `files://` paths, the folder that they stand for follows.
+    pub fn encode(self, options: &FileSourceOptions, roots: &FileRoots) -> Result<Vec<u8>, ConnectorError> {
         let stored = match self {
             Self::Files(files) => Stored::V2(files),
             Self::Paths(paths) => Stored::PathsV2(paths),
         };
-        postcard::to_stdvec(&stored).map_err(unreadable)
+        let own = roots.own_folder().filter(|_| options.paths.iter().any(|path| path.starts_with(OWN_FOLDER_SCHEME)));
+        let mut bytes = postcard::to_stdvec(&stored).map_err(unreadable)?;
+        bytes.extend(own.map_or(&[][..], |own| own.as_os_str().as_bytes()));
+        Ok(bytes)
     }
+}
+
+/// Returns the folder that `files://` stood for when an encoded [`Seen`] was listed.
+pub fn own_folder_of(seen: &[u8]) -> Result<Option<&Path>, ConnectorError> {
+    let (_, folder) = postcard::take_from_bytes::<Stored>(seen).map_err(unreadable)?;
+    Ok((!folder.is_empty()).then(|| Path::new(std::ffi::OsStr::from_bytes(folder))))
 }
 
 /// Returns the checksum of a path.

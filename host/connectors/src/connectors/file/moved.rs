@@ -3,57 +3,51 @@
 //! Invariant: a split moves only to a file with the same name in the folder and the same bytes. Without one, the job
 //! does not start, since it would leave out the rest of the file.
 
+use std::collections::HashMap;
 use std::path::Path;
 
 use super::content::Content;
-use super::known::Seen;
+use super::known::{Seen, name_of, own_folder_of};
 use super::options::FileSourceOptions;
 use super::split::{FileSplit, Marks};
 use super::stamp::FoundFile;
 use crate::connector::Saved;
-use crate::{ConnectorError, FileRoots, OWN_FOLDER_SCHEME};
+use crate::{ConnectorError, FileRoots};
 
-/// Returns the state with the splits that lay in another own folder moved to the `listed` files.
+/// Returns the state as it would be had it been saved in this tenant's folder; `None` if it was.
 pub fn follow_own_folder(
     saved: &Saved,
-    seen: Option<&Seen>,
     options: &FileSourceOptions,
     roots: &FileRoots,
     listed: &[FoundFile],
-) -> Result<Saved, ConnectorError> {
-    let before = if let Some(Seen::Paths(before)) = seen { before } else { &options.paths };
-    let names_own = |paths: &[String]| paths.iter().any(|path| path.starts_with(OWN_FOLDER_SCHEME));
-    let mut moved = saved.clone();
-    let Some(own) = roots.own_folder().filter(|_| names_own(before) && names_own(&options.paths)) else {
-        return Ok(moved);
-    };
-    let has_same_paths = matches!(seen, Some(Seen::Paths(before)) if *before == options.paths);
-    for (bytes, _) in &mut moved.splits {
+) -> Result<Option<Saved>, ConnectorError> {
+    let (Some(seen), Some(own)) = (&saved.seen, roots.own_folder()) else { return Ok(None) };
+    let Some(former) = own_folder_of(seen)?.filter(|former| *former != own) else { return Ok(None) };
+    let with_former_name = |file| Some((name_of(&former.join(relative(file, own)?)), file));
+    let copies: HashMap<u64, &FoundFile> = listed.iter().filter_map(with_former_name).collect();
+    let mut splits = saved.splits.clone();
+    for (bytes, _) in &mut splits {
         let mut split = FileSplit::decode(bytes)?;
-        let path = split.path();
-        if path.starts_with(own) || listed.iter().any(|file| file.path == path) {
-            continue;
-        }
-        let namesakes = listed.iter().filter(|file| file.path.strip_prefix(own).is_ok_and(|name| path.ends_with(name)));
-        let copy = namesakes.filter(|file| is_copy(&split, file, roots)).max_by_key(|file| file.path.as_os_str().len());
-        match copy {
-            Some(copy) => {
-                split.path = copy.path.as_os_str().as_encoded_bytes().to_vec();
-                (split.stamp.inode, split.stamp.modified_ns) = (copy.stamp.inode, copy.stamp.modified_ns);
-                split.origin.changed_ns = Some(copy.changed_ns);
-                *bytes = split.encode()?;
-            }
-            None if roots.resolve_path(path).is_err() || (has_same_paths && are_all_own(before)) => {
-                return Err(missing(path));
-            }
-            None => {}
+        let Ok(name) = split.path().strip_prefix(former) else { continue };
+        let copy = copies.get(&name_of(split.path())).filter(|copy| is_copy(&split, copy, roots));
+        let copy = copy.ok_or_else(|| missing(name))?;
+        split.path = copy.path.as_os_str().as_encoded_bytes().to_vec();
+        (split.stamp.inode, split.stamp.modified_ns) = (copy.stamp.inode, copy.stamp.modified_ns);
+        split.origin.changed_ns = Some(copy.changed_ns);
+        *bytes = split.encode()?;
+    }
+    let mut seen = Seen::decode(seen)?;
+    if let Seen::Files(files) = &mut seen {
+        // The monitor recognises a file by its name and its bytes.
+        for known in files {
+            known.name = copies.get(&known.name).map_or(known.name, |copy| name_of(&copy.path));
         }
     }
-    Ok(moved)
+    Ok(Some(Saved { splits, seen: Some(seen.encode(options, roots)?) }))
 }
 
-fn are_all_own(paths: &[String]) -> bool {
-    paths.iter().all(|path| path.starts_with(OWN_FOLDER_SCHEME))
+fn relative<'a>(file: &'a FoundFile, folder: &Path) -> Option<&'a Path> {
+    file.path.strip_prefix(folder).ok()
 }
 
 fn is_copy(split: &FileSplit, file: &FoundFile, roots: &FileRoots) -> bool {
@@ -63,13 +57,12 @@ fn is_copy(split: &FileSplit, file: &FoundFile, roots: &FileRoots) -> bool {
     (split.origin.is_monitored || split.stamp.length == file.stamp.length) && split.origin.marks.is_none_or(has_marks)
 }
 
-fn missing(path: &Path) -> ConnectorError {
+fn missing(name: &Path) -> ConnectorError {
     ConnectorError::Service {
         message: format!(
-            "the savepoint has unread rows of \"{}\", and this tenant's folder has no copy of it",
-            path.display()
+            "the savepoint has unread rows of files://{}, and this tenant has no copy of it",
+            name.display()
         ),
-        remedy: "upload the file under the path that it had after files://, or give the source a new uid and run the job \
-                 with --allow-non-restored-state",
+        remedy: "upload the file under that path, or give the source a new uid and run the job with --allow-non-restored-state",
     }
 }

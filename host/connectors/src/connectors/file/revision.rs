@@ -25,6 +25,9 @@ pub fn revise(
     options: &FileSourceOptions,
     roots: &FileRoots,
 ) -> Result<Option<Revision>, ConnectorError> {
+    let listed = list_files(&options.paths, roots, Need::Nothing)?;
+    let moved = follow_own_folder(saved, options, roots, &listed)?;
+    let saved = moved.as_ref().unwrap_or(saved);
     let seen = saved.seen.as_deref().map(Seen::decode).transpose()?;
     let is_monitored = options.monitor_interval.is_some();
     if is_monitored && !matches!(seen, Some(Seen::Files(_))) {
@@ -33,10 +36,8 @@ pub fn revise(
             remedy: "run the job without \"monitor-interval\", or start it without the saved state",
         });
     }
-    let listed = list_files(&options.paths, roots, Need::Nothing)?;
     let by_path: HashMap<&Path, &FoundFile> = listed.iter().map(|file| (file.path.as_path(), file)).collect();
-    let moved = follow_own_folder(saved, seen.as_ref(), options, roots, &listed)?;
-    let files = by_file(&moved.splits)?;
+    let files = by_file(&saved.splits)?;
     let mut dropped = Vec::new();
     let mut replaced = HashSet::new();
     let mut pieces = Vec::new();
@@ -68,14 +69,14 @@ pub fn revise(
         let named = |path: &String| list_files(std::slice::from_ref(path), roots, Need::Nothing).unwrap_or_default();
         let old: HashSet<_> = before.iter().flat_map(named).map(|file| file.path).collect();
         pieces.extend(listed.iter().filter(|file| !old.contains(&file.path)).map(|file| Piece::of_file(file, options)));
-        revised.seen = Some(Seen::Paths(options.paths.clone()).encode()?);
+        revised.seen = Some(Seen::Paths(options.paths.clone()).encode(options, roots)?);
     }
     let missing = list_files(&options.paths, roots, Need::Paths).err().filter(|_| is_monitored);
     let missing = missing.map(|error| format!("{error}: the job waits for it"));
-    if replaced.is_empty() && moved.splits == saved.splits && revised.seen == saved.seen && missing.is_none() {
+    if replaced.is_empty() && moved.is_none() && revised.seen == saved.seen && missing.is_none() {
         return Ok(None);
     }
-    for (split, offset) in &moved.splits {
+    for (split, offset) in &saved.splits {
         if !replaced.contains(FileSplit::decode(split)?.path()) {
             revised.splits.push((split.clone(), offset.clone()));
         }

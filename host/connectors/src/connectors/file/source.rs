@@ -67,7 +67,7 @@ impl FileSourcePlan {
         let splits = cut(pieces, options, parallelism, roots)?;
         Ok(Listing {
             splits: splits.iter().map(FileSplit::encode).collect::<Result<_, _>>()?,
-            seen: Some(seen.encode()?),
+            seen: Some(seen.encode(options, roots)?),
         })
     }
 }

@@ -156,6 +156,7 @@ async fn spec_of(
         Ok(start_from) => start_from,
     };
     let components = known.of(resumer, tenant, record).await?;
+    let start_from = start_from.map(|(start, _)| start);
     let inputs = JobInputs { graph, components, folder: folder.clone(), start_from, restored, lost };
     let mut spec = job_spec(options, &resumer.records, (tenant, record), inputs).map_err(unusable)?;
     let starts = match starts_of(resumer, &spec, &folder).await {
