@@ -214,6 +214,12 @@ impl Client {
         self.transport.answer(&Call::new(Method::PATCH, &format!("/jobs/{id}?mode=cancel")), |request| request).await
     }
 
+    /// `PATCH /jobs/:id?keep-checkpoints=true`: the job ends as failed, and leaves its checkpoints.
+    pub async fn cancel_keeping_checkpoints(&self, id: &str) -> Result<api::Empty, ClientError> {
+        let path = format!("/jobs/{id}?keep-checkpoints=true");
+        self.transport.answer(&Call::new(Method::PATCH, &path), |request| request).await
+    }
+
     /// `POST /jobs/:id/savepoints`.
     pub async fn savepoint(
         &self,

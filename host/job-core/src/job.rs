@@ -150,13 +150,12 @@ impl Job {
     /// Says why a job that is not running takes no savepoint or upgrade, and how to keep its state.
     pub(crate) fn why_no_snapshot(&self) -> String {
         let why = format!("the job is {}: its tasks must be running", self.view.status);
-        let newest = self.view.checkpoints.latest_completed.as_ref().and_then(|newest| newest.location.as_ref());
-        match newest.filter(|_| self.view.status == JobStatus::Restarting) {
-            Some(location) => {
-                format!("{why}. If it keeps restarting, run a new job with -s {location}, and then cancel this one")
-            }
-            None => why,
+        if self.view.status != JobStatus::Restarting {
+            return why;
         }
+        format!(
+            "{why}. If it keeps restarting, `millrace cancel --keep-checkpoints` saves its state for `millrace run -s`"
+        )
     }
 
     /// Returns whether the job has started and is not failing, cancelling or ending.

@@ -1,5 +1,6 @@
 //! The Dispatcher, which serves the requests of clients. Its operations are in the submodules.
 
+mod abandoning;
 pub(crate) mod access;
 pub(crate) mod alerts;
 pub(crate) mod bundles;

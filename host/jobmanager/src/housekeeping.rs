@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use millrace_job_core::{Input, StopMode};
-use millrace_types::{Failure, FailureKind, JobId, JobStatus, TenantId, TriggerId, Usage};
+use millrace_job_core::StopMode;
+use millrace_types::{JobId, JobStatus, TenantId, TriggerId, Usage};
 use tokio::time::{Instant, sleep};
 
 use crate::alerts::delivery::Senders;
@@ -84,13 +84,8 @@ async fn stop_suspended(dispatcher: Dispatcher) {
                     Ok(asked) => (*trigger, *at) = (Some(asked), Instant::now()),
                     Err(error) => tracing::debug!(%job, %error, "a suspended tenant's job cannot be stopped yet"),
                 }
-            } else if let Some(master) = dispatcher.services.registry.master(job).filter(|_| is_due) {
-                let failure = Failure::new(
-                    FailureKind::Quota,
-                    "the tenant was suspended, and the job could not take a savepoint",
-                )
-                .with_remedy("start it from its last checkpoint, if it has one: `millrace savepoints list` shows it");
-                master.apply(Input::Abandon(failure)).await;
+            } else if is_due {
+                tenant.ask_to_abandon(job, "the tenant was suspended, and the job could not take a savepoint").await;
             }
         }
     }

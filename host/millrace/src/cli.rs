@@ -329,6 +329,9 @@ pub(crate) struct Info {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace cancel 5d1c0c3b2f7e4a8e9b6a7d0f1e2c3b4a")]
 pub(crate) struct Cancel {
+    /// Keep its checkpoints, for a job that cannot be stopped with a savepoint. It ends as FAILED.
+    #[arg(long)]
+    pub(crate) keep_checkpoints: bool,
     /// The job's id, as `millrace list` shows it, or its first characters if these are unique.
     pub(crate) job: String,
     #[command(flatten)]

@@ -74,7 +74,11 @@ impl Clusters {
     /// Returns the cluster that a command refers to.
     fn meant(&self, args: &ClusterArgs) -> Result<Known> {
         if let (Some(address), None) = (&args.jobmanager, &args.cluster) {
-            let known = self.clusters.values().find(|known| known.jobmanager == *address);
+            // Of several logins at an address, the current one comes first, however it spells the scheme.
+            let bare = |address: &str| address.trim_start_matches("http://").trim_end_matches('/').to_owned();
+            let current = self.current.as_ref().and_then(|name| self.clusters.get(name));
+            let current = current.filter(|current| bare(&current.jobmanager) == bare(address));
+            let known = current.or_else(|| self.clusters.values().find(|known| known.jobmanager == *address));
             return Ok(known.cloned().unwrap_or_else(|| Known::at(address)));
         }
         let Some(name) = args.cluster.as_ref().or(self.current.as_ref()) else { return Ok(Known::at(DEFAULT_ADDRESS)) };
@@ -116,7 +120,11 @@ pub(crate) fn resolve(args: &ClusterArgs) -> Result<Known> {
 
 /// Returns a client for the cluster that a command refers to.
 pub(crate) fn client(args: &ClusterArgs, options: &ClientOptions) -> Result<Client> {
-    let Known { jobmanager, token, tenant, certificate_authority } = resolve(args)?;
+    connect(resolve(args)?, options)
+}
+
+pub(crate) fn connect(cluster: Known, options: &ClientOptions) -> Result<Client> {
+    let Known { jobmanager, token, tenant, certificate_authority } = cluster;
     let options = ClientOptions { token: token.map(Token::new), tenant, certificate_authority, ..options.clone() };
     Ok(Client::new(&jobmanager, &options)?)
 }

@@ -244,10 +244,12 @@ fn exception(entry: &Exception) -> ExceptionEntry {
 
 /// Query parameters for cancelling a job.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default)]
+#[serde(rename_all = "kebab-case", default)]
 pub(crate) struct CancelQuery {
     /// `cancel`, which is also the default.
     mode: Option<String>,
+    /// Ends the job as FAILED, and keeps its checkpoints whatever its options say.
+    keep_checkpoints: bool,
 }
 
 /// `PATCH /jobs/:id?mode=cancel`.
@@ -258,6 +260,7 @@ async fn cancel(
 ) -> Result<Accepted<Empty>, RestError> {
     let job: JobId = path_parameter("jobid", &id)?;
     match query.mode.as_deref().unwrap_or("cancel") {
+        "cancel" if query.keep_checkpoints => tenant.abandon(job).await?,
         "cancel" => tenant.cancel(job).await?,
         "stop" => {
             return Err(RestError::bad_request(

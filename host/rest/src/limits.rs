@@ -32,6 +32,8 @@ pub(crate) struct Limits {
     pub(crate) file_transfers: Limit,
     /// Each takes room in the scratch folder.
     pub(crate) archives: Limit,
+    /// Each reads the metadata of all savepoints.
+    pub(crate) savepoint_lists: Limit,
 }
 
 impl Default for Limits {
@@ -43,6 +45,7 @@ impl Default for Limits {
             listeners: Limit::new("event streams are open", 256, 2_048),
             file_transfers: Limit::new("files are being transferred", 32, 512),
             archives: Limit::new("savepoints are being transferred", 2, 16),
+            savepoint_lists: Limit::new("lists of savepoints are being made", 1, 16),
         }
     }
 }

@@ -35,7 +35,7 @@ async fn set(
 ) -> Result<Json<Empty>, RestError> {
     let body = body.at_most(SECRET_BYTES_MAX as u64, "a secret cannot be larger")?;
     let (value, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
-    if value.is_empty() {
+    if matches!(&value[..], b"" | b"\n" | b"\r\n") {
         return Err(RestError::bad_request("The body is empty: send the secret's value, or DELETE the secret"));
     }
     tenant.set_secret(&name, &value).await?;

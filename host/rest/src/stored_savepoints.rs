@@ -32,7 +32,8 @@ fn info(tenant: &TenantDispatcher, stored: StoredSavepoint) -> SavepointInfo {
 }
 
 /// `GET /savepoints`.
-async fn list(Tenant(tenant): Tenant) -> Result<Json<SavepointList>, RestError> {
+async fn list(State(state): State<RestState>, Tenant(tenant): Tenant) -> Result<Json<SavepointList>, RestError> {
+    let _share = state.limits.savepoint_lists.take(tenant.tenant(), 1).await?;
     Ok(Json(SavepointList {
         savepoints: tenant.savepoints().await?.into_iter().map(|stored| info(&tenant, stored)).collect(),
     }))

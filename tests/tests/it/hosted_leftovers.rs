@@ -94,7 +94,7 @@ async fn a_restarting_job_of_a_suspended_tenant_ends_and_leaves_its_checkpoint(h
     wait::until("the job to restart", async || reaches(JobStatus::Restarting).await).await?;
     wait::until("advice on how to keep the state", async || {
         let refusal = user.stop(&job).await.err().context("a failing job was stopped")?;
-        Ok(refusal.to_string().contains("run a new job with -s").then_some(()))
+        Ok(refusal.to_string().contains("--keep-checkpoints").then_some(()))
     })
     .await?;
 
@@ -104,8 +104,13 @@ async fn a_restarting_job_of_a_suspended_tenant_ends_and_leaves_its_checkpoint(h
     suspend(false).await?.ok()?;
     let left = user.savepoints().await?.pop().context("no checkpoint is left")?;
     user.append("in", "anew").await?;
-    user.start(pipe(), Run { from: Some(&left.id), options: vec![checkpointed], ..Run::default() }).await?;
+    let second =
+        user.start(pipe(), Run { from: Some(&left.id), options: vec![checkpointed], ..Run::default() }).await?;
     ensure!(user.follow("out").await?.lines(1).await? == ["anew"]);
+
+    checkpoints::wait_for(&user, &second, |figures| figures.completed > 0).await?;
+    user.client.cancel_keeping_checkpoints(&second).await?;
+    ensure!(user.savepoints().await?.iter().any(|left| left.job.as_ref() == Some(&second)));
     Ok(())
 }
 

@@ -310,6 +310,9 @@ async fn the_command_line_goes_from_the_first_token_to_a_tenants_own() -> Result
     let own = millrace(&admin, None, &made)?;
     assert!(own.starts_with("mrt_") && own.len() == first.len(), "{own}");
 
+    let second = millrace(&admin, None, &["login", "customer", "-m", &address]);
+    assert!(second.is_err_and(|error| error.to_string().contains("requires a token")), "another login lent its token");
+    millrace(&admin, None, &["login", "production", "-m", &address])?;
     millrace(&developer, Some(&own), &["login", "acme", "-m", &address])?;
     assert!(millrace(&developer, None, &["token", "list"])?.contains("developer"));
     let bundle = repository::bundle("faulty")?;

@@ -134,6 +134,7 @@ export type components = {
             status: string;
         };
         CancelQuery: {
+            "keep-checkpoints"?: boolean;
             mode?: string | null;
         };
         CheckpointConfig: {

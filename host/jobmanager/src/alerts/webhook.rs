@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use millrace_connectors::{ConnectorError, Permit, Reach, SecretName};
 use millrace_http::{Proxies, PublicNames, Tls};
 use millrace_metadata_core::{Alert, Webhook};
@@ -39,9 +39,9 @@ pub(crate) async fn target(webhook: &Webhook, reach: &Reach) -> Result<Target, S
     let permit = reach.endpoints.check(url.scheme(), host, port).map_err(explain)?;
     let secret = reach.secrets.get(&SecretName::new(&webhook.secret)?).await.map_err(explain)?;
     let key = match secret.strip_prefix("whsec_") {
-        Some(encoded) => {
-            STANDARD.decode(encoded.trim()).map_err(|_| "the secret is not Base64 after whsec_: set it again")?
-        }
+        Some(encoded) => STANDARD_NO_PAD
+            .decode(encoded.trim().trim_end_matches('='))
+            .map_err(|_| "the secret is not Base64 after whsec_: set it again")?,
         None => secret.into_bytes(),
     };
     Ok(Target {

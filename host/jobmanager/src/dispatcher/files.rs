@@ -200,20 +200,24 @@ impl TenantDispatcher {
             if target.is_dir() {
                 return Err(failed(&name)(ErrorKind::IsADirectory.into()));
             }
+            let uncreated = |error| match error {
+                ConnectorError::Io { source, .. } if source.kind() != ErrorKind::AlreadyExists => failed(&name)(source),
+                _ => failed(&name)(ErrorKind::NotFound.into()),
+            };
             let folder = target.parent().and_then(Path::to_str).unwrap_or_default();
-            let unfinished = roots.create_folder(folder).map_err(|error| refused(&error))?;
+            let unfinished = roots.create_folder(folder).map_err(uncreated)?;
             let unfinished = unfinished.join(format!(
                 "{UPLOAD_PREFIX}{}-{:016x}",
                 dispatcher.services.records.epoch.0,
                 rand::random::<u64>()
             ));
-            let file = roots.create_file(&unfinished).map_err(|error| refused(&error))?.into();
+            let file = roots.create_file(&unfinished).map_err(uncreated)?.into();
             Ok(FileUpload { dispatcher, name, target, unfinished, file, length, written: 0, reserved: 0 })
         })
         .await
         .map_err(|error| match error {
             DispatcherError::NotFound(_) => DispatcherError::Conflict(format!(
-                "a folder in \"{path}\" is a file: delete that, or choose another path"
+                "a folder in \"{path}\" is a file, or was deleted just now: try again, or choose another path"
             )),
             error => error,
         })
@@ -267,7 +271,12 @@ impl FileUpload {
             tokio::fs::File::open(self.target.parent().unwrap_or(&self.target)).await?.sync_all().await?;
             self.file.metadata().await
         };
-        let metadata = finishing.await.map_err(failed(&self.name))?;
+        let metadata = finishing.await.map_err(|error| match error.kind() {
+            ErrorKind::NotFound => {
+                DispatcherError::Conflict(format!("the folder of \"{}\" was deleted meanwhile", self.name))
+            }
+            _ => failed(&self.name)(error),
+        })?;
         Ok(FileEntry::new(self.name.clone(), &metadata))
     }
 }

@@ -19,6 +19,9 @@ use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::tenancy::folders;
 
+/// A file that lets a later leader finish the deletion of a stream, once that is recorded.
+const DELETING: &str = "deleting";
+
 /// How long beyond the retention the parts of ended jobs are kept, for those who restore their checkpoints.
 const ABANDONED_AFTER_MS: u64 = 7 * 86_400_000;
 
@@ -172,8 +175,8 @@ impl Streams {
     pub(crate) async fn delete(&self, tenant: &TenantId, stream: StreamId) -> Result<(), DispatcherError> {
         let (id, folder) = (stream.id, self.folder(tenant, stream.id));
         if let Some(store) = folders::open(&self.options.storage, &folder).await? {
-            // Without its marker, the rest is cleaned up even if this leader does not get to it.
-            store.delete([MARKER]).await?;
+            // A full storage must not prevent the deletion.
+            let _only_a_hint = store.write_once(DELETING, vec![Bytes::from_static(b"\n")]).await;
         }
         self.records.change_tenant(tenant, TenantChange::RemoveStream { stream }).await?;
         let cell = self.with_tenant(tenant, |streams| streams.by_id.remove(&id));
@@ -216,11 +219,13 @@ impl Streams {
         for orphan in orphans.intersection(&earlier) {
             // Records under a marker stay: a metadata log that was restored from a backup does not know newer streams.
             let has_marker = store.read_start(&format!("{orphan}/{MARKER}"), 1).await?.is_some();
-            if !has_marker || store.objects(Some(orphan)).await?.len() == 1 {
+            let is_deleted = store.read_start(&format!("{orphan}/{DELETING}"), 1).await?.is_some();
+            if !has_marker || is_deleted || store.objects(Some(orphan)).await?.len() == 1 {
                 store.delete_folder(orphan).await?;
             }
         }
         for stream in self.open_all(tenant).await.into_iter().flatten() {
+            stream.store.delete_interrupted_writes().await?;
             let kept_ms = stream.record()?.retention_ms.saturating_add(ABANDONED_AFTER_MS);
             let state = self.records.state();
             let has_ended = |job| state.job(tenant, job).is_none_or(|record| record.status.is_terminal());

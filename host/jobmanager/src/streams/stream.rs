@@ -231,7 +231,7 @@ impl Stream {
 
 pub(super) fn deleted(stream: &StreamId) -> DispatcherError {
     DispatcherError::Gone(format!(
-        "the stream \"{}\" was deleted. A job that has read it cannot go on: run a new one, to keep its state with -s and its last checkpoint",
+        "the stream \"{}\" was deleted. A job that has read it cannot go on: end it with `millrace cancel --keep-checkpoints`, and run it from there",
         stream.name
     ))
 }

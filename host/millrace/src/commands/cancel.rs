@@ -10,7 +10,11 @@ use crate::progress::{Progress, println_stdout};
 pub(crate) async fn run(options: Cancel) -> Result<()> {
     let client = client(&options.cluster)?;
     let job = resolve_job(&client, &options.job).await?;
-    client.cancel(&job).await?;
+    if options.keep_checkpoints {
+        client.cancel_keeping_checkpoints(&job).await?;
+    } else {
+        client.cancel(&job).await?;
+    }
     let progress = Progress::new(options.cluster.json);
     progress.set_step("waiting for the tasks to stop");
     let status = loop {

@@ -20,19 +20,19 @@ pub(crate) async fn run(options: Login) -> Result<()> {
         bail!("no cluster is called \"{name}\" here: `millrace login {name} -m HOST:PORT` adds it");
     }
     let mut found = clusters::resolve(&args)?;
-    if args.jobmanager.is_some() && args.token.is_none() && found.token.is_some() {
-        // That token is another login's at this address, and serves only if none is entered.
-        let entered = prompt::hidden_line("Token").context("cannot read the token")?;
-        found.token = Some(entered.trim().to_owned()).filter(|token| !token.is_empty()).or(found.token);
-    } else if args.token.is_none() {
-        match clusters::client(&args, &ClientOptions::default())?.session().await {
-            Err(error) if error.is_status(401) => found.token = Some(ask_for_token()?),
-            // A cluster without authentication answers without a token.
-            answered => drop(answered?),
+    let own = known.clusters.get(&name).filter(|own| own.jobmanager == found.jobmanager);
+    let saved = Known { token: None, tenant: None, ..found.clone() };
+    // Another login at this address lends neither its token nor its tenant.
+    let saved = own.unwrap_or(&saved);
+    found.token = args.token.clone().or(saved.token.clone());
+    found.tenant = args.tenant.clone().or(saved.tenant.clone());
+    let session = match clusters::connect(found.clone(), &ClientOptions::default())?.session().await {
+        Err(error) if error.is_status(401) && args.token.is_none() => {
+            found.token = Some(ask_for_token()?);
+            clusters::connect(found.clone(), &ClientOptions::default())?.session().await?
         }
-    }
-    args.token.clone_from(&found.token);
-    let session = clusters::client(&args, &ClientOptions::default())?.session().await?;
+        session => session?,
+    };
     println_stdout(&format!(
         "{name}: {} of the tenant {}. Commands use this cluster from now on.",
         session.role, session.tenant

@@ -99,7 +99,7 @@ impl Staging {
             copying::download(client, &files, progress).await?;
         }
         // A job that was stopped has finished, too. A job that starts from its savepoint needs the same files.
-        let has_savepoint = client.checkpoints(job).await.is_ok_and(|found| found.latest.savepoint.is_some());
+        let has_savepoint = client.checkpoints(job).await.map_or(true, |found| found.latest.savepoint.is_some());
         if is_complete && !has_savepoint {
             match client.remove_file(&self.folder, true).await {
                 Ok(_) => self.is_used = false,

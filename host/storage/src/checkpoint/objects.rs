@@ -5,6 +5,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -16,6 +17,12 @@ use xxhash_rust::xxh3::Xxh3;
 use super::create::Found;
 use super::path::StorePath;
 use super::{CheckpointStore, CheckpointStoreError};
+
+/// The beginning of the name of a local file while it is written.
+const UNNAMED: &str = ".writing-";
+
+/// Age at which such a file counts as left by a process that was killed.
+const INTERRUPTED_AFTER: Duration = Duration::from_secs(3_600);
 
 /// A file of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,7 +42,8 @@ fn create_local(root: &Path, name: &str, chunks: &[Bytes]) -> io::Result<()> {
             .or_else(|error| if error.kind() == ErrorKind::AlreadyExists { Ok(()) } else { Err(error) })?;
         File::open(root)?.sync_all()?;
     }
-    let mut file = tempfile::Builder::new().permissions(Permissions::from_mode(0o666)).tempfile_in(folder)?;
+    let mut file =
+        tempfile::Builder::new().prefix(UNNAMED).permissions(Permissions::from_mode(0o666)).tempfile_in(root)?;
     chunks.iter().try_for_each(|chunk| file.as_file_mut().write_all(chunk))?;
     file.as_file().sync_all()?;
     file.persist_noclobber(&path)?;
@@ -74,6 +82,26 @@ impl CheckpointStore {
                 Err(CheckpointStoreError::write(self.name_of(&path), cause))
             }
         }
+    }
+
+    /// Deletes what [`Self::write_once`] has left in a local folder when its process was killed.
+    ///
+    /// # Errors
+    /// [`CheckpointStoreError::Delete`].
+    pub async fn delete_interrupted_writes(&self) -> Result<(), CheckpointStoreError> {
+        let crate::StorageLocation::Local(root) = self.location.clone() else { return Ok(()) };
+        let is_old =
+            |file: fs::Metadata| file.modified().is_ok_and(|at| at.elapsed().is_ok_and(|age| age > INTERRUPTED_AFTER));
+        let delete = move || {
+            let unnamed =
+                root.read_dir()?.flatten().filter(|entry| entry.file_name().to_string_lossy().starts_with(UNNAMED));
+            unnamed
+                .filter(|entry| entry.metadata().is_ok_and(is_old))
+                .try_for_each(|entry| fs::remove_file(entry.path()))
+        };
+        let deleted = tokio::task::spawn_blocking(delete).await.map_err(|_| CheckpointStoreError::Closed)?;
+        deleted
+            .map_err(|cause| CheckpointStoreError::Delete { path: self.location.to_string(), cause: Box::new(cause) })
     }
 
     /// Returns the first bytes of a file that is not empty, at most `bytes_max`; `None` if it does not exist.
@@ -157,6 +185,10 @@ mod tests {
                 assert_eq!(matches!(outcome, Err(CheckpointStoreError::Taken { .. })), writer != stored, "{outcome:?}");
             }
         }
-        assert_eq!(store.objects(None).await.unwrap().len(), 20);
+        let left = |name| File::create(folder.path().join(format!("{UNNAMED}{name}"))).unwrap();
+        left("recent");
+        left("old").set_modified(std::time::UNIX_EPOCH).unwrap();
+        store.delete_interrupted_writes().await.unwrap();
+        assert_eq!(store.objects(None).await.unwrap().len(), 21);
     }
 }

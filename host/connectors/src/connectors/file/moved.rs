@@ -8,8 +8,9 @@ use std::path::Path;
 
 use super::content::Content;
 use super::known::{Seen, name_of, own_folder_of};
+use super::mark::Fingerprint;
 use super::options::FileSourceOptions;
-use super::split::{FileSplit, Marks};
+use super::split::FileSplit;
 use super::stamp::FoundFile;
 use crate::connector::Saved;
 use crate::{ConnectorError, FileRoots};
@@ -29,18 +30,32 @@ pub fn follow_own_folder(
     for (bytes, _) in &mut splits {
         let mut split = FileSplit::decode(bytes)?;
         let Ok(name) = split.path().strip_prefix(former) else { continue };
-        let copy = copies.get(&name_of(split.path())).filter(|copy| is_copy(&split, copy, roots));
-        let copy = copy.ok_or_else(|| missing(name))?;
-        split.path = copy.path.as_os_str().as_encoded_bytes().to_vec();
-        (split.stamp.inode, split.stamp.modified_ns) = (copy.stamp.inode, copy.stamp.modified_ns);
-        split.origin.changed_ns = Some(copy.changed_ns);
+        let path = own.join(name);
+        // The split of a file that the paths no longer name is dropped, as it would be without a move.
+        let listed = copies.get(&name_of(split.path()));
+        if listed.is_some() || !path.exists() {
+            let copy = listed.filter(|copy| is_copy(&split, copy, roots)).ok_or_else(|| missing(name))?;
+            (split.stamp.inode, split.stamp.modified_ns) = (copy.stamp.inode, copy.stamp.modified_ns);
+            split.origin.changed_ns = Some(copy.changed_ns);
+        }
+        split.path = path.into_os_string().into_encoded_bytes();
         *bytes = split.encode()?;
     }
     let mut seen = Seen::decode(seen)?;
     if let Seen::Files(files) = &mut seen {
         // The monitor recognises a file by its name and its bytes.
         for known in files {
-            known.name = copies.get(&known.name).map_or(known.name, |copy| name_of(&copy.path));
+            let Some(copy) = copies.get(&known.name) else { continue };
+            if known.missed.is_none() && !has(copy, &known.fingerprint, roots) {
+                return Err(ConnectorError::Service {
+                    message: format!(
+                        "files://{} is not the file that the saved job has read",
+                        relative(copy, own).unwrap_or(own).display()
+                    ),
+                    remedy: "upload that file, or rename this one to have it read from its beginning",
+                });
+            }
+            known.name = name_of(&copy.path);
         }
     }
     Ok(Some(Saved { splits, seen: Some(seen.encode(options, roots)?) }))
@@ -50,11 +65,13 @@ fn relative<'a>(file: &'a FoundFile, folder: &Path) -> Option<&'a Path> {
     file.path.strip_prefix(folder).ok()
 }
 
+fn has(file: &FoundFile, fingerprint: &Fingerprint, roots: &FileRoots) -> bool {
+    Content::open(&file.path, roots).is_ok_and(|(content, _)| content.has(fingerprint).unwrap_or(false))
+}
+
 fn is_copy(split: &FileSplit, file: &FoundFile, roots: &FileRoots) -> bool {
-    let has_marks = |marks: Marks| {
-        Content::open(&file.path, roots).is_ok_and(|(content, _)| content.has(&marks.fingerprint).unwrap_or(false))
-    };
-    (split.origin.is_monitored || split.stamp.length == file.stamp.length) && split.origin.marks.is_none_or(has_marks)
+    (split.origin.is_monitored || split.stamp.length == file.stamp.length)
+        && split.origin.marks.is_some_and(|marks| has(file, &marks.fingerprint, roots))
 }
 
 fn missing(name: &Path) -> ConnectorError {

@@ -81,16 +81,7 @@ pub fn commit_parts(
     let mut gone = Vec::new();
     let mut folders = BTreeSet::new();
     for part in parts {
-        let folder = match roots.resolve_path(&part.folder) {
-            // The savepoint is from another tenant or cluster, and its output has stayed there.
-            Err(ConnectorError::OutsideRoots { .. } | ConnectorError::Path { .. })
-                if committer == Committer::Restored && !names.is_own(&part.complete) =>
-            {
-                gone.push(part.path());
-                continue;
-            }
-            resolved => resolved?,
-        };
+        let folder = roots.resolve_path(&part.folder)?;
         let failed = |error| ConnectorError::io("publish", &part.path())(error);
         let published = publish(&folder, &part.complete, names).map_err(failed)?
             || committer == Committer::Restored

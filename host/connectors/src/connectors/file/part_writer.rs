@@ -19,7 +19,7 @@ use millrace_types::{CheckpointId, CrashPoints, SnapshotKind};
 
 use super::part_commit::{Committer, PreparedPart, commit_parts, sync_folder};
 use super::part_name::{Hidden, Leftover, PartNames};
-use crate::{ConnectorError, FileRoots, RestoredSink};
+use crate::{ConnectorError, FileRoots, OWN_FOLDER_SCHEME, RestoredSink};
 
 /// Maximum number of unpublished parts of one attempt.
 const PARTS_MAX: usize = 100_000;
@@ -70,7 +70,18 @@ impl PartWriter {
                 let parts: Result<Vec<_>, _> =
                     restored.committables.iter().map(PreparedPart::from_committable).collect();
                 let PartSettings { names, crash_points, .. } = &settings;
-                let gone = commit_parts(&roots, &parts?, names, Committer::Restored, crash_points)?;
+                // The output of another tenant or cluster stays there. For any other path, a folder that is out of
+                // reach is an error, since its rows would be lost.
+                let is_foreign = |part: &PreparedPart| {
+                    let is_outside = matches!(
+                        roots.resolve_path(&part.folder),
+                        Err(ConnectorError::OutsideRoots { .. } | ConnectorError::Path { .. })
+                    );
+                    path.starts_with(OWN_FOLDER_SCHEME) && is_outside && !names.is_own(&part.complete)
+                };
+                let (foreign, parts): (Vec<_>, Vec<_>) = parts?.into_iter().partition(is_foreign);
+                let mut gone = commit_parts(&roots, &parts, names, Committer::Restored, crash_points)?;
+                gone.extend(foreign.iter().map(|part| part.folder.join(&part.complete)));
                 (Some(restored.checkpoint), gone)
             }
         };

@@ -63,7 +63,10 @@ pub fn cut(
             let what = "the input of the file source has too many splits".to_owned();
             return Err(ConnectorError::Limit { what, limit: SPLITS_MAX, remedy: "increase \"split-size\"" });
         }
-        if count < 2 {
+        // A split in the own folder needs marks, by which a job that has moved recognises the file's copy.
+        let may_move =
+            whole.origin.marks.is_none() && roots.own_folder().is_some_and(|own| whole.path().starts_with(own));
+        if count == 0 || (count == 1 && !may_move) {
             splits.extend((count == 1).then_some(whole));
             continue;
         }

@@ -79,9 +79,9 @@ fn a_monitored_path_that_does_not_exist_is_named() {
 #[test]
 fn a_job_that_moves_to_another_folder_goes_on_in_the_copies_of_its_files() {
     let lines = numbered(0..2_000);
-    for more in ["", r#", "monitor-interval": "1 s""#] {
+    for more in ["", r#", "split-size": 8000"#, r#", "split-size": 8000, "monitor-interval": "1 s""#] {
         let case = Case::new("unused", b"", "").sized(1 << 16, 1_000);
-        let case = Case { options: format!(r#"{{"paths": ["files://in"], "split-size": 8000{more}}}"#), ..case };
+        let case = Case { options: format!(r#"{{"paths": ["files://in"]{more}}}"#), ..case };
         let (plan, options) =
             (FileSourcePlan::parse(&case.options).unwrap(), FileSourceOptions::parse(&case.options).unwrap());
         let [(old, old_roots), (new, roots)] = ["old", "new"].map(|name| {
@@ -97,17 +97,23 @@ fn a_job_that_moves_to_another_folder_goes_on_in_the_copies_of_its_files() {
         splits[0].1 = offset;
         let saved = Saved { splits, seen: listing.seen };
 
-        fs::write(&new, joined(&numbered(5..900))).unwrap();
+        fs::write(&new, joined(&lines).replace("line", "LINE")).unwrap();
         assert!(revise(&saved, &options, &roots).err().unwrap().to_string().contains("no copy"));
         fs::copy(&old, &new).unwrap();
         fs::remove_file(&old).unwrap();
         let moved = revise(&saved, &options, &roots).unwrap().unwrap().saved;
         let mut splits = moved.splits;
-        if !more.is_empty() {
+        if more.contains("monitor") {
             let unfinished: Vec<_> =
                 splits.iter().map(|(split, at)| (split.clone().into(), at.clone().into())).collect();
             let found = plan.enumerate(moved.seen.as_deref(), &unfinished, 1, &roots, i64::MAX / 2).unwrap();
             splits.extend(found.splits.into_iter().map(|split| (split, Vec::new())));
+        }
+        if more.contains("monitor") {
+            let finished = Saved { splits: Vec::new(), seen: saved.seen.clone() };
+            fs::write(&new, "line 0\n").unwrap();
+            assert!(revise(&finished, &options, &roots).err().unwrap().to_string().contains("is not the file"));
+            fs::write(&new, joined(&lines)).unwrap();
         }
         let after = splits.iter().flat_map(|(split, offset)| texts(&case.read_split(split, offset).unwrap().0));
         assert_eq!(texts(&before).into_iter().chain(after).collect::<Vec<_>>(), lines, "{more}");

@@ -1,0 +1,35 @@
+//! Ends a job that cannot take a savepoint, without losing its state.
+
+use std::time::Duration;
+
+use millrace_job_core::Input;
+use millrace_types::{Failure, FailureKind, JobId};
+
+use crate::dispatcher::TenantDispatcher;
+use crate::error::DispatcherError;
+
+/// How long a client waits for the job to end.
+const END_TIMEOUT: Duration = Duration::from_secs(20);
+
+impl TenantDispatcher {
+    /// Tells a job to fail and to keep its checkpoints. The request is not durable, and a job that a new leader is
+    /// adopting ignores it.
+    pub(crate) async fn ask_to_abandon(&self, job: JobId, why: &str) {
+        let failure = Failure::new(FailureKind::Checkpoint, why)
+            .with_remedy("start it from its last checkpoint, if it has one: `millrace savepoints list` shows it");
+        if let Some(master) = self.services.registry.master(job) {
+            master.apply(Input::Abandon(failure)).await;
+        }
+    }
+
+    /// Ends a job as failed, and keeps its checkpoints.
+    ///
+    /// # Errors
+    /// [`DispatcherError::Unavailable`] unless it has ended.
+    pub async fn abandon(&self, job: JobId) -> Result<(), DispatcherError> {
+        self.job(job)?;
+        self.ask_to_abandon(job, "the job was ended on request, and has kept its checkpoints").await;
+        let late = |_| DispatcherError::Unavailable(format!("job {job} has not ended yet: ask again"));
+        tokio::time::timeout(END_TIMEOUT, self.wait_until_ended(job)).await.map_err(late)?.map(drop)
+    }
+}
