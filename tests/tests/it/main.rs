@@ -29,6 +29,7 @@ mod group;
 mod growing_input;
 mod hosted_cli;
 mod hosted_leftovers;
+mod hosted_options;
 mod hosted_walk;
 mod kafka;
 mod kafka_access;
