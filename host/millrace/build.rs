@@ -1,5 +1,6 @@
 //! Makes cargo embed the SDKs again when a file is added, because the embedding macro detects only changed files. Also
-//! compiles `sdk/core` and `sdk/services`, which are composed with applications in languages other than Rust.
+//! compiles `sdk/core` and `sdk/services`, which are composed with applications in languages other than Rust, and
+//! `sdk/connectors`.
 
 #[path = "src/commands/toolchain.rs"]
 mod toolchain;
@@ -15,6 +16,7 @@ const INHERITED: [&str; 6] =
     ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC", "RUSTC_WRAPPER", "RUSTC_WORKSPACE_WRAPPER", "CARGO_BUILD_TARGET"];
 
 /// Set this variable to skip the core for a faster build. Only applications in languages other than Rust need the core.
+/// It also skips the connectors that run as guest code.
 const WITHOUT_CORE: &str = "MILLRACE_WITHOUT_CORE";
 
 /// The same profile as for the guests of `guest-examples`.
@@ -27,7 +29,7 @@ const PROFILE: [(&str, &str); 4] = [
 
 fn main() -> Result<()> {
     // Watch only parts of the SDKs whose tools write to other folders in them.
-    let whole = ["c", "core", "go", "javascript", "rust", "rust-macros", "services", "wit"];
+    let whole = ["c", "connectors", "core", "go", "javascript", "rust", "rust-macros", "services", "wit"];
     for part in
         whole.into_iter().chain(["java/src", "python/millrace", "python/runtime", "python/build", "python/wheels"])
     {
@@ -38,14 +40,14 @@ fn main() -> Result<()> {
     }
     let folder = PathBuf::from(std::env::var("OUT_DIR").context("cargo names no folder")?);
     println!("cargo::rerun-if-env-changed={WITHOUT_CORE}");
-    for (name, arguments) in [("core", &[][..]), ("services", &["--features", "component"])] {
+    for (name, arguments) in [("connectors", &[][..]), ("core", &[]), ("services", &["--features", "component"])] {
         let module = folder.join(format!("{name}.wasm"));
         match std::env::var_os(WITHOUT_CORE).is_none().then(|| build(name, arguments)).transpose() {
             Ok(None) => std::fs::write(&module, [])?,
             Ok(Some(built)) => drop(std::fs::copy(built, &module)?),
             // Everything else works without the core, and `millrace build` reports that it is missing.
             Err(error) => {
-                println!("cargo::warning=this binary can build only Rust applications: {error:#}");
+                println!("cargo::warning=this binary lacks sdk/{name}: {error:#}");
                 std::fs::write(&module, [])?;
             }
         }
@@ -72,5 +74,6 @@ fn build(name: &str, arguments: &[&str]) -> Result<PathBuf> {
     if !output.status.success() {
         bail!("{}", String::from_utf8_lossy(&output.stderr).trim_end());
     }
-    Ok(target.join(TARGET).join(format!("release/millrace_{name}.wasm")))
+    let library = if name == "connectors" { "included_connectors" } else { name };
+    Ok(target.join(TARGET).join(format!("release/millrace_{library}.wasm")))
 }

@@ -3,6 +3,9 @@
 //! A graph names a connector and configures it with a JSON object. [`source`], [`operator`] and [`sink`] find the
 //! connector and parse its options. A large connector is a crate behind a feature, and `list.rs` names it. No other
 //! code knows connectors by name.
+//!
+//! A connector that runs as guest code can be listed or opened only if it comes from [`source_with_code`] or
+//! [`sink_with_code`].
 
 mod describe;
 mod list;
@@ -11,4 +14,5 @@ mod registry;
 
 pub use describe::{ChoiceDescription, ConnectorDescription, OptionDescription, connectors};
 pub use manual::manual;
-pub use registry::{operator, sink, source};
+pub use millrace_connector_guest::{ComponentLoader, JobComponents};
+pub use registry::{operator, sink, sink_with_code, source, source_with_code};

@@ -4,6 +4,7 @@ use millrace_connectors::{Connectors, Entry};
 
 const CRATES: &[Connectors] = &[
     millrace_connectors::CONNECTORS,
+    millrace_connector_guest::CONNECTORS,
     #[cfg(feature = "kafka")]
     millrace_connector_kafka::CONNECTORS,
     #[cfg(feature = "lake")]

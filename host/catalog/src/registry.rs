@@ -1,5 +1,6 @@
 //! Finds connectors by name, and parses their options.
 
+use millrace_connector_guest::JobComponents;
 use millrace_connectors::{ConnectorError, Entry, OperatorConnector, SinkConnector, SourceConnector};
 use millrace_graph::NativeConnector;
 
@@ -49,6 +50,28 @@ pub fn sink(connector: &NativeConnector) -> Result<Box<dyn SinkConnector>, Conne
     let sinks = entries(|list| list.sinks);
     let committer = connector.committed_sink().and_then(|sink| find("sink", &sinks, &sink).ok()?.committer());
     committer.map_or_else(|| find("sink", &sinks, connector), Ok)
+}
+
+/// Returns a source of a job, with its code if it runs as a guest.
+///
+/// # Errors
+/// As for [`source`], and if the code cannot be loaded.
+pub async fn source_with_code(
+    connector: &NativeConnector,
+    job: &JobComponents<'_>,
+) -> Result<Box<dyn SourceConnector>, ConnectorError> {
+    millrace_connector_guest::source(connector, job).await?.map_or_else(|| source(connector), Ok)
+}
+
+/// Returns a sink of a job, with its code if it runs as a guest.
+///
+/// # Errors
+/// As for [`source_with_code`].
+pub async fn sink_with_code(
+    connector: &NativeConnector,
+    job: &JobComponents<'_>,
+) -> Result<Box<dyn SinkConnector>, ConnectorError> {
+    millrace_connector_guest::sink(connector, job).await?.map_or_else(|| sink(connector), Ok)
 }
 
 #[cfg(test)]

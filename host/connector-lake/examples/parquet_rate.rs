@@ -38,8 +38,7 @@ fn processor_seconds() -> f64 {
 async fn read(options: &Value, mut take: impl FnMut(BatchView)) -> Result<(), ConnectorError> {
     let (source, reach) = ((CONNECTORS.sources[0].read)(&options.to_string())?, Reach::unrestricted());
     let splits = source.splits(None, 1, &reach).await?.splits;
-    let (job, node) = (JobId::from_bytes([0; 16]), NodeId(0));
-    let mut reader = source.reader(SourceContext { job, node, checkpointed: false, reach, log: Arc::new(Quiet) })?;
+    let mut reader = source.reader(SourceContext::alone(reach, Arc::new(Quiet)))?;
     let mut out = BatchBuilder::new(reader.flags());
     for split in splits {
         let (mut offset, mut status) = (Vec::new(), PollStatus::More);

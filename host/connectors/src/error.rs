@@ -129,7 +129,7 @@ pub enum ConnectorError {
     },
     #[error(transparent)]
     Endpoint(#[from] GrantError),
-    /// The leader refuses a call.
+    /// The leader refuses a call, or a connector's guest code fails.
     #[error("{}", .0.message)]
     Refused(Box<Failure>),
     /// No leader has answered a call.

@@ -49,6 +49,10 @@ impl SecretName {
         options.contains(&format!("\"{}\"", self.0)) || options.contains(&format!("{PLACEHOLDER}{}}}", self.0))
     }
 
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
     /// Checks a name.
     ///
     /// # Errors
@@ -145,6 +149,21 @@ impl Secrets {
     /// Returns whether the operator has provided a secret. It takes precedence over one that the tenant stores.
     pub async fn is_provided(&self, SecretName(name): &SecretName) -> bool {
         self.in_environment(name).is_some() || matches!(self.in_folder(name).await, Ok(Some(_)))
+    }
+
+    /// Returns a secret for an application's own code, which can show it to anybody. What the operator has provided for
+    /// another tenant than the default one is only for connectors that send it nowhere but to granted endpoints.
+    pub async fn reveal(&self, name: &SecretName) -> Result<String, ConnectorError> {
+        if self.tenant.is_some() && self.is_provided(name).await {
+            return Err(ConnectorError::Service {
+                message: format!(
+                    "the operator provides the secret \"{}\", so an application's code cannot read it",
+                    name.0
+                ),
+                remedy: "store a secret of another name with `millrace secret set NAME`",
+            });
+        }
+        self.get(name).await
     }
 
     async fn read(&self, SecretName(name): &SecretName, is_text: bool) -> Result<Vec<u8>, ConnectorError> {

@@ -25,6 +25,11 @@ use crate::{ConnectorError, Reach};
 pub trait TaskLog: Send + Sync {
     /// Appends a line. Must not block.
     fn line(&self, text: &str);
+
+    /// Appends a warning.
+    fn warn(&self, text: &str) {
+        self.line(text);
+    }
 }
 
 /// Sends the rows of a `collect` sink to the client.

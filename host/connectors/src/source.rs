@@ -18,6 +18,10 @@ pub struct SourceContext {
     pub job: JobId,
     /// The source's node in the graph.
     pub node: NodeId,
+    /// The subtask, from 0, the number of subtasks, and the number of its earlier starts.
+    pub subtask: u32,
+    pub parallelism: u32,
+    pub attempt: u32,
     /// Whether the job takes periodic checkpoints.
     pub checkpointed: bool,
     /// The source's access rules.
@@ -28,7 +32,16 @@ pub struct SourceContext {
 impl SourceContext {
     /// Returns the context of a source that is read outside a job.
     pub fn alone(reach: Reach, log: Arc<dyn TaskLog>) -> Self {
-        Self { job: JobId::from_bytes([0; 16]), node: NodeId(0), checkpointed: false, reach, log }
+        Self {
+            job: JobId::from_bytes([0; 16]),
+            node: NodeId(0),
+            subtask: 0,
+            parallelism: 1,
+            attempt: 0,
+            checkpointed: false,
+            reach,
+            log,
+        }
     }
 }
 

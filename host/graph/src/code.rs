@@ -72,6 +72,9 @@ fn check_node(old: &StreamNode, new: &StreamNode) -> Result<(), String> {
         (NodeKind::Source(_), NodeKind::Source(_)) | (NodeKind::Operator(_), NodeKind::Operator(_)) => true,
         (NodeKind::NativeSource(old), NodeKind::NativeSource(new))
         | (NodeKind::NativeSink(old), NodeKind::NativeSink(new)) => {
+            if old.is_in_bundle() {
+                return Err(format!("the connector of \"{uid}\" is part of the bundle, and has connections open"));
+            }
             if old != new {
                 return Err(format!("the connector of \"{uid}\" or its options have changed"));
             }

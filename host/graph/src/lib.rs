@@ -5,6 +5,7 @@
 //! - Pure: no IO, no clock, no random numbers; the same input gives the same ids, names and order everywhere.
 //! - A [`JobGraph`] exists only for a StreamGraph that passed [`StreamGraph::validate`].
 
+mod bundled;
 mod chaining;
 mod code;
 mod committers;
@@ -25,6 +26,7 @@ mod stream_graph;
 mod validate;
 mod validate_edges;
 
+pub use bundled::GUEST_CONNECTOR;
 pub use context::{GraphContext, GraphLimits};
 pub use error::{GraphError, NodeRef, Side};
 pub use job_graph::{JobEdge, JobGraph, JobVertex, Segment};

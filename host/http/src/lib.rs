@@ -15,7 +15,7 @@ mod verifier;
 use std::error::Error;
 
 pub use proxies::Proxies;
-pub use public::{NoPublicAddress, PublicNames};
+pub use public::{NoPublicAddress, PublicNames, is_public};
 pub use relay::{Relay, relay};
 pub use tls::{Identity, SetupError, Tls};
 

@@ -25,7 +25,7 @@ impl Resolve for PublicNames {
 }
 
 /// Returns whether an address is public. The standard library offers this only on nightly.
-fn is_public(address: IpAddr) -> bool {
+pub fn is_public(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(address) => {
             let [first, second, third, _] = address.octets();

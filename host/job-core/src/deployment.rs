@@ -47,8 +47,7 @@ impl Placement<'_> {
         let mut settings = spec.settings.clone();
         settings.checkpoints.periodic = spec.checkpoints.interval_ms.is_some();
         let job_vertex = &spec.graph.vertices[vertex];
-        let used = |name: &str| job_vertex.segments.iter().any(|segment| segment.component.as_deref() == Some(name));
-        let components = spec.components.iter().filter(|(name, _)| used(name));
+        let components = spec.components.iter().filter(|(name, _)| job_vertex.may_use(name));
         TaskDeployment {
             attempt: AttemptId {
                 job: spec.job,

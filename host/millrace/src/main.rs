@@ -4,6 +4,7 @@ mod cli;
 mod clusters;
 mod commands;
 mod config;
+mod included;
 mod paths;
 mod progress;
 mod roles;

@@ -143,6 +143,9 @@ pub struct TenantSettings {
     pub state_bytes_max: Option<u64>,
     /// The quota `processor-percent`.
     pub processor_percent: Option<u64>,
+    /// The limits of an instance whose component no bundle has: that of the included connectors.
+    #[serde(default)]
+    pub instance_limits: SandboxLimits,
 }
 
 /// Settings that a run may choose for its tasks.

@@ -21,3 +21,14 @@ pub mod files {
         imports: { default: trappable },
     });
 }
+
+/// The contract of connectors.
+pub mod connectors {
+    wasmtime::component::bindgen!({
+        path: "../../sdk/wit/connector",
+        world: "connectors",
+        imports: { default: async | trappable },
+        exports: { default: async },
+        with: { "millrace:connector/outside.connection": crate::connector_host::Connection },
+    });
+}

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use millrace_graph::StreamGraph;
-use millrace_types::NodeId;
+use millrace_types::{Digest, NodeId};
 use wasmtime::component::Instance;
 
 use crate::bindings::exports::millrace::app::program;
@@ -46,6 +46,27 @@ pub(crate) async fn build(
     let outcome = started.run(Box::pin(program.call_build(&mut guest.store, &context))).await;
     let built = guest.end(outcome)?;
     graph::from_guest(built, limits).map_err(|message| guest.reject(GuestErrorKind::TooMuch, message))
+}
+
+/// Runs the builder, if the component has one, and checks that its graph has the digest that the job was submitted with.
+pub(crate) async fn build_again(
+    guest: &mut Guest,
+    instance: &Instance,
+    component: &CompiledComponent,
+    input: BuildInput<'_>,
+    expected: Option<Digest>,
+    limits: &BuilderLimits,
+) -> Result<(), GuestError> {
+    if !component.info().exports_program {
+        return Ok(());
+    }
+    let program = program(guest, instance, component)?;
+    let graph = build(guest, &program, input, limits).await?;
+    if expected.is_some_and(|expected| graph.digest() != expected) {
+        let message = "the builder returned a different graph in this instance than when the job was submitted";
+        return Err(guest.reject(GuestErrorKind::NonDeterministicGraph, message.to_owned()));
+    }
+    Ok(())
 }
 
 /// Returns the splits of a source in the graph that `build` has returned in this instance.

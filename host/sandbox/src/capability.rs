@@ -10,6 +10,7 @@ mod http;
 mod io;
 mod operator_host;
 pub(crate) mod outgoing;
+mod outside;
 mod random;
 mod sockets;
 mod stdio;
@@ -30,7 +31,7 @@ trait Capability {
     fn prepare(&self, _phase: Phase, _log: &SharedLog, _wasi: &mut WasiCtxBuilder) {}
 }
 
-const ALL: [&dyn Capability; 9] = [
+const ALL: [&dyn Capability; 10] = [
     &operator_host::MillraceHost,
     &files::Files,
     &io::Io,
@@ -40,6 +41,7 @@ const ALL: [&dyn Capability; 9] = [
     &filesystem::Filesystem,
     &sockets::Sockets,
     &http::Http,
+    &outside::Outside,
 ];
 
 /// Links all capabilities.

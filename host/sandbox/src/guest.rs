@@ -13,8 +13,10 @@ use millrace_types::{Failure, NodeId, SandboxLimits};
 use wasmtime::Store;
 use wasmtime::component::Instance;
 
+use crate::capability::outgoing::Outgoing;
 use crate::capability::wasi_context;
 use crate::component::CompiledComponent;
+use crate::connector_host::ConnectorHost;
 use crate::error::{GuestError, GuestErrorKind};
 use crate::faults::FaultCounts;
 use crate::host::OperatorHost;
@@ -109,6 +111,15 @@ impl Guest {
         data.begin_operating(wasi_context(Phase::Operate, &data.log, &limits.grants));
     }
 
+    /// Switches to a connector, which has the outside and may wait for it.
+    pub(crate) fn begin_connecting(&mut self, limits: &SandboxLimits, host: Arc<dyn ConnectorHost>, wait: Duration) {
+        self.begin_operating(limits);
+        self.blocked_time_max = wait;
+        let data = self.store.data_mut();
+        data.outgoing = Outgoing::Connector(Arc::clone(&host));
+        data.connector = Some(host);
+    }
+
     /// Begins a call. The caller runs it and passes its outcome to [`Guest::end`].
     pub(crate) fn begin(&mut self, name: &'static str, node: Option<NodeId>) -> Result<Started, GuestError> {
         if !std::mem::replace(&mut self.alive, false) {
@@ -144,7 +155,10 @@ impl Guest {
             Ok(Err(error)) => explain(&error, &circumstances),
             Err(BlockedTooLong) => {
                 let blocked_ms = blocked_time_max.as_millis();
-                let message = format!("the call slept or polled for more than {blocked_ms} ms");
+                let message = match data.connector {
+                    Some(_) => format!("the connector waited for more than {blocked_ms} ms in one call"),
+                    None => format!("the call slept or polled for more than {blocked_ms} ms"),
+                };
                 error(GuestErrorKind::Blocked, "", None, message)
             }
         };

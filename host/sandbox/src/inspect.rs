@@ -9,6 +9,7 @@ use crate::validate::{DEPTH_MAX, invalid, validate};
 const PROGRAM: &str = "millrace:app/program@";
 const OPERATOR: &str = "millrace:app/operator@";
 const CONTRACT: &str = "millrace:app/";
+const OUTSIDE: &str = "millrace:connector/outside@0.1.";
 /// The packages of WASI 0.2.
 const WASI_PACKAGES: [&str; 7] = ["cli", "clocks", "filesystem", "http", "io", "random", "sockets"];
 
@@ -136,7 +137,7 @@ fn check_import(name: &str) -> Result<(), ComponentError> {
     let known = if name.starts_with(CONTRACT) {
         ["host@", "graph@", "files@"].iter().any(|interface| name[CONTRACT.len()..].starts_with(interface))
     } else {
-        is_wasi_02(name)
+        is_wasi_02(name) || name.starts_with(OUTSIDE)
     };
     if known { Ok(()) } else { Err(ComponentError::ForeignImport { name: name.to_owned() }) }
 }

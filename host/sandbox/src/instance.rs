@@ -117,17 +117,9 @@ impl<H: OperatorHost> OperatorInstance<H> {
         host: Box<H>,
     ) -> Result<Self, GuestError> {
         let (mut guest, instance) = Guest::instantiate(sandbox, component, &spec.limits, Some(host)).await?;
-        if component.info().exports_program {
-            let program = builder::program(&mut guest, &instance, component)?;
-            let input = BuildInput { args: &spec.args, parallelism: spec.default_parallelism };
-            let graph = builder::build(&mut guest, &program, input, &sandbox.options.builder).await?;
-            if let Some(expected) = spec.graph_digest
-                && graph.digest() != expected
-            {
-                let message = "the builder returned a different graph in this instance than when the job was submitted";
-                return Err(guest.reject(GuestErrorKind::NonDeterministicGraph, message.to_owned()));
-            }
-        }
+        let input = BuildInput { args: &spec.args, parallelism: spec.default_parallelism };
+        builder::build_again(&mut guest, &instance, component, input, spec.graph_digest, &sandbox.options.builder)
+            .await?;
         let operator = match component.linked().operator.load(&mut guest.store, &instance) {
             Ok(operator) => operator,
             Err(error) => return Err(guest.reject(GuestErrorKind::Contract, format!("{error:#}"))),

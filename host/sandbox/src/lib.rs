@@ -27,9 +27,10 @@
 //! - An instance is not entered again after a trap, an error or a call that was dropped before its end.
 //! - Memory, tables, stack, output of a call, handles, the bytes passed in one host call, and log lines are limited for
 //!   every instance. The error names what was refused, together with the setting.
-//! - A guest's imports are `millrace:app/host`, `millrace:app/files` and WASI 0.2. WASI is linked in full: clocks,
-//!   random numbers and output to the log work; requests by `wasi:http` and environment variables work where they are
-//!   granted; sockets and files fail with the language's ordinary error.
+//! - A guest's imports are `millrace:app/host`, `millrace:app/files`, `millrace:connector/outside` and WASI 0.2. WASI is
+//!   linked in full: clocks, random numbers and output to the log work; requests by `wasi:http` and environment
+//!   variables work where they are granted; sockets and files fail with the language's ordinary error.
+//! - Only a [`ConnectorInstance`] has TCP connections and secrets, and its [`ConnectorHost`] decides which.
 //!
 //! # Where to look
 //!
@@ -44,6 +45,8 @@ mod builder;
 mod capability;
 mod compile;
 mod component;
+mod connector;
+mod connector_host;
 mod engine;
 mod error;
 mod faults;
@@ -71,6 +74,8 @@ mod validate;
 
 pub use compile::compile_child_main;
 pub use component::CompiledComponent;
+pub use connector::{ConnectorContext, ConnectorInstance, ConnectorRole, ConnectorSpec};
+pub use connector_host::{ConnectorHost, Network, Transport};
 pub use error::{ComponentError, GuestError, GuestErrorKind, SandboxError};
 pub use faults::GuestFaults;
 pub use files::{FILES_BYTES_MAX, add_files};

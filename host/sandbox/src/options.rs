@@ -91,7 +91,7 @@ impl Default for BuilderLimits {
 }
 
 /// The options of a sandbox.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct SandboxOptions {
     /// The parent of the sandbox's private directory for compiled code.
     pub cache_dir: PathBuf,
@@ -112,6 +112,8 @@ pub struct SandboxOptions {
     /// Total time that a call may be blocked in WASI functions: operators should not sleep, but some languages'
     /// runtimes poll.
     pub blocked_time_max: Duration,
+    /// Returns the component with the connectors that the program includes, and its digest.
+    pub included_connectors: fn() -> Result<(millrace_types::Digest, bytes::Bytes), String>,
 }
 
 impl SandboxOptions {
@@ -128,6 +130,7 @@ impl SandboxOptions {
             processors: std::thread::available_parallelism().map_or(1, usize::from),
             slice: Duration::from_millis(1),
             blocked_time_max: Duration::from_secs(10),
+            included_connectors: || Err("this program includes no connectors that run as guest code".to_owned()),
         }
     }
 }

@@ -11,6 +11,8 @@ use crate::builder::{self, BuildInput};
 use crate::capability;
 use crate::compile::{CompileUrgency, Compiler};
 use crate::component::CompiledComponent;
+use crate::connector::{ConnectorInstance, ConnectorSpec};
+use crate::connector_host::ConnectorHost;
 use crate::engine::run_engine;
 use crate::error::{ComponentError, GuestError, SandboxError};
 use crate::faults::GuestFaults;
@@ -153,6 +155,27 @@ impl Sandbox {
         host: Box<H>,
     ) -> Result<OperatorInstance<H>, GuestError> {
         OperatorInstance::open(&self.0, component, spec, host).await
+    }
+
+    /// Opens a connector in a new instance: instantiates it, runs the builder if there is one, and calls `open`.
+    ///
+    /// # Errors
+    /// As [`Sandbox::open`].
+    pub async fn open_connector(
+        &self,
+        component: &CompiledComponent,
+        spec: &ConnectorSpec,
+        host: Arc<dyn ConnectorHost>,
+    ) -> Result<ConnectorInstance, GuestError> {
+        ConnectorInstance::open(&self.0, component, spec, host).await
+    }
+
+    /// Returns the component with the connectors that this program includes, and its digest.
+    ///
+    /// # Errors
+    /// Why the program has none.
+    pub fn included_connectors(&self) -> Result<(Digest, Bytes), String> {
+        (self.0.options.included_connectors)()
     }
 
     /// Returns the counts of guests' failures so far.

@@ -16,6 +16,7 @@ use wasmtime_wasi::{WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::WasiHttpCtx;
 
 use crate::capability::outgoing::Outgoing;
+use crate::connector_host::ConnectorHost;
 use crate::error::Stop;
 use crate::files::Files;
 use crate::host::OperatorHost;
@@ -79,6 +80,10 @@ pub(crate) struct StoreData {
     pub http: WasiHttpCtx,
     pub outgoing: Outgoing,
     grants: Arc<Grants>,
+    /// Set once a connector is opened in the instance.
+    pub connector: Option<Arc<dyn ConnectorHost>>,
+    /// The number of the connector's open connections.
+    pub connections: usize,
     pub resources: ResourceTable,
     pub limiter: Limiter,
     pub meter: Arc<Meter>,
@@ -104,7 +109,7 @@ impl StoreData {
     pub(crate) fn begin_operating(&mut self, wasi: WasiCtx) {
         self.phase = Phase::Operate;
         self.wasi = wasi;
-        self.outgoing = Outgoing::new(Arc::clone(&self.grants));
+        self.outgoing = Outgoing::Operators(Arc::clone(&self.grants));
     }
 
     /// Writes finished lines to the task's log.
@@ -147,7 +152,9 @@ pub(crate) fn new_store(
         wasi,
         http: WasiHttpCtx::new(),
         // A builder may not send requests.
-        outgoing: Outgoing::default(),
+        outgoing: Outgoing::Operators(Arc::default()),
+        connector: None,
+        connections: 0,
         grants: Arc::new(limits.grants.clone()),
         resources,
         limiter: Limiter::new(limits, Arc::clone(tenant_memory)),

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_catalog::ComponentLoader;
 use millrace_sandbox::{CompiledComponent, Sandbox};
 use millrace_types::{Digest, Failure, TenantId};
 use tokio::sync::OnceCell;
@@ -76,5 +77,16 @@ impl Components {
         let held = Held::default();
         known.insert(key, Arc::downgrade(&held));
         held
+    }
+}
+
+#[async_trait]
+impl ComponentLoader for Components {
+    fn sandbox(&self) -> &Sandbox {
+        &self.sandbox
+    }
+
+    async fn load(&self, tenant: &TenantId, digest: Digest) -> Result<CompiledComponent, Failure> {
+        self.get(tenant, digest).await.map(|(_, component)| component)
     }
 }

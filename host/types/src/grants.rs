@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 /// Prefix of endpoints in the cluster's private network.
 const PRIVATE: &str = "private:";
 
+/// The scheme of the connections that an application's own connectors open.
+pub const TCP_SCHEME: &str = "tcp";
+
 /// Maximum length of a host's name, in bytes.
 const HOST_BYTES_MAX: usize = 253;
 
@@ -22,7 +25,7 @@ const SCHEME_BYTES_MAX: usize = 40;
 /// in front allows a name that resolves to a private network.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Grant {
-    /// `http`, `https`, or the name of a connector.
+    /// `http`, `https`, `tcp`, or the name of a connector.
     pub scheme: String,
     /// A lower-case name or an address. `*.example.com` stands for all names below `example.com`.
     pub host: String,

@@ -8,7 +8,8 @@ use millrace::{Args, Component, Data, Environment, Error, KeyedStream, OutputTag
 use millrace_services::values::canonical;
 use serde::Serialize;
 
-use crate::connectors::Connector;
+use crate::connectors::{Connector, HTTP_LOOKUP};
+use crate::custom;
 use crate::formats::{JsonText, Packed, TAGS_LONG_INTEGERS, Text};
 use crate::functions::states::Declared;
 use crate::functions::windows::{HasEnded, Keep, Lateness, by_time, finish, time_windows, to_the_end};
@@ -179,15 +180,22 @@ impl Builder<'_> {
         let described = Described { uid, name, parallelism };
         let connector = |name, options| Connector { name, options, described: &described, test: self.test };
         let stream = match does {
-            Does::Source { connector: name, options, records } => {
+            Does::Source { connector: name, mut options, records, function } => {
+                if let Some(function) = function {
+                    let own = custom::offer_source(self.env, self.function(function), records)?;
+                    options.insert("name".to_owned(), own.into());
+                }
                 return connector(name, options).source(self.env, records).map(Built::Stream);
             }
-            Does::Lookup { of, options, records } => {
-                return connector("http-lookup".to_owned(), options)
-                    .lookup(self.stream(of)?, records)
-                    .map(Built::Stream);
+            Does::Lookup { of, connector: name, options, records } => {
+                let name = name.unwrap_or_else(|| HTTP_LOOKUP.to_owned());
+                return connector(name, options).lookup(self.stream(of)?, records).map(Built::Stream);
             }
-            Does::Sink { of, connector: name, options, records } => {
+            Does::Sink { of, connector: name, mut options, records, function } => {
+                if let Some(function) = function {
+                    let own = custom::offer_sink(self.env, self.function(function), records)?;
+                    options.insert("name".to_owned(), own.into());
+                }
                 return connector(name, options).sink(self.stream(of)?, records).map(|()| Built::End);
             }
             Does::Partition { of, how } => partitioned(self.stream(of)?, how),

@@ -14,6 +14,9 @@ use crate::json::Json;
 use crate::kafka::{self, Whole};
 use crate::plan::{Described, Part, Parts, Records};
 use crate::settings::{Folders, ROWS_READ, Test};
+use crate::test_table::TestTable;
+
+pub const HTTP_LOOKUP: &str = "http-lookup";
 
 /// A connector of the host.
 pub struct Connector<'a> {
@@ -143,12 +146,18 @@ impl Connector<'_> {
         stream.sink_to(self.options.iter().fold(sink, |sink, (name, value)| sink.option(name, value.clone())), name)
     }
 
-    /// Returns a stream of `{"input", "status", "body"}`.
+    /// Returns a stream of `{"input", "status", "body"}` for HTTP, and of `{"input", "rows"}` for a table.
     pub fn lookup(mut self, stream: &Stream<Json>, records: Records) -> Result<Stream<Json>> {
+        if let Some(rows) = self.test.and_then(|test| test.tables.get(self.shown())) {
+            let table = TestTable::new(rows.clone(), &self.options);
+            return Ok(self.described.apply(stream.try_map(move |record| table.look_up(&record))));
+        }
         match records {
             Records::Text => Ok(self.look_up::<Text>(stream)),
             Records::Json => {
-                self.options.insert("format".to_owned(), "json".into());
+                if self.name == HTTP_LOOKUP {
+                    self.options.insert("format".to_owned(), "json".into());
+                }
                 Ok(self.look_up::<JsonText>(stream))
             }
             _ => Err(self.refuse(records)),

@@ -3,8 +3,9 @@
 //!
 //! The test first sends a [`Run`]. This process then sends `{"build": context}` or `{"call": [function, input]}`. The
 //! test answers each with `{"ok": text}` or `{"error": text}`. Before that it may send `{"request": text}` about a
-//! state, which this process answers in the same way. Finally, this process sends `{"done": …}` or `{"failed": text}`.
+//! state or a connection, which this process answers in the same way. Finally, it sends `{"done": …}` or `{"failed": text}`.
 
+mod check;
 mod run;
 
 use std::cell::RefCell;
@@ -16,13 +17,14 @@ use std::rc::Rc;
 use millrace::host::Host;
 use millrace::testing::{PipelineOptions, run_pipeline};
 use millrace::{Args, Environment, Error, Result};
+use millrace_services::connections::Connections;
 use millrace_services::states::{self, Store};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 pub use self::run::Run;
 use crate::application;
-use crate::layer::Layer;
+use crate::layer::{Function, Layer};
 use crate::settings::{Settings, Test};
 
 /// The rows of sinks, by their names.
@@ -48,6 +50,8 @@ struct TestProcess<R, W> {
     ends: RefCell<(R, W)>,
     settings: Settings,
     host: RefCell<Option<Rc<dyn Host>>>,
+    connections: RefCell<Connections>,
+    secrets: BTreeMap<String, String>,
 }
 
 struct HostStore(Rc<dyn Host>);
@@ -85,10 +89,19 @@ impl<R: BufRead, W: Write> TestProcess<R, W> {
                 Reply::Error(text) => return Err(Error::msg(text)),
                 Reply::Request(request) => request,
             };
-            let host = host.as_ref().ok_or_else(|| Error::msg("the function has no named states"));
-            let answer = host.and_then(|host| states::answer(host, serde_json::from_str(&request)?));
+            let answer = self.answer(&request, host.as_ref());
             say(calls, &answer.map_or_else(|error| Reply::Error(error.to_string()), Reply::Ok))?;
         }
+    }
+
+    fn answer(&self, request: &str, host: Option<&HostStore>) -> Result<String> {
+        if let Ok(request) = serde_json::from_str(request) {
+            let missing = |name: &str| Error::msg(format_args!("the test has no secret '{name}': add it to `secrets`"));
+            let secret = |name: &str| self.secrets.get(name).cloned().ok_or_else(|| missing(name));
+            return Ok(self.connections.borrow_mut().answer(request, secret)?.to_string());
+        }
+        let host = host.ok_or_else(|| Error::msg("the function has no named states"))?;
+        states::answer(host, serde_json::from_str(request)?)
     }
 }
 
@@ -151,10 +164,22 @@ pub fn serve(
     replies: impl BufRead + 'static,
     calls: impl Write + 'static,
 ) -> Result<()> {
-    let test = Some(Test { batch: run.batch, folders: None });
+    let test = Some(Test { batch: run.batch, tables: run.tables.clone(), folders: None });
     let settings = Settings { has_exact_values, reads_files: true, test };
-    let process = Rc::new(TestProcess { ends: RefCell::new((replies, calls)), settings, host: RefCell::default() });
+    let process = Rc::new(TestProcess {
+        ends: RefCell::new((replies, calls)),
+        settings,
+        host: RefCell::default(),
+        connections: RefCell::default(),
+        secrets: run.secrets.clone(),
+    });
     let layer: Rc<dyn Layer> = Rc::clone(&process) as Rc<dyn Layer>;
+    if let Some(check) = &run.check {
+        let function = Function { layer, number: 0, batch: usize::MAX };
+        let checked = check.run(&function, || process.connections.borrow_mut().close_all());
+        let outcome = checked.map(|()| Rows::new()).map_err(|error| error.to_string());
+        return conclude(&mut process.ends.borrow_mut().1, outcome);
+    }
     let builder = move |env: &Environment, args: &Args| application::build(&layer, env, args);
     // A fold can report a failure only by panicking.
     let ran = catch_unwind(AssertUnwindSafe(|| run_pipeline(builder, &options_of(run)?)));

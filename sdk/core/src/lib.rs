@@ -9,6 +9,7 @@ pub mod application;
 #[cfg(target_arch = "wasm32")]
 mod component;
 mod connectors;
+mod custom;
 mod formats;
 pub mod functions;
 #[cfg(not(target_arch = "wasm32"))]
@@ -18,3 +19,4 @@ mod kafka;
 pub mod layer;
 pub mod plan;
 pub mod settings;
+mod test_table;

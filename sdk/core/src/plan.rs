@@ -199,8 +199,8 @@ pub enum Fires {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase", deny_unknown_fields)]
 pub enum Does {
-    /// Reads from a connector of the host.
-    Source { connector: String, options: BTreeMap<String, Value>, records: Records },
+    /// Reads from a connector of the host, or from the application's own if there is a function (`custom.rs`).
+    Source { connector: String, options: BTreeMap<String, Value>, records: Records, function: Option<u32> },
     /// Maps each record to one record.
     Map { of: usize, function: u32 },
     /// Maps each record to any number of records.
@@ -215,8 +215,8 @@ pub enum Does {
     Union { of: Vec<usize> },
     /// Spreads the records over the subtasks of the next operator.
     Partition { of: usize, how: Partitioning },
-    /// Looks up each record in an HTTP service, with the options of `http-lookup`.
-    Lookup { of: usize, options: BTreeMap<String, Value>, records: Records },
+    /// Looks up each record with an operator of the host: `http-lookup` unless another one is named.
+    Lookup { of: usize, connector: Option<String>, options: BTreeMap<String, Value>, records: Records },
     /// A function of two streams without keys. With `is_broadcast`, every subtask gets all records of the second.
     CoProcess {
         of: usize,
@@ -295,8 +295,8 @@ pub enum Does {
         config: String,
         records: Records,
     },
-    /// Writes to a connector of the host.
-    Sink { of: usize, connector: String, options: BTreeMap<String, Value>, records: Records },
+    /// Writes to a connector of the host, or to the application's own if there is a function.
+    Sink { of: usize, connector: String, options: BTreeMap<String, Value>, records: Records, function: Option<u32> },
 }
 
 /// How the records of a key are grouped.

@@ -26,6 +26,9 @@ pub struct Settings {
 pub struct Test {
     /// Maximum number of records in one call of a function.
     pub batch: Option<usize>,
+    /// The rows of the tables that look-ups use, by the operators' names.
+    #[serde(default)]
+    pub tables: BTreeMap<String, Vec<serde_json::Value>>,
     /// Set if the test runs on a cluster.
     pub folders: Option<Folders>,
 }

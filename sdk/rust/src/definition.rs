@@ -12,6 +12,7 @@ use std::rc::Rc;
 
 pub(crate) use ports::{InputDef, MAIN_OUTPUT, PortDef, PortKind};
 
+use crate::custom::opened::Factories;
 use crate::graph::{Chaining, Edge, Format, GuestCode, NativeConnector, NodeKind, Partitioning, WatermarkAlignment};
 use crate::operator::source::ErasedSource;
 use crate::runtime::assembly::{NodeCode, OperatorFactory, SideDef};
@@ -134,6 +135,8 @@ pub(crate) struct Definition {
     pub completions: Vec<(u32, Completion)>,
     /// Deferred errors from builder calls that return no `Result`.
     pub errors: Vec<String>,
+    /// The sources and sinks that the host opens by name, in instances of their own.
+    pub connectors: Factories,
 }
 
 impl Definition {
@@ -146,6 +149,7 @@ impl Definition {
             selectors: 0,
             completions: Vec::new(),
             errors: Vec::new(),
+            connectors: Factories::default(),
         }
     }
 

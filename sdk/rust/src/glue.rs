@@ -5,7 +5,8 @@
 
 #[cfg(feature = "allocator")]
 mod allocator;
-mod convert;
+mod connectors;
+pub(crate) mod convert;
 mod exports;
 mod imports;
 
@@ -19,8 +20,14 @@ pub mod bindings;
 #[allow(unsafe_code, missing_docs, clippy::all, reason = "generated code of the component ABI")]
 pub mod bindings {
     wit_bindgen::generate!({
-        path: "../wit",
-        world: "application",
+        path: ["../wit", "../wit/connector"],
+        inline: "package millrace:sdk;
+            world application {
+                include millrace:app/application@0.4.0;
+                include millrace:connector/connectors@0.1.0;
+            }",
+        world: "millrace:sdk/application",
+        generate_all,
         pub_export_macro: true,
         export_macro_name: "export",
     });

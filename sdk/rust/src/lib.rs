@@ -11,6 +11,7 @@ pub mod batch;
 mod chunk;
 mod collector;
 mod connector;
+pub mod custom;
 pub mod data;
 mod definition;
 mod environment;
@@ -19,10 +20,14 @@ mod fields;
 mod format;
 pub mod graph;
 pub mod host;
+#[cfg(feature = "http")]
+pub mod http;
+pub mod net;
 mod offered;
 #[doc(hidden)]
 pub mod opened;
 mod operator;
+mod outside;
 mod program;
 pub mod runtime;
 mod state;

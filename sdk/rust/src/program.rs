@@ -41,7 +41,8 @@ impl Program {
             Ok(definition) => definition.into_inner(),
             Err(_) => return Err(Error::msg("a stream outlives the builder; do not keep streams after it returns")),
         };
-        if definition.nodes.is_empty() && offered.is_empty() && definition.errors.is_empty() {
+        let offers_nothing = offered.is_empty() && definition.connectors.len() == 0;
+        if definition.nodes.is_empty() && offers_nothing && definition.errors.is_empty() {
             return Err(Error::msg("the builder has added no source; begin with env.from_source(…)"));
         }
         for (node, complete) in std::mem::take(&mut definition.completions) {
@@ -64,6 +65,11 @@ impl Program {
             Some(source) => source.splits(parallelism),
             None => Err(Error::msg(format_args!("node {node} is not a source of this component"))),
         }
+    }
+
+    #[cfg(target_arch = "wasm32")]
+    pub(crate) fn connectors(&self) -> &crate::custom::opened::Factories {
+        &self.definition.connectors
     }
 
     /// Opens an instance of the nodes that `context` names.

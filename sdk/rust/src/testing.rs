@@ -20,6 +20,7 @@
 //! assert_eq!(output.lines("rows").unwrap(), ["A", "B"]);
 //! ```
 
+mod connectors;
 mod engine;
 pub(crate) mod host;
 mod layout;
@@ -31,5 +32,6 @@ mod splits;
 mod stand_ins;
 mod task;
 
+pub use connectors::{CheckOptions, check_sink, check_source};
 pub use operator::OperatorHarness;
 pub use pipeline::{PipelineOptions, PipelineOutput, run_pipeline};

@@ -3,9 +3,11 @@
 
 use std::cell::RefCell;
 
-use millrace::Result;
 use millrace::glue::bindings::millrace::app::host;
+use millrace::glue::bindings::millrace::connector::outside;
+use millrace::{Error, Result};
 
+use crate::connections::Connections;
 use crate::{platform, states};
 
 struct Host;
@@ -29,10 +31,15 @@ impl states::Store for Host {
 }
 
 fn answer(request: &str) -> Result<String> {
-    match serde_json::from_str(request) {
-        Ok(request) => states::answer(&Host, request),
-        Err(_) => Ok(platform::answer(serde_json::from_str(request)?)?.to_string()),
+    if let Ok(request) = serde_json::from_str(request) {
+        return states::answer(&Host, request);
     }
+    let secret = |name: &str| outside::secret(name).map_err(Error::msg);
+    let answer = match serde_json::from_str(request) {
+        Ok(request) => CONNECTIONS.with_borrow_mut(|connections| connections.answer(request, secret)),
+        Err(_) => platform::answer(serde_json::from_str(request)?),
+    };
+    Ok(answer?.to_string())
 }
 
 /// A `result<string, string>`.
@@ -44,6 +51,7 @@ struct Outcome {
 }
 
 thread_local! {
+    static CONNECTIONS: RefCell<Connections> = RefCell::default();
     /// The last answer, which the caller reads after the call.
     static LAST: RefCell<(Outcome, String)> =
         const { RefCell::new((Outcome { is_error: 0, text: std::ptr::null(), len: 0 }, String::new())) };

@@ -10,6 +10,9 @@ use url::{Url, quirks};
 
 use crate::http;
 
+/// The most that `blocking-write-and-flush` takes.
+const WRITE_BYTES: usize = 4096;
+
 /// A request that is not about state. Bytes are base64.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -34,7 +37,8 @@ pub fn answer(request: Request) -> Result<Value> {
     Ok(match request {
         Request::Print(text, is_error) => {
             let stream = if is_error { wasip2::cli::stderr::get_stderr() } else { wasip2::cli::stdout::get_stdout() };
-            http::write_all(&stream, text.as_bytes())?;
+            let mut parts = text.as_bytes().chunks(WRITE_BYTES);
+            parts.try_for_each(|part| stream.blocking_write_and_flush(part)).map_err(Error::msg)?;
             Value::Null
         }
         Request::Random(count) => BASE64.encode(wasip2::random::random::get_random_bytes(count.into())).into(),
@@ -42,10 +46,10 @@ pub fn answer(request: Request) -> Result<Value> {
             wasip2::clocks::monotonic_clock::subscribe_duration(u64::from(ms) * 1_000_000).block();
             Value::Null
         }
-        Request::Digest(algorithm, bytes) => digest(&algorithm, &http::decoded(&bytes)?)?.into(),
+        Request::Digest(algorithm, bytes) => digest(&algorithm, &BASE64.decode(bytes).map_err(Error::msg)?)?.into(),
         Request::Url(text, base, change) => url(&text, base.as_deref(), change).unwrap_or_default(),
         Request::Zone(name, at_ms) => zone(&name, at_ms).unwrap_or_default(),
-        Request::Http(request) => http::send(&request)?,
+        Request::Http(request) => http::send(request)?,
     })
 }
 

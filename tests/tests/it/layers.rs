@@ -32,7 +32,7 @@ const LAYERS: [&[&str]; 9] = [
     &["graph", "wire", "protocol", "rest-api", "kafka"],
     &["job-core", "resource-core", "metadata-core", "task-core"],
     &["state", "storage", "metadata", "network", "sandbox", "connectors"],
-    &["connector-kafka", "connector-lake", "connector-postgres"],
+    &["connector-guest", "connector-kafka", "connector-lake", "connector-postgres"],
     &["catalog"],
     &["jobmanager", "taskmanager"],
     &["rest", "client", "platforms"],

@@ -158,7 +158,7 @@ pub fn sink(options: &Value) -> Result<Box<dyn SinkConnector>> {
 
 pub fn source_context(reach: &Reach, log: &Arc<Log>) -> SourceContext {
     let (job, node) = (JobId::from_bytes([7; 16]), NodeId(0));
-    SourceContext { job, node, checkpointed: true, reach: reach.clone(), log: log.clone() }
+    SourceContext { job, node, checkpointed: true, ..SourceContext::alone(reach.clone(), log.clone()) }
 }
 
 /// Reads all splits of a source in their order.

@@ -256,8 +256,7 @@ fn task_upgrade(job: &Job, task: Task, id: UpgradeId, states: &DeclaredStates, c
     let states = uids.filter_map(|uid| Some((uid.clone(), states.get(uid)?.clone()))).collect();
     let code = code.map(|code| {
         let vertex = code.graph.vertices[task.vertex].clone();
-        let used = |name: &str| vertex.segments.iter().any(|segment| segment.component.as_deref() == Some(name));
-        let components = code.components.iter().filter(|(name, _)| used(name));
+        let components = code.components.iter().filter(|(name, _)| vertex.may_use(name));
         TaskCode {
             components: components.map(|(name, component)| (name.clone(), component.clone())).collect(),
             graph_digest: code.graph_digest,

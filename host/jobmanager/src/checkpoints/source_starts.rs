@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use millrace_catalog::JobComponents;
 use millrace_connectors::{ConnectorError, Reach, Revision, Saved, SourceConnector};
-use millrace_graph::{JobGraph, NodeKind, StreamNode};
+use millrace_graph::{JobGraph, NativeConnector, NodeKind, StreamNode};
 use millrace_job_core::{CompletedCheckpoint, SourceState, SplitListing, SplitState, StartFrom, counted};
 use millrace_protocol::SplitId;
 use millrace_storage::{CheckpointStoreError, StorageAccess, StorageLocation};
@@ -55,9 +56,12 @@ impl SourceStarts {
         graph: &JobGraph,
         from: Option<&CompletedCheckpoint>,
         reach: &Reach,
+        code: &JobComponents<'_>,
     ) -> Result<Self, Failure> {
         let (mut by_uid, mut notes) = (BTreeMap::new(), Vec::new());
-        for (vertex, node, source) in native_sources(graph) {
+        for (vertex, node, connector) in native_sources(graph) {
+            let source = millrace_catalog::source_with_code(connector, code).await;
+            let source = source.map_err(|error| Failure::from(error).in_operator(&node.name))?;
             let operator = from.and_then(|checkpoint| checkpoint.operators.get(&node.uid));
             let saved = match operator.and_then(|operator| Some((operator.source.as_ref()?, operator.is_finished()))) {
                 Some((state, is_finished)) => revise(node, &*source, state, is_finished, reach, &mut notes).await,
@@ -73,7 +77,8 @@ impl SourceStarts {
 
     /// Returns false if [`Self::decide`] has nothing to decide for such a job.
     pub(crate) fn may_exist(graph: &JobGraph, is_restored: bool) -> bool {
-        native_sources(graph).iter().any(|(_, _, source)| is_restored || source.lists_once())
+        let mut sources = native_sources(graph).into_iter().filter_map(|(_, _, it)| millrace_catalog::source(it).ok());
+        sources.any(|source| is_restored || source.lists_once())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -156,11 +161,11 @@ impl SourceStarts {
     }
 }
 
-/// Returns each native source with the position of its vertex. Planning has refused those with wrong options.
-fn native_sources(graph: &JobGraph) -> Vec<(usize, &StreamNode, Box<dyn SourceConnector>)> {
+/// Returns each native source with the position of its vertex.
+fn native_sources(graph: &JobGraph) -> Vec<(usize, &StreamNode, &NativeConnector)> {
     let sources = graph.sources().filter_map(|(vertex, _, node)| {
         let NodeKind::NativeSource(connector) = &node.kind else { return None };
-        Some((vertex, node, millrace_catalog::source(connector).ok()?))
+        Some((vertex, node, connector))
     });
     sources.collect()
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_graph::{JobGraph, StreamGraph};
+use millrace_catalog::JobComponents;
+use millrace_graph::StreamGraph;
 use millrace_job_core::{CompletedCheckpoint, Input, JobView, fit_graph};
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
@@ -27,6 +28,7 @@ use crate::job::results::{ResultRows, ResultsError, collects};
 use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max};
 use crate::job::views::{note_earlier, view_of_record};
 use crate::job_master::inbox::MasterInput;
+use crate::planning::planner::Plan;
 
 /// Limits on the number and total size of a run's arguments.
 const ARGS_MAX: usize = 1_000;
@@ -109,7 +111,10 @@ impl TenantDispatcher {
         let from = start_from.as_ref().map(|start| &*start.from.checkpoint);
         let is_new = services.records.state().job(&self.tenant, job).is_none();
         let starts = match is_new {
-            true => self.decide_starts(job, &plan.job_graph, from, &folder, checkpoints.interval_ms.is_some()).await?,
+            true => {
+                let run = (request.args.as_slice(), parallelism);
+                self.decide_starts(job, (&plan, run), from, &folder, checkpoints.interval_ms.is_some()).await?
+            }
             false => SourceStarts::read(&services.options.storage, &folder).await?.unwrap_or_default(),
         };
         let foreign = from.filter(|_| saved_by.is_some_and(|job| self.job(job).is_err()));
@@ -174,14 +179,23 @@ impl TenantDispatcher {
     async fn decide_starts(
         &self,
         job: JobId,
-        graph: &JobGraph,
+        (plan, (args, default_parallelism)): (&Plan, (&[String], u32)),
         from: Option<&CompletedCheckpoint>,
         folder: &StorageLocation,
         is_checkpointed: bool,
     ) -> Result<SourceStarts, Failure> {
         let services = &self.services;
         let reach = services.calls.reach_of(&self.tenant);
-        let starts = SourceStarts::decide(job, graph, from, &reach).await?;
+        let code = JobComponents {
+            loader: &services.bundles,
+            tenant: &self.tenant,
+            settings: &services.calls.settings_of(&self.tenant),
+            components: &plan.components,
+            args,
+            default_parallelism,
+            graph_digest: plan.graph_digest,
+        };
+        let starts = SourceStarts::decide(job, &plan.job_graph, from, &reach, &code).await?;
         starts.write(&services.options.storage, folder, is_checkpointed).await?;
         Ok(starts)
     }

@@ -11,7 +11,6 @@
 
 use std::time::Duration;
 
-use millrace_graph::JobGraph;
 use millrace_job_core::StopMode;
 use millrace_types::{BundleId, Failure, FailureKind, JobId, JobStatus, TriggerId};
 
@@ -74,7 +73,7 @@ impl TenantDispatcher {
         if let Outcome::Failed(failure) = self.ended(job, taken, Kind::Checkpoint).await? {
             return Err(*failure);
         }
-        self.check_sources(job, &order.code.graph).await?;
+        self.check_sources(job, &order.code).await?;
         let input = order.asked(allow_non_restored_state);
         let asked = self.ask(job, Kind::Upgrade, None, input).await.map_err(failure_of)?;
         self.ended(job, asked, Kind::Upgrade).await
@@ -104,7 +103,7 @@ impl TenantDispatcher {
     }
 
     /// Checks that the sources of a graph can continue from the job's newest checkpoint.
-    async fn check_sources(&self, job: JobId, graph: &JobGraph) -> Result<(), Failure> {
+    async fn check_sources(&self, job: JobId, new: &millrace_job_core::JobCode) -> Result<(), Failure> {
         let services = &self.services;
         let record = self.job(job).map_err(failure_of)?.record;
         let Some(pointer) = record.checkpoints.iter().max_by_key(|pointer| pointer.id) else { return Ok(()) };
@@ -113,7 +112,16 @@ impl TenantDispatcher {
             return Ok(());
         };
         let reach = services.calls.reach_of(&self.tenant);
-        SourceStarts::decide(job, graph, Some(&newest.checkpoint), &reach).await.map(drop)
+        let code = millrace_catalog::JobComponents {
+            loader: &services.bundles,
+            tenant: &self.tenant,
+            settings: &services.calls.settings_of(&self.tenant),
+            components: &new.components,
+            args: &new.args,
+            default_parallelism: new.default_parallelism,
+            graph_digest: new.graph_digest,
+        };
+        SourceStarts::decide(job, &new.graph, Some(&newest.checkpoint), &reach, &code).await.map(drop)
     }
 
     /// Waits for an operation's outcome.

@@ -59,7 +59,7 @@ impl SplitLister {
         match found.map(|source| (&source.name, &source.kind)) {
             Some((name, NodeKind::NativeSource(connector))) => {
                 let reach = self.reach.of_tenant(&spec.tenant, &spec.settings.tenant, None);
-                let listed = match millrace_catalog::source(connector) {
+                let listed = match millrace_catalog::source_with_code(connector, &self.bundles.code_of(spec)).await {
                     Ok(source) => source.splits_after_restore(seen.as_deref(), unfinished, parallelism, &reach).await,
                     Err(error) => Err(error),
                 };

@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_catalog::{ComponentLoader, JobComponents};
 use millrace_graph::GuestCode;
+use millrace_job_core::JobSpec;
 use millrace_protocol::ComponentRef;
 use millrace_sandbox::{CompiledComponent, Sandbox};
 use millrace_storage::{
@@ -96,6 +99,19 @@ impl BundleStore {
         Ok(splits.map_err(Failure::from)?.into_iter().map(Vec::from).collect())
     }
 
+    /// Returns the code from which a job's connectors are loaded, if they run as guests.
+    pub(crate) fn code_of<'a>(&'a self, spec: &'a JobSpec) -> JobComponents<'a> {
+        JobComponents {
+            loader: self,
+            tenant: &spec.tenant,
+            settings: &spec.settings.tenant,
+            components: &spec.components,
+            args: &spec.args,
+            default_parallelism: spec.default_parallelism,
+            graph_digest: spec.graph_digest,
+        }
+    }
+
     async fn blob(&self, tenant: &TenantId, kind: BlobKind, digest: Digest) -> Result<Bytes, Failure> {
         let read = self.blobs.get(&BlobKey { tenant: tenant.clone(), kind, digest }).await;
         read.map_err(|error| match error {
@@ -105,5 +121,16 @@ impl BundleStore {
             // The blob may be intact, so report a temporary failure.
             _ => Failure::new(FailureKind::Storage, error.to_string()),
         })
+    }
+}
+
+#[async_trait]
+impl ComponentLoader for BundleStore {
+    fn sandbox(&self) -> &Sandbox {
+        &self.sandbox
+    }
+
+    async fn load(&self, tenant: &TenantId, digest: Digest) -> Result<CompiledComponent, Failure> {
+        self.compiled(tenant, digest).await
     }
 }

@@ -40,7 +40,12 @@ fn bounds(stream: &Stream) -> Result<LeaderAnswer, DispatcherError> {
 impl Calls {
     /// Returns what a tenant's connectors may access now, when this process runs them.
     pub(crate) fn reach_of(&self, tenant: &TenantId) -> Reach {
-        self.reach().of_tenant(tenant, &folders::settings(&self.options, &self.records.state(), tenant), None)
+        self.reach().of_tenant(tenant, &self.settings_of(tenant), None)
+    }
+
+    /// Returns a tenant's grants and quotas as they are now.
+    pub(crate) fn settings_of(&self, tenant: &TenantId) -> millrace_protocol::TenantSettings {
+        folders::settings(&self.options, &self.records.state(), tenant)
     }
 
     pub(crate) fn reach(&self) -> Reach {

@@ -10,6 +10,7 @@ use millrace_types::{Quota, TenantId};
 
 use crate::error::{DispatcherError, blocking};
 use crate::options::JobManagerOptions;
+use crate::planning::instance_quotas::InstanceQuotas;
 
 /// Returns the tenant's part of the cluster's storage.
 pub(crate) fn stored(options: &JobManagerOptions, tenant: &TenantId) -> StorageLocation {
@@ -66,6 +67,7 @@ pub(crate) fn settings(options: &JobManagerOptions, state: &MetadataState, tenan
         memory_bytes_max: state.quota(tenant, Quota::Memory),
         state_bytes_max: state.quota(tenant, Quota::StateBytes),
         processor_percent: state.quota(tenant, Quota::ProcessorPercent),
+        instance_limits: InstanceQuotas::of(state, tenant).within(&options.sandbox_limits, &Default::default()),
     }
 }
 

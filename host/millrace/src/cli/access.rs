@@ -200,14 +200,21 @@ fn grant(text: &str) -> Result<Grant, String> {
     let endpoint = match text.split_once('=') {
         Some(("env", name)) if !name.is_empty() => return Ok(Grant::Env(name.to_owned())),
         Some(("http", origin)) => Some(parsed(origin)?).filter(|origin| origin.is_http()),
-        Some((scheme, address)) if scheme != "env" => Some(parsed(&format!("{scheme}://{address}"))?),
+        Some((scheme, address)) if scheme != "env" => Some(match address.strip_prefix("private:") {
+            // Without a further colon, that is the name of a host.
+            Some(address) if address.contains(':') => parsed(&format!("private:{scheme}://{address}"))?,
+            _ => parsed(&format!("{scheme}://{address}"))?,
+        }),
         _ => None,
     };
     match endpoint {
         Some(origin) if origin.is_http() => Ok(Grant::Http(origin.to_string())),
         Some(broker) if broker.scheme == "kafka" => Ok(Grant::Kafka(broker.authority())),
         Some(other) => Ok(Grant::Other(other.to_string())),
-        None => Err("write http=https://HOST, env=NAME, or CONNECTOR=HOST:PORT such as kafka=broker:9092".to_owned()),
+        None => {
+            Err("write http=https://HOST, env=NAME, or CONNECTOR=HOST:PORT such as kafka=broker:9092 or tcp=redis:6379"
+                .to_owned())
+        }
     }
 }
 

@@ -36,6 +36,7 @@ fn line(tenant: &TenantInfo) -> String {
     let env = tenant.grants.env.iter().map(|name| format!("env={name}"));
     let kafka = tenant.grants.kafka.iter().map(|broker| format!("kafka={broker}"));
     let other = tenant.grants.other.iter().map(|endpoint| match endpoint.parse::<millrace_types::Grant>() {
+        Ok(grant) if endpoint.starts_with("private:") => format!("{}=private:{}", grant.scheme, grant.authority()),
         Ok(grant) => format!("{}={}", grant.scheme, grant.authority()),
         Err(_) => endpoint.clone(),
     });

@@ -43,6 +43,7 @@ impl Configuration {
             compiler.args.insert(0, wrapped.to_str().context("the path of this program is not UTF-8")?.to_owned());
         }
         let mut options = SandboxOptions::new(data_dir.join("compiled"), compiler);
+        options.included_connectors = crate::included::connectors;
         options.instances_max = self.count(INSTANCES)?.max(1);
         // A builder imports the same packages as an operator does when it is opened.
         let deadline_ms = &mut options.builder.sandbox.call_deadline_ms;

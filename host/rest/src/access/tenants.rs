@@ -83,10 +83,15 @@ fn endpoints(stated: &TenantGrants) -> Result<BTreeSet<Grant>, String> {
     let all = stated.http.iter().chain(&stated.other).cloned().chain(brokers);
     all.map(|text| {
         let grant = text.parse::<Grant>().map_err(|error| error.to_string())?;
-        if grant.is_http() || connectors.iter().any(|connector| connector.name == grant.scheme) {
+        if grant.is_http()
+            || grant.scheme == millrace_types::TCP_SCHEME
+            || connectors.iter().any(|connector| connector.name == grant.scheme)
+        {
             return Ok(grant);
         }
-        Err(format!("\"{grant}\" is not a valid endpoint: its scheme must be http, https, or the name of a connector"))
+        Err(format!(
+            "\"{grant}\" is not a valid endpoint: its scheme must be http, https, tcp, or the name of a connector"
+        ))
     })
     .collect()
 }

@@ -15,6 +15,8 @@ use millrace_types::{Grant, Grants};
 use reqwest::Url;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
+use crate::connector_host::{ConnectorHost, Network};
+
 /// Time limit for a request and its answer, unless the guest sets a shorter one.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -23,14 +25,25 @@ const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Sends the requests of an instance.
-#[derive(Debug, Default)]
-pub(crate) struct Outgoing {
-    grants: Arc<Grants>,
+#[derive(Clone)]
+pub(crate) enum Outgoing {
+    /// Of operators, which have the grants that their bundle requests.
+    Operators(Arc<Grants>),
+    Connector(Arc<dyn ConnectorHost>),
 }
 
 impl Outgoing {
-    pub(crate) fn new(grants: Arc<Grants>) -> Self {
-        Self { grants }
+    /// Returns the client that may send a request to this URL, if a grant allows it.
+    fn judge(&self, url: &Url) -> Result<&'static reqwest::Client, Error> {
+        let host = url.host_str().ok_or(Error::HttpRequestUriInvalid)?;
+        let port = url.port_or_known_default().ok_or(Error::HttpRequestUriInvalid)?;
+        let may_be_private = match self {
+            Self::Operators(grants) => Grant::find(&grants.endpoints, url.scheme(), host, port).map(|it| it.is_private),
+            Self::Connector(rules) => rules.allows_http(url.scheme(), host, port).map(|it| it == Network::Any),
+        };
+        let may_be_private = may_be_private.ok_or(Error::HttpRequestDenied)?;
+        let clients = CLIENTS.as_ref().map_err(|reason| Error::InternalError(Some(reason.clone())))?;
+        Ok(if may_be_private { &clients.anywhere } else { &clients.public })
     }
 }
 
@@ -43,26 +56,17 @@ impl WasiHttpHooks for Outgoing {
         options: Option<RequestOptions>,
         _: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = Result<Answer, Error>> + Send> {
-        let grants = Arc::clone(&self.grants);
+        let outgoing = self.clone();
         Box::new(async move {
             // Uses the HTTP client's own URL parser. Another parser might find a different host in the same URL.
             let url = Url::parse(&request.uri().to_string()).map_err(|_| Error::HttpRequestUriInvalid)?;
-            let client = judge(&url, &grants)?;
+            let client = outgoing.judge(&url)?;
             let timeout = options.and_then(|options| options.first_byte_timeout).unwrap_or(REQUEST_TIMEOUT);
             let answer = send(client, url, request, timeout.min(REQUEST_TIMEOUT)).await?;
             let done: Box<dyn Future<Output = Result<(), Error>> + Send> = Box::new(async { Ok(()) });
             Ok((answer, done))
         })
     }
-}
-
-/// Returns the client that may send a request to this URL, if a grant allows it.
-fn judge(url: &Url, grants: &Grants) -> Result<&'static reqwest::Client, Error> {
-    let host = url.host_str().ok_or(Error::HttpRequestUriInvalid)?;
-    let port = url.port_or_known_default().ok_or(Error::HttpRequestUriInvalid)?;
-    let grant = Grant::find(&grants.endpoints, url.scheme(), host, port).ok_or(Error::HttpRequestDenied)?;
-    let clients = CLIENTS.as_ref().map_err(|reason| Error::InternalError(Some(reason.clone())))?;
-    Ok(if grant.is_private { &clients.anywhere } else { &clients.public })
 }
 
 async fn send(
@@ -128,8 +132,8 @@ mod tests {
     fn requests_go_where_they_may() {
         let origins = ["https://a.example", "http://2130706433", "http://0x7f.1"];
         let endpoints = origins.iter().map(|origin| origin.parse().unwrap()).collect();
-        let grants = Grants { endpoints, ..Grants::default() };
-        let judged = |url: &str| judge(&Url::parse(url).unwrap(), &grants).map(drop);
+        let outgoing = Outgoing::Operators(Arc::new(Grants { endpoints, ..Grants::default() }));
+        let judged = |url: &str| outgoing.judge(&Url::parse(url).unwrap()).map(drop);
         judged("https://A.example/path?x").unwrap();
         let others = ["http://a.example/", "https://a.example:444/", "https://b.example/", "https://127.0.0.1/"];
         // The HTTP client treats numeric hosts as addresses, not as names.

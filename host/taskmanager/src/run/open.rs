@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_catalog::{operator, sink, source};
+use millrace_catalog::{JobComponents, operator, sink_with_code, source_with_code};
 use millrace_connectors::{AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, TaskLog};
 use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
@@ -81,6 +81,10 @@ struct ConnectorLog {
 impl TaskLog for ConnectorLog {
     fn line(&self, text: &str) {
         self.shared.line(Level::Info, &self.name, text);
+    }
+
+    fn warn(&self, text: &str) {
+        self.shared.line(Level::Warn, &self.name, text);
     }
 }
 
@@ -272,8 +276,18 @@ impl Opener<'_> {
             NodeKind::NativeSource(connector) => {
                 let log = Arc::new(ConnectorLog { shared: Arc::clone(self.shared), name: node.name.clone() });
                 let (job, checkpointed) = (self.task.attempt.job, self.task.settings.checkpoints.periodic);
-                let context = SourceContext { job, node: id, checkpointed, reach: self.reach(), log };
-                source(connector).and_then(|source| source.reader(context)).map(|mut reader| {
+                let context = SourceContext {
+                    job,
+                    node: id,
+                    subtask: self.task.attempt.subtask,
+                    parallelism: self.task.vertex.parallelism,
+                    attempt: self.task.attempt.attempt,
+                    checkpointed,
+                    reach: self.reach(),
+                    log,
+                };
+                let source = source_with_code(connector, &self.code()).await;
+                source.and_then(|source| source.reader(context)).map(|mut reader| {
                     let chained = self.task.vertex.chained_edges.iter().map(|edge| (edge.source, edge.format));
                     let outputs = chained.chain(self.task.outputs.iter().map(|output| (output.source, output.format)));
                     outputs.filter(|(source, _)| *source == id).for_each(|(_, format)| reader.emit_as(format));
@@ -304,6 +318,14 @@ impl Opener<'_> {
     fn reach(&self) -> Reach {
         let TaskDeployment { tenant, settings, attempt, .. } = self.task;
         self.environment.reach.of_tenant(tenant, &settings.tenant, Some((attempt.job, attempt.vertex)))
+    }
+
+    /// Returns the code from which connectors that run as guests are loaded.
+    fn code(&self) -> JobComponents<'_> {
+        let TaskDeployment { tenant, settings, components, args, default_parallelism, graph_digest, .. } = self.task;
+        let (loader, settings) = (&self.environment.components, &settings.tenant);
+        let (default_parallelism, graph_digest) = (*default_parallelism, *graph_digest);
+        JobComponents { loader, tenant, settings, components, args, default_parallelism, graph_digest }
     }
 
     async fn open_operator(
@@ -358,7 +380,7 @@ impl Opener<'_> {
             log: Arc::new(ConnectorLog { shared: Arc::clone(&shared), name: node.name.clone() }),
             collect: Arc::new(CollectLink::new(id, outbound, acknowledged, shared)),
         };
-        let sink = sink(connector)?.open(context).await?;
+        let sink = sink_with_code(connector, &self.code()).await?.open(context).await?;
         let uid = node.uid.clone();
         let name = node.name.clone();
         let to_committer = to_committer.map(|outlet| Box::new((id, outlet)));

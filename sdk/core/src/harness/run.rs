@@ -6,6 +6,7 @@ use millrace::Result;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::check::Check;
 use crate::formats::{bytes_of, from_base64};
 use crate::kafka::{fields, headers_field};
 
@@ -27,6 +28,14 @@ pub struct Run {
     /// The status and body that each look-up gets, by its name and the record's text. Other records get 404.
     #[serde(default)]
     pub lookups: BTreeMap<String, BTreeMap<String, (u16, String)>>,
+    /// The rows of the table that each look-up in a database uses, by its name.
+    #[serde(default)]
+    pub tables: BTreeMap<String, Vec<serde_json::Value>>,
+    /// Set to check a connector instead of running an application.
+    pub check: Option<Check>,
+    /// The secrets of that connector.
+    #[serde(default)]
+    pub secrets: BTreeMap<String, String>,
     /// Whether to run the project's built component on a cluster, instead of the functions in the test's process.
     pub built: Option<bool>,
     /// Origins that the built component may send requests to, such as that of a server which the test runs.

@@ -1,5 +1,5 @@
 //! What `wit-bindgen` makes of `sdk/wit`; `scripts/bindings` writes it.
-//! Made from: ae30d56aefbfaabeb5598849e2868c66c1da4bc20e716548e66ace16c433ed20
+//! Made from: 09bef8a566b8e0a966b79b9e1b1d3b1bdffcc44fb004e313cc7d18284eb2df1f
 #[allow(dead_code, clippy::all)]
 pub mod millrace {
     pub mod app {
@@ -892,6 +892,466 @@ pub mod millrace {
                         .field("nodes", &self.nodes)
                         .field("edges", &self.edges)
                         .finish()
+                }
+            }
+        }
+    }
+    pub mod connector {
+        /// What a connector may use besides `wasi:http`. In other instances, all these functions return an error.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod outside {
+            #[used]
+            #[doc(hidden)]
+            static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
+            use super::super::super::_rt;
+            /// A TCP connection.
+            #[derive(Debug)]
+            #[repr(transparent)]
+            pub struct Connection {
+                handle: _rt::Resource<Connection>,
+            }
+            impl Connection {
+                #[doc(hidden)]
+                pub unsafe fn from_handle(handle: u32) -> Self {
+                    Self {
+                        handle: unsafe { _rt::Resource::from_handle(handle) },
+                    }
+                }
+                #[doc(hidden)]
+                pub fn take_handle(&self) -> u32 {
+                    _rt::Resource::take_handle(&self.handle)
+                }
+                #[doc(hidden)]
+                pub fn handle(&self) -> u32 {
+                    _rt::Resource::handle(&self.handle)
+                }
+            }
+            unsafe impl _rt::WasmResource for Connection {
+                #[inline]
+                unsafe fn drop(_handle: u32) {
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "millrace:connector/outside@0.1.0")]
+                    unsafe extern "C" {
+                        #[link_name = "[resource-drop]connection"]
+                        fn drop(_: i32);
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn drop(_: i32) {
+                        unreachable!()
+                    }
+                    unsafe {
+                        drop(_handle as i32);
+                    }
+                }
+            }
+            impl Connection {
+                #[allow(unused_unsafe, clippy::all)]
+                /// Connects to a host and port that are granted to the tenant.
+                #[allow(async_fn_in_trait)]
+                pub fn open(
+                    host: &str,
+                    port: u16,
+                ) -> ::core::result::Result<Connection, _rt::String> {
+                    unsafe {
+                        #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                        struct RetArea(
+                            [::core::mem::MaybeUninit<
+                                u8,
+                            >; 3 * ::core::mem::size_of::<*const u8>()],
+                        );
+                        let mut ret_area = RetArea(
+                            [::core::mem::MaybeUninit::uninit(); 3
+                                * ::core::mem::size_of::<*const u8>()],
+                        );
+                        let vec0 = host;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "millrace:connector/outside@0.1.0")]
+                        unsafe extern "C" {
+                            #[link_name = "[static]connection.open"]
+                            fn wit_import2(_: *mut u8, _: usize, _: i32, _: *mut u8);
+                        }
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import2(
+                            _: *mut u8,
+                            _: usize,
+                            _: i32,
+                            _: *mut u8,
+                        ) {
+                            unreachable!()
+                        }
+                        wit_import2(ptr0.cast_mut(), len0, _rt::as_i32(&port), ptr1);
+                        let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                        let result8 = match l3 {
+                            0 => {
+                                let e = {
+                                    let l4 = *ptr1
+                                        .add(::core::mem::size_of::<*const u8>())
+                                        .cast::<i32>();
+                                    Connection::from_handle(l4 as u32)
+                                };
+                                Ok(e)
+                            }
+                            1 => {
+                                let e = {
+                                    let l5 = *ptr1
+                                        .add(::core::mem::size_of::<*const u8>())
+                                        .cast::<*mut u8>();
+                                    let l6 = *ptr1
+                                        .add(2 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>();
+                                    let len7 = l6;
+                                    let bytes7 = _rt::Vec::from_raw_parts(
+                                        l5.cast(),
+                                        len7,
+                                        len7,
+                                    );
+                                    _rt::string_lift(bytes7)
+                                };
+                                Err(e)
+                            }
+                            _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result8
+                    }
+                }
+            }
+            impl Connection {
+                #[allow(unused_unsafe, clippy::all)]
+                /// Switches to TLS, and checks that the server's certificate names the host. `options` is a JSON object like the
+                /// option `tls` of the host's connectors, or empty. It names keys by their secrets, so they never enter the guest.
+                #[allow(async_fn_in_trait)]
+                pub fn start_tls(
+                    &self,
+                    options: &str,
+                ) -> ::core::result::Result<(), _rt::String> {
+                    unsafe {
+                        #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                        struct RetArea(
+                            [::core::mem::MaybeUninit<
+                                u8,
+                            >; 3 * ::core::mem::size_of::<*const u8>()],
+                        );
+                        let mut ret_area = RetArea(
+                            [::core::mem::MaybeUninit::uninit(); 3
+                                * ::core::mem::size_of::<*const u8>()],
+                        );
+                        let vec0 = options;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "millrace:connector/outside@0.1.0")]
+                        unsafe extern "C" {
+                            #[link_name = "[method]connection.start-tls"]
+                            fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8);
+                        }
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import2(
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        ) {
+                            unreachable!()
+                        }
+                        wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, ptr1);
+                        let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                        let result7 = match l3 {
+                            0 => {
+                                let e = ();
+                                Ok(e)
+                            }
+                            1 => {
+                                let e = {
+                                    let l4 = *ptr1
+                                        .add(::core::mem::size_of::<*const u8>())
+                                        .cast::<*mut u8>();
+                                    let l5 = *ptr1
+                                        .add(2 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>();
+                                    let len6 = l5;
+                                    let bytes6 = _rt::Vec::from_raw_parts(
+                                        l4.cast(),
+                                        len6,
+                                        len6,
+                                    );
+                                    _rt::string_lift(bytes6)
+                                };
+                                Err(e)
+                            }
+                            _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result7
+                    }
+                }
+            }
+            impl Connection {
+                #[allow(unused_unsafe, clippy::all)]
+                /// Sends all bytes.
+                #[allow(async_fn_in_trait)]
+                pub fn send(
+                    &self,
+                    bytes: &[u8],
+                ) -> ::core::result::Result<(), _rt::String> {
+                    unsafe {
+                        #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                        struct RetArea(
+                            [::core::mem::MaybeUninit<
+                                u8,
+                            >; 3 * ::core::mem::size_of::<*const u8>()],
+                        );
+                        let mut ret_area = RetArea(
+                            [::core::mem::MaybeUninit::uninit(); 3
+                                * ::core::mem::size_of::<*const u8>()],
+                        );
+                        let vec0 = bytes;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "millrace:connector/outside@0.1.0")]
+                        unsafe extern "C" {
+                            #[link_name = "[method]connection.send"]
+                            fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8);
+                        }
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import2(
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        ) {
+                            unreachable!()
+                        }
+                        wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, ptr1);
+                        let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                        let result7 = match l3 {
+                            0 => {
+                                let e = ();
+                                Ok(e)
+                            }
+                            1 => {
+                                let e = {
+                                    let l4 = *ptr1
+                                        .add(::core::mem::size_of::<*const u8>())
+                                        .cast::<*mut u8>();
+                                    let l5 = *ptr1
+                                        .add(2 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>();
+                                    let len6 = l5;
+                                    let bytes6 = _rt::Vec::from_raw_parts(
+                                        l4.cast(),
+                                        len6,
+                                        len6,
+                                    );
+                                    _rt::string_lift(bytes6)
+                                };
+                                Err(e)
+                            }
+                            _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result7
+                    }
+                }
+            }
+            impl Connection {
+                #[allow(unused_unsafe, clippy::all)]
+                /// Returns up to `max-bytes` as soon as there are any, and none if nothing arrives in time. The list is empty once
+                /// the peer has closed the connection.
+                #[allow(async_fn_in_trait)]
+                pub fn receive(
+                    &self,
+                    max_bytes: u32,
+                    timeout_ms: u32,
+                ) -> ::core::result::Result<
+                    ::core::option::Option<_rt::Vec<u8>>,
+                    _rt::String,
+                > {
+                    unsafe {
+                        #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                        struct RetArea(
+                            [::core::mem::MaybeUninit<
+                                u8,
+                            >; 4 * ::core::mem::size_of::<*const u8>()],
+                        );
+                        let mut ret_area = RetArea(
+                            [::core::mem::MaybeUninit::uninit(); 4
+                                * ::core::mem::size_of::<*const u8>()],
+                        );
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "millrace:connector/outside@0.1.0")]
+                        unsafe extern "C" {
+                            #[link_name = "[method]connection.receive"]
+                            fn wit_import1(_: i32, _: i32, _: i32, _: *mut u8);
+                        }
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(
+                            _: i32,
+                            _: i32,
+                            _: i32,
+                            _: *mut u8,
+                        ) {
+                            unreachable!()
+                        }
+                        wit_import1(
+                            (self).handle() as i32,
+                            _rt::as_i32(&max_bytes),
+                            _rt::as_i32(&timeout_ms),
+                            ptr0,
+                        );
+                        let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                        let result10 = match l2 {
+                            0 => {
+                                let e = {
+                                    let l3 = i32::from(
+                                        *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<u8>(),
+                                    );
+                                    match l3 {
+                                        0 => None,
+                                        1 => {
+                                            let e = {
+                                                let l4 = *ptr0
+                                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                                    .cast::<*mut u8>();
+                                                let l5 = *ptr0
+                                                    .add(3 * ::core::mem::size_of::<*const u8>())
+                                                    .cast::<usize>();
+                                                let len6 = l5;
+                                                <_ as From<
+                                                    _rt::Vec<_>,
+                                                >>::from(_rt::Vec::from_raw_parts(l4.cast(), len6, len6))
+                                            };
+                                            Some(e)
+                                        }
+                                        _ => _rt::invalid_enum_discriminant(),
+                                    }
+                                };
+                                Ok(e)
+                            }
+                            1 => {
+                                let e = {
+                                    let l7 = *ptr0
+                                        .add(::core::mem::size_of::<*const u8>())
+                                        .cast::<*mut u8>();
+                                    let l8 = *ptr0
+                                        .add(2 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>();
+                                    let len9 = l8;
+                                    let bytes9 = _rt::Vec::from_raw_parts(
+                                        l7.cast(),
+                                        len9,
+                                        len9,
+                                    );
+                                    _rt::string_lift(bytes9)
+                                };
+                                Err(e)
+                            }
+                            _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result10
+                    }
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Returns the current value of a secret that the connector's node lists.
+            #[allow(async_fn_in_trait)]
+            pub fn secret(
+                name: &str,
+            ) -> ::core::result::Result<_rt::String, _rt::String> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 3 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 3
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = name;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "millrace:connector/outside@0.1.0")]
+                    unsafe extern "C" {
+                        #[link_name = "secret"]
+                        fn wit_import2(_: *mut u8, _: usize, _: *mut u8);
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8) {
+                        unreachable!()
+                    }
+                    wit_import2(ptr0.cast_mut(), len0, ptr1);
+                    let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                    let result10 = match l3 {
+                        0 => {
+                            let e = {
+                                let l4 = *ptr1
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l5 = *ptr1
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len6 = l5;
+                                let bytes6 = _rt::Vec::from_raw_parts(
+                                    l4.cast(),
+                                    len6,
+                                    len6,
+                                );
+                                _rt::string_lift(bytes6)
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l7 = *ptr1
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l8 = *ptr1
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len9 = l8;
+                                let bytes9 = _rt::Vec::from_raw_parts(
+                                    l7.cast(),
+                                    len9,
+                                    len9,
+                                );
+                                _rt::string_lift(bytes9)
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result10
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Waits, for example before a retry.
+            #[allow(async_fn_in_trait)]
+            pub fn sleep(ms: u32) -> () {
+                unsafe {
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "millrace:connector/outside@0.1.0")]
+                    unsafe extern "C" {
+                        #[link_name = "sleep"]
+                        fn wit_import0(_: i32);
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import0(_: i32) {
+                        unreachable!()
+                    }
+                    wit_import0(_rt::as_i32(&ms));
                 }
             }
         }
@@ -2921,6 +3381,1189 @@ pub mod exports {
                 );
             }
         }
+        pub mod connector {
+            /// A source or a sink. The host calls one function at a time, and `open` first.
+            #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+            pub mod connector {
+                #[used]
+                #[doc(hidden)]
+                static __FORCE_SECTION_REF: fn() = super::super::super::super::__link_custom_section_describing_imports;
+                use super::super::super::super::_rt;
+                #[repr(u8)]
+                #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+                pub enum Role {
+                    /// In the JobManager, for one call of `splits`.
+                    Enumerator,
+                    Reader,
+                    Writer,
+                }
+                impl ::core::fmt::Debug for Role {
+                    fn fmt(
+                        &self,
+                        f: &mut ::core::fmt::Formatter<'_>,
+                    ) -> ::core::fmt::Result {
+                        match self {
+                            Role::Enumerator => {
+                                f.debug_tuple("Role::Enumerator").finish()
+                            }
+                            Role::Reader => f.debug_tuple("Role::Reader").finish(),
+                            Role::Writer => f.debug_tuple("Role::Writer").finish(),
+                        }
+                    }
+                }
+                impl Role {
+                    #[doc(hidden)]
+                    pub unsafe fn _lift(val: u8) -> Role {
+                        if !cfg!(debug_assertions) {
+                            return unsafe { ::core::mem::transmute(val) };
+                        }
+                        match val {
+                            0 => Role::Enumerator,
+                            1 => Role::Reader,
+                            2 => Role::Writer,
+                            _ => panic!("invalid enum discriminant"),
+                        }
+                    }
+                }
+                #[derive(Clone)]
+                pub struct Context {
+                    pub role: Role,
+                    /// Selects one of the component's connectors.
+                    pub name: _rt::String,
+                    /// A JSON object from the graph, opaque to the host.
+                    pub options: _rt::String,
+                    /// The subtask, from 0, and the number of subtasks.
+                    pub subtask: u32,
+                    pub parallelism: u32,
+                    /// Rises with each start of the subtask, so a target can fence earlier attempts.
+                    pub attempt: u32,
+                    /// Whether the job takes periodic checkpoints.
+                    pub checkpointed: bool,
+                }
+                impl ::core::fmt::Debug for Context {
+                    fn fmt(
+                        &self,
+                        f: &mut ::core::fmt::Formatter<'_>,
+                    ) -> ::core::fmt::Result {
+                        f.debug_struct("Context")
+                            .field("role", &self.role)
+                            .field("name", &self.name)
+                            .field("options", &self.options)
+                            .field("subtask", &self.subtask)
+                            .field("parallelism", &self.parallelism)
+                            .field("attempt", &self.attempt)
+                            .field("checkpointed", &self.checkpointed)
+                            .finish()
+                    }
+                }
+                #[derive(Clone, Copy)]
+                pub enum PollStatus {
+                    More,
+                    /// No records are available for this many milliseconds.
+                    Idle(u32),
+                    Finished,
+                }
+                impl ::core::fmt::Debug for PollStatus {
+                    fn fmt(
+                        &self,
+                        f: &mut ::core::fmt::Formatter<'_>,
+                    ) -> ::core::fmt::Result {
+                        match self {
+                            PollStatus::More => {
+                                f.debug_tuple("PollStatus::More").finish()
+                            }
+                            PollStatus::Idle(e) => {
+                                f.debug_tuple("PollStatus::Idle").field(e).finish()
+                            }
+                            PollStatus::Finished => {
+                                f.debug_tuple("PollStatus::Finished").finish()
+                            }
+                        }
+                    }
+                }
+                #[derive(Clone)]
+                pub struct Polled {
+                    /// A batch without timestamps and keys.
+                    pub rows: _rt::Vec<u8>,
+                    /// Where to resume after these rows.
+                    pub offset: _rt::String,
+                    pub status: PollStatus,
+                }
+                impl ::core::fmt::Debug for Polled {
+                    fn fmt(
+                        &self,
+                        f: &mut ::core::fmt::Formatter<'_>,
+                    ) -> ::core::fmt::Result {
+                        f.debug_struct("Polled")
+                            .field("rows", &self.rows)
+                            .field("offset", &self.offset)
+                            .field("status", &self.status)
+                            .finish()
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_open_cabi<T_: Guest>(
+                    arg0: i32,
+                    arg1: *mut u8,
+                    arg2: usize,
+                    arg3: *mut u8,
+                    arg4: usize,
+                    arg5: i32,
+                    arg6: i32,
+                    arg7: i32,
+                    arg8: i32,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result2 = {
+                            let len0 = arg2;
+                            let bytes0 = _rt::Vec::from_raw_parts(
+                                arg1.cast(),
+                                len0,
+                                len0,
+                            );
+                            let len1 = arg4;
+                            let bytes1 = _rt::Vec::from_raw_parts(
+                                arg3.cast(),
+                                len1,
+                                len1,
+                            );
+                            T_::open(Context {
+                                role: Role::_lift(arg0 as u8),
+                                name: _rt::string_lift(bytes0),
+                                options: _rt::string_lift(bytes1),
+                                subtask: arg5 as u32,
+                                parallelism: arg6 as u32,
+                                attempt: arg7 as u32,
+                                checkpointed: _rt::bool_lift(arg8 as u8),
+                            })
+                        };
+                        let ptr3 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result2 {
+                            Ok(_) => {
+                                *ptr3.add(0).cast::<u8>() = (0i32) as u8;
+                            }
+                            Err(e) => {
+                                *ptr3.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec4 = (e.into_bytes()).into_boxed_slice();
+                                let ptr4 = vec4.as_ptr().cast::<u8>();
+                                let len4 = vec4.len();
+                                ::core::mem::forget(vec4);
+                                *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len4;
+                                *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr4.cast_mut();
+                            }
+                        };
+                        ptr3
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_open<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {}
+                            _ => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_tick_cabi<T_: Guest>() -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result0 = { T_::tick() };
+                        let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result0 {
+                            Ok(_) => {
+                                *ptr1.add(0).cast::<u8>() = (0i32) as u8;
+                            }
+                            Err(e) => {
+                                *ptr1.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec2 = (e.into_bytes()).into_boxed_slice();
+                                let ptr2 = vec2.as_ptr().cast::<u8>();
+                                let len2 = vec2.len();
+                                ::core::mem::forget(vec2);
+                                *ptr1
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len2;
+                                *ptr1
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr2.cast_mut();
+                            }
+                        };
+                        ptr1
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_tick<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {}
+                            _ => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_splits_cabi<T_: Guest>() -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result0 = { T_::splits() };
+                        let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result0 {
+                            Ok(e) => {
+                                *ptr1.add(0).cast::<u8>() = (0i32) as u8;
+                                let vec3 = e;
+                                let len3 = vec3.len();
+                                let layout3 = _rt::alloc::Layout::from_size_align(
+                                        vec3.len() * (2 * ::core::mem::size_of::<*const u8>()),
+                                        ::core::mem::size_of::<*const u8>(),
+                                    )
+                                    .unwrap();
+                                let (result3, _cleanup3) = wit_bindgen::rt::Cleanup::new(
+                                    layout3,
+                                );
+                                if let Some(cleanup) = _cleanup3 {
+                                    cleanup.forget();
+                                }
+                                for (i, e) in vec3.into_iter().enumerate() {
+                                    let base = result3
+                                        .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                    {
+                                        let vec2 = (e.into_bytes()).into_boxed_slice();
+                                        let ptr2 = vec2.as_ptr().cast::<u8>();
+                                        let len2 = vec2.len();
+                                        ::core::mem::forget(vec2);
+                                        *base
+                                            .add(::core::mem::size_of::<*const u8>())
+                                            .cast::<usize>() = len2;
+                                        *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+                                    }
+                                }
+                                *ptr1
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len3;
+                                *ptr1
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = result3;
+                            }
+                            Err(e) => {
+                                *ptr1.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec4 = (e.into_bytes()).into_boxed_slice();
+                                let ptr4 = vec4.as_ptr().cast::<u8>();
+                                let len4 = vec4.len();
+                                ::core::mem::forget(vec4);
+                                *ptr1
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len4;
+                                *ptr1
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr4.cast_mut();
+                            }
+                        };
+                        ptr1
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_splits<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let base5 = l1;
+                                let len5 = l2;
+                                for i in 0..len5 {
+                                    let base = base5
+                                        .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                    {
+                                        let l3 = *base.add(0).cast::<*mut u8>();
+                                        let l4 = *base
+                                            .add(::core::mem::size_of::<*const u8>())
+                                            .cast::<usize>();
+                                        _rt::cabi_dealloc(l3, l4, 1);
+                                    }
+                                }
+                                _rt::cabi_dealloc(
+                                    base5,
+                                    len5 * (2 * ::core::mem::size_of::<*const u8>()),
+                                    ::core::mem::size_of::<*const u8>(),
+                                );
+                            }
+                            _ => {
+                                let l6 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l7 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l6, l7, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_poll_cabi<T_: Guest>(
+                    arg0: *mut u8,
+                    arg1: usize,
+                    arg2: *mut u8,
+                    arg3: usize,
+                    arg4: i32,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result2 = {
+                            let len0 = arg1;
+                            let bytes0 = _rt::Vec::from_raw_parts(
+                                arg0.cast(),
+                                len0,
+                                len0,
+                            );
+                            let len1 = arg3;
+                            let bytes1 = _rt::Vec::from_raw_parts(
+                                arg2.cast(),
+                                len1,
+                                len1,
+                            );
+                            T_::poll(
+                                _rt::string_lift(bytes0),
+                                _rt::string_lift(bytes1),
+                                arg4 as u32,
+                            )
+                        };
+                        let ptr3 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result2 {
+                            Ok(e) => {
+                                *ptr3.add(0).cast::<u8>() = (0i32) as u8;
+                                let Polled {
+                                    rows: rows4,
+                                    offset: offset4,
+                                    status: status4,
+                                } = e;
+                                let vec5 = <_ as Into<_rt::Vec<_>>>::into(rows4)
+                                    .into_boxed_slice();
+                                let ptr5 = vec5.as_ptr().cast::<u8>();
+                                let len5 = vec5.len();
+                                ::core::mem::forget(vec5);
+                                *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len5;
+                                *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr5.cast_mut();
+                                let vec6 = (offset4.into_bytes()).into_boxed_slice();
+                                let ptr6 = vec6.as_ptr().cast::<u8>();
+                                let len6 = vec6.len();
+                                ::core::mem::forget(vec6);
+                                *ptr3
+                                    .add(4 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len6;
+                                *ptr3
+                                    .add(3 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr6.cast_mut();
+                                match status4 {
+                                    PollStatus::More => {
+                                        *ptr3
+                                            .add(5 * ::core::mem::size_of::<*const u8>())
+                                            .cast::<u8>() = (0i32) as u8;
+                                    }
+                                    PollStatus::Idle(e) => {
+                                        *ptr3
+                                            .add(5 * ::core::mem::size_of::<*const u8>())
+                                            .cast::<u8>() = (1i32) as u8;
+                                        *ptr3
+                                            .add(4 + 5 * ::core::mem::size_of::<*const u8>())
+                                            .cast::<i32>() = _rt::as_i32(e);
+                                    }
+                                    PollStatus::Finished => {
+                                        *ptr3
+                                            .add(5 * ::core::mem::size_of::<*const u8>())
+                                            .cast::<u8>() = (2i32) as u8;
+                                    }
+                                }
+                            }
+                            Err(e) => {
+                                *ptr3.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec7 = (e.into_bytes()).into_boxed_slice();
+                                let ptr7 = vec7.as_ptr().cast::<u8>();
+                                let len7 = vec7.len();
+                                ::core::mem::forget(vec7);
+                                *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len7;
+                                *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr7.cast_mut();
+                            }
+                        };
+                        ptr3
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_poll<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let base3 = l1;
+                                let len3 = l2;
+                                _rt::cabi_dealloc(base3, len3 * 1, 1);
+                                let l4 = *arg0
+                                    .add(3 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l5 = *arg0
+                                    .add(4 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l4, l5, 1);
+                            }
+                            _ => {
+                                let l6 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l7 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l6, l7, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_checkpointed_cabi<T_: Guest>(
+                    arg0: *mut u8,
+                    arg1: usize,
+                    arg2: *mut u8,
+                    arg3: usize,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result2 = {
+                            let len0 = arg1;
+                            let bytes0 = _rt::Vec::from_raw_parts(
+                                arg0.cast(),
+                                len0,
+                                len0,
+                            );
+                            let len1 = arg3;
+                            let bytes1 = _rt::Vec::from_raw_parts(
+                                arg2.cast(),
+                                len1,
+                                len1,
+                            );
+                            T_::checkpointed(
+                                _rt::string_lift(bytes0),
+                                _rt::string_lift(bytes1),
+                            )
+                        };
+                        let ptr3 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result2 {
+                            Ok(_) => {
+                                *ptr3.add(0).cast::<u8>() = (0i32) as u8;
+                            }
+                            Err(e) => {
+                                *ptr3.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec4 = (e.into_bytes()).into_boxed_slice();
+                                let ptr4 = vec4.as_ptr().cast::<u8>();
+                                let len4 = vec4.len();
+                                ::core::mem::forget(vec4);
+                                *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len4;
+                                *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr4.cast_mut();
+                            }
+                        };
+                        ptr3
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_checkpointed<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {}
+                            _ => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_backlog_cabi<T_: Guest>(
+                    arg0: *mut u8,
+                    arg1: usize,
+                    arg2: *mut u8,
+                    arg3: usize,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result2 = {
+                            let len0 = arg1;
+                            let bytes0 = _rt::Vec::from_raw_parts(
+                                arg0.cast(),
+                                len0,
+                                len0,
+                            );
+                            let len1 = arg3;
+                            let bytes1 = _rt::Vec::from_raw_parts(
+                                arg2.cast(),
+                                len1,
+                                len1,
+                            );
+                            T_::backlog(
+                                _rt::string_lift(bytes0),
+                                _rt::string_lift(bytes1),
+                            )
+                        };
+                        let ptr3 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result2 {
+                            Ok(e) => {
+                                *ptr3.add(0).cast::<u8>() = (0i32) as u8;
+                                match e {
+                                    Some(e) => {
+                                        *ptr3.add(8).cast::<u8>() = (1i32) as u8;
+                                        *ptr3.add(16).cast::<i64>() = _rt::as_i64(e);
+                                    }
+                                    None => {
+                                        *ptr3.add(8).cast::<u8>() = (0i32) as u8;
+                                    }
+                                };
+                            }
+                            Err(e) => {
+                                *ptr3.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec4 = (e.into_bytes()).into_boxed_slice();
+                                let ptr4 = vec4.as_ptr().cast::<u8>();
+                                let len4 = vec4.len();
+                                ::core::mem::forget(vec4);
+                                *ptr3
+                                    .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len4;
+                                *ptr3.add(8).cast::<*mut u8>() = ptr4.cast_mut();
+                            }
+                        };
+                        ptr3
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_backlog<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {}
+                            _ => {
+                                let l1 = *arg0.add(8).cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_write_cabi<T_: Guest>(
+                    arg0: *mut u8,
+                    arg1: usize,
+                    arg2: *mut u8,
+                    arg3: usize,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result2 = {
+                            let len0 = arg1;
+                            let bytes0 = _rt::Vec::from_raw_parts(
+                                arg0.cast(),
+                                len0,
+                                len0,
+                            );
+                            let len1 = arg3;
+                            T_::write(
+                                _rt::string_lift(bytes0),
+                                <_ as From<
+                                    _rt::Vec<_>,
+                                >>::from(_rt::Vec::from_raw_parts(arg2.cast(), len1, len1)),
+                            )
+                        };
+                        let ptr3 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result2 {
+                            Ok(_) => {
+                                *ptr3.add(0).cast::<u8>() = (0i32) as u8;
+                            }
+                            Err(e) => {
+                                *ptr3.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec4 = (e.into_bytes()).into_boxed_slice();
+                                let ptr4 = vec4.as_ptr().cast::<u8>();
+                                let len4 = vec4.len();
+                                ::core::mem::forget(vec4);
+                                *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len4;
+                                *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr4.cast_mut();
+                            }
+                        };
+                        ptr3
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_write<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {}
+                            _ => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_prepare_cabi<T_: Guest>(
+                    arg0: *mut u8,
+                    arg1: usize,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result1 = {
+                            let len0 = arg1;
+                            let bytes0 = _rt::Vec::from_raw_parts(
+                                arg0.cast(),
+                                len0,
+                                len0,
+                            );
+                            T_::prepare(_rt::string_lift(bytes0))
+                        };
+                        let ptr2 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result1 {
+                            Ok(e) => {
+                                *ptr2.add(0).cast::<u8>() = (0i32) as u8;
+                                let vec3 = (e.into_bytes()).into_boxed_slice();
+                                let ptr3 = vec3.as_ptr().cast::<u8>();
+                                let len3 = vec3.len();
+                                ::core::mem::forget(vec3);
+                                *ptr2
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len3;
+                                *ptr2
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr3.cast_mut();
+                            }
+                            Err(e) => {
+                                *ptr2.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec4 = (e.into_bytes()).into_boxed_slice();
+                                let ptr4 = vec4.as_ptr().cast::<u8>();
+                                let len4 = vec4.len();
+                                ::core::mem::forget(vec4);
+                                *ptr2
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len4;
+                                *ptr2
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr4.cast_mut();
+                            }
+                        };
+                        ptr2
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_prepare<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                            _ => {
+                                let l3 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l4 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l3, l4, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_commit_cabi<T_: Guest>(
+                    arg0: *mut u8,
+                    arg1: usize,
+                    arg2: *mut u8,
+                    arg3: usize,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result2 = {
+                            let len0 = arg1;
+                            let bytes0 = _rt::Vec::from_raw_parts(
+                                arg0.cast(),
+                                len0,
+                                len0,
+                            );
+                            let len1 = arg3;
+                            let bytes1 = _rt::Vec::from_raw_parts(
+                                arg2.cast(),
+                                len1,
+                                len1,
+                            );
+                            T_::commit(
+                                _rt::string_lift(bytes0),
+                                _rt::string_lift(bytes1),
+                            )
+                        };
+                        let ptr3 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result2 {
+                            Ok(_) => {
+                                *ptr3.add(0).cast::<u8>() = (0i32) as u8;
+                            }
+                            Err(e) => {
+                                *ptr3.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec4 = (e.into_bytes()).into_boxed_slice();
+                                let ptr4 = vec4.as_ptr().cast::<u8>();
+                                let len4 = vec4.len();
+                                ::core::mem::forget(vec4);
+                                *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len4;
+                                *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr4.cast_mut();
+                            }
+                        };
+                        ptr3
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_commit<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {}
+                            _ => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_recover_cabi<T_: Guest>() -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result0 = { T_::recover() };
+                        let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result0 {
+                            Ok(e) => {
+                                *ptr1.add(0).cast::<u8>() = (0i32) as u8;
+                                let vec3 = e;
+                                let len3 = vec3.len();
+                                let layout3 = _rt::alloc::Layout::from_size_align(
+                                        vec3.len() * (2 * ::core::mem::size_of::<*const u8>()),
+                                        ::core::mem::size_of::<*const u8>(),
+                                    )
+                                    .unwrap();
+                                let (result3, _cleanup3) = wit_bindgen::rt::Cleanup::new(
+                                    layout3,
+                                );
+                                if let Some(cleanup) = _cleanup3 {
+                                    cleanup.forget();
+                                }
+                                for (i, e) in vec3.into_iter().enumerate() {
+                                    let base = result3
+                                        .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                    {
+                                        let vec2 = (e.into_bytes()).into_boxed_slice();
+                                        let ptr2 = vec2.as_ptr().cast::<u8>();
+                                        let len2 = vec2.len();
+                                        ::core::mem::forget(vec2);
+                                        *base
+                                            .add(::core::mem::size_of::<*const u8>())
+                                            .cast::<usize>() = len2;
+                                        *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+                                    }
+                                }
+                                *ptr1
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len3;
+                                *ptr1
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = result3;
+                            }
+                            Err(e) => {
+                                *ptr1.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec4 = (e.into_bytes()).into_boxed_slice();
+                                let ptr4 = vec4.as_ptr().cast::<u8>();
+                                let len4 = vec4.len();
+                                ::core::mem::forget(vec4);
+                                *ptr1
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len4;
+                                *ptr1
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr4.cast_mut();
+                            }
+                        };
+                        ptr1
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_recover<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let base5 = l1;
+                                let len5 = l2;
+                                for i in 0..len5 {
+                                    let base = base5
+                                        .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                    {
+                                        let l3 = *base.add(0).cast::<*mut u8>();
+                                        let l4 = *base
+                                            .add(::core::mem::size_of::<*const u8>())
+                                            .cast::<usize>();
+                                        _rt::cabi_dealloc(l3, l4, 1);
+                                    }
+                                }
+                                _rt::cabi_dealloc(
+                                    base5,
+                                    len5 * (2 * ::core::mem::size_of::<*const u8>()),
+                                    ::core::mem::size_of::<*const u8>(),
+                                );
+                            }
+                            _ => {
+                                let l6 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l7 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l6, l7, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_abort_cabi<T_: Guest>(
+                    arg0: *mut u8,
+                    arg1: usize,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result1 = {
+                            let len0 = arg1;
+                            let bytes0 = _rt::Vec::from_raw_parts(
+                                arg0.cast(),
+                                len0,
+                                len0,
+                            );
+                            T_::abort(_rt::string_lift(bytes0))
+                        };
+                        let ptr2 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result1 {
+                            Ok(_) => {
+                                *ptr2.add(0).cast::<u8>() = (0i32) as u8;
+                            }
+                            Err(e) => {
+                                *ptr2.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec3 = (e.into_bytes()).into_boxed_slice();
+                                let ptr3 = vec3.as_ptr().cast::<u8>();
+                                let len3 = vec3.len();
+                                ::core::mem::forget(vec3);
+                                *ptr2
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len3;
+                                *ptr2
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr3.cast_mut();
+                            }
+                        };
+                        ptr2
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_abort<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {}
+                            _ => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                        }
+                    }
+                }
+                pub trait Guest {
+                    #[allow(async_fn_in_trait)]
+                    fn open(context: Context) -> ::core::result::Result<(), _rt::String>;
+                    /// Called about once a second between the other calls, also under backpressure, for keepalives.
+                    #[allow(async_fn_in_trait)]
+                    fn tick() -> ::core::result::Result<(), _rt::String>;
+                    /// Returns all splits that there are now. The host reads those that no earlier call has returned.
+                    #[allow(async_fn_in_trait)]
+                    fn splits() -> ::core::result::Result<
+                        _rt::Vec<_rt::String>,
+                        _rt::String,
+                    >;
+                    /// Reads about `max-bytes` from a split. `offset` is empty at its beginning. Otherwise the previous call has returned
+                    /// it, perhaps in another instance. Checkpoints wait for this call, so it returns `idle` instead of waiting for long.
+                    #[allow(async_fn_in_trait)]
+                    fn poll(
+                        split: _rt::String,
+                        offset: _rt::String,
+                        max_bytes: u32,
+                    ) -> ::core::result::Result<Polled, _rt::String>;
+                    /// A completed checkpoint has this offset, which this instance has returned: the rows before it will not be asked
+                    /// for again. A notice may be lost, and the next one then covers it.
+                    #[allow(async_fn_in_trait)]
+                    fn checkpointed(
+                        split: _rt::String,
+                        offset: _rt::String,
+                    ) -> ::core::result::Result<(), _rt::String>;
+                    /// Returns the number of records after an offset, if it is known.
+                    #[allow(async_fn_in_trait)]
+                    fn backlog(
+                        split: _rt::String,
+                        offset: _rt::String,
+                    ) -> ::core::result::Result<
+                        ::core::option::Option<u64>,
+                        _rt::String,
+                    >;
+                    /// Adds rows to a transaction, which begins with its first rows. The host names it with at most 64 letters, digits
+                    /// and hyphens, and never uses a name twice.
+                    #[allow(async_fn_in_trait)]
+                    fn write(
+                        transaction: _rt::String,
+                        rows: _rt::Vec<u8>,
+                    ) -> ::core::result::Result<(), _rt::String>;
+                    /// Makes the rows of a transaction durable, but not visible. The checkpoint stores the result for `commit`. A sink
+                    /// that makes its rows visible here, or earlier, delivers at least once.
+                    #[allow(async_fn_in_trait)]
+                    fn prepare(
+                        transaction: _rt::String,
+                    ) -> ::core::result::Result<_rt::String, _rt::String>;
+                    /// Makes a prepared transaction visible, after its checkpoint has completed; the oldest comes first. The call may be
+                    /// repeated, also in another subtask, job or version of the code, and must then change nothing.
+                    #[allow(async_fn_in_trait)]
+                    fn commit(
+                        transaction: _rt::String,
+                        prepared: _rt::String,
+                    ) -> ::core::result::Result<(), _rt::String>;
+                    /// Returns the uncommitted transactions that the target holds, whoever has written them. The host calls it once,
+                    /// after it has committed those of the restored checkpoint, and aborts those that no checkpoint can commit.
+                    #[allow(async_fn_in_trait)]
+                    fn recover() -> ::core::result::Result<
+                        _rt::Vec<_rt::String>,
+                        _rt::String,
+                    >;
+                    /// Discards an uncommitted transaction. The call may be repeated.
+                    #[allow(async_fn_in_trait)]
+                    fn abort(
+                        transaction: _rt::String,
+                    ) -> ::core::result::Result<(), _rt::String>;
+                }
+                #[doc(hidden)]
+                #[macro_export]
+                macro_rules! __export_millrace_connector_connector_0_1_0_cabi {
+                    ($ty:ident with_types_in $($path_to_types:tt)*) => {
+                        const _ : () = { #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#open")] unsafe extern "C" fn
+                        export_open(arg0 : i32, arg1 : * mut u8, arg2 : usize, arg3 : *
+                        mut u8, arg4 : usize, arg5 : i32, arg6 : i32, arg7 : i32, arg8 :
+                        i32,) -> * mut u8 { unsafe { $($path_to_types)*::
+                        _export_open_cabi::<$ty > (arg0, arg1, arg2, arg3, arg4, arg5,
+                        arg6, arg7, arg8) } } #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#open")] unsafe
+                        extern "C" fn _post_return_open(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_open::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#tick")] unsafe extern "C" fn
+                        export_tick() -> * mut u8 { unsafe { $($path_to_types)*::
+                        _export_tick_cabi::<$ty > () } } #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#tick")] unsafe
+                        extern "C" fn _post_return_tick(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_tick::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#splits")] unsafe extern "C"
+                        fn export_splits() -> * mut u8 { unsafe { $($path_to_types)*::
+                        _export_splits_cabi::<$ty > () } } #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#splits")] unsafe
+                        extern "C" fn _post_return_splits(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_splits::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#poll")] unsafe extern "C" fn
+                        export_poll(arg0 : * mut u8, arg1 : usize, arg2 : * mut u8, arg3
+                        : usize, arg4 : i32,) -> * mut u8 { unsafe { $($path_to_types)*::
+                        _export_poll_cabi::<$ty > (arg0, arg1, arg2, arg3, arg4) } }
+                        #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#poll")] unsafe
+                        extern "C" fn _post_return_poll(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_poll::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#checkpointed")] unsafe extern
+                        "C" fn export_checkpointed(arg0 : * mut u8, arg1 : usize, arg2 :
+                        * mut u8, arg3 : usize,) -> * mut u8 { unsafe {
+                        $($path_to_types)*:: _export_checkpointed_cabi::<$ty > (arg0,
+                        arg1, arg2, arg3) } } #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#checkpointed")]
+                        unsafe extern "C" fn _post_return_checkpointed(arg0 : * mut u8,)
+                        { unsafe { $($path_to_types)*:: __post_return_checkpointed::<$ty
+                        > (arg0) } } #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#backlog")] unsafe extern "C"
+                        fn export_backlog(arg0 : * mut u8, arg1 : usize, arg2 : * mut u8,
+                        arg3 : usize,) -> * mut u8 { unsafe { $($path_to_types)*::
+                        _export_backlog_cabi::<$ty > (arg0, arg1, arg2, arg3) } }
+                        #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#backlog")] unsafe
+                        extern "C" fn _post_return_backlog(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_backlog::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#write")] unsafe extern "C" fn
+                        export_write(arg0 : * mut u8, arg1 : usize, arg2 : * mut u8, arg3
+                        : usize,) -> * mut u8 { unsafe { $($path_to_types)*::
+                        _export_write_cabi::<$ty > (arg0, arg1, arg2, arg3) } } #[unsafe
+                        (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#write")] unsafe
+                        extern "C" fn _post_return_write(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_write::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#prepare")] unsafe extern "C"
+                        fn export_prepare(arg0 : * mut u8, arg1 : usize,) -> * mut u8 {
+                        unsafe { $($path_to_types)*:: _export_prepare_cabi::<$ty > (arg0,
+                        arg1) } } #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#prepare")] unsafe
+                        extern "C" fn _post_return_prepare(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_prepare::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#commit")] unsafe extern "C"
+                        fn export_commit(arg0 : * mut u8, arg1 : usize, arg2 : * mut u8,
+                        arg3 : usize,) -> * mut u8 { unsafe { $($path_to_types)*::
+                        _export_commit_cabi::<$ty > (arg0, arg1, arg2, arg3) } } #[unsafe
+                        (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#commit")] unsafe
+                        extern "C" fn _post_return_commit(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_commit::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#recover")] unsafe extern "C"
+                        fn export_recover() -> * mut u8 { unsafe { $($path_to_types)*::
+                        _export_recover_cabi::<$ty > () } } #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#recover")] unsafe
+                        extern "C" fn _post_return_recover(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_recover::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:connector/connector@0.1.0#abort")] unsafe extern "C" fn
+                        export_abort(arg0 : * mut u8, arg1 : usize,) -> * mut u8 { unsafe
+                        { $($path_to_types)*:: _export_abort_cabi::<$ty > (arg0, arg1) }
+                        } #[unsafe (export_name =
+                        "cabi_post_millrace:connector/connector@0.1.0#abort")] unsafe
+                        extern "C" fn _post_return_abort(arg0 : * mut u8,) { unsafe {
+                        $($path_to_types)*:: __post_return_abort::<$ty > (arg0) } } };
+                    };
+                }
+                #[doc(hidden)]
+                pub use __export_millrace_connector_connector_0_1_0_cabi;
+                #[repr(align(8))]
+                struct _RetArea(
+                    [::core::mem::MaybeUninit<
+                        u8,
+                    >; 8 + 5 * ::core::mem::size_of::<*const u8>()],
+                );
+                static mut _RET_AREA: _RetArea = _RetArea(
+                    [::core::mem::MaybeUninit::uninit(); 8
+                        + 5 * ::core::mem::size_of::<*const u8>()],
+                );
+            }
+        }
     }
 }
 mod _rt {
@@ -3027,9 +4670,79 @@ mod _rt {
         }
     }
     pub use alloc_crate::alloc;
-    #[cfg(target_arch = "wasm32")]
-    pub fn run_ctors_once() {
-        wit_bindgen::rt::run_ctors_once();
+    use core::fmt;
+    use core::marker;
+    use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
+    /// A type which represents a component model resource, either imported or
+    /// exported into this component.
+    ///
+    /// This is a low-level wrapper which handles the lifetime of the resource
+    /// (namely this has a destructor). The `T` provided defines the component model
+    /// intrinsics that this wrapper uses.
+    ///
+    /// One of the chief purposes of this type is to provide `Deref` implementations
+    /// to access the underlying data when it is owned.
+    ///
+    /// This type is primarily used in generated code for exported and imported
+    /// resources.
+    #[repr(transparent)]
+    pub struct Resource<T: WasmResource> {
+        handle: AtomicU32,
+        _marker: marker::PhantomData<T>,
+    }
+    /// A trait which all wasm resources implement, namely providing the ability to
+    /// drop a resource.
+    ///
+    /// This generally is implemented by generated code, not user-facing code.
+    #[allow(clippy::missing_safety_doc)]
+    pub unsafe trait WasmResource {
+        /// Invokes the `[resource-drop]...` intrinsic.
+        unsafe fn drop(handle: u32);
+    }
+    impl<T: WasmResource> Resource<T> {
+        #[doc(hidden)]
+        pub unsafe fn from_handle(handle: u32) -> Self {
+            debug_assert!(handle != 0 && handle != u32::MAX);
+            Self {
+                handle: AtomicU32::new(handle),
+                _marker: marker::PhantomData,
+            }
+        }
+        /// Takes ownership of the handle owned by `resource`.
+        ///
+        /// Note that this ideally would be `into_handle` taking `Resource<T>` by
+        /// ownership. The code generator does not enable that in all situations,
+        /// unfortunately, so this is provided instead.
+        ///
+        /// Also note that `take_handle` is in theory only ever called on values
+        /// owned by a generated function. For example a generated function might
+        /// take `Resource<T>` as an argument but then call `take_handle` on a
+        /// reference to that argument. In that sense the dynamic nature of
+        /// `take_handle` should only be exposed internally to generated code, not
+        /// to user code.
+        #[doc(hidden)]
+        pub fn take_handle(resource: &Resource<T>) -> u32 {
+            resource.handle.swap(u32::MAX, Relaxed)
+        }
+        #[doc(hidden)]
+        pub fn handle(resource: &Resource<T>) -> u32 {
+            resource.handle.load(Relaxed)
+        }
+    }
+    impl<T: WasmResource> fmt::Debug for Resource<T> {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.debug_struct("Resource").field("handle", &self.handle).finish()
+        }
+    }
+    impl<T: WasmResource> Drop for Resource<T> {
+        fn drop(&mut self) {
+            unsafe {
+                match self.handle.load(Relaxed) {
+                    u32::MAX => {}
+                    other => T::drop(other),
+                }
+            }
+        }
     }
     pub unsafe fn string_lift(bytes: Vec<u8>) -> String {
         if cfg!(debug_assertions) {
@@ -3037,6 +4750,17 @@ mod _rt {
         } else {
             unsafe { String::from_utf8_unchecked(bytes) }
         }
+    }
+    pub unsafe fn invalid_enum_discriminant<T>() -> T {
+        if cfg!(debug_assertions) {
+            panic!("invalid enum discriminant")
+        } else {
+            unsafe { core::hint::unreachable_unchecked() }
+        }
+    }
+    #[cfg(target_arch = "wasm32")]
+    pub fn run_ctors_once() {
+        wit_bindgen::rt::run_ctors_once();
     }
     pub unsafe fn cabi_dealloc(ptr: *mut u8, size: usize, align: usize) {
         if size == 0 {
@@ -3047,11 +4771,15 @@ mod _rt {
             alloc::dealloc(ptr, layout);
         }
     }
-    pub unsafe fn invalid_enum_discriminant<T>() -> T {
+    pub unsafe fn bool_lift(val: u8) -> bool {
         if cfg!(debug_assertions) {
-            panic!("invalid enum discriminant")
+            match val {
+                0 => false,
+                1 => true,
+                _ => panic!("invalid bool discriminant"),
+            }
         } else {
-            unsafe { core::hint::unreachable_unchecked() }
+            val != 0
         }
     }
     extern crate alloc as alloc_crate;
@@ -3085,14 +4813,17 @@ macro_rules! __export_application_impl {
         with_types_in $($path_to_types_root)*:: exports::millrace::app::program);
         $($path_to_types_root)*::
         exports::millrace::app::operator::__export_millrace_app_operator_0_4_0_cabi!($ty
-        with_types_in $($path_to_types_root)*:: exports::millrace::app::operator); const
-        _ : () = { #[cfg(target_arch = "wasm32")] #[unsafe (link_section =
-        "component-type:wit-bindgen:0.63.0:millrace:app@0.4.0:application:imports and exports")]
+        with_types_in $($path_to_types_root)*:: exports::millrace::app::operator);
+        $($path_to_types_root)*::
+        exports::millrace::connector::connector::__export_millrace_connector_connector_0_1_0_cabi!($ty
+        with_types_in $($path_to_types_root)*:: exports::millrace::connector::connector);
+        const _ : () = { #[cfg(target_arch = "wasm32")] #[unsafe (link_section =
+        "component-type:wit-bindgen:0.63.0:millrace:sdk:application:imports and exports")]
         #[doc(hidden)] #[allow(clippy::octal_escapes)] pub static
-        __WIT_BINDGEN_COMPONENT_TYPE : [u8; 2472] = *
+        __WIT_BINDGEN_COMPONENT_TYPE : [u8; 3394] = *
         b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa6\x12\x01A\x02\x01\
-A\x0b\x01B\x20\x01m\x02\x0aevent-time\x0fprocessing-time\x04\0\x05clock\x03\0\0\x01\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc0\x19\x01A\x02\x01\
+A\x0f\x01B\x20\x01m\x02\x0aevent-time\x0fprocessing-time\x04\0\x05clock\x03\0\0\x01\
 o\x02uw\x01q\x05\x0clong-counter\x01x\0\x0edouble-counter\x01u\0\x0edouble-minim\
 um\x01u\0\x0edouble-maximum\x01u\0\x13average-accumulator\x01\x02\0\x04\0\x0bacc\
 umulated\x03\0\x03\x01r\x03\x04nodey\x04names\x05added\x04\x04\0\x08addition\x03\
@@ -3120,31 +4851,52 @@ es-watermarks\x7f\x13periodic-watermarks\x7f\x0fidle-timeout-ms\x10\x09alignment
 \x11\x04\0\x04node\x03\0\x12\x01r\x06\x06sourcey\x0bsource-porty\x06targety\x0bt\
 arget-porty\x0cpartitioning\x01\x06format\x03\x04\0\x04edge\x03\0\x14\x01p\x13\x01\
 p\x15\x01r\x03\x04names\x05nodes\x16\x05edges\x17\x04\0\x0cstream-graph\x03\0\x18\
-\x03\0\x18millrace:app/graph@0.4.0\x05\x01\x02\x03\0\x01\x0cstream-graph\x01B\x0d\
-\x02\x03\x02\x01\x02\x04\0\x0cstream-graph\x03\0\0\x01ps\x01r\x02\x04args\x02\x0b\
-parallelismy\x04\0\x0dbuild-context\x03\0\x03\x01j\x01\x01\x01s\x01@\x01\x07cont\
-ext\x04\0\x05\x04\0\x05build\x01\x06\x01p}\x01p\x07\x01j\x01\x08\x01s\x01@\x02\x04\
-nodey\x0bparallelismy\0\x09\x04\0\x06splits\x01\x0a\x04\0\x1amillrace:app/progra\
-m@0.4.0\x05\x03\x02\x03\0\x01\x0aguest-code\x02\x03\0\0\x05clock\x01B(\x02\x03\x02\
-\x01\x04\x04\0\x0aguest-code\x03\0\0\x02\x03\x02\x01\x05\x04\0\x05clock\x03\0\x02\
-\x01r\x04\x04nodey\x03uids\x04code\x01\x09watermarkx\x04\0\x0doperator-info\x03\0\
-\x04\x01p\x05\x01ps\x01r\x08\x09operators\x06\x04args\x07\x07subtasky\x0bparalle\
-lismy\x0fmax-parallelismy\x0bbatch-bytesy\x10record-bytes-maxy\x11state-cache-by\
-tesy\x04\0\x0copen-context\x03\0\x08\x01m\x04\x05keyed\x04list\x05union\x09broad\
-cast\x04\0\x0astate-kind\x03\0\x0a\x01r\x05\x04nodey\x04names\x0bfingerprints\x04\
-kind\x0b\x07expires\x7f\x04\0\x10state-descriptor\x03\0\x0c\x01q\x03\x04more\0\0\
-\x04idle\x01y\0\x08finished\0\0\x04\0\x0bpoll-status\x03\0\x0e\x01p}\x01r\x02\x06\
-offset\x10\x06status\x0f\x04\0\x06polled\x03\0\x11\x01p\x0d\x01j\x01\x13\x01s\x01\
-@\x01\x07context\x09\0\x14\x04\0\x04open\x01\x15\x01j\0\x01s\x01@\x03\x04nodey\x04\
-porty\x05batch\x10\0\x16\x04\0\x07process\x01\x17\x01j\x01\x12\x01s\x01@\x04\x04\
-nodey\x05split\x10\x06offset\x10\x09max-bytesy\0\x18\x04\0\x04poll\x01\x19\x01@\x03\
-\x04nodey\x05splity\x09watermarkx\0\x16\x04\0\x04turn\x01\x1a\x01@\x02\x04nodey\x09\
-timestampx\0\x16\x04\0\x09watermark\x01\x1b\x01@\x04\x04nodey\x05clock\x03\x09wa\
-termarkx\x03due\x10\0\x16\x04\0\x06timers\x01\x1c\x01@\0\0\x16\x04\0\x0bpre-barr\
-ier\x01\x1d\x04\0\x05flush\x01\x1d\x01@\x01\x04nodey\0\x16\x04\0\x06finish\x01\x1e\
-\x04\0\x1bmillrace:app/operator@0.4.0\x05\x06\x04\0\x1emillrace:app/application@\
-0.4.0\x04\0\x0b\x11\x01\0\x0bapplication\x03\0\0\0G\x09producers\x01\x0cprocesse\
-d-by\x02\x0dwit-component\x070.262.0\x10wit-bindgen-rust\x060.63.0";
+\x03\0\x18millrace:app/graph@0.4.0\x05\x01\x01B\x15\x04\0\x0aconnection\x03\x01\x01\
+i\0\x01j\x01\x01\x01s\x01@\x02\x04hosts\x04port{\0\x02\x04\0\x17[static]connecti\
+on.open\x01\x03\x01h\0\x01j\0\x01s\x01@\x02\x04self\x04\x07optionss\0\x05\x04\0\x1c\
+[method]connection.start-tls\x01\x06\x01p}\x01@\x02\x04self\x04\x05bytes\x07\0\x05\
+\x04\0\x17[method]connection.send\x01\x08\x01k\x07\x01j\x01\x09\x01s\x01@\x03\x04\
+self\x04\x09max-bytesy\x0atimeout-msy\0\x0a\x04\0\x1a[method]connection.receive\x01\
+\x0b\x01j\x01s\x01s\x01@\x01\x04names\0\x0c\x04\0\x06secret\x01\x0d\x01@\x01\x02\
+msy\x01\0\x04\0\x05sleep\x01\x0e\x03\0\x20millrace:connector/outside@0.1.0\x05\x02\
+\x02\x03\0\x01\x0cstream-graph\x01B\x0d\x02\x03\x02\x01\x03\x04\0\x0cstream-grap\
+h\x03\0\0\x01ps\x01r\x02\x04args\x02\x0bparallelismy\x04\0\x0dbuild-context\x03\0\
+\x03\x01j\x01\x01\x01s\x01@\x01\x07context\x04\0\x05\x04\0\x05build\x01\x06\x01p\
+}\x01p\x07\x01j\x01\x08\x01s\x01@\x02\x04nodey\x0bparallelismy\0\x09\x04\0\x06sp\
+lits\x01\x0a\x04\0\x1amillrace:app/program@0.4.0\x05\x04\x02\x03\0\x01\x0aguest-\
+code\x02\x03\0\0\x05clock\x01B(\x02\x03\x02\x01\x05\x04\0\x0aguest-code\x03\0\0\x02\
+\x03\x02\x01\x06\x04\0\x05clock\x03\0\x02\x01r\x04\x04nodey\x03uids\x04code\x01\x09\
+watermarkx\x04\0\x0doperator-info\x03\0\x04\x01p\x05\x01ps\x01r\x08\x09operators\
+\x06\x04args\x07\x07subtasky\x0bparallelismy\x0fmax-parallelismy\x0bbatch-bytesy\
+\x10record-bytes-maxy\x11state-cache-bytesy\x04\0\x0copen-context\x03\0\x08\x01m\
+\x04\x05keyed\x04list\x05union\x09broadcast\x04\0\x0astate-kind\x03\0\x0a\x01r\x05\
+\x04nodey\x04names\x0bfingerprints\x04kind\x0b\x07expires\x7f\x04\0\x10state-des\
+criptor\x03\0\x0c\x01q\x03\x04more\0\0\x04idle\x01y\0\x08finished\0\0\x04\0\x0bp\
+oll-status\x03\0\x0e\x01p}\x01r\x02\x06offset\x10\x06status\x0f\x04\0\x06polled\x03\
+\0\x11\x01p\x0d\x01j\x01\x13\x01s\x01@\x01\x07context\x09\0\x14\x04\0\x04open\x01\
+\x15\x01j\0\x01s\x01@\x03\x04nodey\x04porty\x05batch\x10\0\x16\x04\0\x07process\x01\
+\x17\x01j\x01\x12\x01s\x01@\x04\x04nodey\x05split\x10\x06offset\x10\x09max-bytes\
+y\0\x18\x04\0\x04poll\x01\x19\x01@\x03\x04nodey\x05splity\x09watermarkx\0\x16\x04\
+\0\x04turn\x01\x1a\x01@\x02\x04nodey\x09timestampx\0\x16\x04\0\x09watermark\x01\x1b\
+\x01@\x04\x04nodey\x05clock\x03\x09watermarkx\x03due\x10\0\x16\x04\0\x06timers\x01\
+\x1c\x01@\0\0\x16\x04\0\x0bpre-barrier\x01\x1d\x04\0\x05flush\x01\x1d\x01@\x01\x04\
+nodey\0\x16\x04\0\x06finish\x01\x1e\x04\0\x1bmillrace:app/operator@0.4.0\x05\x07\
+\x01B%\x01m\x03\x0aenumerator\x06reader\x06writer\x04\0\x04role\x03\0\0\x01r\x07\
+\x04role\x01\x04names\x07optionss\x07subtasky\x0bparallelismy\x07attempty\x0cche\
+ckpointed\x7f\x04\0\x07context\x03\0\x02\x01q\x03\x04more\0\0\x04idle\x01y\0\x08\
+finished\0\0\x04\0\x0bpoll-status\x03\0\x04\x01p}\x01r\x03\x04rows\x06\x06offset\
+s\x06status\x05\x04\0\x06polled\x03\0\x07\x01j\0\x01s\x01@\x01\x07context\x03\0\x09\
+\x04\0\x04open\x01\x0a\x01@\0\0\x09\x04\0\x04tick\x01\x0b\x01ps\x01j\x01\x0c\x01\
+s\x01@\0\0\x0d\x04\0\x06splits\x01\x0e\x01j\x01\x08\x01s\x01@\x03\x05splits\x06o\
+ffsets\x09max-bytesy\0\x0f\x04\0\x04poll\x01\x10\x01@\x02\x05splits\x06offsets\0\
+\x09\x04\0\x0ccheckpointed\x01\x11\x01kw\x01j\x01\x12\x01s\x01@\x02\x05splits\x06\
+offsets\0\x13\x04\0\x07backlog\x01\x14\x01@\x02\x0btransactions\x04rows\x06\0\x09\
+\x04\0\x05write\x01\x15\x01j\x01s\x01s\x01@\x01\x0btransactions\0\x16\x04\0\x07p\
+repare\x01\x17\x01@\x02\x0btransactions\x08prepareds\0\x09\x04\0\x06commit\x01\x18\
+\x04\0\x07recover\x01\x0e\x01@\x01\x0btransactions\0\x09\x04\0\x05abort\x01\x19\x04\
+\0\"millrace:connector/connector@0.1.0\x05\x08\x04\0\x18millrace:sdk/application\
+\x04\0\x0b\x11\x01\0\x0bapplication\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\
+\x0dwit-component\x070.262.0\x10wit-bindgen-rust\x060.63.0";
         };
     };
 }
@@ -3152,13 +4904,13 @@ d-by\x02\x0dwit-component\x070.262.0\x10wit-bindgen-rust\x060.63.0";
 pub use __export_application_impl as export;
 #[cfg(target_arch = "wasm32")]
 #[unsafe(
-    link_section = "component-type:wit-bindgen:0.63.0:millrace:app@0.4.0:application-with-all-of-its-exports-removed:encoded world"
+    link_section = "component-type:wit-bindgen:0.63.0:millrace:sdk:application-with-all-of-its-exports-removed:encoded world"
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1573] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x83\x0b\x01A\x02\x01\
-A\x04\x01B\x20\x01m\x02\x0aevent-time\x0fprocessing-time\x04\0\x05clock\x03\0\0\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1907] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xd1\x0d\x01A\x02\x01\
+A\x06\x01B\x20\x01m\x02\x0aevent-time\x0fprocessing-time\x04\0\x05clock\x03\0\0\x01\
 o\x02uw\x01q\x05\x0clong-counter\x01x\0\x0edouble-counter\x01u\0\x0edouble-minim\
 um\x01u\0\x0edouble-maximum\x01u\0\x13average-accumulator\x01\x02\0\x04\0\x0bacc\
 umulated\x03\0\x03\x01r\x03\x04nodey\x04names\x05added\x04\x04\0\x08addition\x03\
@@ -3186,10 +4938,17 @@ es-watermarks\x7f\x13periodic-watermarks\x7f\x0fidle-timeout-ms\x10\x09alignment
 \x11\x04\0\x04node\x03\0\x12\x01r\x06\x06sourcey\x0bsource-porty\x06targety\x0bt\
 arget-porty\x0cpartitioning\x01\x06format\x03\x04\0\x04edge\x03\0\x14\x01p\x13\x01\
 p\x15\x01r\x03\x04names\x05nodes\x16\x05edges\x17\x04\0\x0cstream-graph\x03\0\x18\
-\x03\0\x18millrace:app/graph@0.4.0\x05\x01\x04\0>millrace:app/application-with-a\
-ll-of-its-exports-removed@0.4.0\x04\0\x0b1\x01\0+application-with-all-of-its-exp\
-orts-removed\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x07\
-0.262.0\x10wit-bindgen-rust\x060.63.0";
+\x03\0\x18millrace:app/graph@0.4.0\x05\x01\x01B\x15\x04\0\x0aconnection\x03\x01\x01\
+i\0\x01j\x01\x01\x01s\x01@\x02\x04hosts\x04port{\0\x02\x04\0\x17[static]connecti\
+on.open\x01\x03\x01h\0\x01j\0\x01s\x01@\x02\x04self\x04\x07optionss\0\x05\x04\0\x1c\
+[method]connection.start-tls\x01\x06\x01p}\x01@\x02\x04self\x04\x05bytes\x07\0\x05\
+\x04\0\x17[method]connection.send\x01\x08\x01k\x07\x01j\x01\x09\x01s\x01@\x03\x04\
+self\x04\x09max-bytesy\x0atimeout-msy\0\x0a\x04\0\x1a[method]connection.receive\x01\
+\x0b\x01j\x01s\x01s\x01@\x01\x04names\0\x0c\x04\0\x06secret\x01\x0d\x01@\x01\x02\
+msy\x01\0\x04\0\x05sleep\x01\x0e\x03\0\x20millrace:connector/outside@0.1.0\x05\x02\
+\x04\08millrace:sdk/application-with-all-of-its-exports-removed\x04\0\x0b1\x01\0\
++application-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\x0cproc\
+essed-by\x02\x0dwit-component\x070.262.0\x10wit-bindgen-rust\x060.63.0";
 #[inline(never)]
 #[doc(hidden)]
 pub fn __link_custom_section_describing_imports() {

@@ -127,7 +127,7 @@ pub(super) fn addition(addition: &Addition<'_>) -> host::Addition {
     host::Addition { node: addition.node, name: addition.name.to_owned(), added }
 }
 
-pub(super) fn level(level: Level) -> host::Level {
+pub(crate) fn level(level: Level) -> host::Level {
     match level {
         Level::Error => host::Level::Error,
         Level::Warn => host::Level::Warn,

@@ -25,7 +25,7 @@ pub trait Builder: 'static {
 pub struct Exports<B>(PhantomData<B>);
 
 thread_local! {
-    static PROGRAM: RefCell<Option<Program>> = const { RefCell::new(None) };
+    pub(super) static PROGRAM: RefCell<Option<Program>> = const { RefCell::new(None) };
     static INSTANCE: RefCell<Option<Opened>> = const { RefCell::new(None) };
 }
 

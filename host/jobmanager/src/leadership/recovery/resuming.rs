@@ -185,9 +185,10 @@ async fn starts_of(resumer: &Resumer, spec: &JobSpec, folder: &StorageLocation) 
     }
     let from = spec.start_from.as_ref().map(|start| &*start.from.checkpoint);
     let reach = resumer.launcher.splits.reach.of_tenant(&spec.tenant, &spec.settings.tenant, None);
-    let starts = SourceStarts::decide(spec.job, &spec.graph, from, &reach).await.map_err(|mut failure| {
+    let code = resumer.bundles.code_of(spec);
+    let starts = SourceStarts::decide(spec.job, &spec.graph, from, &reach, &code).await.map_err(|mut failure| {
         // The job waits for a service that is away.
-        if failure.kind == FailureKind::Connector {
+        if matches!(failure.kind, FailureKind::Connector | FailureKind::GuestError) {
             failure.kind = FailureKind::Storage;
         }
         failure

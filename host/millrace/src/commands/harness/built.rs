@@ -34,7 +34,8 @@ pub(super) fn run(project: &Path, run: &Run, has_exact_values: bool) -> Result<R
         are_monitored: run.discard_instances.is_some(),
     };
     let options = Build { project: project.to_owned(), output: Some(work.path().to_owned()), no_build: false };
-    let test = ForTest { test: Test { batch: run.batch, folders: Some(folders.clone()) }, has_exact_values };
+    let test = Test { batch: run.batch, tables: run.tables.clone(), folders: Some(folders.clone()) };
+    let test = ForTest { test, has_exact_values };
     let bundle = build::bundle(&options, Some(&test))?;
 
     block_on(async {

@@ -1,0 +1,120 @@
+//! A connection to an MQTT broker: logs in, reads packets, and keeps the connection alive.
+
+use std::time::Duration;
+
+use millrace::Result;
+use millrace::custom::ConnectorContext;
+
+use super::packet::{self, Packet, explain};
+use crate::broker::{ANSWER_TIMEOUT, Broker, MESSAGE_BYTES_MAX, Wire};
+
+const KEEP_ALIVE_S: u16 = 60;
+
+/// The session that a broker keeps for a client.
+pub struct Kept<'a> {
+    pub client_id: &'a str,
+    pub expiry_s: u32,
+}
+
+pub struct Session {
+    pub wire: Wire,
+    context: ConnectorContext,
+    /// Whether the broker has resumed a session.
+    pub is_resumed: bool,
+    numbers: Vec<(u8, u32)>,
+    pinged_ms: i64,
+    /// The number of pings since the last packet from the broker.
+    unanswered: u32,
+}
+
+impl Session {
+    /// Connects. Without `kept`, the session ends with the connection, and the broker chooses the client's id.
+    pub fn open(context: &ConnectorContext, broker: &Broker, kept: Option<Kept<'_>>) -> Result<Self> {
+        let mut wire = Wire::open(broker)?;
+        if broker.uses_tls {
+            wire.connection.start_tls(&broker.tls)?;
+        }
+        let flags = u8::from(broker.user.is_some()) << 7
+            | u8::from(broker.password.is_some()) << 6
+            | u8::from(kept.is_none()) << 1;
+        let (client_id, expiry_s) = kept.map_or(("", 0), |kept| (kept.client_id, kept.expiry_s));
+        let mut body = [&packet::text("MQTT")?[..], &[5, flags], &KEEP_ALIVE_S.to_be_bytes()].concat();
+        // Mosquitto sends only 20 unacknowledged messages unless the client names a limit.
+        body.extend([8, packet::RECEIVE_MAXIMUM, 0xff, 0xff, packet::SESSION_EXPIRY]);
+        body.extend(expiry_s.to_be_bytes());
+        for text in [Some(client_id), broker.user.as_deref(), broker.password.as_deref()].into_iter().flatten() {
+            body.extend(packet::text(text)?);
+        }
+        packet::write(&mut wire.outgoing, packet::CONNECT, &[&body]);
+        let (context, pinged_ms) = (context.clone(), context.now_ms());
+        let mut session = Self { wire, context, is_resumed: false, numbers: Vec::new(), pinged_ms, unanswered: 0 };
+        match session.answer()? {
+            Packet::ConnAck { has_session, reason: 0, numbers } => {
+                Ok(Self { is_resumed: has_session, numbers, ..session })
+            }
+            Packet::ConnAck { reason, .. } => {
+                Err(session.wire.error(format_args!("refuses the connection: {}", explain(reason))))
+            }
+            _ => Err(session.wire.error("does not speak MQTT")),
+        }
+    }
+
+    /// Returns a property of the broker's answer to the login.
+    pub fn property(&self, id: u8) -> Option<u32> {
+        self.numbers.iter().find(|(known, _)| *known == id).map(|(_, number)| *number)
+    }
+
+    /// Returns the next packet, or `None` if the broker is silent for this long.
+    pub fn next(&mut self, timeout: Duration) -> Result<Option<Packet>> {
+        loop {
+            match packet::sizes(self.wire.unread()) {
+                Some((_, body)) if body > MESSAGE_BYTES_MAX => {
+                    return Err(self
+                        .wire
+                        .error(format_args!("has sent a message of more than {MESSAGE_BYTES_MAX} bytes")));
+                }
+                Some((header, body)) if self.wire.unread().len() >= header + body => {
+                    self.unanswered = 0;
+                    let bytes = self.wire.consume(header + body);
+                    match packet::parse(bytes[0], &bytes[header..]) {
+                        Some(Packet::PingResp) => {}
+                        Some(Packet::Disconnect { reason }) => {
+                            return Err(self.wire.error(format_args!("has ended the connection: {}", explain(reason))));
+                        }
+                        None => return Err(self.wire.error("has sent a packet that is not valid in MQTT 5")),
+                        packet => return Ok(packet),
+                    }
+                }
+                _ if self.wire.fill(timeout)? => {}
+                _ => return Ok(None),
+            }
+        }
+    }
+
+    /// Sends what is waiting, and returns the next packet.
+    pub fn answer(&mut self) -> Result<Packet> {
+        self.wire.flush()?;
+        self.next(ANSWER_TIMEOUT)?.ok_or_else(|| self.wire.silent())
+    }
+
+    /// Pings three times in each period of the keepalive. `has_read_all`: whether the caller would have seen an answer.
+    pub fn keep_alive(&mut self, has_read_all: bool) -> Result<()> {
+        let period_s = self.property(packet::SERVER_KEEP_ALIVE).filter(|s| *s > 0).unwrap_or(KEEP_ALIVE_S.into());
+        let now_ms = self.context.now_ms();
+        if now_ms.abs_diff(self.pinged_ms) < u64::from(period_s) * 1000 / 3 {
+            return Ok(());
+        }
+        if has_read_all && self.unanswered >= 3 {
+            return Err(self.wire.error(format_args!("has been silent for {period_s} s")));
+        }
+        (self.pinged_ms, self.unanswered) = (now_ms, self.unanswered + 1);
+        packet::write(&mut self.wire.outgoing, packet::PINGREQ, &[]);
+        self.wire.flush()
+    }
+
+    /// Ends the connection, and makes the broker forget the session.
+    pub fn forget(mut self) -> Result<()> {
+        packet::write(&mut self.wire.outgoing, packet::DISCONNECT, &[&[0, 5, packet::SESSION_EXPIRY, 0, 0, 0, 0]]);
+        self.wire.flush()
+    }
+}

@@ -1,0 +1,9 @@
+//! The source and the sink `nats`, for JetStream.
+
+mod client;
+mod consumer;
+mod publisher;
+mod reader;
+
+pub use publisher::Publisher;
+pub use reader::Reader;

@@ -1,0 +1,116 @@
+//! A consumer that takes no acknowledgements. The server may drop it at any time, since the offset says where to go on.
+
+use millrace::{Error, Result};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::client::{Client, Message};
+use crate::broker::ANSWER_TIMEOUT;
+
+/// The most messages that one request asks for.
+const BATCH: usize = 1_000;
+
+/// Room in a request for the subject and reply of the largest message, in bytes.
+const OVERHEAD_BYTES: usize = 128 * 1024;
+
+/// The server deletes a consumer that has not been asked for this long.
+const INACTIVE_NS: u64 = 30_000_000_000;
+
+/// The status that ends a request without any messages.
+const NO_MESSAGES: u16 = 404;
+
+/// The error of the API for a consumer that does not exist.
+const NOT_FOUND: u32 = 10014;
+
+pub struct Consumer {
+    /// `STREAM.CONSUMER`.
+    name: String,
+    /// The number of messages that have arrived.
+    delivered: u64,
+}
+
+/// A message of a stream.
+pub struct Stored {
+    pub message: Message,
+    pub sequence: u64,
+    pub timestamp_ms: u64,
+    /// The number of the consumer's messages after it.
+    pub pending: u64,
+}
+
+#[derive(Deserialize)]
+pub struct Info {
+    name: String,
+    delivered: Sequences,
+    pub num_pending: u64,
+}
+
+#[derive(Deserialize)]
+struct Sequences {
+    consumer_seq: u64,
+    stream_seq: u64,
+}
+
+impl Consumer {
+    pub fn create(client: &mut Client, stream: &str, subject: Option<&str>, first: u64) -> Result<Self> {
+        let config = json!({
+            "deliver_policy": "by_start_sequence", "opt_start_seq": first, "ack_policy": "none", "max_deliver": 1,
+            "filter_subject": subject, "inactive_threshold": INACTIVE_NS, "mem_storage": true, "num_replicas": 1,
+        });
+        let body = json!({ "stream_name": stream, "config": config });
+        let created = client.request::<Info>(&format!("CONSUMER.CREATE.{stream}"), &body)?;
+        let refused = |reason: String| Error::msg(format_args!("the stream {stream} refuses a consumer: {reason}"));
+        let info = created.map_err(|error| refused(error.description))?;
+        Ok(Self { name: format!("{stream}.{}", info.name), delivered: 0 })
+    }
+
+    /// Appends the next messages, without gaps. Returns whether the consumer can be used again.
+    pub fn fetch(&mut self, client: &mut Client, out: &mut Vec<Stored>) -> Result<bool> {
+        let request = json!({ "batch": BATCH, "max_bytes": client.max_payload + OVERHEAD_BYTES, "no_wait": true });
+        let reply =
+            client.publish(&format!("$JS.API.CONSUMER.MSG.NEXT.{}", self.name), &[], request.to_string().as_bytes());
+        while out.len() < BATCH {
+            let Some(message) = client.next(ANSWER_TIMEOUT)? else { return Ok(false) };
+            if let Some((consumer, [sequence, number, timestamp_ns, pending])) = metadata(&message.reply) {
+                // A consumer that was given up may still deliver.
+                if consumer != self.name {
+                    continue;
+                }
+                if number != self.delivered + 1 {
+                    return Ok(false);
+                }
+                self.delivered = number;
+                out.push(Stored { message, sequence, timestamp_ms: timestamp_ns / 1_000_000, pending });
+            } else if let Some((status, _)) = message.status.filter(|_| message.subject == reply) {
+                // After some messages, a status only says that the request has ended.
+                return Ok(status == NO_MESSAGES || !out.is_empty());
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the last sequence that the consumer has passed, with or without a message for its subject, and the number
+    /// of messages that it has yet to deliver. `None` if it is gone, or has sent messages that have not arrived.
+    pub fn progress(&self, client: &mut Client) -> Result<Option<(u64, u64)>> {
+        match client.request::<Info>(&format!("CONSUMER.INFO.{}", self.name), &Value::Null)? {
+            Ok(Info { delivered, num_pending, .. }) if delivered.consumer_seq == self.delivered => {
+                Ok(Some((delivered.stream_seq, num_pending)))
+            }
+            Err(error) if error.err_code != NOT_FOUND => {
+                Err(Error::msg(error.description).context("the consumer has failed"))
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+/// Returns a message's `STREAM.CONSUMER`, its sequences in the stream and the consumer, its time, and the pending count.
+fn metadata(reply: &str) -> Option<(String, [u64; 4])> {
+    let tokens: Vec<&str> = reply.strip_prefix("$JS.ACK.")?.split('.').collect();
+    // The newer form has a domain and an account in front.
+    let [stream, consumer, _, numbers @ ..] = tokens.get(if tokens.len() > 7 { 2.. } else { 0.. })? else {
+        return None;
+    };
+    let number = |at: usize| numbers.get(at)?.parse().ok();
+    Some((format!("{stream}.{consumer}"), [number(0)?, number(1)?, number(2)?, number(3)?]))
+}

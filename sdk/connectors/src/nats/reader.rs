@@ -1,0 +1,217 @@
+//! The source `nats`. Its offset is the sequence of the next message, so it needs no acknowledgements.
+//!
+//! The server skips messages that it has dropped without an error. So whenever the sequence jumps, the reader compares
+//! it with the stream's first one.
+
+use std::time::Duration;
+
+use millrace::custom::{ConnectorContext, Polled, SourceReader};
+use millrace::{Error, Result};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::client::Client;
+use super::consumer::{Consumer, Stored};
+use crate::broker::{Broker, IDLE, Lost};
+use crate::envelope;
+
+/// How often a reader without messages asks how far its consumer has got, in milliseconds.
+const PROGRESS_INTERVAL_MS: u64 = 500;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct Options {
+    #[serde(flatten)]
+    broker: Broker,
+    stream: String,
+    subject: Option<String>,
+    start: Start,
+    bounded: bool,
+    lost_messages: Lost,
+    envelope: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Start {
+    Earliest,
+    Latest,
+}
+
+/// A place in a stream: the split, and each offset. Checkpoints store it as JSON.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Place {
+    stream: String,
+    /// Tells the stream from an earlier one of its name.
+    created: String,
+    /// The sequence of the next message; 0 for whichever is the first.
+    next: u64,
+    /// The last sequence that a bounded source reads.
+    last: u64,
+}
+
+#[derive(Deserialize)]
+struct StreamInfo {
+    config: StreamConfig,
+    created: String,
+    state: StreamState,
+}
+
+#[derive(Deserialize)]
+struct StreamConfig {
+    retention: String,
+}
+
+#[derive(Deserialize)]
+struct StreamState {
+    first_seq: u64,
+    last_seq: u64,
+}
+
+pub struct Reader {
+    context: ConnectorContext,
+    options: Options,
+    client: Client,
+    consumer: Option<Consumer>,
+    progress_asked_ms: i64,
+}
+
+impl Reader {
+    pub fn open(context: &ConnectorContext) -> Result<Self> {
+        let options: Options = serde_json::from_str(&context.options)?;
+        let client = Client::open(context, &options.broker)?;
+        Ok(Self { context: context.clone(), options, client, consumer: None, progress_asked_ms: 0 })
+    }
+
+    fn stream(&mut self) -> Result<StreamInfo> {
+        let name = &self.options.stream;
+        let info = self.client.request::<StreamInfo>(&format!("STREAM.INFO.{name}"), &Value::Null)?;
+        let info =
+            info.map_err(|error| self.client.wire.error(format_args!("cannot read {name}: {}", error.description)))?;
+        match info.config.retention.as_str() {
+            "limits" => Ok(info),
+            other => Err(Error::msg(format_args!(
+                "the stream {name} has the retention \"{other}\", so its messages cannot be read again after a failure: \
+                 read a stream with the retention \"limits\", which may have this one as its source"
+            ))),
+        }
+    }
+
+    /// Reports messages from `place` on that the stream has dropped, of those before `until`.
+    fn check_dropped(&self, stream: &StreamInfo, place: &Place, until: u64) -> Result<()> {
+        let until = until.min(stream.state.first_seq).min(self.end(place));
+        if place.next == 0 || until <= place.next {
+            return Ok(());
+        }
+        let (name, first, last) = (&place.stream, place.next, until - 1);
+        let lost = format!("the stream {name} has dropped its messages {first} to {last} before the job has read them");
+        self.options.lost_messages.report(&self.context, &lost)
+    }
+
+    /// Returns the sequence before which the source stops.
+    fn end(&self, place: &Place) -> u64 {
+        if self.options.bounded { place.last.saturating_add(1) } else { u64::MAX }
+    }
+
+    /// Creates a consumer that begins at `place`, and moves that past messages that are gone.
+    fn seek(&mut self, place: &mut Place) -> Result<Consumer> {
+        if place.stream != self.options.stream {
+            let (saved, wanted) = (&place.stream, &self.options.stream);
+            return Err(Error::msg(format_args!(
+                "the saved state is of the stream {saved}, not {wanted}: give the source a new uid"
+            )));
+        }
+        let stream = self.stream()?;
+        if stream.created != place.created || stream.state.last_seq.saturating_add(1) < place.next {
+            let lost = format!("the stream {} was created again or set back, and may have lost messages", place.stream);
+            self.options.lost_messages.report(&self.context, &lost)?;
+            *place = Place { created: stream.created.clone(), next: 0, last: stream.state.last_seq, ..place.clone() };
+        }
+        self.check_dropped(&stream, place, u64::MAX)?;
+        place.next = place.next.max(stream.state.first_seq).max(1);
+        Consumer::create(&mut self.client, &place.stream, self.options.subject.as_deref(), place.next)
+    }
+
+    /// Moves `place` to a later sequence, whose predecessors have had no message for this reader.
+    fn skip(&mut self, place: &mut Place, to: u64, stream: &mut Option<StreamInfo>) -> Result<()> {
+        if to > place.next {
+            let known = stream.take().map_or_else(|| self.stream(), Ok)?;
+            self.check_dropped(stream.insert(known), place, to)?;
+            place.next = to;
+        }
+        Ok(())
+    }
+
+    fn record(&self, Stored { message, sequence, timestamp_ms, .. }: Stored) -> Vec<u8> {
+        if !self.options.envelope {
+            return message.payload;
+        }
+        let (subject, headers) = (message.subject, message.headers);
+        let fields = json!({ "subject": subject, "headers": headers, "sequence": sequence, "timestamp": timestamp_ms });
+        envelope::wrap(fields, &message.payload)
+    }
+}
+
+impl SourceReader for Reader {
+    type Record = Vec<u8>;
+
+    fn splits(&mut self) -> Result<Vec<String>> {
+        let StreamInfo { created, state: StreamState { last_seq: last, .. }, .. } = self.stream()?;
+        let next = match self.options.start {
+            Start::Earliest => 0,
+            Start::Latest => last + 1,
+        };
+        Ok(vec![serde_json::to_string(&Place { stream: self.options.stream.clone(), created, next, last })?])
+    }
+
+    fn poll(&mut self, split: &str, offset: &str, _bytes_max: usize) -> Result<Polled<Vec<u8>>> {
+        let mut place: Place = serde_json::from_str(if offset.is_empty() { split } else { offset })
+            .map_err(|_| Error::msg("the saved state is not that of a nats source: give the source a new uid"))?;
+        let mut consumer = self.consumer.take().map_or_else(|| self.seek(&mut place), Ok)?;
+        let (mut fetched, mut records, mut stream) = (Vec::new(), Vec::new(), None);
+        let mut is_usable = consumer.fetch(&mut self.client, &mut fetched)?;
+        let is_idle = fetched.last().is_none_or(|last| last.pending == 0);
+        let now_ms = self.context.now_ms();
+        let asks = fetched.is_empty() && is_usable && now_ms.abs_diff(self.progress_asked_ms) >= PROGRESS_INTERVAL_MS;
+        for stored in fetched {
+            // A server may begin earlier than it was asked to.
+            if stored.sequence < place.next {
+                continue;
+            }
+            self.skip(&mut place, stored.sequence, &mut stream)?;
+            if stored.sequence < self.end(&place) {
+                place.next += 1;
+                records.push(self.record(stored));
+            }
+        }
+        if asks {
+            self.progress_asked_ms = now_ms;
+            match consumer.progress(&mut self.client)? {
+                Some((passed, _)) => self.skip(&mut place, passed + 1, &mut stream)?,
+                None => is_usable = false,
+            }
+        }
+        self.consumer = is_usable.then_some(consumer);
+        let offset = serde_json::to_string(&place)?;
+        Ok(match (place.next >= self.end(&place), is_idle) {
+            (true, _) => Polled::finished(records, offset),
+            (false, true) => Polled::idle(records, offset, IDLE),
+            (false, false) => Polled::more(records, offset),
+        })
+    }
+
+    fn backlog(&mut self, _split: &str, _offset: &str) -> Result<Option<u64>> {
+        let Some(consumer) = &self.consumer else { return Ok(None) };
+        let progress = consumer.progress(&mut self.client)?;
+        if progress.is_none() {
+            self.consumer = None;
+        }
+        Ok(progress.map(|(_, pending)| pending))
+    }
+
+    fn tick(&mut self) -> Result<()> {
+        // Answers the server's pings. A message that is dropped here leaves a gap, which the consumer notices.
+        while self.client.next(Duration::ZERO)?.is_some() {}
+        Ok(())
+    }
+}

@@ -1,0 +1,126 @@
+//! The sink `webhook`. The host passes the records of one request to each `write`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use millrace::custom::{ConnectorContext, SinkWriter};
+use millrace::http::{self, Request, Response};
+use millrace::{Error, Level, Result};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use crate::envelope::{id_of, shown};
+
+/// No attempt begins later than this after the first one. With the 30 s of a request, it fits into one call.
+const RETRY_TIMEOUT_MS: i64 = 60_000;
+
+/// The first pause between attempts, which doubles up to the second.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+/// The statuses that blame a request's content.
+const REJECTIONS: [u16; 4] = [400, 409, 413, 422];
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct Options {
+    url: String,
+    headers: BTreeMap<String, String>,
+    is_batched: bool,
+    id_field: Option<String>,
+    rejected: Rejected,
+}
+
+#[derive(PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Rejected {
+    Fail,
+    Skip,
+}
+
+pub struct Webhook {
+    context: ConnectorContext,
+    options: Options,
+    requests: u64,
+}
+
+fn is_json(bytes: &[u8]) -> bool {
+    serde_json::from_slice::<IgnoredAny>(bytes).is_ok()
+}
+
+impl Webhook {
+    pub fn open(context: &ConnectorContext) -> Result<Self> {
+        Ok(Self { context: context.clone(), options: serde_json::from_str(&context.options)?, requests: 0 })
+    }
+
+    fn post(&mut self, transaction: &str, body: Vec<u8>) -> Result<()> {
+        self.requests += 1;
+        let key = match &self.options.id_field {
+            Some(field) => id_of(&body, field)?,
+            None => format!("{transaction}-{}", self.requests),
+        };
+        let content_type = if is_json(&body) { "application/json" } else { "text/plain; charset=utf-8" };
+        let mut headers = BTreeMap::from([("content-type", content_type), ("user-agent", "millrace")]);
+        headers.extend(self.options.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        headers.insert("idempotency-key", &key);
+        let request = Request::new("POST", &self.options.url, body);
+        let request = headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
+        let Response { status, body, .. } = self.send(&request)?;
+        if (200..300).contains(&status) {
+            return Ok(());
+        }
+        let refusal = format!("the webhook has answered {} with {status} {}", shown(&request.body), shown(&body));
+        match (REJECTIONS.contains(&status), &self.options.rejected) {
+            (true, Rejected::Skip) => self.context.log(Level::Warn, &format!("{refusal}; the request is skipped")),
+            (true, Rejected::Fail) => {
+                return Err(Error::msg(refusal + ". To drop such requests, set \"rejected\" to \"skip\""));
+            }
+            (false, _) => {
+                return Err(Error::msg(refusal + ". Check the URL and the headers; redirects are not followed"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends a request until it gets an answer that another attempt would not change.
+    fn send(&self, request: &Request) -> Result<Response> {
+        let deadline_ms = self.context.now_ms() + RETRY_TIMEOUT_MS;
+        let mut pause = PAUSE_MIN;
+        loop {
+            let (reason, asked) = match http::send(request) {
+                Ok(response) if matches!(response.status, 408 | 425 | 429 | 500..) => {
+                    let seconds = response.header("retry-after").and_then(|seconds| seconds.parse::<u32>().ok());
+                    (format!("it has answered with {} {}", response.status, shown(&response.body)), seconds)
+                }
+                Ok(response) => return Ok(response),
+                Err(error) => (error.to_string(), None),
+            };
+            let left_ms = deadline_ms - self.context.now_ms();
+            if left_ms <= 0 {
+                return Err(Error::msg(format_args!(
+                    "the webhook has failed for {} s: {reason}",
+                    RETRY_TIMEOUT_MS / 1000
+                )));
+            }
+            let wait = pause.max(Duration::from_secs(asked.unwrap_or(0).into()));
+            let wait = wait.min(Duration::from_millis(left_ms.unsigned_abs()));
+            self.context.log(Level::Warn, &format!("trying the webhook again in {} ms: {reason}", wait.as_millis()));
+            self.context.sleep(wait);
+            pause = (pause * 2).min(PAUSE_MAX);
+        }
+    }
+}
+
+impl SinkWriter for Webhook {
+    type Record = Vec<u8>;
+
+    fn write(&mut self, transaction: &str, records: Vec<Vec<u8>>) -> Result<()> {
+        if !self.options.is_batched {
+            return records.into_iter().try_for_each(|record| self.post(transaction, record));
+        }
+        if let Some(record) = records.iter().find(|record| !is_json(record)) {
+            return Err(Error::msg(format_args!("\"batch\" needs records of JSON, but got {}", shown(record))));
+        }
+        self.post(transaction, [b"[", records.join(&b',').as_slice(), b"]"].concat())
+    }
+}
