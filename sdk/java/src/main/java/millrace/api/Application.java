@@ -78,7 +78,10 @@ public final class Application {
 
     /** Calls a function of the plan. */
     public String call(int number, String input) throws Failure {
-        Plan.Registered function = plan.functions.get(number);
+        return call(plan.functions.get(number), input);
+    }
+
+    static String call(Plan.Registered function, String input) throws Failure {
         Batch batch = new Batch(input);
         try {
             function.body().accept(batch);

@@ -1,9 +1,11 @@
 package millrace.api;
 
 import millrace.values.Conversions;
+import millrace.values.ValueReader;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 
 /** A stream of records. */
 public class DataStream<T> {
@@ -182,6 +184,40 @@ public class DataStream<T> {
         return new SingleOutputStreamOperator<>(plan, first, answers.step);
     }
 
+    /**
+     * Looks up each record in a table, many at a time. Records and rows come back as JSON, which is
+     * converted to the two classes.
+     */
+    public <R> SingleOutputStreamOperator<LookupResult<T, R>> lookup(
+            PostgresLookup lookup, Class<T> inputType, Class<R> rowType) {
+        int first =
+                plan.add(
+                        "lookup",
+                        Plan.fields(
+                                "of",
+                                step,
+                                "connector",
+                                "postgres-lookup",
+                                "options",
+                                lookup.options,
+                                "records",
+                                "json"));
+        DataStream<Object> results =
+                new DataStream<>(plan, first)
+                        .then(
+                                "map",
+                                null,
+                                batch ->
+                                        batch.<Map<?, ?>>each(
+                                                ValueReader.readUnrounded(batch.input),
+                                                json ->
+                                                        batch.value(
+                                                                LookupResult.convert(
+                                                                        json, inputType,
+                                                                        rowType))));
+        return new SingleOutputStreamOperator<>(plan, first, results.step);
+    }
+
     public DataStreamSink sinkTo(Sink<? super T> sink) {
         return new DataStreamSink(
                 plan.operator(
@@ -191,6 +227,8 @@ public class DataStream<T> {
                                 step,
                                 "connector",
                                 sink.connector,
+                                "function",
+                                sink.register(plan),
                                 "options",
                                 sink.options,
                                 "records",

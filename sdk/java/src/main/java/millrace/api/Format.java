@@ -87,7 +87,7 @@ public final class Format<T> {
                 value.kafkaOptions);
     }
 
-    private T read(Object json) {
+    T read(Object json) {
         return convert == null ? Batch.cast(json) : convert.apply(json);
     }
 }

@@ -2,7 +2,7 @@ package millrace.api;
 
 import java.util.Map;
 
-/** A connector of the host that writes records. */
+/** A connector that writes records. */
 public class Sink<T> {
     final String connector;
     final Format<T> format;
@@ -23,5 +23,10 @@ public class Sink<T> {
     public final Sink<T> option(String name, Object value) {
         options.put(name, value);
         return this;
+    }
+
+    /** Adds the connector's function and returns its number; null if the host has the code. */
+    Integer register(Plan plan) {
+        return null;
     }
 }

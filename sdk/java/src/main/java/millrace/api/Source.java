@@ -2,7 +2,7 @@ package millrace.api;
 
 import java.util.Map;
 
-/** A connector of the host that reads records. */
+/** A connector that reads records. */
 public class Source<T> {
     final String connector;
     final Format<T> format;
@@ -23,5 +23,10 @@ public class Source<T> {
     public final Source<T> option(String name, Object value) {
         options.put(name, value);
         return this;
+    }
+
+    /** Adds the connector's function and returns its number; null if the host has the code. */
+    Integer register(Plan plan) {
+        return null;
     }
 }

@@ -33,6 +33,8 @@ public final class StreamExecutionEnvironment {
                         Plan.fields(
                                 "connector",
                                 source.connector,
+                                "function",
+                                source.register(plan),
                                 "options",
                                 source.options,
                                 "records",

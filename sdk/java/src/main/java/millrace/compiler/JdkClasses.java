@@ -29,7 +29,7 @@ final class JdkClasses implements ClassHolderSource {
                     "java.lang.(CharSequence|CharacterData\\w*|Iterable|NumberFormatException)",
                     "java.lang.(FdLibm|(Byte|Long|Short)\\$\\w+Cache)",
                     "java.io.(InvalidObjectException|ObjectInput|ObjectOutput|StreamCorruptedException)",
-                    "java.net.URI(SyntaxException)?",
+                    "java.net.(SocketTimeoutException|URI(SyntaxException)?)",
                     "java.util.concurrent.(Concurrent(Hash)?Map|CopyOnWriteArray\\w+|TimeUnit)",
                     "jdk.internal.math..*",
                     "jdk.internal.util.(ArraysSupport|DateTimeHelper|DecimalDigits|HexDigits"

@@ -2,6 +2,7 @@ package millrace.compiler;
 
 import millrace.api.Answer;
 import millrace.api.KafkaRecord;
+import millrace.api.LookupResult;
 import millrace.api.RichFunction;
 import millrace.api.TimeWindow;
 import millrace.values.ReflectedShape;
@@ -89,6 +90,7 @@ final class Project {
                 List.of(
                         KafkaRecord.class.getName(),
                         Answer.class.getName(),
+                        LookupResult.class.getName(),
                         TimeWindow.class.getName()));
         while (!names.isEmpty()) {
             String name = names.pop();

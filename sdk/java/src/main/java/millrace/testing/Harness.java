@@ -9,19 +9,25 @@ import java.io.BufferedWriter;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
-import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
+import java.util.function.UnaryOperator;
 
 /**
  * The process {@code millrace test-harness}, and the lines exchanged with it ({@code
  * sdk/core/src/harness.rs}).
  */
 final class Harness implements AutoCloseable {
+    /** The code under test. It gets each {@code build} and {@code call} message. */
+    interface Guest {
+        String answer(Map<?, ?> message) throws Application.Failure;
+    }
+
     private final Process process;
     private final BufferedReader from;
     private final BufferedWriter to;
 
-    Harness() throws IOException {
+    private Harness() throws IOException {
         String command = System.getenv().getOrDefault("MILLRACE_HARNESS", "millrace test-harness");
         process =
                 new ProcessBuilder(command.trim().split(" +"))
@@ -31,27 +37,30 @@ final class Harness implements AutoCloseable {
         to = process.outputWriter(StandardCharsets.UTF_8);
     }
 
-    @SuppressWarnings("unchecked")
-    Map<String, List<String>> run(Application.Main main, Map<String, Object> options) {
-        Application application = new Application(main, this::request);
-        Map<?, ?> message = exchange(options);
-        while (!message.containsKey("done")) {
-            if (message.get("failed") instanceof String failure) {
-                throw new IllegalStateException(failure);
+    /**
+     * Starts the process with its first line, answers it until it is done, and returns its result.
+     * {@code start} gets the channel for requests.
+     */
+    static Object run(Map<String, Object> options, Function<UnaryOperator<String>, Guest> start) {
+        try (Harness harness = new Harness()) {
+            Guest guest = start.apply(harness::request);
+            Map<?, ?> message = harness.exchange(options);
+            while (!message.containsKey("done")) {
+                if (message.get("failed") instanceof String failure) {
+                    throw new IllegalStateException(failure);
+                }
+                message = harness.exchange(answer(guest, message));
             }
-            message = exchange(answer(application, message));
+            return message.get("done");
+        } catch (IOException error) {
+            throw new UncheckedIOException(
+                    "cannot run `millrace test-harness`: is millrace on the path?", error);
         }
-        return (Map<String, List<String>>) ((Map<?, ?>) message.get("done")).get("sinks");
     }
 
-    private static Map<String, String> answer(Application application, Map<?, ?> message) {
+    private static Map<String, String> answer(Guest guest, Map<?, ?> message) {
         try {
-            return Map.of(
-                    "ok",
-                    message.get("call") instanceof List<?> call
-                            ? application.call(
-                                    ((Long) call.get(0)).intValue(), (String) call.get(1))
-                            : application.build((String) message.get("build")));
+            return Map.of("ok", guest.answer(message));
         } catch (Application.Failure failure) {
             return Map.of(
                     "error",

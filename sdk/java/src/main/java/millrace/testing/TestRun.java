@@ -5,13 +5,12 @@ import millrace.values.Tuple2;
 import millrace.values.ValueReader;
 import millrace.values.ValueWriter;
 
-import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.UnaryOperator;
 
 /**
  * Runs an application in a test, until its input ends. Its functions run in this JVM, where a
@@ -22,6 +21,7 @@ public final class TestRun {
     private final Application.Main main;
     private final Map<String, Object> inputs = new LinkedHashMap<>();
     private final Map<String, Map<String, Object>> lookups = new LinkedHashMap<>();
+    private final Map<String, Object> tables = new LinkedHashMap<>();
     private final Map<String, Object> options =
             new LinkedHashMap<>(Map.of("inputs", inputs, "lookups", lookups));
 
@@ -112,6 +112,12 @@ public final class TestRun {
         return this;
     }
 
+    /** Gives a look-up in a table, by its name, the table's rows: records, POJOs or maps. */
+    public TestRun table(String lookup, List<?> rows) {
+        tables.put(lookup, rows);
+        return set("tables", tables);
+    }
+
     public TestRun parallelism(int parallelism) {
         return set("parallelism", parallelism);
     }
@@ -152,13 +158,18 @@ public final class TestRun {
      *
      * @throws IllegalStateException if the job fails, with the job's message
      */
+    @SuppressWarnings("unchecked")
     public Map<String, List<String>> run(Collection<String> sinks) {
         set("sinks", new ArrayList<>(sinks));
-        try (Harness harness = new Harness()) {
-            return harness.run(main, options);
-        } catch (IOException error) {
-            throw new UncheckedIOException(
-                    "cannot run `millrace test-harness`: is millrace on the path?", error);
-        }
+        Map<?, ?> done = (Map<?, ?>) Harness.run(options, this::start);
+        return (Map<String, List<String>>) done.get("sinks");
+    }
+
+    private Harness.Guest start(UnaryOperator<String> services) {
+        Application application = new Application(main, services);
+        return message ->
+                message.get("call") instanceof List<?> call
+                        ? application.call(((Long) call.get(0)).intValue(), (String) call.get(1))
+                        : application.build((String) message.get("build"));
     }
 }

@@ -176,7 +176,7 @@ public final class ValueWriter {
         String name = containerName(map);
         boolean isObject = mode != Mode.VALUE || name.equals("LinkedHashMap");
         for (Object key : map.keySet()) {
-            isObject &= key instanceof String && !key.equals(MARKER);
+            isObject &= key instanceof String ? !key.equals(MARKER) : fieldName(key) != null;
         }
         if (!isObject) {
             open("map");
@@ -185,7 +185,11 @@ public final class ValueWriter {
         String separator = "";
         for (Map.Entry<?, ?> entry : map.entrySet()) {
             out.append(separator).append(isObject ? "" : "[");
-            write(entry.getKey(), depth + 1);
+            if (isObject && !(entry.getKey() instanceof String)) {
+                out.append(fieldName(entry.getKey()));
+            } else {
+                write(entry.getKey(), depth + 1);
+            }
             out.append(isObject ? ':' : ',');
             write(entry.getValue(), depth + 1);
             separator = isObject ? "," : "],";
@@ -194,6 +198,17 @@ public final class ValueWriter {
         if (!isObject) {
             close(mode == Mode.KEY ? null : name);
         }
+    }
+
+    /** Returns a key that is no string as the name that a sink gives it; null if it has none. */
+    private String fieldName(Object key) {
+        if (mode != Mode.PLAIN
+                || !(key instanceof Enum
+                        || (key != null && Scalar.ofClass(key.getClass().getName()) != null))) {
+            return null;
+        }
+        String json = text(key, mode);
+        return json.startsWith("\"") ? json : '"' + json + '"';
     }
 
     private static String containerName(Object value) {
