@@ -54,12 +54,17 @@ export function application(describe) {
       }),
 
     /** @param {number} number @param {string} input @param {Host} host */
-    call: (number, input, host = NO_HOST) =>
-      guarded(() => {
-        const call = { request: host.request, wait: host.wait, thaw: mayHaveTags(input) ? thaw : untagged };
-        return after(functions[number](JSON.parse(input), call), host, JSON.stringify);
-      }),
+    call: (number, input, host = NO_HOST) => callOf(functions[number], input, host),
   };
+}
+
+/** Answers one call of the core. @param {import("./calls.js").Wrapped} function_ @param {string} input @param {Host} host */
+export function callOf(function_, input, host = NO_HOST) {
+  return guarded(() => {
+    const { request, requestLater, wait } = host;
+    const call = { request, requestLater, wait, thaw: mayHaveTags(input) ? thaw : untagged };
+    return after(function_(JSON.parse(input), call), host, JSON.stringify);
+  });
 }
 
 /** @param {unknown} parsed */

@@ -127,6 +127,121 @@ export function native(
   records?: "text" | "json" | "csv" | "bytes" | "fields",
 ): Source<any> & Sink<any>;
 
+/**
+ * Returns a source whose code is the application's own. `open` runs in an instance of its own for each attempt of a subtask,
+ * and to list the splits; never in the builder. The reader keeps its variables and connections until the attempt ends, which
+ * may happen before or after any call, without a notice. `docs/writing-connectors.md` has the rules.
+ */
+export function customSource<T>(open: Open<SourceReader<T>>, options?: CustomSourceOptions): Source<T>;
+
+/** Like `customSource`, for a sink. */
+export function customSink<T>(open: Open<SinkWriter<T>>, options?: CustomOptions): Sink<T>;
+
+// With `Awaitable`, TypeScript would not infer the records' type if both this function and `poll` are async.
+/** Creates the reader or writer of one attempt. */
+export type Open<Connector> = (context: ConnectorContext) => Connector | Promise<Connector>;
+
+/** Settings of a custom source or sink. */
+export interface CustomOptions {
+  /** What a record is: any JSON value, which is the default, a string, or a `Uint8Array`. */
+  records?: "json" | "text" | "bytes";
+  /** The names of the secrets that the connector may read. */
+  secrets?: string[];
+}
+
+/** Settings of a custom source. */
+export interface CustomSourceOptions extends CustomOptions {
+  /** Whether the source ends once all its splits are finished. The default is `false`. */
+  bounded?: boolean;
+  /** How often `splits` is called again, to find new ones. By default it is called once. */
+  discoveryInterval?: Duration;
+}
+
+/** Reads the splits of a source. One method runs at a time, and an error fails the attempt. */
+export interface SourceReader<T> {
+  /** Returns all splits that there are now. Subtasks share them. By default there is one, `""`. */
+  splits?(): Awaitable<readonly string[]>;
+  /**
+   * Reads the next records of a split. `offset` is `""` at its beginning. Otherwise an earlier call has returned it, perhaps in
+   * another attempt. Checkpoints wait for this call, so return no records instead of waiting for long.
+   */
+  poll(split: string, offset: string): Awaitable<Polled<T>>;
+  /** A completed checkpoint has this offset: the records before it will not be asked for again. A notice may be lost. */
+  checkpointed?(split: string, offset: string): unknown;
+  /** Returns the number of records after an offset, if it is known. */
+  backlog?(split: string, offset: string): Awaitable<number | bigint | null | undefined>;
+  /** Is called about once a second between the other calls, for keepalives. */
+  tick?(): unknown;
+}
+
+/** The result of `poll`. */
+export interface Polled<T> {
+  records: readonly T[];
+  /** Where to resume after these records. */
+  offset: string;
+  /** `"finished"` ends the split. The default is `"more"` if there are records, and otherwise `"idle"`. */
+  status?: "more" | "idle" | "finished";
+  /** How long an idle split is left alone. */
+  wait?: Duration;
+}
+
+/**
+ * Writes records in transactions. One method runs at a time, and an error fails the attempt. A writer that makes records visible
+ * before `commit` delivers at least once.
+ */
+export interface SinkWriter<T> {
+  /** Adds records to a transaction. Its name has at most 64 letters, digits and hyphens, and is never used twice. */
+  write(transaction: string, records: T[]): unknown;
+  /** Makes the records of a transaction durable, but not visible. The checkpoint stores the result for `commit`. */
+  prepare?(transaction: string): Awaitable<string | void>;
+  /** Makes a prepared transaction visible. The call may be repeated, also in another subtask, and must then change nothing. */
+  commit?(transaction: string, prepared: string): unknown;
+  /** Returns the uncommitted transactions in the target, whoever has written them. Those that are lost get aborted. */
+  recover?(): Awaitable<readonly string[]>;
+  /** Discards an uncommitted transaction. The call may be repeated. */
+  abort?(transaction: string): unknown;
+  /** Is called about once a second between the other calls, for keepalives. */
+  tick?(): unknown;
+}
+
+/** What a connector knows of its attempt, and may use besides `fetch`. It is valid until the attempt ends. */
+export interface ConnectorContext {
+  /** The number of the subtask, from 0. */
+  readonly subtask: number;
+  /** The number of subtasks. */
+  readonly parallelism: number;
+  /** Rises with each start of the subtask, so a target can fence earlier attempts. */
+  readonly attempt: number;
+  /** Whether the job takes periodic checkpoints. */
+  readonly checkpointed: boolean;
+  /** Returns the current value of a secret that is among the connector's `secrets`. */
+  secret(name: string): string;
+  /** Opens a TCP connection. A cluster has to allow it: `millrace tenant allow default tcp=HOST:PORT`. */
+  connect(host: string, port: number): Promise<Connection>;
+}
+
+/** A TCP connection. Await each call before the next. A `timeout` is 30 s unless it is set. */
+export interface Connection {
+  /**
+   * Switches to TLS, and checks that the server's certificate names the host. The options are those of `tls` in
+   * `docs/connectors.md`. Tests have no TLS.
+   */
+  startTls(options?: Record<string, Json>): Promise<void>;
+  /** Sends all bytes, or a string as UTF-8. */
+  send(data: string | Uint8Array): Promise<void>;
+  /** Returns bytes as soon as there are any, or `null` if none come in time. They are empty once the peer has closed. */
+  receive(options?: { maxBytes?: number; timeout?: Duration }): Promise<Uint8Array | null>;
+  /**
+   * Returns this many bytes. Fails if the peer closes first, or with an error named `TimeoutError`. What has arrived until then
+   * is kept for the next call.
+   */
+  receiveExactly(count: number, options?: { timeout?: Duration }): Promise<Uint8Array>;
+  /** Like `receiveExactly`, for a line of UTF-8, without its `\n` or `\r\n`. `maxBytes` is 1 MiB unless it is set. */
+  receiveLine(options?: { maxBytes?: number; timeout?: Duration }): Promise<string>;
+  /** Closes the connection. So does the end of the attempt. */
+  close(): Promise<void>;
+}
+
 /** The format of a Kafka key: a string, any JSON value, or a `Uint8Array`. */
 export type KeyFormat = "text" | "json" | "bytes";
 
@@ -299,6 +414,16 @@ export interface Stream<T> {
    */
   lookup(url: string, options?: About & { records?: "text" | "json"; [option: string]: Json | undefined }): Stream<Answer<T>>;
   /**
+   * Looks up the rows of a PostgreSQL table whose columns `key` equal the record's fields of the same names, or its `fields`.
+   * Further options are those of the connector `postgres-lookup`.
+   */
+  lookupPostgres<R = Record<string, Json>>(
+    url: string,
+    table: string,
+    key: string | string[],
+    options?: About & { fields?: string | string[]; columns?: string | string[]; [option: string]: Json | undefined },
+  ): Stream<Found<T, R>>;
+  /**
    * Assigns timestamps to the records, in milliseconds since 1970, and generates watermarks. Timestamps may be up to
    * `outOfOrder` behind the latest one. After `idleAfter` without records, a subtask or a split of the source no longer
    * holds back the watermark.
@@ -329,6 +454,13 @@ export interface Answer<T> {
   input: T;
   status: number;
   body: string;
+}
+
+/** The rows that a table has for a record. */
+export interface Found<T, R> {
+  /** The record, as a sink would write it. */
+  input: T;
+  rows: R[];
 }
 
 /** Settings of an operator with states. */

@@ -1,6 +1,7 @@
 export { application } from "./application.js";
 export { registerClass } from "./classes.js";
 export { files, native } from "./connectors.js";
+export { customSink, customSource } from "./custom.js";
 export { kafka } from "./kafka.js";
 export { states } from "./states.js";
 export { triggers, windows } from "./windows.js";

@@ -39,14 +39,16 @@ export class Plan {
     return this.steps.length - 1;
   }
 
-  /** Returns the fields of a source or sink. @param {any} given */
-  connector(given) {
+  /** Returns the fields of a source or sink. @param {any} given @param {"source" | "sink"} kind */
+  connector(given, kind) {
     if (typeof given?.connector !== "string") {
-      throw new TypeError(`${shown(given)} is no source or sink: get one from files, kafka or native`);
+      throw new TypeError(`${shown(given)} is no source or sink: get one from files, kafka, native, customSource or customSink`);
     }
     const { connector, records, options } = given;
     if (!records?.kafka) oneOf(records, ["text", "json", "csv", "bytes", "fields"]);
     if (records === "bytes" || records.kafka) this.values.keepsBytes = true;
-    return { connector, records, options };
+    if (!given.calls) return { connector, records, options };
+    if (given.kind !== kind) throw new TypeError(`this needs a ${kind}, but got a custom ${given.kind}`);
+    return { connector, records, options, function: this.register(given.calls(this.values)) };
   }
 }

@@ -5,6 +5,7 @@
  * What the runtime or the test helper does for one call.
  * @typedef {object} Host
  * @property {(request: string) => string} request Asks the services (`sdk/services`).
+ * @property {(request: string) => Promise<string>} [requestLater] Asks them without blocking. The runtime cannot.
  * @property {(promise: PromiseLike<unknown>) => unknown} [wait] Blocks until a promise settles. Node.js cannot.
  */
 
@@ -44,6 +45,12 @@ export function inOrder(items, host, start, finish, blamed, results = []) {
   }
   return results;
 }
+
+/**
+ * Like `inOrder`, for one call.
+ * @param {() => any} start @param {Host} host @param {(result: any) => any} finish @param {(error: unknown) => unknown} blamed
+ */
+export const awaited = (start, host, finish, blamed) => after(inOrder([0], host, start, finish, blamed), host, ([one]) => one);
 
 /** @param {unknown} promise @param {Required<Parameters<typeof inOrder>>} loop */
 function resumed(promise, ...loop) {

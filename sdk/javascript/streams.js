@@ -98,6 +98,15 @@ class Stream {
     return this.next({ lookup }, { uid, name, parallelism });
   }
 
+  /** @param {string} url @param {string} table @param {string | string[]} key @param {Options} [options] */
+  lookupPostgres(url, table, key, { uid, name, parallelism, ...more } = {}) {
+    if (![url, table, ...[key].flat()].every((text) => typeof text === "string")) {
+      throw new TypeError("lookupPostgres() takes a URL, a table and the columns of its key as strings, and then the options");
+    }
+    const lookup = { of: this.step, connector: "postgres-lookup", records: "json", options: { url, table, key, ...more } };
+    return this.next({ lookup }, { uid, name, parallelism });
+  }
+
   /** @param {User | Options} [function_] @param {Options} [options] */
   timestamps(function_, options) {
     const hasFunction = function_ !== undefined && typeof function_ !== "object";
@@ -131,7 +140,7 @@ class Stream {
 
   /** @param {unknown} sink @param {Options} [about] */
   write(sink, about) {
-    this.plan.add({ sink: { of: this.step, ...this.plan.connector(sink) } }, about);
+    this.plan.add({ sink: { of: this.step, ...this.plan.connector(sink, "sink") } }, about);
   }
 }
 
@@ -294,7 +303,7 @@ export class Environment {
 
   /** @param {unknown} source @param {Options} [about] */
   read(source, about) {
-    return new Stream(this.plan, this.plan.add({ source: this.plan.connector(source) }, about));
+    return new Stream(this.plan, this.plan.add({ source: this.plan.connector(source, "source") }, about));
   }
 
   /** @param {string} name @param {(records: Stream) => Stream} build @param {Options} [options] */

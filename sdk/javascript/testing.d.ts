@@ -1,4 +1,4 @@
-import type { Functions, Json } from "./index.js";
+import type { Awaitable, Functions, Json, Open, SinkWriter, SourceReader } from "./index.js";
 
 /** A Kafka record of a test. A string stands for its bytes, and any other value for its JSON. */
 export interface KafkaInput {
@@ -27,6 +27,8 @@ export interface RunOptions {
   batch?: number;
   /** The status and body that each look-up gets, by its name and the record's text. Other records get 404. */
   lookups?: Record<string, Record<string, [status: number, body: string]>>;
+  /** The rows of the table that each `lookupPostgres` searches, by the operator's name. */
+  tables?: Record<string, object[]>;
   /** Builds the project in the current folder, and runs its component in a cluster. The default is `MILLRACE_TEST_BUILT=1`. */
   built?: boolean;
   /** Origins that the built component may send requests to, such as that of a server which the test runs. */
@@ -42,3 +44,40 @@ export interface RunOptions {
  * `millrace`, which has to be on the path, does everything else. Returns the rows of each sink, as text; bytes are base64.
  */
 export function run(functions: Functions, options: RunOptions): Promise<Record<string, string[]>>;
+
+/** The settings of a check of a connector. */
+export interface CheckOptions {
+  /** Whether a record may arrive more than once. */
+  atLeastOnce?: boolean;
+  /** The values that `context.secret` returns, by their names. */
+  secrets?: Record<string, string>;
+  /** As `values` of `millrace.toml`. The default is `"exact"`. */
+  values?: "json" | "exact";
+}
+
+/** The settings of `checkSink`. */
+export interface SinkCheck<T> extends CheckOptions {
+  /** The records to write, at least four. The writer gets their JSON form, but a `Uint8Array` as it is. */
+  records: readonly T[];
+  /** Returns the records that readers of the target see. */
+  output(): Awaitable<readonly unknown[]>;
+  /** Empties the target before each run. */
+  reset(): unknown;
+}
+
+/** The settings of `checkSource`. */
+export interface SourceCheck<T> extends CheckOptions {
+  /** All records of the source. */
+  expected: readonly T[];
+  /** Refills the source before each run. */
+  reset?(): unknown;
+}
+
+/**
+ * Runs a sink many times in this process, kills it before and after each call, and restores it from its last checkpoint.
+ * Rejects if the target then has other records than those written, in any order. `millrace` has to be on the path.
+ */
+export function checkSink<T>(open: Open<SinkWriter<T>>, check: SinkCheck<T>): Promise<void>;
+
+/** Like `checkSink`, for a source. */
+export function checkSource<T>(open: Open<SourceReader<T>>, check: SourceCheck<T>): Promise<void>;
