@@ -57,22 +57,30 @@ func (c connector) plan() map[string]any {
 }
 
 // Source is a connector that reads records.
-type Source[T any] struct{ connector }
+type Source[T any] struct {
+	connector
+	// custom returns the function of a custom source, and the outlet of its records. It is nil for those of the host.
+	custom func(*plan) (function, *outlet)
+}
 
 // Sink is a connector that writes records.
-type Sink[T any] struct{ connector }
+type Sink[T any] struct {
+	connector
+	// custom returns the function of a custom sink. It is nil for those of the host.
+	custom func(Stream[T]) function
+}
 
 // NativeSource returns a source of the host by its name. docs/connectors.md lists the options.
 func NativeSource[T any](name string, records Records, options map[string]any) Source[T] {
 	if t := reflect.TypeFor[T](); records == Bytes && formatOf(t) != Bytes {
 		refuse("records of the format Bytes are []byte, not %v", t)
 	}
-	return Source[T]{connector{name: name, records: records, options: options}}
+	return Source[T]{connector: connector{name: name, records: records, options: options}}
 }
 
 // NativeSink returns a sink of the host by its name. docs/connectors.md lists the options.
 func NativeSink[T any](name string, records Records, options map[string]any) Sink[T] {
-	return Sink[T]{connector{name: name, records: records, options: options}}
+	return Sink[T]{connector: connector{name: name, records: records, options: options}}
 }
 
 // ReadLines reads files of the host: each line is a record. Paths may be folders and globs.

@@ -72,14 +72,14 @@ func ReadKafka[V any](k Kafka, topics ...string) Source[V] {
 	if len(topics) > 0 {
 		options["topics"] = topics
 	}
-	return Source[V]{k.connector(reflect.TypeFor[V](), true, options)}
+	return Source[V]{connector: k.connector(reflect.TypeFor[V](), true, options)}
 }
 
 // ReadKafkaRecords reads whole records: keys, values, headers and positions.
 func ReadKafkaRecords[K, V any](k Kafka, topics ...string) Source[KafkaRecord[K, V]] {
 	whole := ReadKafka[V](k, topics...).connector
 	whole.key = formatOf(reflect.TypeFor[K]())
-	return Source[KafkaRecord[K, V]]{whole}
+	return Source[KafkaRecord[K, V]]{connector: whole}
 }
 
 // WriteKafka writes each record as a value without a key.
@@ -88,14 +88,14 @@ func WriteKafka[V any](k Kafka, topic string) Sink[V] {
 	if topic != "" {
 		options["topic"] = topic
 	}
-	return Sink[V]{k.connector(reflect.TypeFor[V](), false, options)}
+	return Sink[V]{connector: k.connector(reflect.TypeFor[V](), false, options)}
 }
 
 // WriteKafkaRecords writes whole records. If the topic is empty, each record names its own.
 func WriteKafkaRecords[K, V any](k Kafka, topic string) Sink[KafkaRecord[K, V]] {
 	whole := WriteKafka[V](k, topic).connector
 	whole.key = formatOf(reflect.TypeFor[K]())
-	return Sink[KafkaRecord[K, V]]{whole}
+	return Sink[KafkaRecord[K, V]]{connector: whole}
 }
 
 // KafkaRecord is a whole record of a topic. A sink ignores Partition, Offset and Timestamp.

@@ -37,8 +37,8 @@ type Application struct {
 // NewApplication returns an application for tests that run it themselves.
 func NewApplication(build Builder) *Application { return &Application{build, &registry{}} }
 
-// AnswerRequests sets the function that answers requests about named states, for tests that run the application
-// themselves.
+// AnswerRequests sets the function that answers the requests of named states and connectors, for tests that run the
+// application themselves.
 func (a *Application) AnswerRequests(answer func(request []byte) ([]byte, error)) {
 	a.functions.request = answer
 }

@@ -87,7 +87,13 @@ func next[U any](plan *plan, does string, of any, call function, records *outlet
 
 // Read adds a source and returns the stream of its records.
 func Read[T any](env *Environment, source Source[T]) Stream[T] {
-	return Stream[T]{env.plan, env.plan.add("source", source.plan(), &outlet{})}
+	what, records := source.plan(), &outlet{}
+	if source.custom != nil {
+		var call function
+		call, records = source.custom(env.plan)
+		what["function"] = env.plan.register(call)
+	}
+	return Stream[T]{env.plan, env.plan.add("source", what, records)}
 }
 
 // Write writes the records to a sink. The result is only for setting the sink's name, UID and parallelism.
@@ -95,7 +101,11 @@ func (s Stream[T]) Write(sink Sink[T]) Stream[T] {
 	if sink.records == Bytes && sink.key == "" && formatOf(reflect.TypeFor[T]()) == Bytes {
 		s.records().demand(asBytes)
 	}
-	return next[T](s.plan, "sink", s.in(s.plan), nil, nil, sink.plan())
+	var call function
+	if sink.custom != nil {
+		call = sink.custom(s)
+	}
+	return next[T](s.plan, "sink", s.in(s.plan), call, nil, sink.plan())
 }
 
 // Map maps each record to one record.

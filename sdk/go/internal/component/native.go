@@ -8,5 +8,5 @@ import "errors"
 
 // Request fails, because only a component has services.
 func Request([]byte) ([]byte, error) {
-	return nil, errors.New("named states need the built component, or a test that runs them by millracetest")
+	return nil, errors.New("named states and connectors need the built component, or a test that runs them by millracetest")
 }
