@@ -2,5 +2,7 @@
    Build commands name this file, so they stay valid when the folder gets another one. */
 #include "functions/calls.c"
 #include "functions/context.c"
+#include "functions/custom.c"
 #include "functions/events.c"
+#include "functions/outside.c"
 #include "functions/states.c"

@@ -4,7 +4,7 @@
 
 #include <stdarg.h>
 
-#include "millrace.h"
+#include "millrace_connector.h"
 
 /* A growable string buffer. */
 typedef struct {
@@ -17,6 +17,10 @@ void mr_puts(mr_buffer *out, const char *text);
 void mr_putf(mr_buffer *out, const char *format, ...) MR_FORMAT(2);
 void mr_put_value(mr_buffer *out, mr_value value);
 void mr_put_string(mr_buffer *out, mr_str text);
+/* Writes bytes as a JSON string in base64. */
+void mr_put_base64(mr_buffer *out, mr_str bytes);
+/* Decodes up to `size` bytes, and returns their number. */
+size_t mr_from_base64(mr_str text, char *bytes, size_t size);
 
 /* Moves the text of a buffer to memory of mr_allocate, and returns it as a value. */
 mr_value mr_kept(mr_buffer *text);
@@ -25,6 +29,9 @@ mr_value mr_kept(mr_buffer *text);
 void *mr_checked(void *memory);
 /* Frees the memory that the last call allocated. */
 void mr_release(void);
+/* Free one result of mr_allocate_lasting, or all. */
+void mr_free_lasting(void *memory);
+void mr_release_lasting(void);
 
 /* How far mr_allocate has got. */
 typedef struct {
@@ -49,6 +56,8 @@ bool mr_check_utf8(mr_str text);
 mr_str mr_str_of(const char *text);
 const char *mr_c_string(mr_str text);
 mr_value mr_value_at(const char *json);
+/* Returns whether a value is neither null nor a member of a struct that was left out. */
+bool mr_is_given(mr_value value);
 /* Returns whether mr_as_str would give this text. */
 bool mr_is_text(mr_value value, const char *text);
 
@@ -60,8 +69,8 @@ void mr_refuse(const char *wanted, mr_value value);
 void mr_blame(const char *what, mr_value cause);
 void mr_forget_failure(void);
 
-/* Answers a request about a state; the caller frees the answer. Returns NULL after mr_fail. The component and the test
-   helper each set their own. */
+/* Answers a request of a state or a connector; the caller frees the answer. Returns NULL after mr_fail. The component and
+   the test helper each set their own. */
 extern char *(*mr_services)(mr_str request);
 
 typedef enum { MR_MAP_STATE, MR_LIST_STATE, MR_BROADCAST_STATE } mr_state_kind;
@@ -71,6 +80,17 @@ typedef struct {
   mr_state_kind kind;
   int64_t ttl_ms;
 } mr_named_state;
+
+/* A source or sink of the application. It is a sink if `writer.write` is set. */
+typedef struct {
+  mr_sink_writer writer;
+  mr_source_reader reader;
+  /* JSON. */
+  char *settings;
+} mr_custom;
+
+/* Calls a connector with a list of a verb and its arguments. */
+void mr_call_custom(const mr_custom *custom, mr_value call, mr_buffer *out);
 
 /* A function of the application. */
 typedef struct {
@@ -88,7 +108,8 @@ typedef struct {
     MR_CALL_PAIR,
     MR_CALL_KEYED,
     MR_CALL_CONNECTED,
-    MR_CALL_MERGE
+    MR_CALL_MERGE,
+    MR_CALL_CUSTOM
   } kind;
   union {
     mr_map_function map;
@@ -107,6 +128,7 @@ typedef struct {
   bool has_broadcast;
   mr_named_state *states;
   int state_count;
+  mr_custom *custom;
 } mr_function;
 
 int mr_register(mr_function function);
@@ -118,5 +140,11 @@ int mr_find_state(const mr_function *function, const char *name);
    mr_failure. */
 bool mr_build(const char *context, mr_buffer *out);
 bool mr_call(int function, mr_value given, mr_buffer *out);
+
+/* For tests. Like mr_run_json, but the core's calls go to `call`. */
+typedef bool (*mr_caller)(int function, mr_value given, mr_buffer *out);
+char *mr_serve_core(const char *run, mr_caller call);
+/* Sets the text of mr_test_failure, and returns false. */
+bool mr_refuse_test(const char *why);
 
 #endif

@@ -190,6 +190,8 @@ typedef struct {
   /* For Kafka, as in mr_kafka. `records` is then the format of the values. */
   bool is_whole;
   mr_records key;
+  /* 0 for the host's connectors. The functions of millrace_connector.h set it for the application's own. */
+  int custom;
 } mr_connector;
 
 /* Reads files of the host: each line is a record. Paths may be folders and globs. */
@@ -287,6 +289,10 @@ mr_stream mr_broadcast(mr_stream records);
    URL, {} stands for a record of MR_TEXT, and {name} for a member of a record of MR_JSON. `options` are those of the
    connector `http-lookup`, or null. */
 mr_stream mr_lookup(mr_stream records, const char *url, mr_records format, mr_value options);
+/* Looks up each record, an object, in a table of PostgreSQL, many at a time. Emits objects with `input` and `rows`. `key`
+   is the column to search by, or a list of them, and the record has members of the same names. `options` are those of
+   the connector `postgres-lookup`, or null. */
+mr_stream mr_lookup_postgres(mr_stream records, const char *url, const char *table, mr_value key, mr_value options);
 /* Assigns timestamps to the records, in milliseconds since 1970, and generates watermarks. Timestamps may be up to
    `out_of_order_ms` behind the latest one. If `function` is NULL, records keep the timestamps that Kafka gave them. */
 mr_stream mr_timestamps(mr_stream records, mr_time_function function, int64_t out_of_order_ms);

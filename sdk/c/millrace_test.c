@@ -54,6 +54,10 @@ static void put_run(mr_buffer *out, const mr_test *test) {
     mr_puts(out, ",\"lookups\":");
     mr_puts(out, test->lookups);
   }
+  if (test->tables) {
+    mr_puts(out, ",\"tables\":");
+    mr_puts(out, test->tables);
+  }
   mr_puts(out, "}");
 }
 
@@ -97,17 +101,17 @@ static char *request(mr_str text) {
     if (mr_is_null(error)) json = mr_checked(strdup(mr_c_string(mr_as_str(mr_member(reply, "ok")))));
     else mr_fail("%s", mr_c_string(mr_as_str(error)));
   } else {
-    mr_fail("millrace exited during a request about a state");
+    mr_fail("millrace exited during a request");
   }
   free(line);
   return json;
 }
 
-static void answer(mr_value question) {
+static void answer(mr_value question, mr_caller caller) {
   mr_value context = mr_member(question, "build"), call = mr_member(question, "call");
   mr_buffer out = {0};
   bool is_good = mr_is_null(context)
-                     ? mr_call((int)mr_as_integer(mr_item(call, 0)), mr_value_at(mr_c_string(mr_as_str(mr_item(call, 1)))), &out)
+                     ? caller((int)mr_as_integer(mr_item(call, 0)), mr_value_at(mr_c_string(mr_as_str(mr_item(call, 1)))), &out)
                      : mr_build(mr_c_string(mr_as_str(context)), &out);
   if (is_good) say("ok", (mr_str){out.data, out.length});
   else say("error", mr_str_of(mr_failure));
@@ -132,7 +136,7 @@ static char *sorted(mr_value rows) {
   return out.data;
 }
 
-char *mr_run_json(const char *run) {
+char *mr_serve_core(const char *run, mr_caller call) {
   last_failure.length = 0;
   mr_forget_failure();
   mr_services = request;
@@ -157,7 +161,7 @@ char *mr_run_json(const char *run) {
       mr_str why = mr_as_str(failed);
       mr_put(&last_failure, why.data, why.length);
     } else {
-      answer(question);
+      answer(question, call);
     }
   }
   if (!has_ended) mr_puts(&last_failure, "millrace exited without a result: is it on the path?");
@@ -167,6 +171,15 @@ char *mr_run_json(const char *run) {
   fclose(from_core);
   waitpid(core, NULL, 0);
   return rows;
+}
+
+char *mr_run_json(const char *run) { return mr_serve_core(run, mr_call); }
+
+bool mr_refuse_test(const char *why) {
+  last_failure.length = 0;
+  mr_puts(&last_failure, why);
+  fprintf(stderr, "%s\n", why);
+  return false;
 }
 
 const char *mr_test_failure(void) { return last_failure.length ? last_failure.data : NULL; }

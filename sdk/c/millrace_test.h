@@ -3,7 +3,7 @@
 #ifndef MILLRACE_TEST_H
 #define MILLRACE_TEST_H
 
-#include "millrace.h"
+#include "millrace_connector.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -30,6 +30,8 @@ typedef struct {
   /* Whether to build the project in the current folder and run its component in a cluster, as MILLRACE_TEST_BUILT=1 does
      for all tests. `discard_instances` then sends the job through a savepoint. */
   bool built;
+  /* JSON with the rows for each look-up in a table, by its name, such as {"products": [{"id": 1, "name": "tea"}]}. */
+  const char *tables;
 } mr_test;
 
 /* Runs the application and returns the sink's rows, sorted, each with a line end. Returns NULL if the run failed,
@@ -37,11 +39,44 @@ typedef struct {
 char *mr_run_test(const mr_test *test);
 
 /* Like mr_run_test, for several sources and sinks. `run` is an object with `args`, `inputs`, `sinks`, `parallelism`,
-   `discardInstances`, `batch`, `lookups` and `built`, such as {"inputs": {"lines": {"text": ["to be"]}}, "sinks": ["rows"]}.
-   An input is `text`, `json`, `csv`, `bytes`, or `kafka` for whole records. Returns an object with the rows of each sink. */
+   `discardInstances`, `batch`, `lookups`, `tables` and `built`, such as
+   {"inputs": {"lines": {"text": ["to be"]}}, "sinks": ["rows"]}. An input is `text`, `json`, `csv`, `bytes`, or `kafka` for
+   whole records. Returns an object with the rows of each sink. */
 char *mr_run_json(const char *run);
 
-/* Returns why the last run failed, or NULL if it did not. The text is valid until the next run. */
+/* Describes a test of a custom sink. */
+typedef struct {
+  /* A JSON list of the records to write: at least four. */
+  const char *records;
+  /* Returns a list of the records that readers of the target see, in any order. */
+  mr_value (*output)(mr_value settings);
+  /* Empties the target, including its uncommitted transactions. */
+  void (*reset)(mr_value settings);
+  /* Whether duplicates are allowed. */
+  bool at_least_once;
+  /* JSON for the `settings` of the connector's context, and a JSON object with the secrets. Both may be NULL. */
+  const char *settings, *secrets;
+} mr_sink_check;
+
+/* Runs a sink many times. Kills it before and after each call, and restores it from its last checkpoint. Returns false if
+   the target then has other records than those written, after a message on standard error. */
+bool mr_check_sink(mr_sink_writer writer, const mr_sink_check *check);
+
+/* Describes a test of a custom source. */
+typedef struct {
+  /* A JSON list of the records of all splits, in any order. A few are enough. */
+  const char *expected;
+  /* Refills the source. Only one that drops records once they are checkpointed needs it. */
+  void (*reset)(mr_value settings);
+  /* As in mr_sink_check. */
+  bool at_least_once;
+  const char *settings, *secrets;
+} mr_source_check;
+
+/* Like mr_check_sink, for a source. */
+bool mr_check_source(mr_source_reader reader, const mr_source_check *check);
+
+/* Returns why the last run or check failed, or NULL if it did not. The text is valid until the next one. */
 const char *mr_test_failure(void);
 
 #ifdef __cplusplus

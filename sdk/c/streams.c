@@ -2,6 +2,7 @@
    Build commands name this file, so they stay valid when the folder gets another one. */
 #include "streams/arguments.c"
 #include "streams/connectors.c"
+#include "streams/custom.c"
 #include "streams/kafka.c"
 #include "streams/keyed.c"
 #include "streams/plain.c"

@@ -2,6 +2,7 @@
    Build commands name this file, so they stay valid when the folder gets another one. */
 #include "values/bytes.c"
 #include "values/failure.c"
+#include "values/lasting.c"
 #include "values/memory.c"
 #include "values/numbers.c"
 #include "values/reading.c"

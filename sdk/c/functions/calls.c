@@ -140,6 +140,7 @@ bool mr_call(int number, mr_value given, mr_buffer *out) {
     case MR_CALL_WINDOW: call_process(function, given, out); break;
     case MR_CALL_CONNECTED:
     case MR_CALL_KEYED: mr_call_events(function, given, out); break;
+    case MR_CALL_CUSTOM: mr_call_custom(function->custom, given, out); break;
     case MR_CALL_FOLD_KEPT: mr_put_value(out, fold_kept(function, given)); break;
     case MR_CALL_MERGE: mr_put_value(out, merged(function, given)); break;
     default: call_each(function, given, out);

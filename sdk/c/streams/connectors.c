@@ -1,7 +1,7 @@
 /* Sources, sinks and look-ups, and the connectors for files. */
 #include "plan.h"
 
-mr_value mr_options(mr_value options) { return options.length && !mr_is_null(options) ? options : mr_object(0); }
+mr_value mr_options(mr_value options) { return mr_is_given(options) ? options : mr_object(0); }
 
 static void put_options(mr_buffer *out, mr_value options) {
   mr_puts(out, ",\"options\":");
@@ -17,6 +17,7 @@ static mr_stream end_connector(mr_buffer *out, mr_connector connector) {
   } else {
     mr_put_member(out, "records", records);
   }
+  if (connector.custom) mr_putf(out, ",\"function\":%d", connector.custom - 1);
   put_options(out, connector.options);
   return mr_last_step();
 }
@@ -33,6 +34,15 @@ mr_stream mr_lookup(mr_stream records, const char *url, mr_records format, mr_va
   mr_buffer *out = mr_begin_after("lookup", records);
   mr_put_member(out, "records", mr_records_name(format));
   put_options(out, mr_with_member(mr_options(options), "url", mr_text(url)));
+  return mr_last_step();
+}
+
+mr_stream mr_lookup_postgres(mr_stream records, const char *url, const char *table, mr_value key, mr_value options) {
+  mr_buffer *out = mr_begin_after("lookup", records);
+  mr_put_member(out, "connector", "postgres-lookup");
+  mr_put_member(out, "records", "json");
+  options = mr_with_member(mr_with_member(mr_options(options), "url", mr_text(url)), "table", mr_text(table));
+  put_options(out, mr_with_member(options, "key", key));
   return mr_last_step();
 }
 

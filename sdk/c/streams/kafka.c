@@ -9,7 +9,7 @@ static mr_connector kafka(mr_kafka topic, mr_value options) {
   mr_value brokers = mr_text(topic.brokers ? topic.brokers : "");
   options = mr_with_member(options, "properties", mr_with_member(mr_member(options, "properties"), "bootstrap.servers", brokers));
   if (topic.format) options = mr_with_member(options, "format", mr_text(topic.format));
-  return (mr_connector){"kafka", topic.format ? MR_JSON : topic.value, options, topic.is_whole, topic.key};
+  return (mr_connector){"kafka", topic.format ? MR_JSON : topic.value, options, topic.is_whole, topic.key, 0};
 }
 
 mr_connector mr_read_kafka(mr_kafka topic) {

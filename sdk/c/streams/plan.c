@@ -34,6 +34,8 @@ static void free_functions(void) {
   for (int at = 0; at < function_count; at++) {
     for (int state = 0; state < functions[at].state_count; state++) free(functions[at].states[state].name);
     free(functions[at].states);
+    if (functions[at].custom) free(functions[at].custom->settings);
+    free(functions[at].custom);
   }
   function_count = 0;
 }

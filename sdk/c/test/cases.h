@@ -9,4 +9,7 @@ void describe_operators(const mr_args *args);
 /* Describes one of the small applications, which read the JSON source `in` and write the text sink `out`. */
 void describe_small(const char *name);
 
+/* Checks custom sources and sinks, and returns the number of failures. */
+int check_connectors(void);
+
 #endif

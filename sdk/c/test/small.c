@@ -60,6 +60,9 @@ static mr_stream transformed(const char *name, mr_stream in) {
   if (!strcmp(name, "rescale")) return mr_map(mr_rescale(in), same);
   if (!strcmp(name, "broadcast")) return mr_map(mr_broadcast(in), same);
   if (!strcmp(name, "lookup")) return mr_name(mr_lookup(in, "http://shop.invalid/{id}", MR_JSON, mr_null()), "shop");
+  if (!strcmp(name, "table")) {
+    return mr_name(mr_lookup_postgres(in, "postgres://app@db.invalid/shop", "products", mr_text("id"), mr_null()), "shop");
+  }
   if (!strcmp(name, "map")) return mr_map(in, whole);
   if (!strcmp(name, "length")) return mr_map(in, length);
   if (!strcmp(name, "member")) return mr_map(in, member);
@@ -85,7 +88,27 @@ static mr_stream transformed(const char *name, mr_stream in) {
   return in;
 }
 
+static mr_polled never_poll(void *self, const char *split, const char *offset) {
+  mr_fail("a run has polled %p, %s, %s", self, split, offset);
+  return (mr_polled){0};
+}
+
+static void never_write(void *self, const char *transaction, mr_value records) {
+  mr_fail("a run has written %p, %s, %zu", self, transaction, mr_length(records));
+}
+
+/* A run replaces these connectors like any others. */
+static void describe_custom(void) {
+  mr_custom_options options = {.settings = mr_integer(1), .secrets = mr_list(1, mr_text("pw")), .bounded = true};
+  mr_stream in = mr_name(mr_read(mr_custom_source((mr_source_reader){.poll = never_poll}, MR_JSON, options)), "in");
+  mr_name(mr_write(in, mr_custom_sink((mr_sink_writer){.write = never_write}, MR_TEXT, (mr_custom_options){0})), "out");
+}
+
 void describe_small(const char *name) {
+  if (!strcmp(name, "custom")) {
+    describe_custom();
+    return;
+  }
   mr_stream in = mr_name(mr_read(mr_read_json(mr_list(1, mr_text("in")))), "in");
   mr_name(mr_write(transformed(name, in), mr_write_lines("out")), "out");
 }

@@ -5,6 +5,7 @@
 
 #include "../internal.h"
 #include "../millrace_test.h"
+#include "cases.h"
 
 static int failures;
 
@@ -100,6 +101,9 @@ static void check_small(void) {
   gives((mr_test){.args = "--case broadcast", .lines = "1\n2", .parallelism = 2}, "1\n1\n2\n2\n");
   gives((mr_test){.args = "--case lookup", .lines = "{\"id\":1}", .lookups = "{\"shop\": {\"{\\\"id\\\":1}\": [200, \"tea\"]}}"},
         "{\"input\":{\"id\":1},\"status\":200,\"body\":\"tea\"}\n");
+  gives((mr_test){.args = "--case table", .lines = "{\"id\":1}\n{\"id\":2}", .tables = "{\"shop\": [{\"id\":1}, {\"id\":3}]}"},
+        "{\"input\":{\"id\":1},\"rows\":[{\"id\":1}]}\n{\"input\":{\"id\":2},\"rows\":[]}\n");
+  gives((mr_test){.args = "--case custom", .lines = "1\n2"}, "1\n2\n");
 }
 
 static void check_memory(void) {
@@ -209,6 +213,7 @@ int main(int count, char **arguments) {
   fputs("The remaining runs are meant to fail, and print why.\n", stderr);
   check_mistakes();
   check_long_record();
+  failures += check_connectors();
   free(words);
   free(operators);
   return failures > 0;

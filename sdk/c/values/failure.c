@@ -42,6 +42,12 @@ void mr_blame(const char *what, mr_value cause) {
   mr_failure = text.data;
 }
 
+const char *mr_take_failure(void) {
+  const char *message = mr_failure ? mr_c_string(mr_str_of(mr_failure)) : NULL;
+  mr_forget_failure();
+  return message;
+}
+
 void mr_forget_failure(void) {
   free((void *)mr_failure);
   mr_failure = NULL;

@@ -63,6 +63,8 @@ bool mr_next(mr_value *list, mr_value *item) {
 
 bool mr_is_null(mr_value value) { return value.length == 4 && !memcmp(value.json, "null", 4); }
 
+bool mr_is_given(mr_value value) { return value.length && !mr_is_null(value); }
+
 static unsigned read_hex(const char *digits) {
   char text[5] = {digits[0], digits[1], digits[2], digits[3], 0};
   return (unsigned)strtoul(text, NULL, 16);
