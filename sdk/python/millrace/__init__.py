@@ -3,10 +3,12 @@
 from millrace import files, kafka, triggers, windows
 from millrace.application import Application, application
 from millrace.args import Args
+from millrace.connections import Connection
 from millrace.connectors import Sink, Source, native
 from millrace.contexts import Context, KeyedContext
+from millrace.custom import ConnectorContext, Polled, SinkWriter, SourceReader, custom_sink, custom_source
 from millrace.states import BroadcastState, ListState, MapState
-from millrace.streams import Answer, ConnectedStreams, Environment, KeyedStream, Stream, WindowedStream
+from millrace.streams import Answer, ConnectedStreams, Environment, KeyedStream, Rows, Stream, WindowedStream
 from millrace.windows import TimeWindow
 
 __all__ = [
@@ -15,18 +17,26 @@ __all__ = [
     "Args",
     "BroadcastState",
     "ConnectedStreams",
+    "Connection",
+    "ConnectorContext",
     "Context",
     "Environment",
     "KeyedContext",
     "KeyedStream",
     "ListState",
     "MapState",
+    "Polled",
+    "Rows",
     "Sink",
+    "SinkWriter",
     "Source",
+    "SourceReader",
     "Stream",
     "TimeWindow",
     "WindowedStream",
     "application",
+    "custom_sink",
+    "custom_source",
     "files",
     "kafka",
     "native",

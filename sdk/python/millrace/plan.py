@@ -7,6 +7,8 @@ from typing import Any, TypedDict
 
 from millrace.calls import Function
 from millrace.connectors import Sink, Source
+from millrace.custom import CustomSink, CustomSource, SinkWriter, SourceReader
+from millrace.custom_calls import Driver
 from millrace.values import Values
 from millrace.windows import positive
 
@@ -53,7 +55,11 @@ class Plan:
         has_bytes = connector.records == "bytes" or not isinstance(connector.records, str)
         if has_bytes and not self.values.is_exact:
             raise ValueError('bytes and whole Kafka records need values = "exact" in millrace.toml')
-        return {"connector": connector.connector, "records": connector.records, "options": options(connector.options)}
+        fields = {"connector": connector.connector, "records": connector.records, "options": options(connector.options)}
+        if isinstance(connector, CustomSource | CustomSink):
+            base = SourceReader if isinstance(connector, CustomSource) else SinkWriter
+            fields["function"] = self.register(Driver(connector.open, base, self.values))
+        return fields
 
 
 def options(given: Mapping[str, Any]) -> Any:

@@ -13,3 +13,6 @@ def _unconnected(_request: str) -> str:
 
 request: Callable[[str], str] = _unconnected
 """Answers a request; both are JSON. The runtime or the test harness sets this."""
+
+is_connector = False
+"""Whether this instance has opened a connector. Only such an instance has sockets."""

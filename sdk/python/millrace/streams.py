@@ -31,6 +31,14 @@ class Answer(TypedDict):
     body: str
 
 
+class Rows(TypedDict):
+    """The rows of a table that match a record."""
+
+    input: Any
+    """The record, as a sink would write it."""
+    rows: list[dict[str, Any]]
+
+
 class Stream(Generic[T]):
     """A stream of records: Flink's ``DataStream``. Its methods do not change it, so it can feed several operators."""
 
@@ -111,6 +119,26 @@ class Stream(Generic[T]):
         options of the connector ``http-lookup``; write ``_`` for ``-``.
         """
         does = {"of": self._step, "records": one_of(records, ("text", "json")), "options": options({"url": url, **named(more)})}
+        about: Any = {"uid": uid, "name": name, "parallelism": parallelism}
+        return Stream(self._plan, self._plan.add({"lookup": does}, about))
+
+    def lookup_postgres(
+        self,
+        url: str,
+        table: str,
+        key: str | Sequence[str],
+        *,
+        uid: str | None = None,
+        name: str | None = None,
+        parallelism: int | None = None,
+        **more: Any,
+    ) -> "Stream[Rows]":
+        """Looks up the rows of a PostgreSQL table whose columns ``key`` equal the record's fields of the same names.
+
+        Further keyword arguments, such as ``fields``, are options of the connector ``postgres-lookup``; write ``_`` for ``-``.
+        """
+        given = options({"url": url, "table": table, "key": key, **named(more)})
+        does = {"of": self._step, "connector": "postgres-lookup", "records": "json", "options": given}
         about: Any = {"uid": uid, "name": name, "parallelism": parallelism}
         return Stream(self._plan, self._plan.add({"lookup": does}, about))
 

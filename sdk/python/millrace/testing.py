@@ -1,14 +1,21 @@
 """Runs applications in tests. Their functions run in this process and the rest in ``millrace``, or all in a cluster."""
 
+import gc
 import json
 import os
 import shlex
 import subprocess
 from base64 import b64encode
-from typing import Any, Literal
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Literal, TypeVar
 
 from millrace import services
-from millrace.application import Application, Failed
+from millrace.application import Application, Failed, guarded
+from millrace.custom import ConnectorContext, SinkWriter, SourceReader
+from millrace.custom_calls import Driver
+from millrace.values import EXACT, JSON, Values
+
+T = TypeVar("T")
 
 
 def run(
@@ -20,6 +27,7 @@ def run(
     discard_instances: int | None = None,
     batch: int | None = None,
     lookups: dict[str, dict[str, tuple[int, str]]] | None = None,
+    tables: dict[str, list[dict[str, Any]]] | None = None,
     built: bool | None = None,
     origins: list[str] | None = None,
     values: Literal["json", "exact"] | None = None,
@@ -29,7 +37,7 @@ def run(
 
     ``inputs`` maps each source's name to its format and records: ``{"lines": {"text": ["to be"]}}``. The format is
     ``text``, ``json``, ``csv``, ``bytes``, or ``kafka`` for whole records. ``lookups`` maps each look-up's name to the
-    status and body for each record.
+    status and body for each record, and ``tables`` maps the name of each ``lookup_postgres`` to the rows of its table.
 
     ``discard_instances`` is a seed for discarding instances at random, and ``batch`` limits the records in one call of
     a function. Neither may change the results.
@@ -38,6 +46,107 @@ def run(
     runs its component in a cluster. ``discard_instances`` then sends it through a savepoint, and it may send requests
     to ``origins``. ``values`` overrides the setting in ``millrace.toml``.
     """
+    start = {
+        "args": args or [],
+        "inputs": {name: _encoded(given) for name, given in (inputs or {}).items()},
+        "parallelism": parallelism,
+        "discardInstances": discard_instances,
+        "batch": batch,
+        "lookups": lookups or {},
+        "tables": tables or {},
+        "built": built,
+        "origins": origins or [],
+        "hasExactValues": values and values == "exact",
+        "sinks": sinks,
+    }
+
+    def answer(message: dict[str, Any]) -> str:
+        build = message.get("build")
+        return application.call(*message["call"]) if build is None else application.build(build)
+
+    rows: dict[str, list[str]] = _converse(start, answer)["sinks"]
+    return rows
+
+
+def check_sink(
+    open: Callable[[ConnectorContext], SinkWriter[T]],
+    records: Iterable[T],
+    output: Callable[[], Iterable[T]],
+    reset: Callable[[], object],
+    *,
+    at_least_once: bool = False,
+    secrets: Mapping[str, str] | None = None,
+    values: Literal["json", "exact"] = "json",
+) -> None:
+    """Raises ``RuntimeError`` unless a sink delivers each record exactly once, or ``at_least_once``, in any order.
+
+    Runs the sink many times, kills it before and after each call, and restores it from its last checkpoint. ``reset``
+    empties the target before each run, and ``output`` returns the records that its readers see.
+    """
+    kept = EXACT if values == "exact" else JSON
+    check = {"sink": {"records": _frozen(records, kept), "atLeastOnce": at_least_once}}
+    _check(check, Driver(open, SinkWriter, kept), kept, secrets, reset, output)
+
+
+def check_source(
+    open: Callable[[ConnectorContext], SourceReader[T]],
+    expected: Iterable[T],
+    reset: Callable[[], object] | None = None,
+    *,
+    at_least_once: bool = False,
+    secrets: Mapping[str, str] | None = None,
+    values: Literal["json", "exact"] = "json",
+) -> None:
+    """Raises ``RuntimeError`` unless a source returns each record exactly once, or ``at_least_once``, in any order.
+
+    Runs the source many times, kills it before and after each call, and restores it from its last checkpoint.
+    ``reset`` refills it before each run.
+    """
+    kept = EXACT if values == "exact" else JSON
+    check = {"source": {"expected": _frozen(expected, kept), "atLeastOnce": at_least_once}}
+    _check(check, Driver(open, SourceReader, kept), kept, secrets, reset, list)
+
+
+def _frozen(records: Iterable[Any], values: Values) -> Any:
+    return json.loads(values.write([values.record(record) for record in records]))
+
+
+def _check(
+    check: dict[str, Any],
+    driver: Driver,
+    values: Values,
+    secrets: Mapping[str, str] | None,
+    reset: Callable[[], object] | None,
+    output: Callable[[], Iterable[Any]],
+) -> None:
+    def kill() -> None:
+        # A connector that has died holds no sockets, and so no locks in its target. Clients often have cycles.
+        driver.drop()
+        gc.collect()
+
+    def call(given: list[Any]) -> Any:
+        if given[0] == "output":
+            return [values.record(record) for record in output()]
+        if given[0] in ("open", "reset"):
+            kill()
+        if given[0] != "reset":
+            return driver(given)
+        if reset is not None:
+            reset()
+        return None
+
+    start = {"check": check, "secrets": dict(secrets or {}), "sinks": []}
+    # The many collections then skip the objects that exist already.
+    gc.freeze()
+    try:
+        _converse(start, lambda message: guarded(lambda: values.write(call(values.read(message["call"][1])))))
+    finally:
+        kill()
+        gc.unfreeze()
+
+
+def _converse(start: dict[str, Any], answer: Callable[[dict[str, Any]], str]) -> Any:
+    """Starts the harness, answers its messages, and returns its result."""
     command = shlex.split(os.environ.get("MILLRACE_HARNESS", "millrace test-harness"))
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, encoding="utf-8") as core:
         to_core, from_core = core.stdin, core.stdout
@@ -49,36 +158,21 @@ def run(
 
         def request(text: str) -> str:
             say({"request": text})
-            answer: dict[str, str] = json.loads(from_core.readline())
-            if "error" in answer:
-                raise services.ServiceError(answer["error"])
-            return answer["ok"]
+            reply: dict[str, str] = json.loads(from_core.readline())
+            if "error" in reply:
+                raise services.ServiceError(reply["error"])
+            return reply["ok"]
 
         services.request = request
-        say(
-            {
-                "args": args or [],
-                "inputs": {name: _encoded(given) for name, given in (inputs or {}).items()},
-                "parallelism": parallelism,
-                "discardInstances": discard_instances,
-                "batch": batch,
-                "lookups": lookups or {},
-                "built": built,
-                "origins": origins or [],
-                "hasExactValues": values and values == "exact",
-                "sinks": sinks,
-            }
-        )
+        say(start)
         while line := from_core.readline():
             message = json.loads(line)
             if "done" in message:
-                rows: dict[str, list[str]] = message["done"]["sinks"]
-                return rows
+                return message["done"]
             if "failed" in message:
                 raise RuntimeError(message["failed"])
             try:
-                build = message.get("build")
-                say({"ok": application.call(*message["call"]) if build is None else application.build(build)})
+                say({"ok": answer(message)})
             except Failed as error:
                 say({"error": error.value})
     raise RuntimeError(f"{command[0]} exited without a result")

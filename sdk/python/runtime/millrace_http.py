@@ -1,4 +1,4 @@
-"""Lets ``http.client``, and with it ``urllib`` and ``requests``, send by ``wasi:http``. A component has no sockets.
+"""Lets ``http.client``, and with it ``urllib`` and ``requests``, send by ``wasi:http``. Only connectors have sockets.
 
 A connection gets a stand-in for its socket, which passes each whole request to the host. The host does TLS.
 """

@@ -20,7 +20,8 @@ from types import CodeType, ModuleType
 import millrace_extensions
 import millrace_http
 import millrace_random
-import millrace_ssl
+import millrace_select
+import millrace_socket
 import millrace_time
 from componentize_py_types import Err
 from wit_world.imports import services as imported
@@ -106,11 +107,14 @@ def _request(text: str) -> str:
 
 
 millrace_time.install()
+millrace_socket.install()
+millrace_select.install()
+# It imports `socket`, so it has to come after these.
+sys.modules["ssl"] = importlib.import_module("millrace_ssl")
 for _name in _USUAL:
     importlib.import_module(_name)
 sys.meta_path.insert(sys.meta_path.index(PathFinder), _StandardLibrary(_standard_library()))
 sys.meta_path.insert(0, millrace_http.Adapter())
-sys.modules["ssl"] = millrace_ssl
 zoneinfo.reset_tzpath(["/usr/share/zoneinfo"])
 services.request = _request
 

@@ -3,6 +3,7 @@
 import importlib.resources
 import os
 import random
+import socket
 import urllib.error
 import urllib.request
 import uuid
@@ -55,6 +56,10 @@ def get_missing(url):
 
 def get_forbidden(_url):
     urllib.request.urlopen("https://forbidden.invalid/")
+
+
+def connect(url):
+    socket.create_connection(("127.0.0.1", int(url.rpartition(":")[2])))
 
 
 def describe(env, args):

@@ -28,7 +28,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def test_the_component_has_files_requests_and_its_own_random_numbers():
-    names = ["read_files", "post", "get_missing", "format_times", "write_file", "get_forbidden", "draw"]
+    names = ["read_files", "post", "get_missing", "format_times", "write_file", "get_forbidden", "connect", "draw"]
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         Thread(target=server.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{server.server_port}"
@@ -42,6 +42,7 @@ def test_the_component_has_files_requests_and_its_own_random_numbers():
     assert {name: found[name][0] for name in expected} == expected
     assert "Read-only file system" in found["write_file"][0]
     assert "may not send requests to https://forbidden.invalid" in found["get_forbidden"][0]
+    assert "only connectors have sockets" in found["connect"][0]
     first, second = (row.split() for row in found["draw"])
     assert [one == other for one, other in zip(first, second, strict=True)] == [False, False, False, True, True]
     assert float(first[3]) == float(first[4]) == random.Random(7).random()
