@@ -47,8 +47,15 @@ impl Outside {
         })
     }
 
+    fn check_listed(&self, name: &SecretName) -> Result<(), ConnectorError> {
+        let message = format!("the connector does not list the secret \"{}\"", name.as_str());
+        let unlisted = ConnectorError::Service { message, remedy: "add it to its `secrets`" };
+        if self.secrets.contains(name) { Ok(()) } else { Err(unlisted) }
+    }
+
     async fn tls_connector(&self, options: &str) -> Result<TlsConnector, ConnectorError> {
         let options: TlsOptions = parse_options("option", "tls", options)?;
+        options.secrets().try_for_each(|name| self.check_listed(name))?;
         let tls = options.read(&self.reach).await?.decode().await?;
         // The first use reads the machine's authorities from disk.
         let config = blocking(move || tls.config().map_err(|error| unusable(&error))).await?;
@@ -106,10 +113,7 @@ impl ConnectorHost for Outside {
 
     async fn secret(&self, name: &str) -> Result<String, String> {
         let name = SecretName::new(name)?;
-        if !self.secrets.contains(&name) {
-            let name = name.as_str();
-            return Err(format!("the connector does not list the secret \"{name}\": add it to its `secrets`"));
-        }
+        self.check_listed(&name).map_err(|error| explained(&error))?;
         self.reach.secrets.reveal(&name).await.map_err(|error| explained(&error))
     }
 

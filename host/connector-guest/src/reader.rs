@@ -22,6 +22,9 @@ pub(crate) const SPLIT_V1: u8 = 1;
 /// Maximum length of an offset, in bytes.
 const OFFSET_BYTES_MAX: usize = 64 * 1024;
 
+/// Maximum length of the offsets of all splits that a reader has polled, in bytes. The task keeps them until it ends.
+const OFFSETS_BYTES_MAX: usize = 8 * 1024 * 1024;
+
 const UNREADABLE: ConnectorError = ConnectorError::BadSplit { connector: GUEST_CONNECTOR };
 
 /// What the task and the ticker tell each other without waiting for a call.
@@ -98,12 +101,13 @@ pub(crate) struct GuestReader {
     progress: Arc<SharedProgress>,
     /// Opened by the first poll, so a subtask without splits has no instance.
     reading: Option<Shared<Reading>>,
+    offsets_bytes: usize,
 }
 
 impl GuestReader {
     pub fn new(spec: Spec, code: Option<Code>, context: SourceContext) -> Self {
         let progress = Arc::new(SharedProgress(Mutex::new(Progress { backlog: Some(0), ..Progress::default() })));
-        Self { spec, code, context, progress, reading: None }
+        Self { spec, code, context, progress, reading: None, offsets_bytes: 0 }
     }
 
     async fn open(&self) -> Result<Shared<Reading>, ConnectorError> {
@@ -158,10 +162,16 @@ impl SourceReader for GuestReader {
             GuestStatus::Finished => PollStatus::Finished,
         };
         let offsets = &mut self.progress.get().offsets;
-        match status {
+        let replaced = match status {
             PollStatus::Finished => offsets.remove(split),
             _ => offsets.insert(split.to_owned(), String::from_utf8_lossy(&polled.offset).into_owned()),
         };
+        self.offsets_bytes = self.offsets_bytes + polled.offset.len() - replaced.map_or(0, |offset| offset.len());
+        if self.offsets_bytes > OFFSETS_BYTES_MAX {
+            return Err(broken(format!(
+                "the offsets of the subtask's splits have more than {OFFSETS_BYTES_MAX} bytes"
+            )));
+        }
         Ok(Polled { offset: polled.offset.into(), status })
     }
 }

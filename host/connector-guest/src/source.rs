@@ -20,8 +20,8 @@ use crate::spec::Spec;
 /// Maximum number of splits that a source lists in its life.
 const SPLITS_MAX: usize = 100_000;
 
-/// Maximum size of the new splits of one listing, in bytes.
-const LISTING_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum size of those splits, in bytes.
+const LISTING_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Tells this state from that of other sources.
 const MAGIC: [u8; 4] = *b"gst1";
@@ -31,11 +31,12 @@ const MAGIC: [u8; 4] = *b"gst1";
 struct Seen {
     magic: [u8; 4],
     hashes: BTreeSet<u128>,
+    bytes: usize,
 }
 
 impl Seen {
     fn decode(bytes: Option<&[u8]>) -> Result<Self, ConnectorError> {
-        let Some(bytes) = bytes else { return Ok(Self { magic: MAGIC, hashes: BTreeSet::new() }) };
+        let Some(bytes) = bytes else { return Ok(Self { magic: MAGIC, hashes: BTreeSet::new(), bytes: 0 }) };
         let seen = postcard::from_bytes::<Self>(bytes).ok().filter(|seen| seen.magic == MAGIC);
         seen.ok_or(ConnectorError::BadSplit { connector: GUEST_CONNECTOR })
     }
@@ -107,9 +108,9 @@ impl SourceConnector for GuestSource {
         let listed = code::open(self.code.as_ref(), &self.spec, subtask).await?.splits().await.map_err(failed)?;
         let new = listed.iter().filter(|split| seen.hashes.insert(xxh3_128(split.as_bytes())));
         let splits: Vec<Vec<u8>> = new.map(|split| [&[SPLIT_V1], split.as_bytes()].concat()).collect();
-        let bytes = splits.iter().map(Vec::len).sum();
+        seen.bytes = splits.iter().fold(seen.bytes, |sum, split| sum.saturating_add(split.len()));
         for (what, count, limit) in
-            [("splits", seen.hashes.len(), SPLITS_MAX), ("bytes of splits", bytes, LISTING_BYTES_MAX)]
+            [("splits", seen.hashes.len(), SPLITS_MAX), ("bytes of splits", seen.bytes, LISTING_BYTES_MAX)]
         {
             if count > limit {
                 let what = format!("the source has listed {count} {what}");

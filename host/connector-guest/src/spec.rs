@@ -5,10 +5,12 @@ use std::time::Duration;
 use millrace_connectors::http_headers::Headers;
 use millrace_connectors::options::parse_options;
 use millrace_connectors::secret_text::SecretText;
+use millrace_connectors::tls_options::TlsOptions;
 use millrace_connectors::{ConnectorError, Reach, SecretName};
 use millrace_types::TCP_SCHEME;
 use reqwest::Url;
 use schemars::JsonSchema;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -73,6 +75,8 @@ impl Spec {
         let mut spec = parse_options::<O>(O::KIND, O::NAME, text)?.spec().map_err(wrong)?;
         // The guest hands these back when it starts TLS, with the names of secrets in place of keys.
         let given = serde_json::from_str::<Map<String, Value>>(text).ok().and_then(|mut all| all.remove("tls"));
+        let tls = given.as_ref().and_then(|tls| TlsOptions::deserialize(tls).ok());
+        spec.secrets.extend(tls.iter().flat_map(TlsOptions::secrets).cloned());
         spec.options.extend(given.map(|tls| ("tls".to_owned(), tls)));
         Ok(spec)
     }
@@ -89,7 +93,7 @@ impl Spec {
     /// Checks that all secrets exist, and the grant of a URL, which may be one of them.
     pub async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
         for name in &self.secrets {
-            reach.secrets.reveal(name).await?;
+            reach.secrets.get_bytes(name).await?;
         }
         self.options_for_guest(reach).await.map(drop)
     }
@@ -98,8 +102,9 @@ impl Spec {
     pub async fn options_for_guest(&self, reach: &Reach) -> Result<String, ConnectorError> {
         let mut options = self.options.clone();
         for (name, text) in &self.secret_options {
-            let value = text.read(&reach.secrets).await?;
-            options.insert((*name).to_owned(), if *name == "url" { granted_url(&value, reach)? } else { value }.into());
+            let value =
+                if *name == "url" { granted_url(text, reach).await? } else { text.read(&reach.secrets).await? };
+            options.insert((*name).to_owned(), value.into());
         }
         if let Some(headers) = &self.headers {
             let headers = headers.read(&reach.secrets).await?;
@@ -113,8 +118,12 @@ impl Spec {
 }
 
 /// Returns an HTTP URL in its normal form. No error shows more than its origin, since its path may be secret.
-fn granted_url(text: &str, reach: &Reach) -> Result<String, ConnectorError> {
-    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+async fn granted_url(text: &SecretText, reach: &Reach) -> Result<String, ConnectorError> {
+    // A job could put a secret into the origin, in order to see it in an error.
+    for name in text.secrets() {
+        reach.secrets.reveal(name).await?;
+    }
+    let url = Url::parse(&text.read(&reach.secrets).await?).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     let url = url.filter(|url| url.username().is_empty() && url.password().is_none());
     let url = url.ok_or_else(|| ConnectorError::Service {
         message: "the option \"url\" is not an HTTP URL, or has a user or password".to_owned(),

@@ -45,6 +45,11 @@ impl SecretText {
         matches!(self.0.last(), Some(Part::Secret(_))) && !self.0.iter().any(shows_password)
     }
 
+    /// Returns the names of its secrets.
+    pub fn secrets(&self) -> impl Iterator<Item = &SecretName> {
+        self.0.iter().filter_map(|part| if let Part::Secret(name) = part { Some(name) } else { None })
+    }
+
     /// Returns the text without its secrets.
     pub fn public_part(&self) -> String {
         self.0.iter().map(|part| if let Part::Text(text) = part { text.as_str() } else { "" }).collect()

@@ -142,7 +142,7 @@ impl Secrets {
     }
 
     /// Returns the current value of a secret that may be binary, such as a keystore.
-    pub(crate) async fn get_bytes(&self, name: &SecretName) -> Result<Vec<u8>, ConnectorError> {
+    pub async fn get_bytes(&self, name: &SecretName) -> Result<Vec<u8>, ConnectorError> {
         self.read(name, false).await
     }
 
@@ -157,7 +157,7 @@ impl Secrets {
         if self.tenant.is_some() && self.is_provided(name).await {
             return Err(ConnectorError::Service {
                 message: format!(
-                    "the operator provides the secret \"{}\", so an application's code cannot read it",
+                    "the operator provides the secret \"{}\", so it cannot be used where the job could show it",
                     name.0
                 ),
                 remedy: "store a secret of another name with `millrace secret set NAME`",

@@ -63,6 +63,13 @@ pub struct TlsFiles {
 }
 
 impl TlsOptions {
+    /// Returns the secrets that the options name.
+    pub fn secrets(&self) -> impl Iterator<Item = &SecretName> {
+        let files = [&self.authorities, &self.certificate, &self.key].into_iter().flatten();
+        let files = files.filter_map(|file| if let Location::Secret(name) = file { Some(name) } else { None });
+        files.chain([&self.authorities_password, &self.password, &self.key_password].into_iter().flatten())
+    }
+
     /// Reads the files and secrets.
     pub async fn read(&self, reach: &Reach) -> Result<TlsFiles, ConnectorError> {
         Ok(TlsFiles {

@@ -14,8 +14,8 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a source without messages waits before its next poll.
 pub const IDLE: Duration = Duration::from_millis(20);
 
-/// Maximum size of a message with its headers, in bytes.
-pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum size of a message with its headers, in bytes. In base64, it still fits into a record.
+pub const MESSAGE_BYTES_MAX: usize = 10 * 1024 * 1024;
 
 const RECEIVE_BYTES: usize = 64 * 1024;
 

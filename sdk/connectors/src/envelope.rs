@@ -9,6 +9,8 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use crate::broker::MESSAGE_BYTES_MAX;
+
 /// The most of a record that an error shows, in bytes.
 const SHOWN_BYTES_MAX: usize = 200;
 
@@ -18,9 +20,11 @@ pub fn shown(bytes: &[u8]) -> String {
 
 /// Adds a payload to the other fields of a message: as text, or else in base64.
 pub fn wrap(mut fields: Value, payload: &[u8]) -> Vec<u8> {
+    // JSON takes up to six bytes for one, and a record could not hold that.
+    let escapes = payload.iter().filter(|byte| matches!(byte, ..b' ' | b'"' | b'\\')).count();
     match std::str::from_utf8(payload) {
-        Ok(text) => fields["payload"] = text.into(),
-        Err(_) => fields["payloadBase64"] = BASE64.encode(payload).into(),
+        Ok(text) if payload.len() + 5 * escapes <= MESSAGE_BYTES_MAX => fields["payload"] = text.into(),
+        _ => fields["payloadBase64"] = BASE64.encode(payload).into(),
     }
     fields.to_string().into_bytes()
 }

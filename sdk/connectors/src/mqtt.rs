@@ -5,6 +5,7 @@ mod packet;
 mod publisher;
 mod session;
 mod subscriber;
+mod subscription;
 
 pub use publisher::Publisher;
 pub use subscriber::Subscriber;

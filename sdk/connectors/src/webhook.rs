@@ -19,7 +19,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// The statuses that blame a request's content.
-const REJECTIONS: [u16; 4] = [400, 409, 413, 422];
+const REJECTIONS: [u16; 4] = [400, CONFLICT, 413, 422];
+const CONFLICT: u16 = 409;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -42,6 +43,10 @@ pub struct Webhook {
     context: ConnectorContext,
     options: Options,
     requests: u64,
+}
+
+fn is_passing(status: u16) -> bool {
+    matches!(status, 408 | 425 | 429 | 500..)
 }
 
 fn is_json(bytes: &[u8]) -> bool {
@@ -85,15 +90,19 @@ impl Webhook {
     /// Sends a request until it gets an answer that another attempt would not change.
     fn send(&self, request: &Request) -> Result<Response> {
         let deadline_ms = self.context.now_ms() + RETRY_TIMEOUT_MS;
-        let mut pause = PAUSE_MIN;
+        let (mut pause, mut was_unanswered) = (PAUSE_MIN, false);
         loop {
             let (reason, asked) = match http::send(request) {
-                Ok(response) if matches!(response.status, 408 | 425 | 429 | 500..) => {
+                // To a key whose first request is still being processed, servers answer with a conflict.
+                Ok(response) if is_passing(response.status) || (was_unanswered && response.status == CONFLICT) => {
                     let seconds = response.header("retry-after").and_then(|seconds| seconds.parse::<u32>().ok());
                     (format!("it has answered with {} {}", response.status, shown(&response.body)), seconds)
                 }
                 Ok(response) => return Ok(response),
-                Err(error) => (error.to_string(), None),
+                Err(error) => {
+                    was_unanswered = true;
+                    (error.to_string(), None)
+                }
             };
             let left_ms = deadline_ms - self.context.now_ms();
             if left_ms <= 0 {

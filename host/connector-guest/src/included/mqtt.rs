@@ -58,6 +58,8 @@ pub(crate) struct SinkOptions {
     password: Option<SecretName>,
     /// Certificates for TLS.
     tls: Option<TlsOptions>,
+    /// The beginning of the subtasks' client ids, which end with `-0`, `-1` and so on. The broker chooses them unless set.
+    client_id: Option<String>,
     /// The topic of all records. Unless it is set, each record is an envelope: `{"topic": …, "payload": …}`.
     topic: Option<String>,
     /// Whether the broker keeps the last message of each topic for new subscribers. An envelope may set its own.
@@ -114,11 +116,13 @@ impl Options for SinkOptions {
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {
-        let Self { url, user, password, tls, topic, retain } = self;
+        let Self { url, user, password, tls, client_id, topic, retain } = self;
+        client_id.iter().try_for_each(|id| check_text("client-id", id))?;
         topic.iter().try_for_each(|topic| check_text("topic", topic))?;
         if topic.as_ref().is_some_and(|topic| topic.contains(['+', '#'])) {
             return Err("option \"topic\": only a subscription may have + or #".to_owned());
         }
-        Broker { url, user, password, tls }.spec(&SCHEMES, json!({ "topic": topic, "retain": retain }))
+        Broker { url, user, password, tls }
+            .spec(&SCHEMES, json!({ "client-id": client_id, "topic": topic, "retain": retain }))
     }
 }

@@ -79,9 +79,13 @@ async fn send(
     let body = tokio::time::timeout(timeout, Limited::new(body, REQUEST_BYTES_MAX).collect()).await;
     let body = body.map_err(|_| Error::ConnectionWriteTimeout)?;
     let body = body.map_err(|_| Error::HttpRequestBodySize(Some(REQUEST_BYTES_MAX as u64)))?.to_bytes();
+    let usually_has_body = matches!(parts.method, http::Method::POST | http::Method::PUT | http::Method::PATCH);
     let mut request = client.request(parts.method, url).headers(parts.headers).timeout(timeout);
     if !body.is_empty() {
         request = request.body(body);
+    } else if usually_has_body {
+        // Some servers answer 411 without it.
+        request = request.headers([(http::header::CONTENT_LENGTH, 0.into())].into_iter().collect());
     }
     let answer = request.send().await.map_err(|error| explain(&error))?;
     let limited = |body| Limited::new(body, RESPONSE_BYTES_MAX);

@@ -8,7 +8,7 @@ use millrace::{Error, Result};
 use serde::Deserialize;
 
 use super::packet::{self, Packet, explain};
-use super::session::Session;
+use super::session::{Login, Session};
 use crate::broker::Broker;
 use crate::envelope::Envelope;
 
@@ -19,6 +19,8 @@ const IN_FLIGHT_MAX: u32 = 1_000;
 struct Options {
     #[serde(flatten)]
     broker: Broker,
+    #[serde(rename = "client-id")]
+    client_id: Option<String>,
     topic: Option<String>,
     retain: bool,
 }
@@ -34,7 +36,8 @@ pub struct Publisher {
 impl Publisher {
     pub fn open(context: &ConnectorContext) -> Result<Self> {
         let options: Options = serde_json::from_str(&context.options)?;
-        let session = Session::open(context, &options.broker, None)?;
+        let client_id = options.client_id.as_ref().map(|id| format!("{id}-{}", context.subtask)).unwrap_or_default();
+        let session = Session::open(context, &options.broker, &Login { client_id: &client_id, ..Login::default() })?;
         if session.property(packet::MAXIMUM_QOS) == Some(0) {
             return Err(session.wire.error("supports only QoS 0, so it cannot acknowledge messages"));
         }

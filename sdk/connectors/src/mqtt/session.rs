@@ -10,10 +10,15 @@ use crate::broker::{ANSWER_TIMEOUT, Broker, MESSAGE_BYTES_MAX, Wire};
 
 const KEEP_ALIVE_S: u16 = 60;
 
-/// The session that a broker keeps for a client.
-pub struct Kept<'a> {
+/// How a client logs in.
+#[derive(Default)]
+pub struct Login<'a> {
+    /// If it is empty, the broker chooses one.
     pub client_id: &'a str,
-    pub expiry_s: u32,
+    /// How long the broker keeps the session; `None` for a new one that ends with the connection.
+    pub expiry_s: Option<u32>,
+    /// Whether the broker should drop the messages that are too large for the client.
+    pub drops_large: bool,
 }
 
 pub struct Session {
@@ -28,21 +33,24 @@ pub struct Session {
 }
 
 impl Session {
-    /// Connects. Without `kept`, the session ends with the connection, and the broker chooses the client's id.
-    pub fn open(context: &ConnectorContext, broker: &Broker, kept: Option<Kept<'_>>) -> Result<Self> {
+    pub fn open(context: &ConnectorContext, broker: &Broker, login: &Login<'_>) -> Result<Self> {
         let mut wire = Wire::open(broker)?;
         if broker.uses_tls {
             wire.connection.start_tls(&broker.tls)?;
         }
         let flags = u8::from(broker.user.is_some()) << 7
             | u8::from(broker.password.is_some()) << 6
-            | u8::from(kept.is_none()) << 1;
-        let (client_id, expiry_s) = kept.map_or(("", 0), |kept| (kept.client_id, kept.expiry_s));
+            | u8::from(login.expiry_s.is_none()) << 1;
         let mut body = [&packet::text("MQTT")?[..], &[5, flags], &KEEP_ALIVE_S.to_be_bytes()].concat();
         // Mosquitto sends only 20 unacknowledged messages unless the client names a limit.
-        body.extend([8, packet::RECEIVE_MAXIMUM, 0xff, 0xff, packet::SESSION_EXPIRY]);
-        body.extend(expiry_s.to_be_bytes());
-        for text in [Some(client_id), broker.user.as_deref(), broker.password.as_deref()].into_iter().flatten() {
+        let mut properties = vec![packet::RECEIVE_MAXIMUM, 0xff, 0xff, packet::SESSION_EXPIRY];
+        properties.extend(login.expiry_s.unwrap_or(0).to_be_bytes());
+        if login.drops_large {
+            properties
+                .extend([packet::MAXIMUM_PACKET_SIZE].into_iter().chain((MESSAGE_BYTES_MAX as u32).to_be_bytes()));
+        }
+        body.extend([properties.len() as u8].into_iter().chain(properties));
+        for text in [Some(login.client_id), broker.user.as_deref(), broker.password.as_deref()].into_iter().flatten() {
             body.extend(packet::text(text)?);
         }
         packet::write(&mut wire.outgoing, packet::CONNECT, &[&body]);
@@ -71,7 +79,7 @@ impl Session {
                 Some((_, body)) if body > MESSAGE_BYTES_MAX => {
                     return Err(self
                         .wire
-                        .error(format_args!("has sent a message of more than {MESSAGE_BYTES_MAX} bytes")));
+                        .error(format_args!("has sent a message of more than {MESSAGE_BYTES_MAX} bytes. To have it drop such messages, set \"lost-messages\" to \"skip\"")));
                 }
                 Some((header, body)) if self.wire.unread().len() >= header + body => {
                     self.unanswered = 0;

@@ -1,28 +1,19 @@
 //! The source `mqtt`. It acknowledges a message once a checkpoint covers it, so the broker sends the others again.
 //!
-//! An offset counts the messages of this connection. One that is not empty also says that there has been a session.
+//! An offset counts the messages of this reader. One that is not empty also says that there has been a session.
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use millrace::custom::{ConnectorContext, Polled, SourceReader};
 use millrace::{Level, Result};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::packet::{self, Message, Packet, explain};
-use super::session::{Kept, Session};
+use super::packet::{self, Message};
+use super::session::{Login, Session};
+use super::subscription::{Subscription, size};
 use crate::broker::{Broker, IDLE, Lost};
 use crate::envelope;
-
-/// How much the source reads ahead under backpressure, in bytes. A broker drops what a client leaves unread for long.
-const QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
-
-/// What a queued message costs besides its topic and payload, in bytes.
-const MESSAGE_OVERHEAD_BYTES: usize = 64;
-
-/// QoS 1, and retained messages only for a new subscription (3.8.3.1).
-const SUBSCRIPTION: u8 = 0x11;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -39,58 +30,30 @@ struct Options {
 pub struct Subscriber {
     context: ConnectorContext,
     options: Options,
-    session: Option<Session>,
-    queue: Queue,
+    subscription: Option<Subscription>,
     /// The number of emitted messages that have an id, and the ids of the last ones, which are not acknowledged.
     emitted: u64,
     unacknowledged: VecDeque<u16>,
     has_warned: bool,
 }
 
-/// The messages that have arrived, and are not emitted yet.
-#[derive(Default)]
-struct Queue {
-    messages: VecDeque<Message>,
-    bytes: usize,
-}
-
-fn size(message: &Message) -> usize {
-    message.topic.len() + message.payload.len() + MESSAGE_OVERHEAD_BYTES
-}
-
-impl Queue {
-    fn push(&mut self, message: Message) {
-        self.bytes += size(&message);
-        self.messages.push_back(message);
-    }
-
-    fn pop(&mut self) -> Option<Message> {
-        self.messages.pop_front().inspect(|message| self.bytes -= size(message))
-    }
-
-    /// Reads what has arrived, until the queue has this size. Returns whether that was all.
-    fn fill(&mut self, session: &mut Session, bytes_max: usize) -> Result<bool> {
-        while self.bytes < bytes_max {
-            match session.next(Duration::ZERO)? {
-                Some(Packet::Publish(message)) => self.push(message),
-                Some(_) => {}
-                None => return Ok(true),
-            }
-        }
-        Ok(false)
-    }
-}
-
 impl Subscriber {
     pub fn open(context: &ConnectorContext) -> Result<Self> {
         let (context, options) = (context.clone(), serde_json::from_str(&context.options)?);
-        let (queue, unacknowledged) = Default::default();
-        Ok(Self { context, options, session: None, queue, emitted: 0, unacknowledged, has_warned: false })
+        Ok(Self {
+            context,
+            options,
+            subscription: None,
+            emitted: 0,
+            unacknowledged: VecDeque::new(),
+            has_warned: false,
+        })
     }
 
-    fn subscribe(&mut self, has_had_session: bool) -> Result<Session> {
+    fn subscribe(&self, has_had_session: bool) -> Result<Subscription> {
         let Options { broker, topics, client_id, session_expiry_s, lost_messages, .. } = &self.options;
-        let mut session = Session::open(&self.context, broker, Some(Kept { client_id, expiry_s: *session_expiry_s }))?;
+        let login = Login { client_id, expiry_s: Some(*session_expiry_s), drops_large: *lost_messages == Lost::Skip };
+        let session = Session::open(&self.context, broker, &login)?;
         if has_had_session && !session.is_resumed {
             let lost = format!("the broker has lost the session of {client_id:?}, and perhaps messages");
             if let Err(error) = lost_messages.report(&self.context, &lost) {
@@ -99,35 +62,25 @@ impl Subscriber {
                 return Err(error);
             }
         }
-        let mut body = vec![0, 1, 0];
-        for topic in topics {
-            body.extend(packet::text(topic)?.into_iter().chain([SUBSCRIPTION]));
-        }
-        packet::write(&mut session.wire.outgoing, packet::SUBSCRIBE, &[&body]);
-        // The broker first sends what it has kept. If that is much, `poll` cannot wait for the answer behind it.
-        while self.queue.bytes < QUEUE_BYTES_MAX {
-            match session.answer()? {
-                Packet::Publish(message) => self.queue.push(message),
-                Packet::SubAck { reasons } => match topics.iter().zip(reasons).find(|(_, granted)| *granted != 1) {
-                    Some((topic, 0)) => {
-                        return Err(session.wire.error(format_args!("grants only QoS 0 for {topic:?}")));
-                    }
-                    Some((topic, reason)) => {
-                        return Err(session
-                            .wire
-                            .error(format_args!("refuses the topic {topic:?}: {}", explain(reason))));
-                    }
-                    None => break,
-                },
-                _ => {}
+        Subscription::new(session, topics, self.context.now_ms())
+    }
+
+    /// Returns the connection to read from. One with a gap is replaced when that repeats no message.
+    fn connected(&mut self, has_had_session: bool) -> Result<Subscription> {
+        match self.subscription.take() {
+            None => self.subscribe(has_had_session),
+            Some(old) if old.has_gap && old.is_empty() && self.unacknowledged.is_empty() => {
+                self.context.log(Level::Warn, "the broker seems to have dropped packets: connecting again to get them");
+                // The old connection stays open meanwhile, so that the broker never takes the client for absent.
+                self.subscribe(true)
             }
+            Some(subscription) => Ok(subscription),
         }
-        Ok(session)
     }
 
     /// Acknowledges all messages but the newest ones.
     fn acknowledge(&mut self, kept: usize) -> Result<()> {
-        let Some(session) = &mut self.session else { return Ok(()) };
+        let Some(Subscription { session, .. }) = &mut self.subscription else { return Ok(()) };
         for id in self.unacknowledged.drain(..self.unacknowledged.len().saturating_sub(kept)) {
             packet::write(&mut session.wire.outgoing, packet::PUBACK, &[&id.to_be_bytes()]);
         }
@@ -140,18 +93,17 @@ impl SourceReader for Subscriber {
 
     fn splits(&mut self) -> Result<Vec<String>> {
         // Shows a wrong address or password to the user who submits the job.
-        Session::open(&self.context, &self.options.broker, None)?.forget()?;
+        let client_id = &format!("{}-probe", self.options.client_id);
+        Session::open(&self.context, &self.options.broker, &Login { client_id, ..Login::default() })?.forget()?;
         Ok(vec![String::new()])
     }
 
     fn poll(&mut self, _split: &str, offset: &str, bytes_max: usize) -> Result<Polled<Vec<u8>>> {
-        let mut session = self.session.take().map_or_else(|| self.subscribe(!offset.is_empty()), Ok)?;
-        // Reads ahead as far as it may, since the broker drops messages when its own queue is full.
-        let has_read_all = self.queue.fill(&mut session, QUEUE_BYTES_MAX)?;
-        self.session = Some(session);
+        let mut subscription = self.connected(!offset.is_empty())?;
+        subscription.fill(self.context.now_ms())?;
         let (mut records, mut bytes) = (Vec::new(), 0);
         while bytes < bytes_max
-            && let Some(message) = self.queue.pop()
+            && let Some(message) = subscription.pop()
         {
             bytes += size(&message);
             self.emitted += u64::from(message.id.is_some());
@@ -162,14 +114,19 @@ impl SourceReader for Subscriber {
                 false => payload,
             });
         }
+        self.subscription = Some(subscription);
         if !self.context.checkpointed {
             self.acknowledge(0)?;
         } else if self.unacknowledged.len() >= u16::MAX.into() && !std::mem::replace(&mut self.has_warned, true) {
-            let warning = "65,535 messages wait for a checkpoint, so the broker has to queue or drop further ones: take checkpoints more often";
+            let warning = "65,535 messages wait for a checkpoint, so the broker has to queue or drop further ones: \
+                           take checkpoints more often";
             self.context.log(Level::Warn, warning);
         }
-        let is_idle = has_read_all && self.queue.messages.is_empty();
-        Ok(if is_idle { Polled::idle(records, self.emitted, IDLE) } else { Polled::more(records, self.emitted) })
+        Ok(if records.is_empty() {
+            Polled::idle(records, self.emitted, IDLE)
+        } else {
+            Polled::more(records, self.emitted)
+        })
     }
 
     fn checkpointed(&mut self, _split: &str, offset: &str) -> Result<()> {
@@ -177,8 +134,8 @@ impl SourceReader for Subscriber {
     }
 
     fn tick(&mut self) -> Result<()> {
-        let Some(session) = &mut self.session else { return Ok(()) };
-        let has_read_all = self.queue.fill(session, QUEUE_BYTES_MAX)?;
-        session.keep_alive(has_read_all)
+        let Some(subscription) = &mut self.subscription else { return Ok(()) };
+        let has_read_all = subscription.fill(self.context.now_ms())?;
+        subscription.session.keep_alive(has_read_all)
     }
 }

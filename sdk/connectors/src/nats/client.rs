@@ -163,7 +163,7 @@ impl Client {
         line_bytes: usize,
         timeout: Duration,
     ) -> Result<Option<Message>> {
-        let mut words: Vec<&str> = line.split_ascii_whitespace().collect();
+        let mut words: Vec<&str> = line.split([' ', '\t']).filter(|word| !word.is_empty()).collect();
         let mut size = || words.pop().and_then(|word| word.parse::<usize>().ok());
         let sizes = size().and_then(|all| Some((all, if has_headers { size()? } else { 0 })));
         let Some((all, head)) =

@@ -1,23 +1,29 @@
 //! A consumer that takes no acknowledgements. The server may drop it at any time, since the offset says where to go on.
 
+use std::time::Duration;
+
 use millrace::{Error, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::client::{Client, Message};
-use crate::broker::ANSWER_TIMEOUT;
+use crate::broker::{ANSWER_TIMEOUT, MESSAGE_BYTES_MAX};
 
-/// The most messages that one request asks for.
+/// The most that one request asks for, in messages and in bytes. A larger message is asked for once more.
 const BATCH: usize = 1_000;
+const BATCH_BYTES: usize = 1024 * 1024;
 
-/// Room in a request for the subject and reply of the largest message, in bytes.
-const OVERHEAD_BYTES: usize = 128 * 1024;
+/// How long a request waits that has to make the server look for messages.
+const SEARCH_NS: u64 = 10_000_000;
+
+/// Version 2.9 does not always say that such a request has expired.
+const SEARCH_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The server deletes a consumer that has not been asked for this long.
 const INACTIVE_NS: u64 = 30_000_000_000;
 
-/// The status that ends a request without any messages.
-const NO_MESSAGES: u16 = 404;
+/// The statuses that end a request without any messages.
+const NO_MESSAGES: [u16; 2] = [404, 408];
 
 /// The error of the API for a consumer that does not exist.
 const NOT_FOUND: u32 = 10014;
@@ -27,6 +33,9 @@ pub struct Consumer {
     name: String,
     /// The number of messages that have arrived.
     delivered: u64,
+    batch: usize,
+    /// Whether the next message exceeds [`BATCH_BYTES`].
+    is_next_large: bool,
 }
 
 /// A message of a stream.
@@ -39,10 +48,17 @@ pub struct Stored {
 }
 
 #[derive(Deserialize)]
-pub struct Info {
+struct Info {
     name: String,
+    config: Config,
     delivered: Sequences,
-    pub num_pending: u64,
+    num_pending: u64,
+}
+
+#[derive(Deserialize)]
+struct Config {
+    /// Set by the server's limits.
+    max_batch: Option<usize>,
 }
 
 #[derive(Deserialize)]
@@ -61,32 +77,44 @@ impl Consumer {
         let created = client.request::<Info>(&format!("CONSUMER.CREATE.{stream}"), &body)?;
         let refused = |reason: String| Error::msg(format_args!("the stream {stream} refuses a consumer: {reason}"));
         let info = created.map_err(|error| refused(error.description))?;
-        Ok(Self { name: format!("{stream}.{}", info.name), delivered: 0 })
+        let batch = info.config.max_batch.unwrap_or(BATCH).clamp(1, BATCH);
+        Ok(Self { name: format!("{stream}.{}", info.name), delivered: 0, batch, is_next_large: false })
     }
 
-    /// Appends the next messages, without gaps. Returns whether the consumer can be used again.
-    pub fn fetch(&mut self, client: &mut Client, out: &mut Vec<Stored>) -> Result<bool> {
-        let request = json!({ "batch": BATCH, "max_bytes": client.max_payload + OVERHEAD_BYTES, "no_wait": true });
-        let reply =
-            client.publish(&format!("$JS.API.CONSUMER.MSG.NEXT.{}", self.name), &[], request.to_string().as_bytes());
-        while out.len() < BATCH {
-            let Some(message) = client.next(ANSWER_TIMEOUT)? else { return Ok(false) };
+    /// Appends the next messages, without gaps. Returns why the consumer cannot be used again, if so. Unless it
+    /// `searches`, a server that has no message for it does not move it past those of other subjects.
+    pub fn fetch(&mut self, client: &mut Client, searches: bool, out: &mut Vec<Stored>) -> Result<Option<String>> {
+        let is_large = self.is_next_large;
+        let (batch, bytes) = if is_large { (1, MESSAGE_BYTES_MAX) } else { (self.batch, BATCH_BYTES) };
+        let (batch, patience) = if searches { (1, SEARCH_TIMEOUT) } else { (batch, ANSWER_TIMEOUT) };
+        let request = match searches {
+            true => json!({ "batch": batch, "max_bytes": bytes, "expires": SEARCH_NS }),
+            false => json!({ "batch": batch, "max_bytes": bytes, "no_wait": true }),
+        };
+        let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{}", self.name);
+        let reply = client.publish(&subject, &[], request.to_string().as_bytes());
+        while out.len() < batch {
+            let Some(message) = client.next(patience)? else {
+                return Ok((!searches).then(|| "it does not answer".to_owned()));
+            };
             if let Some((consumer, [sequence, number, timestamp_ns, pending])) = metadata(&message.reply) {
                 // A consumer that was given up may still deliver.
                 if consumer != self.name {
                     continue;
                 }
                 if number != self.delivered + 1 {
-                    return Ok(false);
+                    return Ok(Some("some of its messages do not arrive".to_owned()));
                 }
-                self.delivered = number;
+                (self.delivered, self.is_next_large) = (number, false);
                 out.push(Stored { message, sequence, timestamp_ms: timestamp_ns / 1_000_000, pending });
-            } else if let Some((status, _)) = message.status.filter(|_| message.subject == reply) {
+            } else if let Some((status, text)) = message.status.filter(|_| message.subject == reply) {
+                self.is_next_large = out.is_empty() && !is_large && text.contains("Exceeds MaxBytes");
                 // After some messages, a status only says that the request has ended.
-                return Ok(status == NO_MESSAGES || !out.is_empty());
+                let is_usable = NO_MESSAGES.contains(&status) || !out.is_empty() || self.is_next_large;
+                return Ok((!is_usable).then(|| format!("the server answers {status} {text}")));
             }
         }
-        Ok(true)
+        Ok(None)
     }
 
     /// Returns the last sequence that the consumer has passed, with or without a message for its subject, and the number

@@ -14,6 +14,8 @@ use crate::envelope::{Envelope, id_of};
 /// The most messages that wait for their acknowledgement.
 const IN_FLIGHT_MAX: usize = 512;
 
+const MESSAGE_ID: &str = "Nats-Msg-Id";
+
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 struct Options {
@@ -77,7 +79,9 @@ impl Publisher {
             None => Envelope::open(&record).map(|(envelope, payload)| (envelope.topic, envelope.headers, payload))?,
         };
         check_subject(&subject)?;
-        headers.extend(id.map(|id| ("Nats-Msg-Id".to_owned(), id)));
+        // The server's other headers are orders, such as one to purge the stream.
+        headers.retain(|name, _| name == MESSAGE_ID || !name.to_ascii_lowercase().starts_with("nats-"));
+        headers.extend(id.map(|id| (MESSAGE_ID.to_owned(), id)));
         let headers = encode(&headers)?;
         let (bytes, limit) = (headers.len() + payload.len(), self.client.max_payload);
         if bytes > limit {

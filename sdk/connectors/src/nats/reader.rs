@@ -18,6 +18,9 @@ use crate::envelope;
 /// How often a reader without messages asks how far its consumer has got, in milliseconds.
 const PROGRESS_INTERVAL_MS: u64 = 500;
 
+/// The reader fails after this many consumers in a row.
+const LOST_CONSUMERS_MAX: u32 = 3;
+
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 struct Options {
@@ -73,6 +76,8 @@ pub struct Reader {
     options: Options,
     client: Client,
     consumer: Option<Consumer>,
+    /// The number of consumers that were given up since the last good answer.
+    lost_consumers: u32,
     progress_asked_ms: i64,
 }
 
@@ -80,7 +85,7 @@ impl Reader {
     pub fn open(context: &ConnectorContext) -> Result<Self> {
         let options: Options = serde_json::from_str(&context.options)?;
         let client = Client::open(context, &options.broker)?;
-        Ok(Self { context: context.clone(), options, client, consumer: None, progress_asked_ms: 0 })
+        Ok(Self { context: context.clone(), options, client, consumer: None, lost_consumers: 0, progress_asked_ms: 0 })
     }
 
     fn stream(&mut self) -> Result<StreamInfo> {
@@ -128,8 +133,12 @@ impl Reader {
             *place = Place { created: stream.created.clone(), next: 0, last: stream.state.last_seq, ..place.clone() };
         }
         self.check_dropped(&stream, place, u64::MAX)?;
-        place.next = place.next.max(stream.state.first_seq).max(1);
-        Consumer::create(&mut self.client, &place.stream, self.options.subject.as_deref(), place.next)
+        let first = place.next.max(stream.state.first_seq).max(1);
+        // A job that has read nothing begins with whichever message is the first when it is delivered.
+        if place.next > 0 {
+            place.next = first;
+        }
+        Consumer::create(&mut self.client, &place.stream, self.options.subject.as_deref(), first)
     }
 
     /// Moves `place` to a later sequence, whose predecessors have had no message for this reader.
@@ -169,10 +178,21 @@ impl SourceReader for Reader {
             .map_err(|_| Error::msg("the saved state is not that of a nats source: give the source a new uid"))?;
         let mut consumer = self.consumer.take().map_or_else(|| self.seek(&mut place), Ok)?;
         let (mut fetched, mut records, mut stream) = (Vec::new(), Vec::new(), None);
-        let mut is_usable = consumer.fetch(&mut self.client, &mut fetched)?;
-        let is_idle = fetched.last().is_none_or(|last| last.pending == 0);
         let now_ms = self.context.now_ms();
-        let asks = fetched.is_empty() && is_usable && now_ms.abs_diff(self.progress_asked_ms) >= PROGRESS_INTERVAL_MS;
+        let mut fault = consumer.fetch(&mut self.client, false, &mut fetched)?;
+        let is_due = now_ms.abs_diff(self.progress_asked_ms) >= PROGRESS_INTERVAL_MS;
+        let searches = is_due && fetched.is_empty() && fault.is_none();
+        if searches {
+            self.progress_asked_ms = now_ms;
+            fault = consumer.fetch(&mut self.client, true, &mut fetched)?;
+        }
+        let is_idle = fetched.last().is_none_or(|last| last.pending == 0);
+        let asks = searches && fetched.is_empty() && fault.is_none();
+        self.lost_consumers = if fault.is_some() && fetched.is_empty() { self.lost_consumers + 1 } else { 0 };
+        if let Some(reason) = fault.as_ref().filter(|_| self.lost_consumers >= LOST_CONSUMERS_MAX) {
+            let (name, next) = (&place.stream, place.next);
+            return Err(Error::msg(format_args!("no consumer can read the stream {name} at message {next}: {reason}")));
+        }
         for stored in fetched {
             // A server may begin earlier than it was asked to.
             if stored.sequence < place.next {
@@ -185,13 +205,12 @@ impl SourceReader for Reader {
             }
         }
         if asks {
-            self.progress_asked_ms = now_ms;
             match consumer.progress(&mut self.client)? {
                 Some((passed, _)) => self.skip(&mut place, passed + 1, &mut stream)?,
-                None => is_usable = false,
+                None => fault = Some("it is gone".to_owned()),
             }
         }
-        self.consumer = is_usable.then_some(consumer);
+        self.consumer = fault.is_none().then_some(consumer);
         let offset = serde_json::to_string(&place)?;
         Ok(match (place.next >= self.end(&place), is_idle) {
             (true, _) => Polled::finished(records, offset),

@@ -52,11 +52,14 @@ fn attempt<W: SinkWriter<Record: Clone>>(
     let context = run.next_attempt();
     let mut writer = run.call("open", || open(&context))?;
     commit(run, &mut writer, checkpoint)?;
-    for transaction in run.call("recover", || writer.recover())? {
-        if transaction.starts_with(&format!("{}-", run.name)) {
-            run.call("abort", || writer.abort(&transaction))?;
-            run.call("abort", || writer.abort(&transaction))?;
-        }
+    let abandoned = recover(run, &mut writer)?;
+    for transaction in abandoned.iter().chain(&abandoned) {
+        run.call("abort", || writer.abort(transaction))?;
+    }
+    if !abandoned.is_empty()
+        && let Some(left) = recover(run, &mut writer)?.first()
+    {
+        return Err(Stop::Failed(Error::msg(format_args!("recover still lists {left} after its abort"))));
     }
     let mut prepared = Vec::new();
     for barrier in checkpoint.barriers..BARRIERS {
@@ -79,4 +82,11 @@ fn attempt<W: SinkWriter<Record: Clone>>(
 fn commit(run: &mut Run<'_>, writer: &mut impl SinkWriter, checkpoint: &Checkpoint) -> Result<(), Stop> {
     let mut prepared = checkpoint.prepared.iter();
     prepared.try_for_each(|(transaction, result)| run.call("commit", || writer.commit(transaction, result)))
+}
+
+/// Returns the uncommitted transactions of this run.
+fn recover(run: &mut Run<'_>, writer: &mut impl SinkWriter) -> Result<Vec<String>, Stop> {
+    let mut listed = run.call("recover", || writer.recover())?;
+    listed.retain(|transaction| transaction.starts_with(&format!("{}-", run.name)));
+    Ok(listed)
 }
