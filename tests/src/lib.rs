@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod answer;
+pub mod broker;
 pub mod chaos;
 pub mod checkpoints;
 pub mod clock;

@@ -30,6 +30,7 @@ mod fuzz_jobs;
 mod fuzz_targets;
 mod group;
 mod growing_input;
+mod guest_connectors;
 mod hosted_cli;
 mod hosted_leftovers;
 mod hosted_options;

@@ -3,6 +3,7 @@
 
 mod accumulators;
 mod args;
+mod connectors;
 mod data;
 mod every_record;
 mod floats;

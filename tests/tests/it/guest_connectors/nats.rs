@@ -1,0 +1,116 @@
+//! The source and the sink `nats`, with TLS and a password. nats-py is the other client.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, ensure};
+use millrace_tests::broker::Broker;
+use millrace_tests::cluster::Cluster;
+use millrace_tests::jobs::Run;
+use millrace_tests::native_bundle::Pipe;
+use millrace_tests::process::run_to_end;
+use millrace_tests::{checkpoints, python, repository, rows};
+use serde_json::json;
+
+use super::{add_file, lines, once, refusal, restarting, rows_with};
+
+/// A server with the stream `events`, and a cluster that knows its password.
+struct Setup {
+    broker: Broker,
+    cluster: Cluster,
+    authority: PathBuf,
+}
+
+impl Setup {
+    async fn start(folder: &Path) -> Result<Self> {
+        let (made, text) = run_to_end(&["certs", &folder.join("certs").to_string_lossy()])?;
+        ensure!(made, "{text}");
+        let file = |name: &str| folder.join("certs/rest").join(name).display().to_string();
+        let (certificate, key) = (file("tls.crt"), file("tls.key"));
+        let arguments = ["--tls", "--tlscert", &certificate, "--tlskey", &key, "--user", "me", "--pass", "open-sesame"];
+        let secrets = [("MILLRACE_SECRET_RIGHT", "open-sesame"), ("MILLRACE_SECRET_WRONG", "abracadabra")];
+        let cluster =
+            Cluster::start_in(folder, &["--file-root", "/"], secrets.map(|(a, b)| (a.into(), b.into())).into())?;
+        let setup = Self { broker: Broker::nats(folder, &arguments).await?, cluster, authority: file("ca.crt").into() };
+        setup.client(&["create"], &[]).map(|_| setup)
+    }
+
+    fn client(&self, command: &[&str], lines: &[String]) -> Result<String> {
+        let program = repository::root().join("tests/tests/it/guest_connectors/jetstream.py").display().to_string();
+        let server = [&program, &self.broker.port.to_string(), &*self.authority.to_string_lossy()];
+        Ok(String::from_utf8(python::run(&[&server, command].concat(), lines.join("\n").as_bytes())?)?)
+    }
+
+    /// Returns the options that connect to the server.
+    fn options(&self, secret: &str) -> String {
+        let (port, authority) = (self.broker.port, &self.authority);
+        format!(
+            r#"url = "tls://localhost:{port}", user = "me", password = {{ secret = "{secret}" }}, tls = {{ authorities = {authority:?} }}"#
+        )
+    }
+}
+
+#[tokio::test]
+async fn the_source_reads_each_message_once_and_reports_dropped_ones() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (mut setup, output) = (Setup::start(folder.path()).await?, folder.path().join("out"));
+    let bundle = |connection: &str, further: &str, output: &Path| {
+        let from = format!(r#"{connection}, stream = "events", subject = "events.wanted"{further}"#);
+        Pipe::new(("nats", &from), ("file", &format!("path = {output:?}"))).write(folder.path())
+    };
+    let refused = refusal(&setup.cluster, &bundle(&setup.options("wrong"), "", &output)?, once()).await;
+    assert!(refused.contains("Authorization Violation") && !refused.contains("abracadabra"), "{refused}");
+    let untrusted = format!(r#"url = "tls://localhost:{}""#, setup.broker.port);
+    assert!(refusal(&setup.cluster, &bundle(&untrusted, "", &output)?, once()).await.contains("TLS handshake"));
+
+    let (right, all) = (setup.options("right"), [lines(0..3_000), lines(3_000..6_000), lines(6_000..7_000)].concat());
+    setup.client(&["publish"], &all[..3_000])?;
+    let job = setup.cluster.run(&bundle(&right, "", &output)?, restarting()).await?;
+    rows_with(&output, &all[..1]).await?;
+    setup.client(&["publish"], &all[3_000..6_000])?;
+    setup.cluster.kill_and_restart()?;
+    setup.broker.restart().await?;
+    setup.client(&["publish"], &all[6_000..])?;
+    assert!(rows_with(&output, &all).await? == all);
+    let savepoint = checkpoints::stop_at_last(&setup.cluster, &job, &folder.path().join("savepoints")).await?;
+
+    // The stream's last message is of another subject.
+    let copy = folder.path().join("copy");
+    let job = setup.cluster.run(&bundle(&right, ", bounded = true", &copy)?, Run::default()).await?;
+    setup.cluster.wait_finished(&job).await?;
+    assert!(rows::sorted_rows(&copy)? == all);
+
+    let from = format!(r#"{right}, stream = "events", subject = "events.none", bounded = true"#);
+    let nothing = Pipe::new(("nats", &from), ("discard", "")).write(folder.path())?;
+    setup.cluster.wait_finished(&setup.cluster.run(&nothing, Run::default()).await?).await?;
+
+    setup.client(&["publish"], &["dropped".to_owned()])?;
+    setup.client(&["purge"], &[])?;
+    let kept = ["kept".to_owned()];
+    setup.client(&["publish"], &kept)?;
+    let job = setup.cluster.run(&bundle(&right, "", &output)?, Run { from: Some(&savepoint), ..once() }).await?;
+    assert!(setup.cluster.wait_failed(&job).await?.contains("has dropped its messages"));
+    let skipping = bundle(&right, r#", lost-messages = "skip""#, &output)?;
+    setup.cluster.run(&skipping, Run { from: Some(&savepoint), ..once() }).await?;
+    assert_eq!(rows_with(&output, &kept).await?.len(), all.len() + 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_sink_waits_for_the_stream_which_drops_repeated_ids() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (setup, input) = (Setup::start(folder.path()).await?, folder.path().join("in"));
+    let records: Vec<String> =
+        lines(0..2_000).iter().map(|line| json!({ "id": line[..7], "line": line }).to_string()).collect();
+    add_file(&input, "a", &records)?;
+    let run = async |subject: &str| {
+        let to = format!(r#"{}, subject = "{subject}", id-field = "id""#, setup.options("right"));
+        let from = format!("paths = [{input:?}]");
+        setup.cluster.run(&Pipe::new(("file", &from), ("nats", &to)).write(folder.path())?, once()).await
+    };
+    for _ in 0..2 {
+        setup.cluster.wait_finished(&run("events.a").await?).await?;
+    }
+    assert!(setup.client(&["read", "events.a"], &[])?.lines().eq(&records));
+    assert!(setup.cluster.wait_failed(&run("nowhere").await?).await?.contains("no stream has that subject"));
+    Ok(())
+}

@@ -1,0 +1,76 @@
+//! The sink `webhook`, with a server that often fails.
+
+use std::sync::{Arc, Mutex};
+
+use anyhow::Result;
+use axum::Router;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::routing::post;
+use millrace_tests::cluster::Cluster;
+use millrace_tests::native_bundle::Pipe;
+use serde_json::{Value, json};
+
+use super::{add_file, allow, lines, once, refusal};
+
+/// The status, key and body of each request.
+type Requests = Arc<Mutex<Vec<(StatusCode, String, String)>>>;
+
+async fn answer(State(requests): State<Requests>, headers: HeaderMap, body: String) -> StatusCode {
+    let mut requests = requests.lock().unwrap();
+    let status = match requests.len() % 20 {
+        _ if headers["authorization"] != "Bearer open-sesame" => StatusCode::UNAUTHORIZED,
+        _ if headers["content-type"] != "application/json" || body.contains("poison") => StatusCode::BAD_REQUEST,
+        3 => StatusCode::SERVICE_UNAVAILABLE,
+        4 => StatusCode::TOO_MANY_REQUESTS,
+        _ => StatusCode::NO_CONTENT,
+    };
+    requests.push((status, headers["idempotency-key"].to_str().unwrap().to_owned(), body));
+    status
+}
+
+#[tokio::test]
+async fn records_arrive_in_order_through_retries() -> Result<()> {
+    let (folder, requests) = (tempfile::tempdir()?, Requests::default());
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let origin = format!("http://{}", listener.local_addr()?);
+    let server = Router::new().route("/hooks/open-sesame", post(answer)).with_state(Arc::clone(&requests));
+    tokio::spawn(axum::serve(listener, server).into_future());
+    let secret = vec![("MILLRACE_SECRET_TOKEN".to_owned(), "open-sesame".to_owned())];
+    let cluster = Cluster::start_in(folder.path(), &["--file-root", "/"], secret)?;
+    let records: Vec<Value> = (0..).zip(lines(0..50)).map(|(id, line)| json!({ "id": id, "line": line })).collect();
+    add_file(&folder.path().join("good"), "a", &records.iter().map(Value::to_string).collect::<Vec<_>>())?;
+    add_file(&folder.path().join("bad"), "a", &["\"poison\"".to_owned(), "1".to_owned()])?;
+    let bundle = |input: &str, further: &str| {
+        let from = format!("paths = [{:?}]", folder.path().join(input));
+        let to = format!(
+            r#"url = "{origin}/hooks/${{secret:token}}", headers = {{ authorization = "Bearer ${{secret:token}}" }}{further}"#
+        );
+        Pipe::new(("file", &from), ("webhook", &to)).write(folder.path())
+    };
+    let accepted = async |input: &str, further: &str| -> Result<Vec<(String, Value)>> {
+        cluster.wait_finished(&cluster.run(&bundle(input, further)?, once()).await?).await?;
+        let all = std::mem::take(&mut *requests.lock().unwrap());
+        for pair in all.windows(2).filter(|pair| pair[0].0.as_u16() > 400) {
+            assert_eq!(pair[0].1, pair[1].1, "a retry has the key of its request");
+        }
+        let taken = all.into_iter().filter(|(status, ..)| status.is_success());
+        taken.map(|(_, key, body)| Ok((key, serde_json::from_str(&body)?))).collect()
+    };
+
+    let refused = refusal(&cluster, &bundle("good", "")?, once()).await;
+    assert!(refused.contains("is not allowed") && !refused.contains("open-sesame"), "{refused}");
+    allow(&cluster, &format!("http={origin}"))?;
+    let with_ids: Vec<_> = records.iter().map(|record| (record["id"].to_string(), record.clone())).collect();
+    assert!(accepted("good", r#", id-field = "id""#).await? == with_ids);
+    let batches: Vec<Vec<Value>> = accepted("good", ", batch = 7")
+        .await?
+        .into_iter()
+        .map(|(_, body)| serde_json::from_value(body).unwrap())
+        .collect();
+    assert!(batches.concat() == records && batches.iter().map(Vec::len).max() == Some(7));
+    assert_eq!(accepted("bad", r#", rejected = "skip""#).await?.iter().map(|(_, body)| body).collect::<Vec<_>>(), [1]);
+    let failure = cluster.wait_failed(&cluster.run(&bundle("bad", "")?, once()).await?).await?;
+    assert!(failure.contains("poison") && failure.contains("400") && !failure.contains("open-sesame"), "{failure}");
+    Ok(())
+}
