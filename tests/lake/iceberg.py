@@ -9,6 +9,7 @@ import pyarrow.dataset
 import pyarrow.parquet as pq
 from formats import check_table
 from pyiceberg.conversions import from_bytes
+from pyiceberg.types import StringType
 from servers import arrow_s3, catalog, duck
 from tables import rows_of
 
@@ -63,11 +64,28 @@ def maintain(name):
 
 def evolve(name):
     """Adds a column and a partition."""
-    from pyiceberg.types import StringType
-
     table = catalog().load_table(name)
     table.update_schema().add_column("note", StringType()).commit()
     table.update_spec().add_identity("id").commit()
+
+
+def replace_schema(name):
+    """Adds a column, and removes the earlier schema as Spark's `clean_expired_metadata` does."""
+    with catalog().load_table(name).update_schema() as update:
+        update.add_column("added", StringType())
+    append(name, [9])
+    maintain(name)
+    namespace, table = name.split(".")
+    request = {"requirements": [], "updates": [{"action": "remove-schemas", "schema-ids": [0]}]}
+    rest = catalog()
+    rest._session.post(rest.url(f"namespaces/{namespace}/tables/{table}"), json=request).raise_for_status()
+    schemas = list(catalog().load_table(name).schemas())
+    assert schemas == [1], schemas
+
+
+def roll_back(name):
+    table = catalog().load_table(name)
+    table.manage_snapshots().rollback_to_snapshot(table.current_snapshot().parent_snapshot_id).commit()
 
 
 def swap_names(name, one, other):

@@ -24,6 +24,7 @@ async fn rows_are_appended_to_tables() -> Result<()> {
     every_type_and_partition_is_read_back(lake).await.context("types")?;
     each_row_appears_once(lake).await.context("exactly once")?;
     checkpoints_and_subtasks_share_a_commit(lake).await.context("commits")?;
+    maintenance_does_not_stop_a_job_or_go_unnoticed(lake).await.context("maintenance")?;
     others_may_change_the_table(lake).await.context("other writers")?;
     journaled_rows_reach_no_other_column(lake).await.context("renamed columns")?;
     an_unknown_outcome_is_looked_up(lake).await.context("unknown outcomes")?;
@@ -110,6 +111,24 @@ async fn others_may_change_the_table(lake: &mut Lake) -> Result<()> {
     job.write(0, &[r#"{"id": 4, "note": "new"}"#]).await?;
     job.finish().await?;
     ensure!(ids(&mut lake.oracle, name)? == [0, 1, 2, 3, 4]);
+    Ok(())
+}
+
+async fn maintenance_does_not_stop_a_job_or_go_unnoticed(lake: &mut Lake) -> Result<()> {
+    let (mut job, name) = (job(lake, "a.kept"), "a.kept");
+    job.start(1, None).await?;
+    job.write(0, &numbered(0..1)).await?;
+    job.complete(ROLLING).await?;
+    lake.oracle.call("iceberg.replace_schema", json!([name]))?;
+    job.write(0, &numbered(1..2)).await?;
+    job.complete(ROLLING).await?;
+    job.write(0, &numbered(2..3)).await?;
+    let newest = job.complete(ROLLING).await?;
+    job.start_anew(1, &newest).await?;
+    ensure!(ids(&mut lake.oracle, name)? == [0, 1, 2, 9] && !job.log.text().contains("rolled back"));
+    lake.oracle.call("iceberg.roll_back", json!([name]))?;
+    job.start_anew(1, &newest).await?;
+    ensure!(job.log.text().contains("rolled back"), "{}", job.log.text());
     Ok(())
 }
 

@@ -95,8 +95,13 @@ pub trait Encoder: Send {
     /// Takes a record. `row` has its values if the sink has a schema.
     fn write(&mut self, payload: &[u8], row: &Row) -> Result<(), String>;
 
-    /// Returns about how much memory the rows since the last flush need.
+    /// Returns about how much memory the file needs.
     fn held_bytes(&self) -> usize;
+
+    /// Returns the part of that memory which a flush would free.
+    fn unflushed_bytes(&self) -> usize {
+        self.held_bytes()
+    }
 
     /// Returns the next bytes of the file, and frees that memory.
     fn flush(&mut self) -> Result<Vec<u8>, String>;

@@ -47,6 +47,21 @@ pub fn append(catalog: &mut Catalog, systems: &FileSystems, batches: &[Batch]) -
     })
 }
 
+/// Returns a warning if the table has had the rows of a restored batch, and was rolled back to before them.
+pub fn rollback_warning(catalog: &mut Catalog, batch: &Batch) -> Option<String> {
+    let (Target { name, .. }, _) = batch.files.first()?;
+    let has_batch = |snapshot: &Snapshot| {
+        let checkpoint = snapshot.summary.get("millrace.checkpoint").and_then(|id| id.parse::<u64>().ok());
+        snapshot.summary.get("millrace.run") == Some(&batch.id.run) && checkpoint >= Some(batch.id.checkpoint)
+    };
+    // The history may be too long to load, which must not stop the job.
+    let snapshot = catalog.load_with(name, "all").ok()??.rolled_back(has_batch)?;
+    Some(format!(
+        "the table {name} lacks the last rows of the restored checkpoint, since it was rolled back to before their \
+         snapshot. To have them, make the snapshot {snapshot} the current one, and restore the job again"
+    ))
+}
+
 struct Append<'a> {
     name: &'a str,
     table: &'a Table,

@@ -123,11 +123,16 @@ impl Catalog {
 
     /// Returns `None` if the table does not exist.
     pub fn load(&mut self, table: &str) -> Result<Option<Table>, Setback> {
+        self.load_with(table, "refs")
+    }
+
+    /// Loads a table with `all` its snapshots, or only those of its `refs`.
+    pub fn load_with(&mut self, table: &str, snapshots: &str) -> Result<Option<Table>, Setback> {
         #[derive(Deserialize)]
         struct Loaded {
             metadata: Table,
         }
-        let path = format!("{}?snapshots=refs", path_of(table));
+        let path = format!("{}?snapshots={snapshots}", path_of(table));
         let Some(body) = self.ask(table, &path, None, StatusCode::NOT_FOUND)? else { return Ok(None) };
         let loaded: Result<Loaded, _> = serde_json::from_slice(&body);
         let metadata =

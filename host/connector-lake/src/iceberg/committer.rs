@@ -10,7 +10,7 @@ use millrace_graph::Format;
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
 
-use super::append::append;
+use super::append::{append, rollback_warning};
 use super::catalog::Catalog;
 use super::data_file::{Batch, BatchId, DataFile, Target};
 use super::options::Options;
@@ -44,6 +44,12 @@ impl SinkConnector for CommitterPlan {
             prepared: Vec::new(),
         };
         committer.append(context.restored.iter().flat_map(|restored| &restored.committables)).await?;
+        let newest = context.restored.and_then(|restored| stored::decode::<Batch>(restored.committables.last()?));
+        let catalog = Arc::clone(&committer.catalog);
+        let check = move |batch| rollback_warning(&mut catalog.lock().unwrap_or_else(PoisonError::into_inner), &batch);
+        if let Some(warning) = blocking(move || Ok(newest.and_then(check))).await? {
+            context.log.warn(&warning);
+        }
         Ok(Box::new(committer))
     }
 }

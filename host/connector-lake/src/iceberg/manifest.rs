@@ -72,9 +72,11 @@ pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[&Data
             .for_each(|number| put_long(&mut values, number));
         put_data_file(&mut values, file);
     }
+    // Expiring snapshots may remove the schema that the files were written with. Readers go by the ids of fields.
+    let schema = table.schema(target.schema_id).or_else(|_| table.schema(table.current_schema_id))?;
     let metadata = [
-        ("schema", table.schema(target.schema_id)?.to_string()),
-        ("schema-id", target.schema_id.to_string()),
+        ("schema", schema.to_string()),
+        ("schema-id", schema["schema-id"].to_string()),
         ("partition-spec", table.spec(target.spec_id)?.to_string()),
         ("partition-spec-id", target.spec_id.to_string()),
         ("format-version", FORMAT_VERSION.to_string()),

@@ -38,6 +38,7 @@ pub struct Table {
 #[serde(rename_all = "kebab-case")]
 pub struct Snapshot {
     pub snapshot_id: i64,
+    parent_snapshot_id: Option<i64>,
     pub timestamp_ms: i64,
     pub manifest_list: Option<String>,
     #[serde(default)]
@@ -53,6 +54,17 @@ impl Table {
             .find(|it| it.snapshot_id == id)
             .map(Some)
             .ok_or_else(|| format!("it lacks its snapshot {id}"))
+    }
+
+    /// Returns the first snapshot that fits, if the table is known to have been rolled back to one before it.
+    pub fn rolled_back(&self, fits: impl Fn(&Snapshot) -> bool) -> Option<i64> {
+        let wanted =
+            self.snapshots.iter().filter(|snapshot| fits(snapshot)).min_by_key(|snapshot| snapshot.timestamp_ms)?;
+        let by_id: BTreeMap<i64, &Snapshot> = self.snapshots.iter().map(|it| (it.snapshot_id, it)).collect();
+        let head = self.current_snapshot().ok().flatten();
+        let history = std::iter::successors(head, |snapshot| by_id.get(&snapshot.parent_snapshot_id?).copied());
+        let found = history.take(by_id.len()).find(|snapshot| snapshot.timestamp_ms <= wanted.timestamp_ms)?;
+        (found.snapshot_id != wanted.snapshot_id).then_some(wanted.snapshot_id)
     }
 
     pub fn schema(&self, id: i64) -> Result<&Value, String> {

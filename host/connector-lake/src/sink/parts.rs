@@ -127,7 +127,7 @@ impl Parts {
             self.rows += 1;
             (part.rows, part.used_at) = (part.rows + 1, self.rows);
             self.held_bytes += held_bytes - before;
-            if held_bytes >= block_bytes {
+            if part.encoder.unflushed_bytes() >= block_bytes {
                 self.flush(self.last)?;
             }
             while self.held_bytes > HELD_BYTES_MAX {

@@ -22,6 +22,9 @@ const FOOTER_BYTES_MAX: u64 = 64 * 1024 * 1024;
 const ELEMENTS_MAX: u64 = 50_000;
 const LEVELS_MAX: usize = 2 * DEPTH_MAX + 2;
 
+/// Maximum length of the paths of all elements, in bytes. The library copies the names of its groups into each column.
+const PATHS_BYTES_MAX: u64 = 64 * 1024 * 1024;
+
 pub fn read(piece: &Piece) -> Result<ParquetMetaData, Fault> {
     let end = piece.bytes.checked_sub(TAIL_BYTES).ok_or("it is too short")?;
     let length = match piece.input.read_at(end, TAIL_BYTES as usize)?[..] {
@@ -34,7 +37,7 @@ pub fn read(piece: &Piece) -> Result<ParquetMetaData, Fault> {
     }
     let footer = piece.input.read_at(end - length, length as usize)?;
     Thrift(&footer).check_schema().ok_or_else(|| {
-        format!("its schema is damaged, or has more than {ELEMENTS_MAX} elements or more than {LEVELS_MAX} levels")
+        format!("its schema is damaged, or has more than {ELEMENTS_MAX} elements, more than {LEVELS_MAX} levels or very long names")
     })?;
     // With a schema at hand, the library skips any further one in the footer.
     let options = ParquetMetaDataOptions::new().with_schema(ParquetMetaDataReader::decode_schema(&footer)?);
@@ -69,14 +72,18 @@ impl Thrift<'_> {
             15 => self.number().filter(|count| *count <= ELEMENTS_MAX)?,
             short => short.into(),
         };
-        let mut unread_children: Vec<u64> = Vec::new();
+        // For each enclosing group: the number of its unread children, and the length of its path.
+        let (mut groups, mut paths_bytes) = (Vec::<(u64, u64)>::new(), 0);
         for _ in 0..count {
-            while unread_children.pop_if(|count| *count == 0).is_some() {}
-            if let Some(count) = unread_children.last_mut() {
-                *count -= 1;
+            while groups.pop_if(|(unread, _)| *unread == 0).is_some() {}
+            let before = self.0.len();
+            let (children, mut path_bytes) = (self.children()?, (before - self.0.len()) as u64);
+            if let Some((unread, outer_bytes)) = groups.last_mut() {
+                (*unread, path_bytes) = (*unread - 1, path_bytes + *outer_bytes);
             }
-            unread_children.push(self.children()?);
-            (unread_children.len() <= LEVELS_MAX).then_some(())?;
+            groups.push((children, path_bytes));
+            paths_bytes += path_bytes;
+            (groups.len() <= LEVELS_MAX && paths_bytes <= PATHS_BYTES_MAX).then_some(())?;
         }
         Some(())
     }
@@ -148,5 +155,35 @@ pub fn stated_page_bytes(header: &[u8]) -> Option<u64> {
     let mut thrift = Thrift(header);
     (thrift.field(0)? == Some((1, I32)) && thrift.number().is_some() && thrift.field(1)? == Some((2, I32)))
         .then_some(())?;
-    Some(thrift.number()? >> 1)
+    let (bytes, mut last) = (thrift.number()? >> 1, 2);
+    // The library would take the last one of a field that is there twice.
+    while let Some((id, kind)) = thrift.field(last)? {
+        let is_expected = id > last && matches!((id, kind), (3 | 4, I32) | (5..=8, STRUCT) | (9.., _));
+        is_expected.then(|| thrift.skip(kind, 0))??;
+        last = id;
+    }
+    Some(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_header_may_state_its_length_only_once() {
+        let start = b"\x15\x00\x15\x08\x15\x0c\x2c\x15\x02\x15\x00\x15\x06\x15\x06\x00";
+        assert_eq!(stated_page_bytes(&[start, &b"\x00"[..]].concat()), Some(4));
+        assert_eq!(stated_page_bytes(&[start, &b"\x05\x04\xfe\xff\xff\xff\x0f\x00"[..]].concat()), None);
+    }
+
+    #[test]
+    fn a_long_name_may_not_have_many_columns_below_it() {
+        // A root with a name of 2 MiB, and this many columns.
+        let schema = |columns: u8| {
+            let root = [&b"\x48\x80\x80\x80\x01"[..], &vec![b'g'; 1 << 21], &[0x15, columns * 2, 0]].concat();
+            [&[0x15, 2, 0x19, 0xfc, columns + 1][..], &root, &b"\x48\x01a\x00".repeat(columns.into())].concat()
+        };
+        assert!(Thrift(&schema(10)).check_schema().is_some());
+        assert!(Thrift(&schema(40)).check_schema().is_none());
+    }
 }

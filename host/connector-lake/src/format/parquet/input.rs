@@ -5,7 +5,6 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use millrace_connectors::ConnectorError;
 use millrace_wire::BatchBuilder;
@@ -92,7 +91,7 @@ impl Group {
     /// Decodes the next batch, which ends at the row `end` at the latest.
     fn load(&mut self, end: u64) -> Result<(), Fault> {
         let wanted = self.batch_rows.min(end - self.loaded);
-        self.held.repeated.store(0, Ordering::Relaxed);
+        self.held.begin_batch();
         for column in &mut self.columns {
             match column.load(wanted as usize) {
                 Ok(rows) if rows as u64 == wanted => {}

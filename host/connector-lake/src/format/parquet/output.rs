@@ -111,6 +111,10 @@ impl Encoder for ParquetEncoder {
             + self.file.flushed_row_groups().len() * self.file.schema_descr().num_columns() * DESCRIPTION_BYTES
     }
 
+    fn unflushed_bytes(&self) -> usize {
+        self.held_bytes
+    }
+
     fn flush(&mut self) -> Result<Vec<u8>, String> {
         self.end_row_group().map_err(|error| error.to_string())?;
         Ok(std::mem::take(self.file.inner_mut()))

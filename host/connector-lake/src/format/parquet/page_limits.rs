@@ -3,8 +3,9 @@
 use std::io::Read;
 
 use bytes::{Buf, Bytes};
-use parquet::basic::{Compression, Encoding};
+use parquet::basic::{Compression, Encoding, Type as Physical};
 use parquet::column::page::Page;
+use parquet::data_type::ByteArray;
 use parquet::errors::{ParquetError, Result};
 use parquet::schema::types::ColumnDescriptor;
 
@@ -48,24 +49,31 @@ pub fn decompress(page: &mut Page, compression: Compression) -> Result<()> {
     Ok(())
 }
 
-/// Checks the counts by which the library sizes its buffers.
-pub fn check_counts(page: &Page, column: &ColumnDescriptor) -> Result<()> {
+/// Checks the counts by which the library sizes its buffers. Returns how many bytes the values need besides the page.
+pub fn check_counts(page: &Page, column: &ColumnDescriptor) -> Result<u64> {
     let lists = match page.encoding() {
         _ if page.is_dictionary_page() => {
-            return if page.num_values() as usize > page.buffer().len() + 2 { Err(damaged()) } else { Ok(()) };
+            let handles =
+                if holds_bytes(column) { u64::from(page.num_values()) * size_of::<ByteArray>() as u64 } else { 0 };
+            return if page.num_values() as usize > page.buffer().len() + 2 { Err(damaged()) } else { Ok(handles) };
         }
         Encoding::DELTA_LENGTH_BYTE_ARRAY => 1,
         // The lengths of the prefixes, then those of the suffixes.
         Encoding::DELTA_BYTE_ARRAY => 2,
-        _ => return Ok(()),
+        _ => return Ok(0),
     };
     let mut rest = values_of(page, column).ok_or_else(damaged)?;
     let count_max = u64::from(page.num_values().min(LENGTHS_MAX));
-    if rest.is_empty() || (0..lists).all(|_| skip_deltas(&mut rest, count_max).is_some()) {
-        Ok(())
-    } else {
-        Err(damaged())
+    if rest.is_empty() {
+        return Ok(0);
     }
+    let prefixes = if lists == 2 { sum_of_deltas(&mut rest, count_max) } else { Some(0) };
+    prefixes.filter(|_| sum_of_deltas(&mut rest, count_max).is_some()).ok_or_else(damaged)
+}
+
+/// Returns whether a column's values refer to their page, and so keep it in memory.
+pub fn holds_bytes(column: &ColumnDescriptor) -> bool {
+    matches!(column.physical_type(), Physical::BYTE_ARRAY | Physical::FIXED_LEN_BYTE_ARRAY)
 }
 
 /// Returns what follows the levels of a page.
@@ -90,24 +98,31 @@ fn values_of<'a>(page: &'a Page, column: &ColumnDescriptor) -> Option<&'a [u8]> 
     }
 }
 
-/// Passes a list in `DELTA_BINARY_PACKED`. Returns `None` if it is damaged, or has too many numbers.
-fn skip_deltas(rest: &mut &[u8], count_max: u64) -> Option<()> {
-    let (block, miniblocks, count, _first) = (number(rest)?, number(rest)?, number(rest)?, number(rest)?);
+/// Takes a list of lengths in `DELTA_BINARY_PACKED`, and returns their sum. `None` if it is damaged, or too long.
+fn sum_of_deltas(rest: &mut &[u8], count_max: u64) -> Option<u64> {
+    // Lengths have 32 bits, and their arithmetic wraps around.
+    let signed = |zigzag: u64| (zigzag >> 1 ^ (zigzag & 1).wrapping_neg()) as u32;
+    let (block, miniblocks, count, mut length) = (number(rest)?, number(rest)?, number(rest)?, signed(number(rest)?));
     let per_miniblock = block.checked_div(miniblocks).filter(|numbers| *numbers > 0 && count <= count_max)?;
-    let mut left = count.saturating_sub(1);
+    let (mut left, mut sum) = (count.saturating_sub(1), u64::from(length));
     while left > 0 {
-        let _least = number(rest)?;
-        for bits in rest.split_off(..usize::try_from(miniblocks).ok()?)? {
-            if left > 0 {
-                // Some writers do not pad the last miniblock.
-                *rest = rest
-                    .get(usize::try_from(per_miniblock.checked_mul((*bits).into())? / 8).ok()?..)
-                    .unwrap_or_default();
-                left = left.saturating_sub(per_miniblock);
+        let least = signed(number(rest)?);
+        for bits in rest.split_off(..usize::try_from(miniblocks).ok()?)?.iter().map(|bits| u64::from(*bits)) {
+            if left == 0 {
+                break;
             }
+            for at in (0..per_miniblock.min(left)).map(|index| index * bits) {
+                let bytes = rest.iter().skip((at / 8) as usize).take(5);
+                let packed = bytes.rfold(0, |word, byte| word << 8 | u64::from(*byte)) >> (at % 8);
+                length = length.wrapping_add(least).wrapping_add((packed & ((1 << bits.min(32)) - 1)) as u32);
+                sum += u64::from(length);
+            }
+            // Some writers do not pad the last miniblock.
+            *rest = rest.get(usize::try_from(per_miniblock.checked_mul(bits)? / 8).ok()?..).unwrap_or_default();
+            left = left.saturating_sub(per_miniblock);
         }
     }
-    Some(())
+    Some(sum)
 }
 
 /// Takes an unsigned number of seven bits a byte.
@@ -120,7 +135,7 @@ fn number(rest: &mut &[u8]) -> Option<u64> {
 mod tests {
     use std::io::Write;
 
-    use parquet::basic::{GzipLevel, Type as Physical};
+    use parquet::basic::GzipLevel;
     use parquet::schema::types::{ColumnPath, Type};
 
     use super::*;
@@ -148,6 +163,31 @@ mod tests {
                 && is_refused(Encoding::DELTA_BYTE_ARRAY, &[one, huge])
         );
         assert!(!is_refused(Encoding::DELTA_BYTE_ARRAY, &[one, one]));
+        Ok(())
+    }
+
+    #[test]
+    fn the_prefixes_that_values_repeat_are_counted() -> Result<()> {
+        use parquet::data_type::ByteArrayType;
+        use parquet::file::properties::WriterProperties;
+        use parquet::file::reader::{FileReader, SerializedFileReader};
+        use parquet::file::writer::SerializedFileWriter;
+
+        let lengths: Vec<usize> = (0..1_000).map(|number| number * 7_919 % 1_001).collect();
+        let values: Vec<ByteArray> = lengths.iter().map(|length| vec![b'x'; *length].into()).collect();
+        let schema = parquet::schema::parser::parse_message_type("message m { required binary a; }")?;
+        let properties =
+            WriterProperties::builder().set_dictionary_enabled(false).set_encoding(Encoding::DELTA_BYTE_ARRAY);
+        let mut file = SerializedFileWriter::new(Vec::new(), schema.into(), properties.build().into())?;
+        let mut group = file.next_row_group()?;
+        let mut column = group.next_column()?.ok_or_else(damaged)?;
+        column.typed::<ByteArrayType>().write_batch(&values, None, None)?;
+        column.close()?;
+        group.close()?;
+        let file = SerializedFileReader::new(Bytes::from(file.into_inner()?))?;
+        let page = file.get_row_group(0)?.get_column_page_reader(0)?.get_next_page()?.ok_or_else(damaged)?;
+        let prefixes: usize = lengths.windows(2).map(|pair| pair[0].min(pair[1])).sum();
+        assert_eq!(check_counts(&page, &file.metadata().file_metadata().schema_descr().column(0))?, prefixes as u64);
         Ok(())
     }
 

@@ -14,7 +14,7 @@ use parquet::file::serialized_reader::SerializedPageReader;
 use parquet::schema::types::ColumnDescPtr;
 
 use super::footer::{Fault, stated_page_bytes};
-use super::page_limits::{PAGE_BYTES_MAX, check_counts, decompress, is_unbounded};
+use super::page_limits::{PAGE_BYTES_MAX, check_counts, decompress, holds_bytes, is_unbounded};
 use crate::format::interface::Piece;
 use crate::format::window::Window;
 
@@ -25,8 +25,9 @@ const HELD_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// can stand for billions of values in one row.
 const REPEATED_VALUES_MAX: u64 = 64_000_000;
 
-/// The first two fields of a page's header have at most this many bytes.
-const HEADER_START_BYTES: usize = 16;
+/// The usual and the maximum length of a page's header, which may have its least and greatest value, in bytes.
+const HEADER_BYTES: usize = 256;
+const HEADER_BYTES_MAX: usize = 40 * 1024 * 1024;
 
 /// Returns where a column begins in its file, and its length.
 pub fn place_of(column: &ColumnChunkMetaData) -> Result<(u64, u64), Fault> {
@@ -38,9 +39,18 @@ pub fn place_of(column: &ColumnChunkMetaData) -> Result<(u64, u64), Fault> {
 /// What the columns of a row group have in memory together.
 #[derive(Default)]
 pub struct Held {
-    /// The values of repeated columns. The reader of the rows resets it.
-    pub repeated: AtomicU64,
+    /// The values of repeated columns in the batch.
+    repeated: AtomicU64,
     bytes: AtomicU64,
+    /// The part of `bytes` in pages that only the batch's values still need.
+    passed: AtomicU64,
+}
+
+impl Held {
+    pub fn begin_batch(&self) {
+        self.repeated.store(0, Ordering::Relaxed);
+        self.bytes.fetch_sub(self.passed.swap(0, Ordering::Relaxed), Ordering::Relaxed);
+    }
 }
 
 pub struct Pages {
@@ -82,10 +92,14 @@ impl PageReader for Pages {
     fn get_next_page(&mut self) -> Result<Option<Page>> {
         let Some(mut page) = self.pages.get_next_page()? else { return Ok(None) };
         self.compression.map_or(Ok(()), |codec| decompress(&mut page, codec))?;
-        check_counts(&page, &self.column)?;
-        let (values, bytes) = (u64::from(page.num_values()), page.buffer().len() as u64);
+        let bytes = page.buffer().len() as u64 + check_counts(&page, &self.column)?;
+        let values = u64::from(page.num_values());
         if !page.is_dictionary_page() {
-            self.held.bytes.fetch_sub(std::mem::replace(&mut self.page_bytes, bytes), Ordering::Relaxed);
+            let passed = std::mem::replace(&mut self.page_bytes, bytes);
+            match holds_bytes(&self.column) {
+                true => self.held.passed.fetch_add(passed, Ordering::Relaxed),
+                false => self.held.bytes.fetch_sub(passed, Ordering::Relaxed),
+            };
         }
         if self.held.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes > HELD_BYTES_MAX {
             return Err(ParquetError::General(format!(
@@ -165,7 +179,11 @@ impl Read for Header {
         let mut window = locked(&self.window);
         if let Some(start) = self.start.take() {
             window.seek(start);
-            check_page(stated_page_bytes(window.peek(HEADER_START_BYTES)?).unwrap_or(u64::MAX))?;
+            let stated = match stated_page_bytes(window.peek(HEADER_BYTES)?) {
+                None => stated_page_bytes(window.peek(HEADER_BYTES_MAX)?),
+                stated => stated,
+            };
+            check_page(stated.unwrap_or(u64::MAX))?;
         }
         window.read(target)
     }

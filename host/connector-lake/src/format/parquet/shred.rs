@@ -14,6 +14,9 @@ use crate::format::units::in_unit;
 /// ends. So values share allocations of only about this size, in bytes.
 const SHARED_BYTES: usize = 16 * 1024;
 
+/// Maximum memory for the values of one row, in bytes. A null in a list takes room in every column of its type.
+const ROW_BYTES_MAX: usize = 256 * 1024 * 1024;
+
 enum Values {
     Boolean(Vec<bool>),
     Int32(Vec<i32>),
@@ -174,6 +177,9 @@ impl Shredder<'_> {
             self.next = first;
             entry.iter().zip(cells).try_for_each(|(of, cell)| self.value(of, *cell, inner))?;
             inner.repeated = inner.depth;
+            if self.bytes > ROW_BYTES_MAX {
+                return Err(format!("the row needs more than {ROW_BYTES_MAX} bytes in its columns"));
+            }
         }
         Ok(())
     }
