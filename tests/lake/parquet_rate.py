@@ -1,7 +1,6 @@
 """Compares the rows that Millrace and PyArrow read and write per processor second, on `flights` with Snappy.
 
-cargo build --release --package millrace-connector-lake --example parquet_rate
-scripts/python tests/lake/parquet_rate.py
+`just bench connectors` builds the example `parquet_rate`, and runs this from the root of the repository.
 """
 
 import glob

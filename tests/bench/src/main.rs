@@ -88,7 +88,7 @@ const KAFKA: &str = "kafka";
 /// Measures streams beside Kafka. Runs only if named, for the same reason.
 const STREAMS: &str = "streams";
 
-/// Measures PostgreSQL beside Debezium. Runs only if named, because it needs a server, a JDK and Maven.
+/// Measures PostgreSQL beside Debezium, and Parquet beside PyArrow. Runs only if named, because it needs a server, a JDK and Maven.
 const CONNECTORS: &str = "connectors";
 
 /// Compares other engines with Millrace. Runs only if named, because it needs a JDK, Maven and fifteen minutes.
@@ -195,6 +195,8 @@ async fn measure(wanted: &[String]) -> Result<()> {
     }
     if wanted.iter().any(|name| name == CONNECTORS) {
         report.postgres = Some(Box::pin(postgres::measure(folder.path())).await?);
+        let script = millrace_tests::repository::root().join("tests/lake/parquet_rate.py");
+        print!("{}", String::from_utf8(millrace_tests::python::run(&[&script.to_string_lossy()], b"")?)?);
     }
     if wanted.iter().any(|name| name == PEERS) {
         report.beside_peers = peers::measure(folder.path()).await?;
