@@ -18,6 +18,7 @@ mod sink;
 mod source;
 mod spec;
 mod transaction;
+mod undecodable;
 
 use millrace_connectors::{ConnectorError, Connectors, Entry, SinkConnector, SourceConnector};
 use millrace_graph::{GUEST_CONNECTOR, NativeConnector};

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connectors::{Backlog, ConnectorError, PollStatus, Polled, SourceContext, SourceReader};
-use millrace_graph::GUEST_CONNECTOR;
+use millrace_graph::{Format, GUEST_CONNECTOR};
 use millrace_protocol::PendingRecords;
 use millrace_sandbox::{ConnectorInstance, ConnectorRole, PollStatus as GuestStatus};
 use millrace_types::{Failure, FailureKind, RECORD_BYTES_MAX};
@@ -15,6 +15,7 @@ use millrace_wire::{BatchBuilder, BatchView};
 use crate::code::{self, Code, Subtask, failed};
 use crate::instance::{Shared, Ticked};
 use crate::spec::Spec;
+use crate::undecodable::Undecodable;
 
 /// The first byte of a split. The guest's text follows it.
 pub(crate) const SPLIT_V1: u8 = 1;
@@ -102,12 +103,14 @@ pub(crate) struct GuestReader {
     /// Opened by the first poll, so a subtask without splits has no instance.
     reading: Option<Shared<Reading>>,
     offsets_bytes: usize,
+    undecodable: Undecodable,
 }
 
 impl GuestReader {
     pub fn new(spec: Spec, code: Option<Code>, context: SourceContext) -> Self {
         let progress = Arc::new(SharedProgress(Mutex::new(Progress { backlog: Some(0), ..Progress::default() })));
-        Self { spec, code, context, progress, reading: None, offsets_bytes: 0 }
+        let undecodable = Undecodable::new(spec.skips_undecodable, Arc::clone(&context.log));
+        Self { spec, code, context, progress, reading: None, offsets_bytes: 0, undecodable }
     }
 
     async fn open(&self) -> Result<Shared<Reading>, ConnectorError> {
@@ -124,6 +127,23 @@ impl GuestReader {
 impl SourceReader for GuestReader {
     fn backlog(&self) -> Option<Arc<dyn Backlog>> {
         Some(Arc::clone(&self.progress) as _)
+    }
+
+    fn emit_as(&mut self, format: Format) {
+        self.undecodable.must_be_json |= format == Format::Json;
+    }
+
+    fn skips_rejected(&self) -> bool {
+        self.undecodable.are_skipped
+    }
+
+    async fn delivered(&mut self, rejected: &BTreeMap<u32, String>) -> Result<(), ConnectorError> {
+        rejected.values().for_each(|reason| self.undecodable.skip(reason));
+        Ok(())
+    }
+
+    fn take_errors(&mut self) -> u64 {
+        std::mem::take(&mut self.undecodable.uncounted)
     }
 
     fn wants_checkpoints(&self) -> bool {
@@ -152,7 +172,11 @@ impl SourceReader for GuestReader {
         let (rows, polled) = polling.await.map_err(failed)?;
         let broken = |reason: String| failed(Failure::new(FailureKind::Contract, format!("`poll`: {reason}")));
         let rows = BatchView::parse(rows).and_then(|rows| rows.check_record_limit(RECORD_BYTES_MAX).map(|()| rows));
-        rows.map_err(|error| broken(error.to_string()))?.rows().for_each(|row| out.push(None, None, row.payload));
+        for row in rows.map_err(|error| broken(error.to_string()))?.rows() {
+            if self.undecodable.admit(row.payload)? {
+                out.push(None, None, row.payload);
+            }
+        }
         if polled.offset.len() > OFFSET_BYTES_MAX {
             return Err(broken(format!("the offset has {} bytes, limit {OFFSET_BYTES_MAX}", polled.offset.len())));
         }

@@ -49,6 +49,7 @@ pub(crate) struct Spec {
     /// The secrets that the guest may ask for.
     pub secrets: Vec<SecretName>,
     pub is_bounded: bool,
+    pub skips_undecodable: bool,
     pub discovery_interval: Option<Duration>,
     /// Maximum number of rows in one `write`, for a sink that waits for each.
     pub rows_per_write: Option<usize>,
@@ -65,6 +66,7 @@ impl Spec {
             headers: None,
             secrets: Vec::new(),
             is_bounded: false,
+            skips_undecodable: false,
             discovery_interval: None,
             rows_per_write: None,
         }

@@ -9,10 +9,11 @@ use serde_json::Value;
 
 use crate::spec::{Place, Spec};
 
-/// What a source does when it finds that its broker has lost messages.
-#[derive(Default, Deserialize, Serialize, JsonSchema)]
+/// What a connector does about messages that it cannot deliver.
+#[derive(Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Lost {
+pub(super) enum Reaction {
+    /// Fails the job.
     #[default]
     Fail,
     /// Logs a warning, and goes on.

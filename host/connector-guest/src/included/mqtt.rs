@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::broker::{Broker, Lost, Schemes};
+use super::broker::{Broker, Reaction, Schemes};
 use crate::spec::{Options, Spec};
 
 pub(crate) const NAME: &str = "mqtt";
@@ -40,7 +40,10 @@ pub(crate) struct SourceOptions {
     session_expiry: Span,
     /// What to do if the broker has lost the session, and with it perhaps messages.
     #[serde(default)]
-    lost_messages: Lost,
+    lost_messages: Reaction,
+    /// What to do with a message that is not JSON in a stream of JSON, or that the application cannot decode.
+    #[serde(default)]
+    undecodable: Reaction,
     /// Whether to emit `{"topic": …, "payload": …, "retain": …}` instead of the payload.
     #[serde(default)]
     envelope: bool,
@@ -94,7 +97,8 @@ impl Options for SourceOptions {
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {
-        let Self { url, user, password, tls, topics, client_id, session_expiry, lost_messages, envelope } = self;
+        let Self { url, user, password, tls, topics, client_id, session_expiry, lost_messages, undecodable, envelope } =
+            self;
         if topics.is_empty() {
             return Err("option \"topics\": name at least one".to_owned());
         }
@@ -107,7 +111,8 @@ impl Options for SourceOptions {
             "lost-messages": lost_messages,
             "envelope": envelope,
         });
-        Broker { url, user, password, tls }.spec(&SCHEMES, options)
+        let spec = Broker { url, user, password, tls }.spec(&SCHEMES, options)?;
+        Ok(Spec { skips_undecodable: undecodable == Reaction::Skip, ..spec })
     }
 }
 

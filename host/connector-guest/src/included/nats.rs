@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::broker::{Broker, Lost, Schemes};
+use super::broker::{Broker, Reaction, Schemes};
 use crate::spec::{Options, Spec};
 
 pub(crate) const NAME: &str = "nats";
@@ -37,7 +37,10 @@ pub(crate) struct SourceOptions {
     bounded: bool,
     /// What to do if the stream has dropped messages before the job has read them.
     #[serde(default)]
-    lost_messages: Lost,
+    lost_messages: Reaction,
+    /// What to do with a message that is not JSON in a stream of JSON, or that the application cannot decode.
+    #[serde(default)]
+    undecodable: Reaction,
     /// Whether to emit `{"subject": …, "payload": …, "headers": …, "sequence": …, "timestamp": …}` instead of the payload.
     #[serde(default)]
     envelope: bool,
@@ -46,6 +49,7 @@ pub(crate) struct SourceOptions {
 #[derive(Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum Start {
+    /// With the first message that the stream has.
     #[default]
     Earliest,
     /// With the messages that arrive after the job was submitted.
@@ -85,7 +89,8 @@ impl Options for SourceOptions {
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {
-        let Self { url, user, password, tls, stream, subject, start, bounded, lost_messages, envelope } = self;
+        let Self { url, user, password, tls, stream, subject, start, bounded, lost_messages, undecodable, envelope } =
+            self;
         check_name("stream", &stream, &['.', '*', '>', '/', '\\'])?;
         subject.iter().try_for_each(|subject| check_name("subject", subject, &[]))?;
         let options = json!({
@@ -96,7 +101,8 @@ impl Options for SourceOptions {
             "lost-messages": lost_messages,
             "envelope": envelope,
         });
-        Ok(Spec { is_bounded: bounded, ..Broker { url, user, password, tls }.spec(&SCHEMES, options)? })
+        let spec = Broker { url, user, password, tls }.spec(&SCHEMES, options)?;
+        Ok(Spec { is_bounded: bounded, skips_undecodable: undecodable == Reaction::Skip, ..spec })
     }
 }
 

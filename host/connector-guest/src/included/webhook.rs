@@ -5,9 +5,10 @@ use std::num::NonZeroUsize;
 use millrace_connectors::http_headers::Headers;
 use millrace_connectors::secret_text::SecretText;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::json;
 
+use super::broker::Reaction;
 use crate::spec::{Options, Place, Spec};
 
 pub(crate) const NAME: &str = "webhook";
@@ -26,16 +27,7 @@ pub(crate) struct SinkOptions {
     id_field: Option<String>,
     /// What to do if the server rejects a request's content, with 400, 409, 413 or 422.
     #[serde(default)]
-    rejected: Rejected,
-}
-
-#[derive(Default, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-enum Rejected {
-    #[default]
-    Fail,
-    /// Logs a warning, and drops the request's records.
-    Skip,
+    rejected: Reaction,
 }
 
 impl Options for SinkOptions {

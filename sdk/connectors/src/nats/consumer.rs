@@ -1,7 +1,5 @@
 //! A consumer that takes no acknowledgements. The server may drop it at any time, since the offset says where to go on.
 
-use std::time::Duration;
-
 use millrace::{Error, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -12,12 +10,6 @@ use crate::broker::{ANSWER_TIMEOUT, MESSAGE_BYTES_MAX};
 /// The most that one request asks for, in messages and in bytes. A larger message is asked for once more.
 const BATCH: usize = 1_000;
 const BATCH_BYTES: usize = 1024 * 1024;
-
-/// How long a request waits that has to make the server look for messages.
-const SEARCH_NS: u64 = 10_000_000;
-
-/// Version 2.9 does not always say that such a request has expired.
-const SEARCH_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The server deletes a consumer that has not been asked for this long.
 const INACTIVE_NS: u64 = 30_000_000_000;
@@ -64,7 +56,6 @@ struct Config {
 #[derive(Deserialize)]
 struct Sequences {
     consumer_seq: u64,
-    stream_seq: u64,
 }
 
 impl Consumer {
@@ -81,22 +72,15 @@ impl Consumer {
         Ok(Self { name: format!("{stream}.{}", info.name), delivered: 0, batch, is_next_large: false })
     }
 
-    /// Appends the next messages, without gaps. Returns why the consumer cannot be used again, if so. Unless it
-    /// `searches`, a server that has no message for it does not move it past those of other subjects.
-    pub fn fetch(&mut self, client: &mut Client, searches: bool, out: &mut Vec<Stored>) -> Result<Option<String>> {
+    /// Appends the next messages, without gaps. Returns why the consumer cannot be used again, if so.
+    pub fn fetch(&mut self, client: &mut Client, out: &mut Vec<Stored>) -> Result<Option<String>> {
         let is_large = self.is_next_large;
         let (batch, bytes) = if is_large { (1, MESSAGE_BYTES_MAX) } else { (self.batch, BATCH_BYTES) };
-        let (batch, patience) = if searches { (1, SEARCH_TIMEOUT) } else { (batch, ANSWER_TIMEOUT) };
-        let request = match searches {
-            true => json!({ "batch": batch, "max_bytes": bytes, "expires": SEARCH_NS }),
-            false => json!({ "batch": batch, "max_bytes": bytes, "no_wait": true }),
-        };
+        let request = json!({ "batch": batch, "max_bytes": bytes, "no_wait": true });
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{}", self.name);
         let reply = client.publish(&subject, &[], request.to_string().as_bytes());
         while out.len() < batch {
-            let Some(message) = client.next(patience)? else {
-                return Ok((!searches).then(|| "it does not answer".to_owned()));
-            };
+            let Some(message) = client.next(ANSWER_TIMEOUT)? else { return Ok(Some("it does not answer".to_owned())) };
             if let Some((consumer, [sequence, number, timestamp_ns, pending])) = metadata(&message.reply) {
                 // A consumer that was given up may still deliver.
                 if consumer != self.name {
@@ -117,12 +101,12 @@ impl Consumer {
         Ok(None)
     }
 
-    /// Returns the last sequence that the consumer has passed, with or without a message for its subject, and the number
-    /// of messages that it has yet to deliver. `None` if it is gone, or has sent messages that have not arrived.
-    pub fn progress(&self, client: &mut Client) -> Result<Option<(u64, u64)>> {
+    /// Returns the number of messages that the consumer has yet to deliver. `None` if it is gone, or has sent messages
+    /// that have not arrived.
+    pub fn pending(&self, client: &mut Client) -> Result<Option<u64>> {
         match client.request::<Info>(&format!("CONSUMER.INFO.{}", self.name), &Value::Null)? {
             Ok(Info { delivered, num_pending, .. }) if delivered.consumer_seq == self.delivered => {
-                Ok(Some((delivered.stream_seq, num_pending)))
+                Ok(Some(num_pending))
             }
             Err(error) if error.err_code != NOT_FOUND => {
                 Err(Error::msg(error.description).context("the consumer has failed"))

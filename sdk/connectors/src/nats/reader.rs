@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use millrace::custom::{ConnectorContext, Polled, SourceReader};
 use millrace::{Error, Result};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -15,7 +16,10 @@ use super::consumer::{Consumer, Stored};
 use crate::broker::{Broker, IDLE, Lost};
 use crate::envelope;
 
-/// How often a reader without messages asks how far its consumer has got, in milliseconds.
+/// The error of the API for a search without a result.
+const NO_MESSAGE: u32 = 10037;
+
+/// How often a reader without messages looks at its stream, in milliseconds.
 const PROGRESS_INTERVAL_MS: u64 = 500;
 
 /// The reader fails after this many consumers in a row.
@@ -151,6 +155,29 @@ impl Reader {
         Ok(())
     }
 
+    /// Moves `place` past the messages of other subjects, of which a consumer tells nothing. Otherwise a bounded source
+    /// would not end, and their removal would count as a loss.
+    fn pass_others(&mut self, place: &mut Place) -> Result<()> {
+        let now_ms = self.context.now_ms();
+        if now_ms.abs_diff(self.progress_asked_ms) < PROGRESS_INTERVAL_MS {
+            return Ok(());
+        }
+        self.progress_asked_ms = now_ms;
+        let end = self.stream()?.state.last_seq + 1;
+        if end <= place.next {
+            return Ok(());
+        }
+        let request =
+            json!({ "seq": place.next.max(1), "next_by_subj": self.options.subject.as_deref().unwrap_or(">") });
+        match self.client.request::<IgnoredAny>(&format!("STREAM.MSG.GET.{}", place.stream), &request)? {
+            Ok(_) => Ok(()),
+            Err(error) if error.err_code == NO_MESSAGE => self.skip(place, end, &mut None),
+            Err(error) => {
+                Err(self.client.wire.error(format_args!("cannot search {}: {}", place.stream, error.description)))
+            }
+        }
+    }
+
     fn record(&self, Stored { message, sequence, timestamp_ms, .. }: Stored) -> Vec<u8> {
         if !self.options.envelope {
             return message.payload;
@@ -178,16 +205,11 @@ impl SourceReader for Reader {
             .map_err(|_| Error::msg("the saved state is not that of a nats source: give the source a new uid"))?;
         let mut consumer = self.consumer.take().map_or_else(|| self.seek(&mut place), Ok)?;
         let (mut fetched, mut records, mut stream) = (Vec::new(), Vec::new(), None);
-        let now_ms = self.context.now_ms();
-        let mut fault = consumer.fetch(&mut self.client, false, &mut fetched)?;
-        let is_due = now_ms.abs_diff(self.progress_asked_ms) >= PROGRESS_INTERVAL_MS;
-        let searches = is_due && fetched.is_empty() && fault.is_none();
-        if searches {
-            self.progress_asked_ms = now_ms;
-            fault = consumer.fetch(&mut self.client, true, &mut fetched)?;
-        }
+        let fault = consumer.fetch(&mut self.client, &mut fetched)?;
         let is_idle = fetched.last().is_none_or(|last| last.pending == 0);
-        let asks = searches && fetched.is_empty() && fault.is_none();
+        if fetched.is_empty() && fault.is_none() {
+            self.pass_others(&mut place)?;
+        }
         self.lost_consumers = if fault.is_some() && fetched.is_empty() { self.lost_consumers + 1 } else { 0 };
         if let Some(reason) = fault.as_ref().filter(|_| self.lost_consumers >= LOST_CONSUMERS_MAX) {
             let (name, next) = (&place.stream, place.next);
@@ -204,12 +226,6 @@ impl SourceReader for Reader {
                 records.push(self.record(stored));
             }
         }
-        if asks {
-            match consumer.progress(&mut self.client)? {
-                Some((passed, _)) => self.skip(&mut place, passed + 1, &mut stream)?,
-                None => fault = Some("it is gone".to_owned()),
-            }
-        }
         self.consumer = fault.is_none().then_some(consumer);
         let offset = serde_json::to_string(&place)?;
         Ok(match (place.next >= self.end(&place), is_idle) {
@@ -221,11 +237,11 @@ impl SourceReader for Reader {
 
     fn backlog(&mut self, _split: &str, _offset: &str) -> Result<Option<u64>> {
         let Some(consumer) = &self.consumer else { return Ok(None) };
-        let progress = consumer.progress(&mut self.client)?;
-        if progress.is_none() {
+        let pending = consumer.pending(&mut self.client)?;
+        if pending.is_none() {
             self.consumer = None;
         }
-        Ok(progress.map(|(_, pending)| pending))
+        Ok(pending)
     }
 
     fn tick(&mut self) -> Result<()> {

@@ -86,8 +86,8 @@ impl<T: Data, D: Decode<T>> IntoSource for NativeSource<T, D> {
         let node = NodeDef::native_source(connector(&self.connector, self.options), name);
         let node = env.definition.borrow_mut().add_node(node);
         let takes_any_record = is_raw::<D>() && TypeId::of::<T>() == TypeId::of::<Vec<u8>>();
-        // Other sources cannot tell where a row came from.
-        if self.connector == "kafka" && !takes_any_record {
+        // Other sources can neither tell where a row came from, nor skip it.
+        if matches!(&*self.connector, "kafka" | "mqtt" | "nats") && !takes_any_record {
             env.definition.borrow_mut().completions.push((node, decode_at_source::<T, D>));
         }
         Stream::of_outside(&env.definition, node, D::FORMAT, plain_input::<T, D>)
