@@ -163,8 +163,8 @@ impl Coordinator {
         }
     }
 
-    /// Records that a task waits for its final checkpoint. If all running tasks wait, the checkpoint starts at once:
-    /// waiting for the interval would gain nothing.
+    /// Records that a task waits for its final checkpoint. If all running tasks wait, or wait for such a task, the
+    /// checkpoint starts at once: waiting for the interval would gain nothing.
     pub(crate) fn awaiting_checkpoint(&mut self, job: &mut Job, attempt: AttemptId) {
         if let Err(reason) = job.live_task(&attempt) {
             return job.drop_message(reason);
@@ -173,9 +173,17 @@ impl Coordinator {
         let awaiting = &mut self.awaiting;
         awaiting.insert(attempt);
         awaiting.retain(|attempt| live.contains(attempt));
-        // A committer's input ends only after the final checkpoint of its sink's subtasks.
-        let is_committer = |task: &Task| job.spec.graph.vertices[task.vertex].is_committer();
-        if job.unfinished_tasks().iter().all(|task| awaiting.contains(&job.attempt_id(*task)) || is_committer(task)) {
+        // A task ends its outputs only after its final checkpoint, so those downstream cannot get to their own before.
+        let (waiting, working): (Vec<Task>, Vec<Task>) =
+            job.unfinished_tasks().into_iter().partition(|task| awaiting.contains(&job.attempt_id(*task)));
+        let mut held: BTreeSet<usize> = BTreeSet::new();
+        let mut upstream: Vec<usize> = waiting.iter().map(|task| task.vertex).collect();
+        upstream.dedup();
+        while let Some(vertex) = upstream.pop() {
+            let edges = job.spec.graph.edges.iter().filter(|edge| edge.source_vertex == vertex);
+            upstream.extend(edges.map(|edge| edge.target_vertex).filter(|target| held.insert(*target)));
+        }
+        if working.iter().all(|task| held.contains(&task.vertex)) {
             self.at_once = true;
         }
     }

@@ -80,8 +80,21 @@ async fn the_source_reads_each_message_once_and_reports_dropped_ones() -> Result
     assert!(rows::sorted_rows(&copy)? == all);
 
     let from = format!(r#"{right}, stream = "events", subject = "events.none", bounded = true"#);
-    let nothing = Pipe::new(("nats", &from), ("discard", "")).write(folder.path())?;
-    setup.cluster.wait_finished(&setup.cluster.run(&nothing, Run::default()).await?).await?;
+    let nothing =
+        Pipe { partitioning: "rebalance", ..Pipe::new(("nats", &from), ("discard", "")) }.write(folder.path())?;
+    // The source waits for a checkpoint, which must not wait for its interval.
+    let rare = Run { options: vec![("execution.checkpointing.interval", "1 h")], ..Run::default() };
+    setup.cluster.wait_finished(&setup.cluster.run(&nothing, rare).await?).await?;
+
+    let as_json = |further: &str| {
+        let from = format!(r#"{right}, stream = "events", subject = "events.wanted", bounded = true{further}"#);
+        let to = format!("path = {:?}", folder.path().join("json"));
+        Pipe { format: "json", ..Pipe::new(("nats", &from), ("file", &to)) }.write(folder.path())
+    };
+    setup.client(&["publish"], &["[1]".to_owned()])?;
+    assert!(setup.cluster.wait_failed(&setup.cluster.run(&as_json("")?, once()).await?).await?.contains("is not JSON"));
+    setup.cluster.wait_finished(&setup.cluster.run(&as_json(r#", undecodable = "skip""#)?, once()).await?).await?;
+    assert_eq!(rows::sorted_rows(&folder.path().join("json"))?, ["[1]"]);
 
     setup.client(&["publish"], &["dropped".to_owned()])?;
     setup.client(&["purge"], &[])?;
