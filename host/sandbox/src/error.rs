@@ -137,6 +137,8 @@ pub enum GuestErrorKind {
     Deadline,
     /// A call was blocked for too long.
     Blocked,
+    /// A connector waited for the network for too long.
+    Unanswered,
     /// It was refused memory and could not continue.
     Memory,
     /// A call handed over too many bytes.
@@ -198,6 +200,7 @@ impl GuestError {
                  taskmanager.sandbox.call-deadline, and limits.call-deadline in millrace.toml if that is lower"
             }
             GuestErrorKind::Blocked => "do not sleep or poll in an operator; use timers",
+            GuestErrorKind::Unanswered => "check that the connector's server answers, and give each wait a timeout",
             GuestErrorKind::Memory => {
                 "keep less in the guest's memory, or raise taskmanager.sandbox.memory, and limits.memory in millrace.toml \
                  or the tenant's quota if that is lower"
@@ -225,7 +228,7 @@ impl From<GuestError> for Failure {
         let kind = match error.kind {
             GuestErrorKind::Trap | GuestErrorKind::Panic | GuestErrorKind::Stack => FailureKind::Trap,
             GuestErrorKind::Returned => FailureKind::GuestError,
-            GuestErrorKind::Deadline | GuestErrorKind::Blocked => FailureKind::Deadline,
+            GuestErrorKind::Deadline | GuestErrorKind::Blocked | GuestErrorKind::Unanswered => FailureKind::Deadline,
             GuestErrorKind::Memory => FailureKind::Memory,
             GuestErrorKind::OutputLimit => FailureKind::OutputLimit,
             GuestErrorKind::Contract => FailureKind::Contract,

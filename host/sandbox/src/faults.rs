@@ -25,7 +25,7 @@ impl FaultCounts {
             GuestErrorKind::Trap | GuestErrorKind::Panic | GuestErrorKind::Stack | GuestErrorKind::Memory => {
                 &self.traps
             }
-            GuestErrorKind::Deadline | GuestErrorKind::Blocked => &self.deadlines_exceeded,
+            GuestErrorKind::Deadline | GuestErrorKind::Blocked | GuestErrorKind::Unanswered => &self.deadlines_exceeded,
             _ => return,
         };
         counter.fetch_add(1, Ordering::Relaxed);

@@ -155,11 +155,11 @@ impl Guest {
             Ok(Err(error)) => explain(&error, &circumstances),
             Err(BlockedTooLong) => {
                 let blocked_ms = blocked_time_max.as_millis();
-                let message = match data.connector {
-                    Some(_) => format!("the connector waited for more than {blocked_ms} ms in one call"),
-                    None => format!("the call slept or polled for more than {blocked_ms} ms"),
+                let (kind, what) = match data.connector {
+                    Some(_) => (GuestErrorKind::Unanswered, "waited"),
+                    None => (GuestErrorKind::Blocked, "slept or polled"),
                 };
-                error(GuestErrorKind::Blocked, "", None, message)
+                error(kind, "", None, format!("the call {what} for more than {blocked_ms} ms"))
             }
         };
         self.faults.count(failed.kind);

@@ -29,7 +29,9 @@ pub struct Connector<'a> {
 impl Connector<'_> {
     /// The name that users and tests know it by.
     fn shown(&self) -> &str {
-        self.described.name.as_ref().unwrap_or(&self.name)
+        // All of an application's own connectors would have one name.
+        let uid = self.described.uid.as_ref().filter(|_| self.name == millrace::custom::CONNECTOR);
+        self.described.name.as_ref().or(uid).unwrap_or(&self.name)
     }
 
     fn folders(&self) -> Option<&Folders> {

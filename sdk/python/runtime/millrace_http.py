@@ -13,10 +13,18 @@ from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
+from urllib.error import URLError
 
 from millrace import services
 
 _OF_CONNECTION = {"connection", "content-length", "transfer-encoding"}
+
+
+class _RequestFailed(URLError, ConnectionError):
+    """``urllib`` wraps errors only while it sends, and here they come with the response. So this one is both."""
+
+    def __str__(self) -> str:
+        return str(self.args[0])
 
 
 class _Socket:
@@ -53,7 +61,7 @@ class _Socket:
         try:
             answer = json.loads(services.request(json.dumps({"http": request})))
         except services.ServiceError as error:
-            raise (TimeoutError if str(error).endswith("timed out") else ConnectionError)(str(error)) from None
+            raise (TimeoutError if str(error).endswith("timed out") else _RequestFailed)(str(error)) from None
         reason = next((status.phrase for status in HTTPStatus if status == answer["status"]), "")
         kept = [f"{name}: {value}" for name, value in answer["headers"] if name not in ("connection", "transfer-encoding")]
         text = "\r\n".join([f"HTTP/1.1 {answer['status']} {reason}", *kept, "connection: close", "", ""])
