@@ -14,5 +14,5 @@ mod time;
 
 pub use row::{Cell, Row, Span};
 pub use schema::{DEPTH_MAX, Field, Kind, PRECISION_MAX, RowType, Type};
-pub use text::{label, put_base64, put_decimal, put_integer, put_string, put_uuid, quoted};
+pub use text::{label, put_base64, put_decimal, put_front, put_integer, put_long, put_string, put_uuid, quoted};
 pub use time::{SECONDS_PER_DAY, civil_date, put_date, put_time_of_day, put_timestamp, split_instant};

@@ -31,6 +31,20 @@ impl Row {
     }
 }
 
+/// Compares a label of the usual length as two words that may overlap, instead of calling `memcmp`.
+#[inline]
+fn starts_with(text: &[u8], label: &[u8]) -> bool {
+    fn ends<const N: usize>(bytes: &[u8]) -> Option<(&[u8; N], &[u8; N])> {
+        bytes.first_chunk().zip(bytes.last_chunk())
+    }
+    text.get(..label.len()).is_some_and(|start| match label.len() {
+        4..8 => ends::<4>(start) == ends::<4>(label),
+        8..16 => ends::<8>(start) == ends::<8>(label),
+        16..=32 => ends::<16>(start) == ends::<16>(label),
+        _ => start == label,
+    })
+}
+
 struct Reader<'a> {
     text: &'a str,
     at: usize,
@@ -46,7 +60,7 @@ impl<'a> Reader<'a> {
         let (mut next, mut is_first) = (0, true);
         while self.has_more(b'}', &mut is_first)? {
             // Most programs write the fields in the order of the schema.
-            let position = match fields.get(next).filter(|field| self.rest().starts_with(&field.label)) {
+            let position = match fields.get(next).filter(|field| starts_with(self.rest(), &field.label)) {
                 Some(field) => {
                     self.at += field.label.len();
                     next
@@ -70,7 +84,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn value(&mut self, of: &Type) -> Result<Cell, String> {
         let kind = &of.kind;
         match (self.peek(), kind) {

@@ -32,6 +32,25 @@ pub fn put_string(out: &mut Vec<u8>, text: &str) {
     }
 }
 
+/// Appends the first `length` bytes of a block. A copy of constant length needs no call.
+#[inline]
+pub fn put_front<const N: usize>(out: &mut Vec<u8>, block: &[u8; N], length: usize) {
+    let end = out.len() + length;
+    out.extend_from_slice(block);
+    out.truncate(end);
+}
+
+/// As [`put_integer`], and faster for the many numbers that have up to four digits.
+#[inline]
+pub fn put_long(out: &mut Vec<u8>, number: i64) {
+    let Ok(small @ ..10_000) = u32::try_from(number.unsigned_abs()) else { return put_integer(out, number) };
+    let digits = u32::from_le_bytes([small / 1_000, small / 100 % 10, small / 10 % 10, small % 10].map(|it| it as u8));
+    let zeros = (digits | 1 << 24).trailing_zeros() / 8;
+    let (text, sign) = (u64::from((digits | 0x3030_3030) >> (8 * zeros)), u32::from(number < 0));
+    let signed = text << (8 * sign) | u64::from(u32::from(b'-') * sign);
+    put_front(out, &signed.to_le_bytes(), (4 - zeros + sign) as usize);
+}
+
 #[inline]
 pub fn put_integer(out: &mut Vec<u8>, number: impl itoa::Integer) {
     out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
@@ -62,5 +81,19 @@ pub fn put_uuid(out: &mut Vec<u8>, bytes: &[u8]) {
             out.push(b'-');
         }
         out.extend([DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_numbers_are_written_as_all_others() {
+        for number in (-10_100..10_100).chain([i64::MIN, i64::MAX, 1 << 32]) {
+            let mut out = b"x".to_vec();
+            put_long(&mut out, number);
+            assert_eq!(out, format!("x{number}").as_bytes());
+        }
     }
 }

@@ -6,7 +6,7 @@
 use millrace_types::RECORD_BYTES_MAX;
 
 use super::column::{Column, DAMAGED};
-use super::plan::{Node, Shape};
+use super::plan::{Label, Node, Shape};
 
 pub fn check_length(json: &[u8]) -> Result<(), String> {
     let too_long = || format!("as JSON it has more than {RECORD_BYTES_MAX} bytes");
@@ -14,10 +14,16 @@ pub fn check_length(json: &[u8]) -> Result<(), String> {
 }
 
 /// Appends a record, without its closing brace.
-pub fn put_fields(fields: &[(Vec<u8>, Node)], columns: &mut [Column], out: &mut Vec<u8>) -> Result<(), String> {
+pub fn put_fields(fields: &[(Label, Node)], columns: &mut [Column], out: &mut Vec<u8>) -> Result<(), String> {
     for (label, node) in fields {
-        out.extend_from_slice(label);
-        put(node, columns, out).map_err(|reason| format!("{} {reason}", String::from_utf8_lossy(&label[1..])))?;
+        label.put(out);
+        let column = &mut columns[node.columns.start];
+        // Most values are scalars that are not null, and need no call.
+        let put = match node.shape {
+            Shape::Scalar if column.definition() >= node.defined => column.put(out),
+            _ => put(node, columns, out),
+        };
+        put.map_err(|reason| format!("{} {reason}", String::from_utf8_lossy(&label.text[1..])))?;
     }
     Ok(())
 }

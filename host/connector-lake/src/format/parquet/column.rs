@@ -119,7 +119,7 @@ impl Column {
     }
 
     /// Appends the next value, which must not be null.
-    #[inline]
+    #[inline(always)]
     pub fn put(&mut self, out: &mut Vec<u8>) -> Result<(), String> {
         let (at, meaning) = (self.next_value, self.meaning);
         (self.next_level, self.next_value) = (self.next_level + 1, at + 1);

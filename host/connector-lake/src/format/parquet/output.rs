@@ -11,7 +11,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::{SchemaDescriptor, TypePtr};
 
 use super::schema::schema_of;
-use super::shred::{Column, Levels, Shredder};
+use super::shred::{Column, Shredder};
 use super::statistics::statistics_of;
 use crate::format::interface::{ColumnStatistics, Columns, Encoder, OutputFormat};
 
@@ -99,7 +99,7 @@ impl Encoder for ParquetEncoder {
         }
         let (cells, mut shredder) = (row.fields(), Shredder { row, columns: &mut self.columns, next: 0, bytes: 0 });
         for (position, field) in self.fields.iter() {
-            let shredded = shredder.value(&field.of, cells[position], Levels::default());
+            let shredded = shredder.field(&field.of, cells[position]);
             shredded.map_err(|reason| format!("{:?}: {reason}", field.name))?;
         }
         self.held_bytes += shredder.bytes;

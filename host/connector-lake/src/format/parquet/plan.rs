@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::ops::Range;
 
-use millrace_connectors::typed::label;
+use millrace_connectors::typed::{label, put_front};
 use parquet::basic::{ConvertedType, Repetition};
 use parquet::schema::types::{SchemaDescriptor, Type};
 
@@ -12,6 +12,28 @@ use super::scalar::Meaning;
 
 /// Maximum number of column names in an error.
 const NAMES_SHOWN_MAX: usize = 50;
+
+/// The text before a field: `{"NAME":` or `,"NAME":`.
+pub struct Label {
+    pub text: Vec<u8>,
+    /// The text with zeros after it, if it is short.
+    block: Option<[u8; 32]>,
+}
+
+impl Label {
+    fn new(text: Vec<u8>) -> Self {
+        let block = std::array::from_fn(|at| text.get(at).copied().unwrap_or(0));
+        Self { block: Some(block).filter(|block| text.len() <= block.len()), text }
+    }
+
+    #[inline]
+    pub fn put(&self, out: &mut Vec<u8>) {
+        match &self.block {
+            Some(block) => put_front(out, block, self.text.len()),
+            None => out.extend_from_slice(&self.text),
+        }
+    }
+}
 
 pub struct Node {
     /// The value is null below this definition level.
@@ -23,8 +45,7 @@ pub struct Node {
 
 pub enum Shape {
     Scalar,
-    /// Each field with the text before it: `{"NAME":` or `,"NAME":`.
-    Record(Vec<(Vec<u8>, Node)>),
+    Record(Vec<(Label, Node)>),
     /// A list, or a map if it has keys. It has items above the node's definition level, and further ones have this
     /// repetition level.
     Repeated {
@@ -35,7 +56,7 @@ pub enum Shape {
 }
 
 pub struct Plan {
-    pub fields: Vec<(Vec<u8>, Node)>,
+    pub fields: Vec<(Label, Node)>,
     /// The columns to read, each with its number in the file.
     pub columns: Vec<(usize, Meaning)>,
 }
@@ -65,7 +86,7 @@ impl Plan {
     }
 }
 
-fn labelled(nodes: Vec<(&str, Node)>) -> Result<Vec<(Vec<u8>, Node)>, String> {
+fn labelled(nodes: Vec<(&str, Node)>) -> Result<Vec<(Label, Node)>, String> {
     let mut names = HashSet::new();
     if let Some((name, _)) = nodes.iter().find(|(name, _)| !names.insert(*name)) {
         return Err(format!("the field {name:?} is there twice"));
@@ -74,7 +95,7 @@ fn labelled(nodes: Vec<(&str, Node)>) -> Result<Vec<(Vec<u8>, Node)>, String> {
         return Err("a group has no columns".to_owned());
     }
     let before = std::iter::once(b"{").chain(std::iter::repeat(b","));
-    Ok(before.zip(nodes).map(|(sign, (name, node))| ([&sign[..], &label(name)].concat(), node)).collect())
+    Ok(before.zip(nodes).map(|(sign, (name, node))| (Label::new([&sign[..], &label(name)].concat()), node)).collect())
 }
 
 fn is_repeated(field: &Type) -> bool {

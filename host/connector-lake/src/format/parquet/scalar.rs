@@ -2,8 +2,8 @@
 
 use millrace_connectors::formats::{format_decimal, put_float};
 use millrace_connectors::typed::{
-    SECONDS_PER_DAY, put_base64, put_date, put_decimal, put_integer, put_string, put_time_of_day, put_timestamp,
-    put_uuid, quoted, split_instant,
+    SECONDS_PER_DAY, put_base64, put_date, put_decimal, put_integer, put_long, put_string, put_time_of_day,
+    put_timestamp, put_uuid, quoted, split_instant,
 };
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit};
 use parquet::data_type::Int96;
@@ -11,6 +11,9 @@ use parquet::schema::types::Type;
 
 /// Maximum scale of a decimal: that of Arrow's widest.
 const SCALE_MAX: usize = 76;
+
+/// A text up to this length is checked byte by byte, which is faster than calling the vectorised checks.
+const SHORT_BYTES: usize = 16;
 
 /// The Julian day of the 1st of January 1970.
 const JULIAN_1970: i64 = 2_440_588;
@@ -69,7 +72,7 @@ impl Meaning {
     #[inline]
     pub fn put_i32(self, number: i32, out: &mut Vec<u8>) -> Result<(), String> {
         match self {
-            Self::Plain => put_integer(out, number),
+            Self::Plain => put_long(out, number.into()),
             Self::Unsigned => put_integer(out, number.cast_unsigned()),
             Self::Date => quoted(out, |out| put_date(out, number.into())),
             _ => return self.put_i64(number.into(), out),
@@ -77,7 +80,16 @@ impl Meaning {
         Ok(())
     }
 
+    #[inline]
     pub fn put_i64(self, number: i64, out: &mut Vec<u8>) -> Result<(), String> {
+        if self != Self::Plain {
+            return self.put_annotated(number, out);
+        }
+        put_long(out, number);
+        Ok(())
+    }
+
+    fn put_annotated(self, number: i64, out: &mut Vec<u8>) -> Result<(), String> {
         match self {
             Self::Unsigned => put_integer(out, number.cast_unsigned()),
             Self::Decimal(scale) => quoted(out, |out| put_decimal(out, number.into(), scale)),
@@ -92,7 +104,11 @@ impl Meaning {
     }
 
     pub fn put_bytes(self, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+        let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\');
         match (self, bytes) {
+            (Self::Text, _) if bytes.len() <= SHORT_BYTES && bytes.iter().all(is_plain) => {
+                quoted(out, |out| out.extend_from_slice(bytes));
+            }
             (Self::Text, _) => put_string(out, std::str::from_utf8(bytes).map_err(|_| "a string is not valid UTF-8")?),
             (Self::Decimal(scale), _) => put_string(out, &format_decimal(bytes, scale as i64)?),
             (Self::Uuid, _) => quoted(out, |out| put_uuid(out, bytes)),

@@ -38,7 +38,7 @@ pub struct Column {
 
 /// Where a value is in its row.
 #[derive(Clone, Copy, Default)]
-pub struct Levels {
+struct Levels {
     /// Number of the enclosing values that could have been null or empty.
     defined: i16,
     /// The repetition level of the first value in each column.
@@ -144,8 +144,22 @@ pub struct Shredder<'a> {
 }
 
 impl Shredder<'_> {
+    /// Adds a field of the row itself.
+    #[inline(always)]
+    pub fn field(&mut self, of: &Type, cell: Cell) -> Result<(), String> {
+        // Long integers are the most common values, and need no call.
+        let column = &mut self.columns[self.next];
+        let (Cell::Integer(number), Values::Int64(values)) = (cell, &mut column.values) else {
+            return self.value(of, cell, Levels::default());
+        };
+        values.push(number);
+        column.definitions.push(of.is_nullable.into());
+        (self.next, self.bytes) = (self.next + 1, self.bytes + size_of::<i64>() + size_of::<i16>());
+        Ok(())
+    }
+
     #[inline]
-    pub fn value(&mut self, of: &Type, cell: Cell, outer: Levels) -> Result<(), String> {
+    fn value(&mut self, of: &Type, cell: Cell, outer: Levels) -> Result<(), String> {
         let levels = Levels { defined: outer.defined + i16::from(of.is_nullable), ..outer };
         match cell {
             Cell::Null => self.absent(&of.kind, outer),
