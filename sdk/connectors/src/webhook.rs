@@ -68,7 +68,7 @@ impl Webhook {
         let mut headers = BTreeMap::from([("content-type", content_type), ("user-agent", "millrace")]);
         headers.extend(self.options.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         headers.insert("idempotency-key", &key);
-        let request = Request::new("POST", &self.options.url, body);
+        let request = Request { accepts_partial_body: true, ..Request::new("POST", &self.options.url, body) };
         let request = headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
         let Response { status, body, .. } = self.send(&request)?;
         if (200..300).contains(&status) {

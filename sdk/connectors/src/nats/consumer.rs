@@ -34,7 +34,7 @@ pub struct Consumer {
 pub struct Stored {
     pub message: Message,
     pub sequence: u64,
-    pub timestamp_ms: u64,
+    pub timestamp_ns: u64,
     /// The number of the consumer's messages after it.
     pub pending: u64,
 }
@@ -90,7 +90,7 @@ impl Consumer {
                     return Ok(Some("some of its messages do not arrive".to_owned()));
                 }
                 (self.delivered, self.is_next_large) = (number, false);
-                out.push(Stored { message, sequence, timestamp_ms: timestamp_ns / 1_000_000, pending });
+                out.push(Stored { message, sequence, timestamp_ns, pending });
             } else if let Some((status, text)) = message.status.filter(|_| message.subject == reply) {
                 self.is_next_large = out.is_empty() && !is_large && text.contains("Exceeds MaxBytes");
                 // After some messages, a status only says that the request has ended.

@@ -56,7 +56,9 @@ fn encode(headers: &BTreeMap<String, String>) -> Result<Vec<u8>> {
         return Ok(Vec::new());
     }
     let mut text = "NATS/1.0\r\n".to_owned();
-    for (name, value) in headers {
+    // Version 2.9 looks for the id only where its name first occurs, even if that is in another header's value.
+    let others = headers.iter().filter(|(name, _)| *name != MESSAGE_ID);
+    for (name, value) in headers.get_key_value(MESSAGE_ID).into_iter().chain(others) {
         let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b':');
         if !is_name || value.contains(['\r', '\n']) {
             return Err(Error::msg(format_args!("a record has the header {name:?}, whose name or value is not valid")));

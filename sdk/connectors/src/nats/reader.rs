@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use millrace::custom::{ConnectorContext, Polled, SourceReader};
 use millrace::{Error, Result};
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -49,8 +48,10 @@ enum Start {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Place {
     stream: String,
-    /// Tells the stream from an earlier one of its name.
+    /// When the stream says that it was created, which tells it from an earlier one of its name.
     created: String,
+    /// The sequence of the last message that was read, and when it was stored, in nanoseconds since 1970.
+    read: Option<(u64, u64)>,
     /// The sequence of the next message; 0 for whichever is the first.
     next: u64,
     /// The last sequence that a bounded source reads.
@@ -73,6 +74,25 @@ struct StreamConfig {
 struct StreamState {
     first_seq: u64,
     last_seq: u64,
+}
+
+#[derive(Deserialize)]
+struct Found {
+    message: FoundMessage,
+}
+
+#[derive(Deserialize)]
+struct FoundMessage {
+    seq: u64,
+    time: String,
+}
+
+impl FoundMessage {
+    /// Compares the seconds and their fraction, which no time zone changes.
+    fn was_stored_at(&self, ns: u64) -> bool {
+        let seconds = format!(":{:02}.{:09}", ns / 1_000_000_000 % 60, ns % 1_000_000_000);
+        self.time.contains(seconds.trim_end_matches('0').trim_end_matches('.'))
+    }
 }
 
 pub struct Reader {
@@ -122,6 +142,26 @@ impl Reader {
         if self.options.bounded { place.last.saturating_add(1) } else { u64::MAX }
     }
 
+    /// Returns the first message from a sequence on, of one subject or of all.
+    fn find(&mut self, from: u64, subject: Option<String>) -> Result<Option<FoundMessage>> {
+        let request = json!({ "seq": from.max(1), "next_by_subj": subject.as_deref().unwrap_or(">") });
+        let name = &self.options.stream;
+        match self.client.request::<Found>(&format!("STREAM.MSG.GET.{name}"), &request)? {
+            Ok(found) => Ok(Some(found.message)),
+            Err(error) if error.err_code == NO_MESSAGE => Ok(None),
+            Err(error) => Err(self.client.wire.error(format_args!("cannot search {name}: {}", error.description))),
+        }
+    }
+
+    /// A stream's time of creation also changes when it is updated between two restarts of its server. So the last
+    /// message that was read decides, unless it is gone.
+    fn is_same_stream(&mut self, stream: &StreamInfo, place: &Place) -> Result<bool> {
+        let Some((sequence, stored_ns)) = place.read.filter(|_| stream.created != place.created) else {
+            return Ok(stream.created == place.created);
+        };
+        Ok(self.find(sequence, None)?.is_none_or(|found| found.seq != sequence || found.was_stored_at(stored_ns)))
+    }
+
     /// Creates a consumer that begins at `place`, and moves that past messages that are gone.
     fn seek(&mut self, place: &mut Place) -> Result<Consumer> {
         if place.stream != self.options.stream {
@@ -131,11 +171,12 @@ impl Reader {
             )));
         }
         let stream = self.stream()?;
-        if stream.created != place.created || stream.state.last_seq.saturating_add(1) < place.next {
+        if stream.state.last_seq.saturating_add(1) < place.next || !self.is_same_stream(&stream, place)? {
             let lost = format!("the stream {} was created again or set back, and may have lost messages", place.stream);
             self.options.lost_messages.report(&self.context, &lost)?;
-            *place = Place { created: stream.created.clone(), next: 0, last: stream.state.last_seq, ..place.clone() };
+            *place = Place { read: None, next: 0, last: stream.state.last_seq, ..place.clone() };
         }
+        place.created.clone_from(&stream.created);
         self.check_dropped(&stream, place, u64::MAX)?;
         let first = place.next.max(stream.state.first_seq).max(1);
         // A job that has read nothing begins with whichever message is the first when it is delivered.
@@ -156,34 +197,41 @@ impl Reader {
     }
 
     /// Moves `place` past the messages of other subjects, of which a consumer tells nothing. Otherwise a bounded source
-    /// would not end, and their removal would count as a loss.
-    fn pass_others(&mut self, place: &mut Place) -> Result<()> {
+    /// would not end, and their removal would count as a loss. Returns whether there is a message for this reader.
+    fn pass_others(&mut self, place: &mut Place) -> Result<bool> {
         let now_ms = self.context.now_ms();
         if now_ms.abs_diff(self.progress_asked_ms) < PROGRESS_INTERVAL_MS {
-            return Ok(());
+            return Ok(false);
         }
         self.progress_asked_ms = now_ms;
         let end = self.stream()?.state.last_seq + 1;
         if end <= place.next {
-            return Ok(());
+            return Ok(false);
         }
-        let request =
-            json!({ "seq": place.next.max(1), "next_by_subj": self.options.subject.as_deref().unwrap_or(">") });
-        match self.client.request::<IgnoredAny>(&format!("STREAM.MSG.GET.{}", place.stream), &request)? {
-            Ok(_) => Ok(()),
-            Err(error) if error.err_code == NO_MESSAGE => self.skip(place, end, &mut None),
-            Err(error) => {
-                Err(self.client.wire.error(format_args!("cannot search {}: {}", place.stream, error.description)))
+        match self.find(place.next, self.options.subject.clone())? {
+            Some(found) => Ok(found.seq < end),
+            None => self.skip(place, end, &mut None).map(|()| false),
+        }
+    }
+
+    /// Returns whether the consumer has left out a message. In version 2.9, a purge of any subject can make it jump.
+    fn has_jumped(&mut self, place: &mut Place, fetched: &[Stored]) -> Result<bool> {
+        match fetched.first() {
+            None => self.pass_others(place),
+            Some(first) if first.sequence <= place.next => Ok(false),
+            Some(first) => {
+                let found = self.find(place.next, self.options.subject.clone())?;
+                Ok(found.is_some_and(|found| found.seq < first.sequence))
             }
         }
     }
 
-    fn record(&self, Stored { message, sequence, timestamp_ms, .. }: Stored) -> Vec<u8> {
+    fn record(&self, Stored { message, sequence, timestamp_ns, .. }: Stored) -> Vec<u8> {
         if !self.options.envelope {
             return message.payload;
         }
         let (subject, headers) = (message.subject, message.headers);
-        let fields = json!({ "subject": subject, "headers": headers, "sequence": sequence, "timestamp": timestamp_ms });
+        let fields = json!({ "subject": subject, "headers": headers, "sequence": sequence, "timestamp": timestamp_ns / 1_000_000 });
         envelope::wrap(fields, &message.payload)
     }
 }
@@ -197,7 +245,13 @@ impl SourceReader for Reader {
             Start::Earliest => 0,
             Start::Latest => last + 1,
         };
-        Ok(vec![serde_json::to_string(&Place { stream: self.options.stream.clone(), created, next, last })?])
+        Ok(vec![serde_json::to_string(&Place {
+            stream: self.options.stream.clone(),
+            created,
+            read: None,
+            next,
+            last,
+        })?])
     }
 
     fn poll(&mut self, split: &str, offset: &str, _bytes_max: usize) -> Result<Polled<Vec<u8>>> {
@@ -207,8 +261,9 @@ impl SourceReader for Reader {
         let (mut fetched, mut records, mut stream) = (Vec::new(), Vec::new(), None);
         let fault = consumer.fetch(&mut self.client, &mut fetched)?;
         let is_idle = fetched.last().is_none_or(|last| last.pending == 0);
-        if fetched.is_empty() && fault.is_none() {
-            self.pass_others(&mut place)?;
+        if (fault.is_none() || !fetched.is_empty()) && self.has_jumped(&mut place, &fetched)? {
+            // The next consumer begins where this one should have gone on.
+            return Ok(Polled::idle(records, serde_json::to_string(&place)?, IDLE));
         }
         self.lost_consumers = if fault.is_some() && fetched.is_empty() { self.lost_consumers + 1 } else { 0 };
         if let Some(reason) = fault.as_ref().filter(|_| self.lost_consumers >= LOST_CONSUMERS_MAX) {
@@ -222,7 +277,7 @@ impl SourceReader for Reader {
             }
             self.skip(&mut place, stored.sequence, &mut stream)?;
             if stored.sequence < self.end(&place) {
-                place.next += 1;
+                (place.next, place.read) = (place.next + 1, Some((stored.sequence, stored.timestamp_ns)));
                 records.push(self.record(stored));
             }
         }

@@ -45,7 +45,7 @@ pub fn send(request: &Request) -> Result<Response> {
     drop(stream);
     let _ = OutgoingBody::finish(body, None);
     pending.subscribe().block();
-    read(&pending.get().unwrap_or(Err(())).map_err(invalid)?.map_err(failed)?)
+    read(&pending.get().unwrap_or(Err(())).map_err(invalid)?.map_err(failed)?, request.accepts_partial_body)
 }
 
 fn headers(given: &[(String, Vec<u8>)]) -> Result<Fields> {
@@ -60,7 +60,7 @@ fn headers(given: &[(String, Vec<u8>)]) -> Result<Fields> {
     Ok(headers)
 }
 
-fn read(response: &IncomingResponse) -> Result<Response> {
+fn read(response: &IncomingResponse, accepts_partial_body: bool) -> Result<Response> {
     let taken = |()| Error::msg("the response was read twice");
     let incoming = response.consume().map_err(taken)?;
     let stream = incoming.stream().map_err(taken)?;
@@ -69,7 +69,11 @@ fn read(response: &IncomingResponse) -> Result<Response> {
         match stream.blocking_read(READ_BYTES) {
             Ok(more) => body.extend(more),
             Err(StreamError::Closed) => break,
-            Err(StreamError::LastOperationFailed(error)) => return Err(Error::msg(error.to_debug_string())),
+            Err(_) if accepts_partial_body => break,
+            Err(StreamError::LastOperationFailed(error)) => {
+                // The host's backtrace may follow.
+                return Err(Error::msg(error.to_debug_string().lines().next().unwrap_or_default()));
+            }
         }
     }
     Ok(Response { status: response.status(), headers: response.headers().entries(), body })

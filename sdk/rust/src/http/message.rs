@@ -17,6 +17,8 @@ pub struct Request {
     pub body: Vec<u8>,
     /// The time limit, if it is below the host's 30 s.
     pub timeout: Option<Duration>,
+    /// Whether a response counts even if its body breaks off. It then has the part that has arrived.
+    pub accepts_partial_body: bool,
 }
 
 /// A response, with any status.
@@ -33,7 +35,14 @@ pub struct Response {
 impl Request {
     /// Creates a request without headers.
     pub fn new(method: impl Into<String>, url: impl Into<String>, body: impl Into<Vec<u8>>) -> Self {
-        Self { method: method.into(), url: url.into(), headers: Vec::new(), body: body.into(), timeout: None }
+        Self {
+            method: method.into(),
+            url: url.into(),
+            headers: Vec::new(),
+            body: body.into(),
+            timeout: None,
+            accepts_partial_body: false,
+        }
     }
 
     /// Adds a header.

@@ -13,6 +13,8 @@ async def main(port, authority, command, argument=None):
     streams = client.jetstream(timeout=60)
     if command == "create":
         await streams.add_stream(name="events", subjects=["events.>"])
+    elif command == "update":
+        await streams.update_stream(name="events", subjects=["events.>", "more"])
     elif command == "publish":
         for line in sys.stdin.buffer.read().splitlines():
             # Messages of another subject leave gaps in the sequence.

@@ -68,6 +68,9 @@ async fn the_source_reads_each_message_once_and_reports_dropped_ones() -> Result
     rows_with(&output, &all[..1]).await?;
     setup.client(&["publish"], &all[3_000..6_000])?;
     setup.cluster.kill_and_restart()?;
+    // An update between two restarts changes the time at which the stream claims to have been created.
+    setup.broker.restart().await?;
+    setup.client(&["update"], &[])?;
     setup.broker.restart().await?;
     setup.client(&["publish"], &all[6_000..])?;
     assert!(rows_with(&output, &all).await? == all);
