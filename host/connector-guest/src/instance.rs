@@ -1,6 +1,6 @@
 //! An instance that its task and a ticker share, so that a connector is also called while the task waits.
 //!
-//! Invariant: a failure of the ticker's call is the result of the task's next call.
+//! Invariant: a failure of the ticker's call ends the task, and is the result of any call that the task still makes.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -98,8 +98,7 @@ async fn tick<T: Ticked>(guarded: Arc<Mutex<Guarded<T>>>, mut woken: mpsc::Recei
         let ns = u64::try_from(connector.instance().cpu_time().saturating_sub(before).as_nanos()).unwrap_or(u64::MAX);
         BLOCKING_NS.with(|account| account.fetch_add(ns, Ordering::Relaxed));
         if let Err(error) = called {
-            log.warn(&format!("the connector has failed, and so will the task's next call: {error}"));
-            *failure = Some(error.into());
+            log.fail(failure.insert(error.into()).clone());
             return;
         }
     }

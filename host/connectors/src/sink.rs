@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_types::{CheckpointId, CrashPoints, JobId, NodeId, SnapshotKind, Timestamp};
+use millrace_types::{CheckpointId, CrashPoints, Failure, JobId, NodeId, SnapshotKind, Timestamp};
 use millrace_wire::BatchView;
 
 use crate::{ConnectorError, Reach};
@@ -29,6 +29,11 @@ pub trait TaskLog: Send + Sync {
     /// Appends a warning.
     fn warn(&self, text: &str) {
         self.line(text);
+    }
+
+    /// Reports a failure between the task's calls, which ends the task even if it has no input.
+    fn fail(&self, failure: Failure) {
+        self.warn(&failure.message);
     }
 }
 

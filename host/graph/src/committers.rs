@@ -5,7 +5,6 @@
 
 use millrace_types::NodeId;
 
-use crate::job_graph::JobVertex;
 use crate::stream_graph::{Format, NativeConnector, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
 
 /// Follows the name of a sink's connector in the name of its committer's.
@@ -16,14 +15,6 @@ impl NativeConnector {
     pub fn committed_sink(&self) -> Option<Self> {
         let connector = self.connector.strip_suffix(COMMITTER)?.to_owned();
         Some(Self { connector, options: self.options.clone() })
-    }
-}
-
-impl JobVertex {
-    /// Returns whether this is the committer of a sink.
-    pub fn is_committer(&self) -> bool {
-        let mut connectors = self.nodes.iter().filter_map(|(_, node)| node.kind.native_connector());
-        connectors.any(|native| native.connector.ends_with(COMMITTER))
     }
 }
 

@@ -35,6 +35,7 @@ use crate::run::outlet::{ChainTarget, OpenEdge, Outlet, Reader, Route};
 use crate::run::restore::{self, GuestState};
 use crate::run::segment::{NativeSink, NativeSource, Segment, SourceProgress};
 use crate::run::shared::{TaskError, TaskShared};
+use crate::run::stop::Stop;
 use crate::run::uploads::{Chains, TaskCopies};
 
 /// Resources that all tasks of a TaskManager share.
@@ -85,6 +86,10 @@ impl TaskLog for ConnectorLog {
 
     fn warn(&self, text: &str) {
         self.shared.line(Level::Warn, &self.name, text);
+    }
+
+    fn fail(&self, failure: Failure) {
+        self.shared.stopper.stop(Stop::Fail(failure.in_operator(&self.name)));
     }
 }
 

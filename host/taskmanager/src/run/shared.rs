@@ -10,6 +10,7 @@ use millrace_types::{AttemptId, Failure, FailureKind, Quota, SteadyClock, Timest
 use crate::allowance::Allowance;
 use crate::log::{Level, TaskLog};
 use crate::metrics::TaskMetrics;
+use crate::run::stop::{StopSignal, Stopper, stop_signal};
 
 /// How often a task that keeps pausing says so.
 const PAUSE_LOG_INTERVAL: Duration = Duration::from_secs(600);
@@ -73,12 +74,16 @@ pub(crate) struct TaskShared {
     pause_logged_at: Mutex<Option<Instant>>,
     /// The full error of a host function that failed a guest's call.
     cause: Mutex<Option<TaskError>>,
+    /// Lets a connector fail the task from its own background work.
+    pub stopper: Stopper,
+    pub failed: StopSignal,
 }
 
 impl TaskShared {
     pub(crate) fn new(attempt: AttemptId, metrics: Arc<TaskMetrics>, log: TaskLog) -> Self {
         let (allowance, pause_logged_at, cause) = Default::default();
-        Self { attempt, metrics, log, allowance, pause_logged_at, cause }
+        let (stopper, failed) = stop_signal();
+        Self { attempt, metrics, log, allowance, pause_logged_at, cause, stopper, failed }
     }
 
     pub(crate) fn with_allowance(self, allowance: Allowance) -> Self {

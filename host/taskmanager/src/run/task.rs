@@ -78,13 +78,14 @@ pub(crate) async fn run_task(
     let log = logs.open(key, task.vertex.parallelism).await;
     let allowance = environment.allowances.of(&task.tenant, &task.settings.tenant, &environment.sandbox);
     let shared = Arc::new(TaskShared::new(attempt, Arc::clone(&links.metrics), log).with_allowance(allowance));
-    let mut stop = links.stop.clone();
+    let (mut stop, mut failed) = (links.stop.clone(), shared.failed.clone());
     let outcome = match Body::prepare(&environment, &task, &mut links) {
         Err(error) => Outcome::Ended(Err(error)),
         Ok(mut body) => {
             let outcome = tokio::select! {
                 biased;
                 reason = stop.stopped() => Outcome::Stopped(reason),
+                reason = failed.stopped() => Outcome::Stopped(reason),
                 result = metered(&shared, Box::pin(body.live(&environment, &task, &shared, &links))) => Outcome::Ended(result),
             };
             if !matches!(outcome, Outcome::Ended(Ok(()))) {

@@ -110,5 +110,12 @@ async fn the_sink_publishes_each_envelope_to_its_topic() -> Result<()> {
     };
     let expected: String = payloads.iter().enumerate().map(shown).collect();
     assert!(subscribe(&["-v", "-C", &payloads.len().to_string(), "-W", "60"])? == expected);
+
+    // Without input or checkpoints, only the ticker can notice that the broker has gone.
+    let from = format!(r#"paths = [{:?}], monitor-interval = "1 h""#, folder.path().join("in"));
+    let job = cluster.run(&Pipe::new(("file", &from), ("mqtt", &to)).write(folder.path())?, Run::default()).await?;
+    subscribe(&["-C", &payloads.len().to_string(), "-W", "60"])?;
+    drop(broker);
+    assert!(cluster.wait_failed(&job).await?.contains("127.0.0.1"));
     Ok(())
 }
