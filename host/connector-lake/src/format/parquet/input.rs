@@ -13,12 +13,12 @@ use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
 use super::assemble::{check_length, put_fields};
 use super::column::Column;
 use super::footer::{self, Fault};
+use super::page_limits::BATCH_ROWS_MAX;
 use super::pages::{Held, Pages, place_of};
 use super::plan::Plan;
 use crate::format::interface::{InputFormat, Piece, Position, Rows};
 
-/// Maximum number of rows in a batch, and the size that a batch aims at if rows are long, in bytes.
-const BATCH_ROWS_MAX: u64 = 1024;
+/// The size that a batch aims at if rows are long, in bytes.
 const BATCH_BYTES: u64 = 4 * 1024 * 1024;
 
 /// How far all columns together read ahead, in bytes.

@@ -12,6 +12,9 @@ use parquet::schema::types::ColumnDescriptor;
 /// Maximum length of a page before and after decompression, in bytes. Writers aim at 1 MiB.
 pub const PAGE_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
+/// Maximum number of rows that are decoded at once.
+pub const BATCH_ROWS_MAX: u64 = 1024;
+
 /// Maximum number of values in a page of lengths. The library decodes them all at once, to four bytes each.
 const LENGTHS_MAX: u32 = 16_000_000;
 
@@ -67,8 +70,10 @@ pub fn check_counts(page: &Page, column: &ColumnDescriptor) -> Result<u64> {
     if rest.is_empty() {
         return Ok(0);
     }
-    let prefixes = if lists == 2 { sum_of_deltas(&mut rest, count_max) } else { Some(0) };
-    prefixes.filter(|_| sum_of_deltas(&mut rest, count_max).is_some()).ok_or_else(damaged)
+    let prefixes = if lists == 2 { sum_of_deltas(&mut rest, count_max) } else { Some((0, 0)) };
+    let (sum, longest) = prefixes.filter(|_| sum_of_deltas(&mut rest, count_max).is_some()).ok_or_else(damaged)?;
+    // The library builds the values of one batch at a time, and in a list, a row may have all of them.
+    Ok(if column.max_rep_level() > 0 { sum } else { sum.min(longest * BATCH_ROWS_MAX) })
 }
 
 /// Returns whether a column's values refer to their page, and so keep it in memory.
@@ -98,13 +103,13 @@ fn values_of<'a>(page: &'a Page, column: &ColumnDescriptor) -> Option<&'a [u8]> 
     }
 }
 
-/// Takes a list of lengths in `DELTA_BINARY_PACKED`, and returns their sum. `None` if it is damaged, or too long.
-fn sum_of_deltas(rest: &mut &[u8], count_max: u64) -> Option<u64> {
+/// Takes a list of lengths in `DELTA_BINARY_PACKED`, and returns their sum and the greatest. `None` if it is damaged.
+fn sum_of_deltas(rest: &mut &[u8], count_max: u64) -> Option<(u64, u64)> {
     // Lengths have 32 bits, and their arithmetic wraps around.
     let signed = |zigzag: u64| (zigzag >> 1 ^ (zigzag & 1).wrapping_neg()) as u32;
     let (block, miniblocks, count, mut length) = (number(rest)?, number(rest)?, number(rest)?, signed(number(rest)?));
     let per_miniblock = block.checked_div(miniblocks).filter(|numbers| *numbers > 0 && count <= count_max)?;
-    let (mut left, mut sum) = (count.saturating_sub(1), u64::from(length));
+    let (mut left, mut sum, mut longest) = (count.saturating_sub(1), u64::from(length), length);
     while left > 0 {
         let least = signed(number(rest)?);
         for bits in rest.split_off(..usize::try_from(miniblocks).ok()?)?.iter().map(|bits| u64::from(*bits)) {
@@ -115,14 +120,14 @@ fn sum_of_deltas(rest: &mut &[u8], count_max: u64) -> Option<u64> {
                 let bytes = rest.iter().skip((at / 8) as usize).take(5);
                 let packed = bytes.rfold(0, |word, byte| word << 8 | u64::from(*byte)) >> (at % 8);
                 length = length.wrapping_add(least).wrapping_add((packed & ((1 << bits.min(32)) - 1)) as u32);
-                sum += u64::from(length);
+                (sum, longest) = (sum + u64::from(length), longest.max(length));
             }
             // Some writers do not pad the last miniblock.
             *rest = rest.get(usize::try_from(per_miniblock.checked_mul(bits)? / 8).ok()?..).unwrap_or_default();
             left = left.saturating_sub(per_miniblock);
         }
     }
-    Some(sum)
+    Some((sum, longest.into()))
 }
 
 /// Takes an unsigned number of seven bits a byte.

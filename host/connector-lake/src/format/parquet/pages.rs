@@ -18,7 +18,8 @@ use super::page_limits::{PAGE_BYTES_MAX, check_counts, decompress, holds_bytes, 
 use crate::format::interface::Piece;
 use crate::format::window::Window;
 
-/// Maximum length of the current pages and dictionaries of all columns, in bytes.
+/// Maximum length of the current pages and dictionaries of all columns, in bytes. The pages that a batch has passed,
+/// and the entries of the dictionaries, may each take as much again.
 const HELD_BYTES_MAX: u64 = 512 * 1024 * 1024;
 
 /// Maximum number of values in the pages of lists and maps that one batch of rows begins, in all columns. A few bytes
@@ -42,15 +43,25 @@ pub struct Held {
     /// The values of repeated columns in the batch.
     repeated: AtomicU64,
     bytes: AtomicU64,
-    /// The part of `bytes` in pages that only the batch's values still need.
+    /// The earlier pages that the batch's values may still refer to, in bytes.
     passed: AtomicU64,
+    /// The decoded entries of dictionaries, in bytes.
+    entries: AtomicU64,
 }
 
 impl Held {
     pub fn begin_batch(&self) {
         self.repeated.store(0, Ordering::Relaxed);
-        self.bytes.fetch_sub(self.passed.swap(0, Ordering::Relaxed), Ordering::Relaxed);
+        self.passed.store(0, Ordering::Relaxed);
     }
+}
+
+fn hold(held: &AtomicU64, bytes: u64) -> Result<()> {
+    if held.fetch_add(bytes, Ordering::Relaxed) + bytes <= HELD_BYTES_MAX {
+        return Ok(());
+    }
+    let reason = format!("the pages of all columns have more than {HELD_BYTES_MAX} bytes: read fewer \"columns\"");
+    Err(ParquetError::General(reason))
 }
 
 pub struct Pages {
@@ -92,19 +103,16 @@ impl PageReader for Pages {
     fn get_next_page(&mut self) -> Result<Option<Page>> {
         let Some(mut page) = self.pages.get_next_page()? else { return Ok(None) };
         self.compression.map_or(Ok(()), |codec| decompress(&mut page, codec))?;
-        let bytes = page.buffer().len() as u64 + check_counts(&page, &self.column)?;
-        let values = u64::from(page.num_values());
-        if !page.is_dictionary_page() {
-            let passed = std::mem::replace(&mut self.page_bytes, bytes);
-            match holds_bytes(&self.column) {
-                true => self.held.passed.fetch_add(passed, Ordering::Relaxed),
-                false => self.held.bytes.fetch_sub(passed, Ordering::Relaxed),
-            };
-        }
-        if self.held.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes > HELD_BYTES_MAX {
-            return Err(ParquetError::General(format!(
-                "the pages of all columns have more than {HELD_BYTES_MAX} bytes"
-            )));
+        let (values, decoded) = (u64::from(page.num_values()), check_counts(&page, &self.column)?);
+        let bytes = page.buffer().len() as u64;
+        if page.is_dictionary_page() {
+            hold(&self.held.entries, decoded)?;
+            hold(&self.held.bytes, bytes)?;
+        } else {
+            let passed = std::mem::replace(&mut self.page_bytes, bytes + decoded);
+            self.held.bytes.fetch_sub(passed, Ordering::Relaxed);
+            hold(&self.held.bytes, self.page_bytes)?;
+            hold(&self.held.passed, if holds_bytes(&self.column) { passed } else { 0 })?;
         }
         let is_repeated = self.column.max_rep_level() > 0;
         if is_repeated && self.held.repeated.fetch_add(values, Ordering::Relaxed) + values > REPEATED_VALUES_MAX {
