@@ -4,6 +4,7 @@ mod client;
 mod consumer;
 mod publisher;
 mod reader;
+mod time;
 
 pub use publisher::Publisher;
 pub use reader::Reader;

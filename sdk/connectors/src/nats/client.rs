@@ -14,6 +14,9 @@ use crate::broker::{ANSWER_TIMEOUT, Broker, MESSAGE_BYTES_MAX, Wire};
 /// Maximum length of a line of the protocol, in bytes.
 const LINE_BYTES_MAX: usize = 64 * 1024;
 
+/// Maximum size of what the server delivers, in bytes. An answer of the API may have a message in base64.
+const RECEIVED_BYTES_MAX: usize = MESSAGE_BYTES_MAX / 2 * 3;
+
 /// The status of a reply if nobody listens to the request's subject.
 pub const NO_RESPONDERS: u16 = 503;
 
@@ -167,11 +170,11 @@ impl Client {
         let mut size = || words.pop().and_then(|word| word.parse::<usize>().ok());
         let sizes = size().and_then(|all| Some((all, if has_headers { size()? } else { 0 })));
         let Some((all, head)) =
-            sizes.filter(|(all, head)| head <= all && *all <= MESSAGE_BYTES_MAX && words.len() >= 2)
+            sizes.filter(|(all, head)| head <= all && *all <= RECEIVED_BYTES_MAX && words.len() >= 2)
         else {
             return Err(self
                 .wire
-                .error(format_args!("has sent a malformed message, or one above {MESSAGE_BYTES_MAX} bytes")));
+                .error(format_args!("has sent a malformed message, or one above {RECEIVED_BYTES_MAX} bytes")));
         };
         while self.wire.unread().len() < line_bytes + all + 2 {
             if !self.wire.fill(timeout)? {

@@ -27,7 +27,7 @@ pub struct Consumer {
     delivered: u64,
     batch: usize,
     /// Whether the next message exceeds [`BATCH_BYTES`].
-    is_next_large: bool,
+    pub is_next_large: bool,
 }
 
 /// A message of a stream.

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::client::Client;
 use super::consumer::{Consumer, Stored};
+use super::time::parse_ns;
 use crate::broker::{Broker, IDLE, Lost};
 use crate::envelope;
 
@@ -50,12 +51,23 @@ struct Place {
     stream: String,
     /// When the stream says that it was created, which tells it from an earlier one of its name.
     created: String,
-    /// The sequence of the last message that was read, and when it was stored, in nanoseconds since 1970.
+    /// The sequence of the last message that was read or left out, and when it was stored, in nanoseconds since 1970.
     read: Option<(u64, u64)>,
     /// The sequence of the next message; 0 for whichever is the first.
     next: u64,
     /// The last sequence that a bounded source reads.
     last: u64,
+}
+
+impl Place {
+    /// A stream's time of creation also changes when it is updated between two restarts of its server. Then the first
+    /// message decides: in a new stream, it is younger than all that were read from the old one.
+    fn is_in(&self, stream: &StreamInfo) -> bool {
+        let StreamState { first_seq, first_ts, .. } = &stream.state;
+        let is_older =
+            |(sequence, read_ns)| *first_seq > sequence || parse_ns(first_ts).is_some_and(|ns| ns <= read_ns);
+        stream.created == self.created || self.read.is_some_and(is_older)
+    }
 }
 
 #[derive(Deserialize)]
@@ -74,6 +86,8 @@ struct StreamConfig {
 struct StreamState {
     first_seq: u64,
     last_seq: u64,
+    first_ts: String,
+    last_ts: String,
 }
 
 #[derive(Deserialize)]
@@ -84,15 +98,6 @@ struct Found {
 #[derive(Deserialize)]
 struct FoundMessage {
     seq: u64,
-    time: String,
-}
-
-impl FoundMessage {
-    /// Compares the seconds and their fraction, which no time zone changes.
-    fn was_stored_at(&self, ns: u64) -> bool {
-        let seconds = format!(":{:02}.{:09}", ns / 1_000_000_000 % 60, ns % 1_000_000_000);
-        self.time.contains(seconds.trim_end_matches('0').trim_end_matches('.'))
-    }
 }
 
 pub struct Reader {
@@ -153,15 +158,6 @@ impl Reader {
         }
     }
 
-    /// A stream's time of creation also changes when it is updated between two restarts of its server. So the last
-    /// message that was read decides, unless it is gone.
-    fn is_same_stream(&mut self, stream: &StreamInfo, place: &Place) -> Result<bool> {
-        let Some((sequence, stored_ns)) = place.read.filter(|_| stream.created != place.created) else {
-            return Ok(stream.created == place.created);
-        };
-        Ok(self.find(sequence, None)?.is_none_or(|found| found.seq != sequence || found.was_stored_at(stored_ns)))
-    }
-
     /// Creates a consumer that begins at `place`, and moves that past messages that are gone.
     fn seek(&mut self, place: &mut Place) -> Result<Consumer> {
         if place.stream != self.options.stream {
@@ -171,7 +167,7 @@ impl Reader {
             )));
         }
         let stream = self.stream()?;
-        if stream.state.last_seq.saturating_add(1) < place.next || !self.is_same_stream(&stream, place)? {
+        if stream.state.last_seq.saturating_add(1) < place.next || !place.is_in(&stream) {
             let lost = format!("the stream {} was created again or set back, and may have lost messages", place.stream);
             self.options.lost_messages.report(&self.context, &lost)?;
             *place = Place { read: None, next: 0, last: stream.state.last_seq, ..place.clone() };
@@ -240,18 +236,12 @@ impl SourceReader for Reader {
     type Record = Vec<u8>;
 
     fn splits(&mut self) -> Result<Vec<String>> {
-        let StreamInfo { created, state: StreamState { last_seq: last, .. }, .. } = self.stream()?;
-        let next = match self.options.start {
-            Start::Earliest => 0,
-            Start::Latest => last + 1,
+        let StreamInfo { created, state: StreamState { last_seq: last, last_ts, .. }, .. } = self.stream()?;
+        let (next, read) = match self.options.start {
+            Start::Earliest => (0, None),
+            Start::Latest => (last + 1, parse_ns(&last_ts).map(|ns| (last, ns))),
         };
-        Ok(vec![serde_json::to_string(&Place {
-            stream: self.options.stream.clone(),
-            created,
-            read: None,
-            next,
-            last,
-        })?])
+        Ok(vec![serde_json::to_string(&Place { stream: self.options.stream.clone(), created, read, next, last })?])
     }
 
     fn poll(&mut self, split: &str, offset: &str, _bytes_max: usize) -> Result<Polled<Vec<u8>>> {
@@ -261,7 +251,8 @@ impl SourceReader for Reader {
         let (mut fetched, mut records, mut stream) = (Vec::new(), Vec::new(), None);
         let fault = consumer.fetch(&mut self.client, &mut fetched)?;
         let is_idle = fetched.last().is_none_or(|last| last.pending == 0);
-        if (fault.is_none() || !fetched.is_empty()) && self.has_jumped(&mut place, &fetched)? {
+        let has_answered = !fetched.is_empty() || (fault.is_none() && !consumer.is_next_large);
+        if has_answered && self.has_jumped(&mut place, &fetched)? {
             // The next consumer begins where this one should have gone on.
             return Ok(Polled::idle(records, serde_json::to_string(&place)?, IDLE));
         }
