@@ -137,7 +137,7 @@ onCluster("every page fits its window, can be used without eyes or mouse, and ha
     "submit-connectors": prepared("submit", async (page) => {
       const connectors = page.getByTestId("connectors");
       await connectors.getByText("kafka source").click();
-      await connectors.getByText("topics list of texts", { exact: false }).waitFor();
+      await connectors.getByText("topics list of texts", { exact: true }).waitFor();
     }),
     "submit-bundle": `submit?bundle=${faulty}`,
     ...Object.fromEntries(tabs.map((tab) => [`job-${tab}`, `job/${running}/${tab}`])),
