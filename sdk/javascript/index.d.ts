@@ -196,7 +196,7 @@ export interface SinkWriter<T> {
   prepare?(transaction: string): Awaitable<string | void>;
   /** Makes a prepared transaction visible. The call may be repeated, also in another subtask, and must then change nothing. */
   commit?(transaction: string, prepared: string): unknown;
-  /** Returns the uncommitted transactions in the target, whoever has written them. Those that are lost get aborted. */
+  /** Returns the uncommitted transactions in the target, of any writer. The host aborts those that no checkpoint has. */
   recover?(): Awaitable<readonly string[]>;
   /** Discards an uncommitted transaction. The call may be repeated. */
   abort?(transaction: string): unknown;

@@ -37,7 +37,7 @@ func inConnector(t *testing.T, f func(*millrace.ConnectorContext)) {
 	}
 }
 
-// echoing returns the address of a server that sends back so many bytes, and then closes the connection.
+// echoing returns the address of a server that sends back this many bytes, and then closes the connection.
 func echoing(t *testing.T, count int) string {
 	server := must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { server.Close() })
