@@ -3,12 +3,15 @@
 
 mod assemble;
 mod column;
+mod dictionary;
 mod footer;
+mod group;
 mod input;
 mod output;
 mod page_limits;
 mod pages;
 mod plan;
+mod rendered;
 mod scalar;
 mod schema;
 mod shred;

@@ -13,19 +13,17 @@ pub fn check_length(json: &[u8]) -> Result<(), String> {
     if json.len() > RECORD_BYTES_MAX as usize { Err(too_long()) } else { Ok(()) }
 }
 
-/// Appends a record, without its closing brace.
-pub fn put_fields(fields: &[(Label, Node)], columns: &mut [Column], out: &mut Vec<u8>) -> Result<(), String> {
-    for (label, node) in fields {
-        label.put(out);
-        let column = &mut columns[node.columns.start];
-        // Most values are scalars that are not null, and need no call.
-        let put = match node.shape {
-            Shape::Scalar if column.definition() >= node.defined => column.put(out),
-            _ => put(node, columns, out),
-        };
-        put.map_err(|reason| format!("{} {reason}", String::from_utf8_lossy(&label.text[1..])))?;
-    }
-    Ok(())
+/// Appends a field of a record, with the sign before it.
+#[inline]
+pub fn put_field(label: &Label, node: &Node, columns: &mut [Column], out: &mut Vec<u8>) -> Result<(), String> {
+    label.put(out);
+    let column = &mut columns[node.columns.start];
+    // Most values are scalars that are not null, and need no call.
+    let put = match node.shape {
+        Shape::Scalar if column.definition() >= node.defined => column.put(out),
+        _ => put(node, columns, out),
+    };
+    put.map_err(|reason| format!("{} {reason}", String::from_utf8_lossy(&label.text[1..])))
 }
 
 #[inline]
@@ -37,7 +35,9 @@ fn put(node: &Node, columns: &mut [Column], out: &mut Vec<u8>) -> Result<(), Str
             columns[node.columns.clone()].iter_mut().try_for_each(|column| column.pass(node.defined))
         }
         Shape::Scalar => first.put(out),
-        Shape::Record(fields) => put_fields(fields, columns, out).map(|()| out.push(b'}')),
+        Shape::Record(fields) => {
+            fields.iter().try_for_each(|(label, node)| put_field(label, node, columns, out)).map(|()| out.push(b'}'))
+        }
         Shape::Repeated { level, key, item } => put_items(node, *level, key.as_deref(), item, columns, out),
     }
 }

@@ -1,6 +1,7 @@
 //! The decoded values and levels of one column, for a batch of rows.
 
 use millrace_connectors::formats::put_float;
+use parquet::column::page::PageReader;
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl, get_column_reader};
 use parquet::data_type::{
     BoolType, ByteArrayType, DataType, DoubleType, FixedLenByteArrayType, FloatType, Int32Type, Int64Type, Int96Type,
@@ -8,7 +9,6 @@ use parquet::data_type::{
 use parquet::errors::Result as ParquetResult;
 use parquet::schema::types::ColumnDescPtr;
 
-use super::pages::Pages;
 use super::scalar::{Meaning, put_int96};
 
 pub const DAMAGED: &str = "the levels of its values are damaged";
@@ -47,7 +47,7 @@ macro_rules! any_type {
 
 pub struct Column {
     pub described: ColumnDescPtr,
-    meaning: Meaning,
+    pub meaning: Meaning,
     values: Values,
     /// One for each value or null.
     definitions: Vec<i16>,
@@ -58,11 +58,11 @@ pub struct Column {
 }
 
 impl Column {
-    pub fn new(described: ColumnDescPtr, meaning: Meaning, pages: Pages) -> Self {
+    pub fn new(described: ColumnDescPtr, meaning: Meaning, pages: Box<dyn PageReader>) -> Self {
         fn typed<T: DataType>(reader: ColumnReaderImpl<T>) -> Typed<T> {
             Typed { reader, values: Vec::new() }
         }
-        let values = match get_column_reader(described.clone(), Box::new(pages)) {
+        let values = match get_column_reader(described.clone(), pages) {
             ColumnReader::BoolColumnReader(reader) => Values::Boolean(typed(reader)),
             ColumnReader::Int32ColumnReader(reader) => Values::Int32(typed(reader)),
             ColumnReader::Int64ColumnReader(reader) => Values::Int64(typed(reader)),

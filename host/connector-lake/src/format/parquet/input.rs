@@ -8,21 +8,14 @@ use std::sync::Arc;
 
 use millrace_connectors::ConnectorError;
 use millrace_wire::BatchBuilder;
-use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
+use parquet::file::metadata::ParquetMetaData;
 
-use super::assemble::{check_length, put_fields};
-use super::column::Column;
+use super::assemble::check_length;
 use super::footer::{self, Fault};
-use super::page_limits::BATCH_ROWS_MAX;
-use super::pages::{Held, Pages, place_of};
+use super::group::Group;
+use super::pages::place_of;
 use super::plan::Plan;
 use crate::format::interface::{InputFormat, Piece, Position, Rows};
-
-/// The size that a batch aims at if rows are long, in bytes.
-const BATCH_BYTES: u64 = 4 * 1024 * 1024;
-
-/// How far all columns together read ahead, in bytes.
-const AHEAD_BYTES: u64 = 32 * 1024 * 1024;
 
 /// A file up to this size is read with one request, in bytes.
 const SMALL_FILE_BYTES: u64 = 1024 * 1024;
@@ -65,45 +58,6 @@ struct ParquetRows {
     json: Vec<u8>,
 }
 
-struct Group {
-    columns: Vec<Column>,
-    held: Arc<Held>,
-    batch_rows: u64,
-    /// Numbers of rows: in the group, and up to the end of the batch.
-    rows: u64,
-    loaded: u64,
-}
-
-impl Group {
-    fn open(piece: &Piece, plan: &Plan, metadata: &RowGroupMetaData) -> Result<Self, Fault> {
-        let (rows, held) = (u64::try_from(metadata.num_rows())?, Arc::default());
-        let (mut columns, mut bytes) = (Vec::new(), 1_u64);
-        for (number, meaning) in &plan.columns {
-            let column = metadata.columns().get(*number).ok_or("a row group lacks a column")?;
-            bytes = bytes.saturating_add(column.uncompressed_size().max(column.num_values()).unsigned_abs());
-            let pages = Pages::open(piece, column, rows as usize, AHEAD_BYTES / plan.columns.len() as u64, &held)?;
-            columns.push(Column::new(column.column_descr_ptr(), *meaning, pages));
-        }
-        let batch_rows = (BATCH_BYTES.saturating_mul(rows) / bytes).clamp(1, BATCH_ROWS_MAX);
-        Ok(Self { columns, held, batch_rows, rows, loaded: 0 })
-    }
-
-    /// Decodes the next batch, which ends at the row `end` at the latest.
-    fn load(&mut self, end: u64) -> Result<(), Fault> {
-        let wanted = self.batch_rows.min(end - self.loaded);
-        self.held.begin_batch();
-        for column in &mut self.columns {
-            match column.load(wanted as usize) {
-                Ok(rows) if rows as u64 == wanted => {}
-                Ok(_) => return Err(format!("the column {} lacks rows", column.described.path()).into()),
-                Err(error) => return Err(format!("the column {}: {error}", column.described.path()).into()),
-            }
-        }
-        self.loaded += wanted;
-        Ok(())
-    }
-}
-
 impl ParquetRows {
     /// Loads the batch that begins at the position, or at the next row group. Returns false at the end of the piece.
     fn load(&mut self) -> Result<bool, Fault> {
@@ -131,7 +85,7 @@ impl ParquetRows {
         }
         let Some(group) = &mut self.group else { return Ok(false) };
         self.json.clear();
-        put_fields(&self.plan.fields, &mut group.columns, &mut self.json)?;
+        group.put_row(&self.plan, self.position.rows, &mut self.json)?;
         self.json.extend_from_slice(&self.row_end);
         check_length(&self.json)?;
         self.position.rows += 1;

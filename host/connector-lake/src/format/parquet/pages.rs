@@ -66,7 +66,9 @@ fn hold(held: &AtomicU64, bytes: u64) -> Result<()> {
 
 pub struct Pages {
     pages: SerializedPageReader<Chunk>,
-    column: ColumnDescPtr,
+    pub column: ColumnDescPtr,
+    /// The pages that were put back, the next one last.
+    unread: Vec<Page>,
     /// The codec, if the library is not left to decompress.
     compression: Option<Compression>,
     held: Arc<Held>,
@@ -95,12 +97,21 @@ impl Pages {
         }
         let column = column.build()?;
         let pages = SerializedPageReader::new(Arc::new(chunk), &column, rows, None)?;
-        Ok(Self { pages, column: column.column_descr_ptr(), compression, held: Arc::clone(held), page_bytes: 0 })
+        let (column, held) = (column.column_descr_ptr(), Arc::clone(held));
+        Ok(Self { pages, column, unread: Vec::new(), compression, held, page_bytes: 0 })
+    }
+
+    /// Makes a page the next one. Not for repeated columns, whose reader looks ahead.
+    pub fn put_back(&mut self, page: Page) {
+        self.unread.push(page);
     }
 }
 
 impl PageReader for Pages {
     fn get_next_page(&mut self) -> Result<Option<Page>> {
+        if let Some(page) = self.unread.pop() {
+            return Ok(Some(page));
+        }
         let Some(mut page) = self.pages.get_next_page()? else { return Ok(None) };
         self.compression.map_or(Ok(()), |codec| decompress(&mut page, codec))?;
         let (values, decoded) = (u64::from(page.num_values()), check_counts(&page, &self.column)?);
