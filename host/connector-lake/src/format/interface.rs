@@ -62,6 +62,11 @@ pub trait Rows: Send {
     /// Appends the next row, or goes on without one. Returns false at the end.
     fn next(&mut self, out: &mut BatchBuilder) -> Result<bool, ConnectorError>;
 
+    /// Returns whether [`Self::next`] has a row without reading or decoding, and so needs no blocking thread.
+    fn is_ready(&self) -> bool {
+        false
+    }
+
     fn position(&self) -> Position;
 }
 

@@ -83,9 +83,19 @@ impl Opener {
 }
 
 impl Open {
+    /// Takes the rows that are ready. Returns whether they have filled the batch.
+    fn take_ready(&mut self, out: &mut BatchBuilder, limit: usize) -> Result<bool, ConnectorError> {
+        while self.rows.is_ready() && self.rows.next(out)? {
+            if out.byte_len() >= limit {
+                self.offset = stored::encode(&self.rows.position()).into();
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns the split again unless it has ended.
-    fn read(mut self, out: &mut BatchBuilder, max_bytes: usize) -> Result<Option<Self>, ConnectorError> {
-        let limit = out.byte_len().saturating_add(max_bytes);
+    fn read(mut self, out: &mut BatchBuilder, limit: usize) -> Result<Option<Self>, ConnectorError> {
         for _ in 0..STEPS_MAX {
             if !self.rows.next(out).map_err(|error| self.input.explain(error))? {
                 return Ok(None);
@@ -119,12 +129,21 @@ impl SourceReader for Reader {
         out: &mut BatchBuilder,
         max_bytes: usize,
     ) -> Result<Polled, ConnectorError> {
-        let current = self.current.take().filter(|open| open.split == split && open.offset == offset);
+        let limit = out.byte_len().saturating_add(max_bytes);
+        let mut current = self.current.take().filter(|open| open.split == split && open.offset == offset);
+        // Waking a thread costs as much as assembling a batch of decoded rows.
+        if let Some(open) = &mut current
+            && open.take_ready(out, limit)?
+        {
+            let offset = open.offset.clone();
+            self.current = current;
+            return Ok(Polled { offset, status: PollStatus::More });
+        }
         let (opener, wanted) = (Arc::clone(&self.opener), (split.to_vec(), offset.to_vec()));
         let mut rows = std::mem::replace(out, BatchBuilder::new(self.flags()));
         let read = blocking(move || {
             let open = current.map_or_else(|| opener.open(wanted.0, wanted.1), Ok);
-            Ok((open.and_then(|open| open.read(&mut rows, max_bytes)), rows))
+            Ok((open.and_then(|open| open.read(&mut rows, limit)), rows))
         });
         let result;
         (result, *out) = read.await?;

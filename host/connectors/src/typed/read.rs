@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use super::row::{Cell, Row, Span};
-use super::schema::{Kind, RowType, Type};
+use super::schema::{Field, Kind, RowType, Type};
 use crate::formats::form::NOT_FINITE;
 use crate::formats::json::{shortened, within};
 
@@ -45,6 +45,31 @@ fn starts_with(text: &[u8], label: &[u8]) -> bool {
     })
 }
 
+/// Returns the integer at a place, and its end, if it has only digits and the type is one of integers that it fits.
+#[inline(always)]
+fn short_integer(text: &[u8], at: usize, kind: &Kind) -> Option<(i64, usize)> {
+    let max = match kind {
+        Kind::TinyInt => i8::MAX.into(),
+        Kind::SmallInt => i16::MAX.into(),
+        Kind::Int => i32::MAX.into(),
+        Kind::BigInt => i64::MAX,
+        _ => return None,
+    };
+    let start = at + usize::from(text.get(at) == Some(&b'-'));
+    let (mut end, mut number) = (start, 0_i64);
+    while let Some(digit @ b'0'..=b'9') = text.get(end) {
+        (end, number) = (end + 1, number.checked_mul(10)?.checked_add(i64::from(digit - b'0'))?);
+    }
+    let is_whole = end > start && number <= max && !matches!(text.get(end), Some(b'.' | b'e' | b'E'));
+    is_whole.then_some((if start > at { -number } else { number }, end))
+}
+
+/// Returns the number of bytes before the end of a string, an escape or a control character.
+#[inline]
+fn plain_length(text: &[u8]) -> Option<usize> {
+    text.iter().position(|byte| matches!(byte, b'"' | b'\\' | ..b' '))
+}
+
 struct Reader<'a> {
     text: &'a str,
     at: usize,
@@ -76,12 +101,41 @@ impl<'a> Reader<'a> {
                 return Err(within(&field.name, "it is there twice"));
             }
             next = position + 1;
+            next += self.compact(&fields[next..], start + next);
         }
         let mut cells = fields.iter().zip(&self.row.cells[start..]);
         match cells.find(|(field, cell)| !field.of.is_nullable && matches!(cell, Cell::Null)) {
             Some((field, _)) => Err(within(&field.name, "it is missing, but its type is NOT NULL")),
             None => Ok(Span { start, end: start + fields.len() }),
         }
+    }
+
+    /// Takes the next fields as long as they are integers or plain strings, in the order of the schema and without blanks.
+    /// Returns their number. Their values go straight into the cells, which is much faster than returning each.
+    fn compact(&mut self, fields: &[Field], first_cell: usize) -> usize {
+        let (text, mut at, mut count) = (self.text.as_bytes(), self.at, 0);
+        let Row { cells, bytes, .. } = &mut *self.row;
+        for (field, cell) in fields.iter().zip(&mut cells[first_cell..]) {
+            let is_next = matches!(&text[at..], [b',', rest @ ..] if starts_with(rest, &field.label));
+            if !is_next || !matches!(cell, Cell::Null) {
+                break;
+            }
+            let value = at + 1 + field.label.len();
+            if let Some((number, end)) = short_integer(text, value, &field.of.kind) {
+                (*cell, at) = (Cell::Integer(number), end);
+            } else if let (Kind::String, [b'"', rest @ ..]) = (&field.of.kind, &text[value..])
+                && let Some(length) = plain_length(rest).filter(|length| rest[*length] == b'"')
+            {
+                let start = bytes.len();
+                bytes.extend_from_slice(&rest[..length]);
+                (*cell, at) = (Cell::Bytes(Span { start, end: start + length }), value + length + 2);
+            } else {
+                break;
+            }
+            count += 1;
+        }
+        self.at = at;
+        count
     }
 
     #[inline(always)]
@@ -93,7 +147,11 @@ impl<'a> Reader<'a> {
                 if of.is_nullable { Ok(Cell::Null) } else { Err("it is null, but its type is NOT NULL".to_owned()) }
             }
             (Some(b'-' | b'0'..=b'9'), Kind::TinyInt | Kind::SmallInt | Kind::Int | Kind::BigInt) => {
-                self.short_integer(kind).map_or_else(|| self.bare(kind), Ok)
+                let Some((number, end)) = short_integer(self.text.as_bytes(), self.at, kind) else {
+                    return self.bare(kind);
+                };
+                self.at = end;
+                Ok(Cell::Integer(number))
             }
             (Some(b'-' | b'0'..=b'9'), Kind::Float | Kind::Double | Kind::Decimal { .. })
             | (Some(b't' | b'f'), Kind::Boolean) => self.bare(kind),
@@ -104,27 +162,6 @@ impl<'a> Reader<'a> {
             (Some(b'{'), Kind::Row(schema)) => self.fields(schema).map(Cell::Nested),
             _ => Err(self.expected(&format!("a value of the type {kind}"))),
         }
-    }
-
-    /// Takes an integer that has only digits and fits its type.
-    #[inline]
-    fn short_integer(&mut self, kind: &Kind) -> Option<Cell> {
-        let rest = self.rest();
-        let sign = usize::from(rest.first() == Some(&b'-'));
-        let (mut end, mut number) = (sign, 0_i64);
-        while let Some(digit @ b'0'..=b'9') = rest.get(end) {
-            (end, number) = (end + 1, number.checked_mul(10)?.checked_add(i64::from(digit - b'0'))?);
-        }
-        let max = match kind {
-            Kind::TinyInt => i8::MAX.into(),
-            Kind::SmallInt => i16::MAX.into(),
-            Kind::Int => i32::MAX.into(),
-            _ => i64::MAX,
-        };
-        (end > sign && number <= max && !matches!(rest.get(end), Some(b'.' | b'e' | b'E'))).then(|| {
-            self.at += end;
-            Cell::Integer(if sign == 1 { -number } else { number })
-        })
     }
 
     /// Takes a number or a boolean.
@@ -201,8 +238,7 @@ impl<'a> Reader<'a> {
         self.expect(b'"', "a string")?;
         let (start, mut is_escaped) = (self.at, false);
         loop {
-            let found = self.rest().iter().position(|byte| matches!(byte, b'"' | b'\\' | ..b' '));
-            self.at += found.ok_or("it is not JSON: a string is not closed")? + 1;
+            self.at += plain_length(self.rest()).ok_or("it is not JSON: a string is not closed")? + 1;
             if self.text.as_bytes()[self.at - 1] == b'"' {
                 break;
             }

@@ -79,8 +79,7 @@ impl ParquetRows {
     }
 
     fn next_row(&mut self) -> Result<bool, Fault> {
-        let is_loaded = self.group.as_ref().is_some_and(|group| self.position.rows < group.loaded);
-        if !is_loaded && !guarded(|| self.load())? {
+        if !self.is_ready() && !guarded(|| self.load())? {
             return Ok(false);
         }
         let Some(group) = &mut self.group else { return Ok(false) };
@@ -103,6 +102,10 @@ impl Rows for ParquetRows {
             out.push(None, None, &self.json);
         }
         Ok(has_row)
+    }
+
+    fn is_ready(&self) -> bool {
+        self.group.as_ref().is_some_and(|group| self.position.rows < group.loaded)
     }
 
     fn position(&self) -> Position {

@@ -97,11 +97,8 @@ impl Encoder for ParquetEncoder {
             self.columns = self.file.schema_descr().columns().iter().map(|column| Column::new(column)).collect();
             self.held_bytes = self.columns.len() * COLUMN_BYTES;
         }
-        let (cells, mut shredder) = (row.fields(), Shredder { row, columns: &mut self.columns, next: 0, bytes: 0 });
-        for (position, field) in self.fields.iter() {
-            let shredded = shredder.field(&field.of, cells[position]);
-            shredded.map_err(|reason| format!("{:?}: {reason}", field.name))?;
-        }
+        let mut shredder = Shredder { row, columns: &mut self.columns, next: 0, bytes: 0 };
+        shredder.fields(&self.fields)?;
         self.held_bytes += shredder.bytes;
         Ok(())
     }

@@ -8,6 +8,7 @@ use parquet::data_type::ByteArray;
 use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::schema::types::ColumnDescriptor;
 
+use crate::format::interface::Columns;
 use crate::format::units::in_unit;
 
 /// The library keeps the lowest and highest value of each row group, and with them their allocations, until the file
@@ -82,20 +83,15 @@ impl Column {
             ) => in_unit(seconds, nanos, *digits),
             _ => Err(format!("{cell:?} is not of the type {kind}")),
         };
-        let append = |all: &mut Vec<u8>, lengths: &mut Vec<u32>, bytes: &[u8]| {
-            all.extend_from_slice(bytes);
-            lengths.push(bytes.len() as u32);
-            Ok(bytes.len() + size_of::<ByteArray>())
-        };
         match (&mut self.values, cell) {
             (Values::Int32(values), _) => values.push(integer()? as i32),
             (Values::Int64(values), _) => values.push(integer()?),
             (Values::Boolean(values), Cell::Boolean(value)) => values.push(value),
             (Values::Float(values), Cell::Float(value)) => values.push(value),
             (Values::Double(values), Cell::Double(value)) => values.push(value),
-            (Values::Bytes(all, lengths), Cell::Bytes(span)) => return append(all, lengths, row.bytes(span)),
+            (Values::Bytes(all, lengths), Cell::Bytes(span)) => return Ok(append(all, lengths, row.bytes(span))),
             (Values::Bytes(all, lengths), Cell::Decimal(digits)) => {
-                return append(all, lengths, &digits.to_be_bytes()[size_of::<i128>() - self.length..]);
+                return Ok(append(all, lengths, &digits.to_be_bytes()[size_of::<i128>() - self.length..]));
             }
             _ => return Err(format!("{cell:?} is not of the type {kind}")),
         }
@@ -121,6 +117,14 @@ impl Column {
     }
 }
 
+/// Returns about how much memory the value needs until it is encoded.
+#[inline]
+fn append(all: &mut Vec<u8>, lengths: &mut Vec<u32>, bytes: &[u8]) -> usize {
+    all.extend_from_slice(bytes);
+    lengths.push(bytes.len() as u32);
+    bytes.len() + size_of::<ByteArray>()
+}
+
 fn separate<T: From<ByteArray>>(mut all: &[u8], lengths: &[u32]) -> Vec<T> {
     let mut shared = Bytes::new();
     let next = |length: &u32| {
@@ -144,17 +148,30 @@ pub struct Shredder<'a> {
 }
 
 impl Shredder<'_> {
-    /// Adds a field of the row itself.
-    #[inline(always)]
-    pub fn field(&mut self, of: &Type, cell: Cell) -> Result<(), String> {
-        // Long integers are the most common values, and need no call.
-        let column = &mut self.columns[self.next];
-        let (Cell::Integer(number), Values::Int64(values)) = (cell, &mut column.values) else {
-            return self.value(of, cell, Levels::default());
-        };
-        values.push(number);
-        column.definitions.push(of.is_nullable.into());
-        (self.next, self.bytes) = (self.next + 1, self.bytes + size_of::<i64>() + size_of::<i16>());
+    /// Adds the fields of the row itself.
+    pub fn fields(&mut self, fields: &Columns) -> Result<(), String> {
+        // Long integers and texts are the most common values. They need no call, and the counters stay in registers.
+        let (row, mut next, mut bytes) = (self.row, 0, 0);
+        for (position, field) in fields.iter() {
+            let (column, cell) = (&mut self.columns[next], &row.fields()[position]);
+            bytes += match (cell, &mut column.values) {
+                (Cell::Integer(number), Values::Int64(values)) => {
+                    values.push(*number);
+                    size_of::<i64>()
+                }
+                (Cell::Bytes(span), Values::Bytes(all, lengths)) => append(all, lengths, row.bytes(*span)),
+                _ => {
+                    self.next = next;
+                    self.value(&field.of, *cell, Levels::default())
+                        .map_err(|reason| format!("{:?}: {reason}", field.name))?;
+                    next = self.next;
+                    continue;
+                }
+            };
+            column.definitions.push(field.of.is_nullable.into());
+            (next, bytes) = (next + 1, bytes + size_of::<i16>());
+        }
+        self.bytes += bytes;
         Ok(())
     }
 
