@@ -12,6 +12,7 @@ import pyarrow as pa
 import pyarrow.csv
 import pyarrow.parquet as pq
 
+TURNS = 5
 ROUNDS = 5
 TYPES = {pa.int64(): "BIGINT", pa.string(): "STRING", pa.timestamp("ms", "UTC"): "TIMESTAMP_LTZ(3)"}
 
@@ -29,9 +30,15 @@ with tempfile.TemporaryDirectory() as folder:
     path = f"{folder}/flights.parquet"
     pq.write_table(pyarrow.csv.read_csv("data/flights.csv"), path)
     table = pq.read_table(path)
-    theirs = [fastest(lambda: pq.read_table(path, use_threads=False)), fastest(lambda: pq.write_table(table, f"{folder}/again"))]
     schema = ", ".join(f"{field.name} {TYPES[field.type]}" for field in table.schema)
-    ours = subprocess.check_output(["target/release/examples/parquet_rate", path, schema, f"{folder}/out"]).split()
-    assert pq.read_table(glob.glob(f"{folder}/out/part-*")[0]).equals(table)
-    for what, our, their in zip(["read", "write"], map(float, ours), theirs):
+    theirs, ours = [], []
+    # Taking turns gives both the same share of a machine's slow minutes.
+    for turn in range(TURNS):
+        theirs.append(
+            [fastest(lambda: pq.read_table(path, use_threads=False)), fastest(lambda: pq.write_table(table, f"{folder}/again"))]
+        )
+        printed = subprocess.check_output(["target/release/examples/parquet_rate", path, schema, f"{folder}/{turn}"])
+        ours.append([float(seconds) for seconds in printed.split()])
+    assert pq.read_table(glob.glob(f"{folder}/0/part-*")[0]).equals(table)
+    for what, our, their in zip(["read", "write"], map(min, *ours), map(min, *theirs)):
         print(f"{what}: Millrace {len(table) / our:,.0f} rows/s, PyArrow {len(table) / their:,.0f} rows/s, {their / our:.0%}")

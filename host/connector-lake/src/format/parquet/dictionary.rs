@@ -1,31 +1,30 @@
 //! Reads a scalar field of the rows for as long as its pages refer to a dictionary, as most pages do. Each entry is
 //! converted to JSON once, and the library gets a dictionary of the places of those texts.
 
-use std::sync::mpsc::{Receiver, Sender, channel};
-
 use parquet::basic::{Encoding, Type as Physical};
 use parquet::column::page::{Page, PageMetadata, PageReader};
 use parquet::column::reader::ColumnReaderImpl;
 use parquet::data_type::Int64Type;
 use parquet::errors::{ParquetError, Result};
 use parquet::schema::types::{ColumnDescriptor, Type};
+use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::column::{Column, DAMAGED};
 use super::pages::Pages;
 use super::rendered::{Rendered, Span, span};
 use super::scalar::Meaning;
 
-/// Hands pages to the library, which asks again after it has found none.
+/// Hands pages to the library one at a time. It asks again after it has found none.
 struct Queue(Receiver<Page>);
 
 fn queue(first: Page) -> (Sender<Page>, Box<Queue>) {
-    let (sender, receiver) = channel();
-    let _cannot_fail = sender.send(first);
+    let (sender, receiver) = channel(1);
+    let _cannot_fail = sender.try_send(first);
     (sender, Box::new(Queue(receiver)))
 }
 
 pub fn no_pages() -> Box<dyn PageReader> {
-    Box::new(Queue(channel().1))
+    Box::new(Queue(channel(1).1))
 }
 
 impl PageReader for Queue {
@@ -87,7 +86,7 @@ impl Entries {
         let required = ColumnDescriptor::new(pages.column.self_type_ptr(), 0, 0, pages.column.path().clone());
         let mut column = Column::new(required.into(), meaning, queue(values).1);
         column.load(count)?;
-        let (mut spans, mut longest) = (Vec::with_capacity(count), label.len() + "null".len());
+        let mut spans = Vec::with_capacity(count);
         for _ in 0..count {
             let start = text.len();
             text.extend_from_slice(label);
@@ -97,12 +96,11 @@ impl Entries {
                 return Ok(None);
             }
             spans.push(span(start, text.len()));
-            longest = longest.max(text.len() - start);
         }
         let start = text.len();
         text.extend([label, b"null"].concat());
         let null = span(start, text.len());
-        rendered.end_field(longest);
+        rendered.end_field();
         Ok(Some(Self { page, spans, null }))
     }
 }
@@ -148,7 +146,7 @@ impl Dictionary {
                 self.pages.put_back(page);
                 break;
             }
-            let _cannot_fail = self.feed.send(page);
+            self.feed.try_send(page).map_err(|_| ParquetError::General(DAMAGED.to_owned()))?;
         }
         if values.len() == loaded {
             return Ok(values);

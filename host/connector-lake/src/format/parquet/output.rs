@@ -18,6 +18,10 @@ use crate::format::interface::{ColumnStatistics, Columns, Encoder, OutputFormat}
 /// Memory for the values of a row group before they are encoded, in bytes.
 const ROW_GROUP_BYTES: usize = 64 * 1024 * 1024;
 
+/// The values of this many rows share their allocations. Those of a whole row group would be copied as they grow, and
+/// compete for the same lines of the processor's cache.
+const BLOCK_ROWS: usize = 1024;
+
 /// About how much memory a column needs without any values, in bytes.
 const COLUMN_BYTES: usize = 128;
 
@@ -61,7 +65,8 @@ impl OutputFormat for ParquetOutput {
     fn begin(&self) -> Result<Box<dyn Encoder>, String> {
         let file = SerializedFileWriter::new(Vec::new(), Arc::clone(&self.schema), Arc::clone(&self.properties));
         let file = file.map_err(|error| error.to_string())?;
-        Ok(Box::new(ParquetEncoder { fields: self.columns.clone(), file, columns: Vec::new(), held_bytes: 0 }))
+        let (fields, columns, blocks) = (self.columns.clone(), Vec::new(), Vec::new());
+        Ok(Box::new(ParquetEncoder { fields, file, columns, blocks, rows: 0, held_bytes: 0 }))
     }
 }
 
@@ -70,6 +75,10 @@ struct ParquetEncoder {
     file: SerializedFileWriter<Vec<u8>>,
     /// Empty while the row group has no rows.
     columns: Vec<Column>,
+    /// The columns of the row group's earlier rows, [`BLOCK_ROWS`] at a time.
+    blocks: Vec<Vec<Column>>,
+    /// The number of rows in `columns`.
+    rows: usize,
     held_bytes: usize,
 }
 
@@ -79,13 +88,15 @@ impl ParquetEncoder {
             return Ok(());
         }
         let mut group = self.file.next_row_group()?;
-        for column in std::mem::take(&mut self.columns) {
-            if let Some(mut writer) = group.next_column()? {
+        self.blocks.push(std::mem::take(&mut self.columns));
+        let mut blocks: Vec<_> = self.blocks.drain(..).map(Vec::into_iter).collect();
+        while let Some(mut writer) = group.next_column()? {
+            for column in blocks.iter_mut().filter_map(Iterator::next) {
                 column.encode(writer.untyped())?;
-                writer.close()?;
             }
+            writer.close()?;
         }
-        self.held_bytes = 0;
+        (self.rows, self.held_bytes) = (0, 0);
         group.close()?;
         Ok(self.file.flush()?)
     }
@@ -96,7 +107,12 @@ impl Encoder for ParquetEncoder {
         if self.columns.is_empty() {
             self.columns = self.file.schema_descr().columns().iter().map(|column| Column::new(column)).collect();
             self.held_bytes = self.columns.len() * COLUMN_BYTES;
+        } else if self.rows == BLOCK_ROWS {
+            let next = self.columns.iter().map(Column::successor).collect();
+            self.blocks.push(std::mem::replace(&mut self.columns, next));
+            (self.rows, self.held_bytes) = (0, self.held_bytes + self.columns.len() * COLUMN_BYTES);
         }
+        self.rows += 1;
         let mut shredder = Shredder { row, columns: &mut self.columns, next: 0, bytes: 0 };
         shredder.fields(&self.fields)?;
         self.held_bytes += shredder.bytes;

@@ -17,19 +17,16 @@ pub struct Rendered {
     fields: usize,
     /// For each row of the batch, one for each field.
     spans: Vec<Span>,
-    /// Has room for the longest text of each field, and a block.
-    run: Vec<u8>,
 }
 
 impl Rendered {
     pub fn new(fields: usize) -> Self {
-        Self { text: Vec::new(), fields, spans: Vec::new(), run: vec![0; BLOCK_BYTES] }
+        Self { text: Vec::new(), fields, spans: Vec::new() }
     }
 
-    /// Ends the texts of one field.
-    pub fn end_field(&mut self, longest_bytes: usize) {
+    /// Ends the texts of a field, so that a block can be copied from the last one, too.
+    pub fn end_field(&mut self) {
         self.text.extend_from_slice(&[0; BLOCK_BYTES]);
-        self.run.resize(self.run.len() + longest_bytes, 0);
     }
 
     pub fn begin_batch(&mut self, rows: usize) {
@@ -44,20 +41,27 @@ impl Rendered {
 
     /// Appends the fields of a row from `first` on, as far as they are rendered. Returns the first one that is not.
     #[inline]
-    pub fn put(&mut self, row: usize, first: usize, out: &mut Vec<u8>) -> usize {
-        // Slices and counters stay in registers. The length of a vector would be stored and loaded for each field.
-        let (text, run, mut next, mut end) = (&self.text[..], &mut self.run[..], first, 0);
-        for span in self.spans[row * self.fields..][first..self.fields].iter().take_while(|span| **span != 0) {
-            let (start, length) = ((span >> 32) as usize, *span as u32 as usize);
-            run[end..][..BLOCK_BYTES].copy_from_slice(&text[start..][..BLOCK_BYTES]);
+    pub fn put(&self, row: usize, first: usize, out: &mut Vec<u8>) -> usize {
+        let (spans, length_of) =
+            (&self.spans[row * self.fields..][first..self.fields], |span: &Span| *span as u32 as usize);
+        let lengths = spans.iter().map(length_of).take_while(|length| *length > 0);
+        let (count, bytes) = lengths.fold((0, 0), |(count, bytes), length| (count + 1, bytes + length));
+        if count == 0 {
+            return first;
+        }
+        let mut end = out.len();
+        out.resize(end + bytes + BLOCK_BYTES, 0);
+        // A slice and a position stay in registers. The length of a vector would be stored and loaded for each field.
+        let (text, room) = (&self.text[..], &mut out[..]);
+        for span in &spans[..count] {
+            let (start, length) = ((span >> 32) as usize, length_of(span));
+            room[end..][..BLOCK_BYTES].copy_from_slice(&text[start..][..BLOCK_BYTES]);
             if length > BLOCK_BYTES {
-                run[end..][..length].copy_from_slice(&text[start..][..length]);
+                room[end..][..length].copy_from_slice(&text[start..][..length]);
             }
-            (next, end) = (next + 1, end + length);
+            end += length;
         }
-        if end > 0 {
-            out.extend_from_slice(&run[..end]);
-        }
-        next
+        out.truncate(end);
+        first + count
     }
 }

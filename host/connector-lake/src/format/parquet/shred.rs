@@ -62,6 +62,23 @@ impl Column {
         Self { values, definitions: Vec::new(), repetitions, length: described.type_length().max(0) as usize }
     }
 
+    /// Returns an empty column with room for as many values.
+    pub fn successor(&self) -> Self {
+        fn room<T>(of: &[T]) -> Vec<T> {
+            Vec::with_capacity(of.len())
+        }
+        let values = match &self.values {
+            Values::Boolean(values) => Values::Boolean(room(values)),
+            Values::Int32(values) => Values::Int32(room(values)),
+            Values::Int64(values) => Values::Int64(room(values)),
+            Values::Float(values) => Values::Float(room(values)),
+            Values::Double(values) => Values::Double(room(values)),
+            Values::Bytes(all, lengths) => Values::Bytes(room(all), room(lengths)),
+        };
+        let repetitions = self.repetitions.as_deref().map(room);
+        Self { values, definitions: room(&self.definitions), repetitions, length: self.length }
+    }
+
     #[inline]
     fn push_levels(&mut self, levels: Levels) {
         self.definitions.push(levels.defined);
