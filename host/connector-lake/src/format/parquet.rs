@@ -7,6 +7,7 @@ mod dictionary;
 mod footer;
 mod group;
 mod input;
+mod lz4;
 mod output;
 mod page_limits;
 mod pages;

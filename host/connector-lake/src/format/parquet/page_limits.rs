@@ -26,7 +26,7 @@ fn damaged() -> ParquetError {
 
 /// Returns whether the library would decompress to the end of the data, whatever size a page states.
 pub fn is_unbounded(compression: Compression) -> bool {
-    matches!(compression, Compression::GZIP(_) | Compression::BROTLI(_))
+    matches!(compression, Compression::GZIP(_) | Compression::BROTLI(_) | Compression::LZ4)
 }
 
 /// Decompresses a page of such a codec.
@@ -42,6 +42,7 @@ pub fn decompress(page: &mut Page, compression: Compression) -> Result<()> {
     let decoder: Box<dyn Read> = match compression {
         _ if values.is_empty() => Box::new(values),
         Compression::GZIP(_) => Box::new(flate2::read::MultiGzDecoder::new(values)),
+        Compression::LZ4 => super::lz4::decoder(values, PAGE_BYTES_MAX as usize).ok_or_else(damaged)?,
         _ => Box::new(brotli::Decompressor::new(values, BROTLI_BUFFER_BYTES)),
     };
     let mut whole = levels.to_vec();
