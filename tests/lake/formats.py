@@ -58,6 +58,28 @@ def write_large_parquet(path, seed, count):
     pq.write_table(pa.table({"id": range(count), "blob": [rng.randbytes(4000) for _ in range(count)]}), path)
 
 
+def write_demanding_parquet(path, kind):
+    """Writes a valid file that comes near a limit of the reader."""
+    if kind == "prefixes":
+        # The values of the one page have 600 MB together.
+        table = pa.table({"a": [f"{'x' * 30_000}{row}" for row in range(20_000)]})
+        pq.write_table(table, path, use_dictionary=False, column_encoding="DELTA_BYTE_ARRAY")
+    elif kind == "dictionaries":
+        column = pa.array([f"{row:05x}" for row in range(110_000)])
+        pq.write_table(pa.table({f"c{number}": column for number in range(130)}), path)
+    else:
+        # DuckDB's pages have 100 MiB.
+        columns = ", ".join(f"repeat('{name}', 2000) || range AS {name}" for name in "abc")
+        duck().sql(f"SELECT {columns} FROM range(110000)").write_parquet(path)
+
+
+def check_texts(rows, path):
+    """Compares rows that have only text with what PyArrow reads, without holding them all."""
+    expected = (row for batch in pq.ParquetFile(path).iter_batches(1000) for row in batch.to_pylist())
+    with open(rows, encoding="utf-8") as file:
+        assert all(json.loads(line) == row for line, row in zip(file, expected, strict=True))
+
+
 def write_partitioned_parquet(folder):
     rows = {"id": [0, 1, 2, 3], "city": ["a/b=c", "50% é+", None, ""], "day": pa.array([0, -1, 1, None], pa.date32())}
     pq.write_to_dataset(pa.table(rows), folder, ["city", "day"])

@@ -53,13 +53,40 @@ async fn parquet_is_read_as_pyarrow_reads_it() -> Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "reads 1.5 GB of rows: just acceptance lake"]
+async fn valid_files_near_the_limits_are_read() -> Result<()> {
+    let (mut oracle, folder) = (Oracle::start()?, tempfile::tempdir()?);
+    let path = folder.path().join("table.parquet");
+    for kind in ["prefixes", "dictionaries", "pages"] {
+        oracle.call("formats.write_demanding_parquet", json!([path, kind]))?;
+        let options = json!({ "paths": [path], "format": "parquet" });
+        let rows = read_to_file(folder.path(), &options, &Reach::unrestricted(), 0).await.context(kind)?;
+        oracle.call("formats.check_texts", json!([rows, path])).context(kind)?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "fills 256 MiB with nulls: just acceptance lake"]
+async fn a_row_whose_nulls_fill_many_columns_is_refused() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let fields: Vec<_> = (0..500).map(|number| format!("f{number} INT")).collect();
+    let schema = format!("list ARRAY<ROW<{}>>", fields.join(", "));
+    let options = json!({ "format": "parquet", "schema": schema, "path": folder.path() });
+    let row = json!({ "list": vec![Value::Null; 500_000] }).to_string();
+    refused(Job::write_all(&options, &Reach::unrestricted(), &[row]).await, "bytes in its columns")
+}
+
+#[tokio::test]
 async fn others_read_what_is_written() -> Result<()> {
     let (mut oracle, folder, reach) = (Oracle::start()?, tempfile::tempdir()?, Reach::unrestricted());
     for seed in seeds(4) {
         let (compression, codec) =
             [("none", "deflate"), ("gzip", "zstandard"), ("zstd", "snappy"), ("snappy", "null")][seed as usize % 4];
         for format in ["parquet", "avro", "csv"].into_iter().filter(|it| *it != "csv" || compression != "snappy") {
-            let (rows, schema) = random_rows(&mut oracle, folder.path(), format, seed, 200)?;
+            // The writer of Parquet collects 1,024 rows at a time.
+            let count = if format == "parquet" && seed % 4 == 0 { 1_100 } else { 200 };
+            let (rows, schema) = random_rows(&mut oracle, folder.path(), format, seed, count)?;
             let path = folder.path().join(format!("{format}-{seed}"));
             let options = json!({ "path": path, "format": format, "schema": schema, "compression": compression });
             let is_rolled = seed % 2 == 1;
@@ -69,7 +96,7 @@ async fn others_read_what_is_written() -> Result<()> {
                 &rows,
             )
             .await?;
-            let files = oracle.call("formats.check_written", json!([path, format, seed, 200]));
+            let files = oracle.call("formats.check_written", json!([path, format, seed, count]));
             ensure!((files.with_context(|| format!("{format}, seed {seed}"))? != 1) == is_rolled);
             if format == "avro" {
                 let (whole, again) = (folder.path().join(format!("whole-{seed}")), folder.path().join("again.avro"));
@@ -78,7 +105,7 @@ async fn others_read_what_is_written() -> Result<()> {
                 oracle.call("formats.rewrite_avro", json!([files.find(|path| path.is_file()), again, codec]))?;
                 let options = json!({ "paths": [again], "format": "avro", "split-size": 997 + 1_000 * seed });
                 let rows = read_to_file(folder.path(), &options, &reach, seed).await?;
-                oracle.call("formats.check_rows", json!([rows, format, seed, 200]))?;
+                oracle.call("formats.check_rows", json!([rows, format, seed, count]))?;
             }
         }
     }

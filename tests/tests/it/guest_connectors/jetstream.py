@@ -13,6 +13,8 @@ async def main(port, authority, command, argument=None):
     streams = client.jetstream(timeout=60)
     if command == "create":
         await streams.add_stream(name="events", subjects=["events.>"])
+    elif command == "delete":
+        await streams.delete_stream("events")
     elif command == "update":
         await streams.update_stream(name="events", subjects=["events.>", "more"])
     elif command == "publish":
@@ -22,7 +24,7 @@ async def main(port, authority, command, argument=None):
             await client.publish("events.wanted", line)
         await streams.publish("events.other", b"other")
     elif command == "purge":
-        await streams.purge_stream("events")
+        await streams.purge_stream("events", subject=argument)
     elif command == "read":
         count = (await streams.stream_info("events")).state.messages
         subscription = await streams.subscribe(argument, ordered_consumer=True)

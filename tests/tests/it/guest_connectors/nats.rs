@@ -112,6 +112,40 @@ async fn the_source_reads_each_message_once_and_reports_dropped_ones() -> Result
 }
 
 #[tokio::test]
+async fn the_source_outlasts_a_purge_of_other_subjects_and_notices_a_new_stream() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (setup, all) = (Setup::start(folder.path()).await?, lines(0..300));
+    let run = async |start: &str, from: Option<&str>| {
+        let options =
+            format!(r#"{}, stream = "events", subject = "events.wanted", start = "{start}""#, setup.options("right"));
+        let to = format!("path = {:?}", folder.path().join(start));
+        let bundle = Pipe::new(("nats", &options), ("file", &to)).write(folder.path())?;
+        setup.cluster.run(&bundle, Run { from, ..once() }).await
+    };
+    setup.client(&["publish"], &all[..100])?;
+    let earliest = run("earliest", None).await?;
+    rows_with(&folder.path().join("earliest"), &all[..100]).await?;
+    setup.client(&["publish"], &all[100..200])?;
+    setup.client(&["purge", "events.other"], &[])?;
+    setup.client(&["publish"], &all[200..])?;
+    assert!(rows_with(&folder.path().join("earliest"), &all).await? == all);
+
+    // The second job has read nothing that it could compare with the new stream, which is longer than the old one.
+    let mut savepoints = Vec::new();
+    for (start, job) in [("earliest", earliest), ("latest", run("latest", None).await?)] {
+        savepoints.push((start, checkpoints::stop_at_last(&setup.cluster, &job, &folder.path().join("saved")).await?));
+    }
+    setup.client(&["delete"], &[])?;
+    setup.client(&["create"], &[])?;
+    setup.client(&["publish"], &lines(0..400))?;
+    for (start, savepoint) in &savepoints {
+        let failure = setup.cluster.wait_failed(&run(start, Some(savepoint)).await?).await?;
+        assert!(failure.contains("was created again"), "{start}: {failure}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn the_sink_waits_for_the_stream_which_drops_repeated_ids() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let (setup, input) = (Setup::start(folder.path()).await?, folder.path().join("in"));

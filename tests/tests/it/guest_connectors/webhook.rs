@@ -10,6 +10,7 @@ use axum::routing::post;
 use millrace_tests::cluster::Cluster;
 use millrace_tests::native_bundle::Pipe;
 use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 use super::{add_file, allow, lines, once, refusal};
 
@@ -72,5 +73,21 @@ async fn records_arrive_in_order_through_retries() -> Result<()> {
     assert_eq!(accepted("bad", r#", rejected = "skip""#).await?.iter().map(|(_, body)| body).collect::<Vec<_>>(), [1]);
     let failure = cluster.wait_failed(&cluster.run(&bundle("bad", "")?, once()).await?).await?;
     assert!(failure.contains("poison") && failure.contains("400") && !failure.contains("open-sesame"), "{failure}");
+
+    // The status says that the record has arrived, whatever becomes of the body. Nobody would answer a repetition.
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let origin = format!("http://{}", listener.local_addr()?);
+    let served = tokio::spawn(async move {
+        let mut connection = BufReader::new(listener.accept().await?.0);
+        connection.read_until(b'}', &mut Vec::new()).await?;
+        connection.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nshort").await?;
+        connection.shutdown().await.map(|()| connection)
+    });
+    allow(&cluster, &format!("http={origin}"))?;
+    add_file(&folder.path().join("one"), "a", &["{}".to_owned()])?;
+    let (from, to) = (format!("paths = [{:?}]", folder.path().join("one")), format!(r#"url = "{origin}/""#));
+    let bundle = Pipe::new(("file", &from), ("webhook", &to)).write(folder.path())?;
+    cluster.wait_finished(&cluster.run(&bundle, once()).await?).await?;
+    served.await??;
     Ok(())
 }
