@@ -19,6 +19,7 @@ mod error;
 mod fields;
 mod format;
 pub mod graph;
+mod heap;
 pub mod host;
 #[cfg(feature = "http")]
 pub mod http;

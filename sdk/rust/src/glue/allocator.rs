@@ -9,6 +9,8 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::UnsafeCell;
 use std::ptr::{self, NonNull};
 
+use crate::heap;
+
 /// Step between the sizes of the classes, and alignment of every block, in bytes.
 const STEP_BYTES: usize = 16;
 /// Maximum size of a block that has a class, in bytes.
@@ -82,6 +84,7 @@ unsafe fn free_large(memory: *mut u8, layout: Layout) {
 unsafe impl GlobalAlloc for GuestAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        heap::resize(0, layout.size());
         // SAFETY: one thread uses the list, and the list holds only free blocks.
         unsafe {
             if let Some(list) = class_of(layout).map(|class| &mut (*self.free.get())[class])
@@ -96,6 +99,7 @@ unsafe impl GlobalAlloc for GuestAllocator {
 
     #[inline]
     unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
+        heap::resize(layout.size(), 0);
         let Some(class) = class_of(layout) else {
             // SAFETY: the system allocator allocated this block with this layout.
             return unsafe { free_large(memory, layout) };
@@ -115,8 +119,10 @@ unsafe impl GlobalAlloc for GuestAllocator {
         unsafe {
             let grown = Layout::from_size_align_unchecked(size, layout.align());
             match (class_of(layout), class_of(grown)) {
-                (None, None) => System.realloc(memory, layout, size),
-                (old, new) if old == new => memory,
+                (old, new) if old == new => {
+                    heap::resize(layout.size(), size);
+                    if old.is_some() { memory } else { System.realloc(memory, layout, size) }
+                }
                 _ => {
                     let moved = self.alloc(grown);
                     if !moved.is_null() {

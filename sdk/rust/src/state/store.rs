@@ -11,11 +11,16 @@ use super::slots::sort_and_dedup;
 use crate::batch::{BatchReader, Place};
 use crate::data::Data;
 use crate::error::{Error, Result};
+use crate::heap;
 
 /// Maximum size of a state that a new instance reads as a whole, in bytes.
 const WHOLE_LOAD_BYTES_MAX: usize = 4 << 20;
 /// Maximum size of changed values that a flush still has to write, in bytes.
 const DIRTY_BYTES_MAX: usize = 8 << 20;
+/// Growth of the heap that never counts as an overflow of the cache, in bytes: batches and functions need some, too.
+const HEAP_SLACK_BYTES: usize = 32 << 20;
+/// Eviction checks the size of the cache this many times in each sweep.
+const CHECKS_PER_SWEEP: usize = 256;
 
 /// The cache of one keyed operator.
 pub(crate) struct KeyedStore<K> {
@@ -26,6 +31,8 @@ pub(crate) struct KeyedStore<K> {
     /// The slot of the current key, shared with the state handles.
     current: Rc<Cell<u32>>,
     budget_bytes: usize,
+    /// The size of the heap when the cache was last empty, or any smaller one since.
+    heap_floor_bytes: usize,
     is_loaded: bool,
     /// The slots of the current batch's rows that have been looked up so far.
     rows: Vec<u32>,
@@ -45,6 +52,7 @@ impl<K: Data> KeyedStore<K> {
             operator_tables: states.operator_tables,
             current: states.current,
             budget_bytes,
+            heap_floor_bytes: heap::live_bytes(),
             is_loaded: false,
             rows: Vec::new(),
             ahead: Place::FIRST,
@@ -223,13 +231,36 @@ impl<K: Data> KeyedStore<K> {
         if dirty > dirty_max {
             self.write_out(dirty_max / 2 / self.tables.len().max(1));
         }
-        if self.weight() > self.budget_bytes {
+        self.heap_floor_bytes = self.heap_floor_bytes.min(heap::live_bytes());
+        if self.heap_growth() > self.budget_bytes + HEAP_SLACK_BYTES {
+            before_eviction(self);
+            self.shrink_heap();
+        } else if self.weight() > self.budget_bytes {
             before_eviction(self);
             // Free some extra room, so that eviction does not run in every call.
             let target = self.budget_bytes - self.budget_bytes / 8;
             if !self.evict(target) {
                 self.write_out(0);
                 self.evict(target);
+            }
+        }
+    }
+
+    fn heap_growth(&self) -> usize {
+        heap::live_bytes().saturating_sub(self.heap_floor_bytes)
+    }
+
+    /// Evicts by real sizes. Weights are encoded lengths, and miss what a value has gained since it was last written,
+    /// what it takes when decoded, and the running totals of windows.
+    #[cold]
+    #[inline(never)]
+    fn shrink_heap(&mut self) {
+        self.write_out(0);
+        while self.heap_growth() > self.budget_bytes + HEAP_SLACK_BYTES / 2 {
+            let weight = self.weight();
+            if weight == 0 || !self.evict((weight / 4 * 3).min(self.budget_bytes)) {
+                // The rest is the program's own.
+                self.heap_floor_bytes = heap::live_bytes();
             }
         }
     }
@@ -265,18 +296,21 @@ impl<K: Data> KeyedStore<K> {
     /// Evicts clean keys and entries with the clock algorithm. Returns whether the cache has shrunk to `target` bytes.
     fn evict(&mut self, target: usize) -> bool {
         let own_clocks = self.tables.iter().map(|table| table.borrow().clock_steps()).max().unwrap_or(0);
+        let sweep = self.keys.capacity().max(own_clocks);
+        let (steps, mut unused) = (sweep / CHECKS_PER_SWEEP + 1, Vec::new());
         // The first sweep clears the reference bits, so the second can evict everything that is clean.
-        for _ in 0..2 * self.keys.capacity().max(own_clocks) {
+        for _ in 0..2 * sweep.div_ceil(steps) {
             if self.weight() <= target {
                 return true;
             }
+            unused.clear();
+            unused.extend((0..steps.min(self.keys.capacity())).filter_map(|_| self.keys.advance_hand()));
             for table in &self.tables {
-                table.borrow_mut().evict_step();
+                let table = &mut *table.borrow_mut();
+                (0..steps.min(table.clock_steps())).for_each(|_| table.evict_step());
+                unused.retain(|slot| !table.is_dirty(*slot));
             }
-            let Some(slot) = self.keys.advance_hand() else { continue };
-            if self.tables.iter().all(|table| !table.borrow().is_dirty(slot)) {
-                self.forget(&[slot]);
-            }
+            self.forget(&unused);
         }
         self.weight() <= target
     }
