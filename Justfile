@@ -160,6 +160,7 @@ _lint-others:
     java -XX:TieredStopAtLevel=1 -jar "${XDG_CACHE_HOME:-$HOME/.cache}/millrace/google-java-format-1.24.0-all-deps.jar" --aosp --dry-run --set-exit-if-changed $(git ls-files '*.java' ':!tests')
     cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
     scripts/python -m mypy --strict --python-version 3.11 tests/platforms
+    scripts/python -m mypy --strict tests/bench/state
     scripts/manifests --check
 
 _lint-peers:

@@ -6,6 +6,7 @@
 pub mod copy;
 pub mod events;
 pub mod generator;
+pub mod keys;
 pub mod latency;
 pub mod numbers;
 pub mod queries;
@@ -20,13 +21,14 @@ use millrace::prelude::*;
 
 use events::{Bid, Event};
 use generator::Generator;
-use numbers::{Integers, Keys};
+use keys::{Keys, Order, PaddedCount, Remind};
+use numbers::Integers;
 use sentences::Sentences;
 use source::{Generate, Generated};
 
 /// Valid values of `--query`.
 const QUERIES: &str =
-    "q0, q0x, q1, q2, q5, q7, q8, wc, wc-twice, keys, chain, copy, copy-bytes, copy-json, copy-records";
+    "q0, q0x, q1, q2, q5, q7, q8, wc, wc-twice, keys, timers, chain, copy, copy-bytes, copy-json, copy-records";
 
 /// Maximum drift for watermark alignment. At full speed one second covers a minute of event time, so without alignment
 /// a slightly faster subtask would soon open many windows.
@@ -82,7 +84,11 @@ pub fn build(env: &Environment, args: &Args) -> Result<()> {
             let found = bids(env, &run).filter(queries::is_watched).name("watched");
             run.write(&found.map(|bid| (bid.auction, bid.price)).name("project"), |row| *row);
         }
-        "q5" => run.write(&windows::hot_auctions(&bids_in_time(env, &run, |bid| (bid.auction, 1))), |row| *row),
+        "q5" => {
+            let bids = bids_in_time(env, &run, |bid| (bid.auction, 1));
+            let bids = if args.has("send-each-bid")? { bids } else { windows::counted_locally(&bids) };
+            run.write(&windows::hot_auctions(&bids), |row| *row);
+        }
         "q7" => {
             let bids = bids_in_time(env, &run, |bid| (bid.auction, bid.price, bid.bidder, bid.time));
             run.write(&windows::highest_bids(&bids), |row| *row);
@@ -110,8 +116,17 @@ pub fn build(env: &Environment, args: &Args) -> Result<()> {
             if again == 0 {
                 return Err(Error::msg("argument --again is 0: give the number of keys that come again"));
             }
-            let keys = source(env, &run, Keys { all, again }, "keys");
-            run.write(&keys.key_by_self().process(queries::Count).name("count"), Clone::clone);
+            let order = args.get_or("order", Order::Ascending)?;
+            let keys = source(env, &run, Keys { all, again, order }, "keys").key_by_self();
+            let counts = match args.get("padding")? {
+                Some(bytes) => keys.process(PaddedCount(bytes)),
+                None => keys.process(queries::Count),
+            };
+            run.write(&counts.name("count"), Clone::clone);
+        }
+        "timers" => {
+            let fired = source(env, &run, Integers, "integers").key_by_self().process(Remind).name("remind");
+            run.write(&fired, |number| (*number,));
         }
         "chain" => {
             let mapped = source(env, &run, Integers, "integers").map(numbers::first).map(numbers::second);

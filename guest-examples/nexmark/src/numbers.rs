@@ -1,7 +1,5 @@
 //! A chain of trivial operators, which measures the overhead per record.
 
-use millrace::Text;
-
 use crate::source::Generate;
 
 /// Generates the integers from 0 on.
@@ -38,22 +36,4 @@ pub fn third(number: i64) -> i64 {
 #[inline]
 pub fn passes(number: &i64) -> bool {
     number & 1 == 0
-}
-
-/// Generates every key once, then cycles through the first ones. This builds a large state of which little changes.
-pub struct Keys {
-    /// Total number of keys.
-    pub all: u64,
-    /// Number of keys that repeat.
-    pub again: u64,
-}
-
-impl Generate for Keys {
-    type Record = Text;
-
-    #[inline]
-    fn record(&self, index: u64) -> (Text, usize) {
-        let number = if index < self.all { index } else { index % self.again };
-        (Text::from(format!("key-{number}").as_str()), 0)
-    }
 }

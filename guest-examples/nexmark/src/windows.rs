@@ -44,6 +44,16 @@ impl AggregateFunction<Bids> for Count {
 /// (end of the window, auction, bids).
 pub type HotAuction = (i64, i64, u64);
 
+/// q5: adds up the bids of each batch, so that fewer records cross the exchange.
+pub fn counted_locally(bids: &Stream<Bids>) -> Stream<Bids> {
+    bids.local_reduce_by(
+        |bids: &Bids| bids.0,
+        TumblingEventTimeWindows::of(SLIDE),
+        |one, other| (one.0, one.1 + other.1),
+    )
+    .name("count here")
+}
+
 /// q5: the auction with the most bids in a ten-second window that slides by two seconds. The oldest auction wins a tie.
 pub fn hot_auctions(bids: &Stream<Bids>) -> Stream<HotAuction> {
     fn hotter(one: HotAuction, other: HotAuction) -> HotAuction {
@@ -52,8 +62,6 @@ pub fn hot_auctions(bids: &Stream<Bids>) -> Stream<HotAuction> {
     }
     let ends = TumblingEventTimeWindows::of(SLIDE);
     let counts = bids
-        .local_reduce_by(|bids: &Bids| bids.0, ends, |one, other| (one.0, one.1 + other.1))
-        .name("count here")
         .key_by(|bids| bids.0)
         .window(SlidingEventTimeWindows::of(SIZE, SLIDE))
         .aggregate_with(Count, |auction, window, count, ctx: &mut WindowContext<'_, HotAuction>| {

@@ -96,7 +96,9 @@ pub async fn measure(folder: &Path) -> Result<Vec<Measured>> {
         for parallelism in [1, 2] {
             let millrace = async |options: &[(&str, &str)]| -> Result<f64> {
                 let before = cluster.cpu_seconds()?;
-                let arguments = aligned_arguments(name, *records, parallelism);
+                let mut arguments = aligned_arguments(name, *records, parallelism);
+                // The programs of the other engines have this plan.
+                arguments.extend((*name == "q5").then(|| "--send-each-bid".to_owned()));
                 let job = cluster.run_with(&bundle, arguments, parallelism, options).await?;
                 cluster.wait_finished(&job).await?;
                 Ok(*records as f64 / (cluster.cpu_seconds()? - before) / 1e6)
