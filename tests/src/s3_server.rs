@@ -105,6 +105,13 @@ impl S3Server {
         }
     }
 
+    /// Suspends the server with `STOP`, or resumes it with `CONT`.
+    #[allow(dead_code, reason = "the tests of the storage crate include this file")]
+    pub fn signal(&self, name: &str) -> io::Result<()> {
+        let status = Command::new("kill").args(["-s", name, &self.process.id().to_string()]).status()?;
+        if status.success() { Ok(()) } else { Err(io::Error::other(format!("kill has failed: {status}"))) }
+    }
+
     /// Returns the URL of the S3 endpoint.
     pub fn endpoint(&self) -> String {
         format!("http://127.0.0.1:{}", self.ports[6])

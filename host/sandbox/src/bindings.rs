@@ -7,6 +7,10 @@ wasmtime::component::bindgen!({
     world: "application",
     imports: {
         "millrace:app/host.emit": async | trappable,
+        "millrace:app/host.get": async | trappable,
+        "millrace:app/host.scan": async | trappable,
+        "millrace:app/host.put": async | trappable,
+        "millrace:app/host.set-timers": async | trappable,
         default: trappable,
     },
     exports: { default: async },

@@ -48,7 +48,8 @@ pub enum LogSource {
 /// The functions that an instance's operators call on their task. An error fails the guest's call, and with it the
 /// task's attempt.
 ///
-/// All functions except `emit` run on the thread that runs the guest and must not block it for long.
+/// They run on the thread that runs the guest, and must not block it for long. What the asynchronous ones wait for
+/// counts against no limit of the guest.
 #[async_trait]
 pub trait OperatorHost: Any + Send {
     /// Takes a batch of output and waits until there is a buffer for it. The host checks the batch.
@@ -58,16 +59,22 @@ pub trait OperatorHost: Any + Send {
     fn emit_watermark(&mut self, node: NodeId, timestamp: i64) -> Result<(), HostError>;
 
     /// Reads state: takes a keyed batch of keys and returns a batch of answers.
-    fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError>;
+    async fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError>;
 
     /// Reads state in order, about `max_bytes` of it.
-    fn scan(&mut self, state: u32, prefix: &[u8], after: Option<&[u8]>, max_bytes: u32) -> Result<Vec<u8>, HostError>;
+    async fn scan(
+        &mut self,
+        state: u32,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        max_bytes: u32,
+    ) -> Result<Vec<u8>, HostError>;
 
     /// Changes state.
-    fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError>;
+    async fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError>;
 
     /// Sets and deletes timers of a node.
-    fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: Bytes) -> Result<(), HostError>;
+    async fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: Bytes) -> Result<(), HostError>;
 
     /// Adds to an accumulator of a node. Hosts that do not report accumulators ignore it.
     fn accumulate(&mut self, _node: NodeId, _name: &str, _added: Accumulated) -> Result<(), HostError> {

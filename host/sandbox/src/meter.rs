@@ -3,7 +3,7 @@
 //! Invariants:
 //! - Running time counts only while the call's future is polled and the thread is on a processor. It excludes time in
 //!   which the call, its task or its thread was descheduled.
-//! - Waiting in `emit` is backpressure, and counts as neither running nor blocked.
+//! - Waiting for the task, in `emit` or for state, counts as neither running nor blocked.
 //! - A call that blocks in a WASI function (a sleep, a poll) ends when it reaches its wall-clock limit of blocked time.
 //!   So no guest can sleep forever.
 //!
@@ -55,8 +55,8 @@ pub(crate) struct Meter {
     slice_ns: AtomicU64,
     /// Limit of the call's running time, in nanoseconds.
     budget_ns: AtomicU64,
-    /// Whether the call waits for buffers.
-    in_emit: AtomicBool,
+    /// Whether the call waits for its task: for buffers or state.
+    in_task: AtomicBool,
     /// Whether the call yielded at the end of a slice.
     yielded: AtomicBool,
 }
@@ -73,7 +73,7 @@ impl Meter {
         let budget_ns = u64::try_from(budget.run.as_nanos()).unwrap_or(u64::MAX);
         self.budget_ns.store(budget_ns, Ordering::Relaxed);
         // A call that was cancelled while it waited leaves its flags set.
-        self.in_emit.store(false, Ordering::Relaxed);
+        self.in_task.store(false, Ordering::Relaxed);
         self.precise.store(false, Ordering::Relaxed);
         self.yielded.store(false, Ordering::Relaxed);
     }
@@ -135,9 +135,9 @@ impl Meter {
         self.yielded.store(true, Ordering::Relaxed);
     }
 
-    /// Marks whether the call waits for buffers.
-    pub(crate) fn mark_emit(&self, waiting: bool) {
-        self.in_emit.store(waiting, Ordering::Relaxed);
+    /// Marks whether the call waits for its task: for buffers or state.
+    pub(crate) fn mark_in_task(&self, waiting: bool) {
+        self.in_task.store(waiting, Ordering::Relaxed);
     }
 
     /// Returns the running time of all calls, including the current one.
@@ -151,7 +151,7 @@ impl Meter {
     }
 
     fn is_blocked(&self) -> bool {
-        !self.in_emit.load(Ordering::Relaxed) && !self.has_yielded()
+        !self.in_task.load(Ordering::Relaxed) && !self.has_yielded()
     }
 }
 
@@ -235,14 +235,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn waiting_in_emit_is_not_being_blocked() {
+    async fn waiting_in_task_is_not_being_blocked() {
         let meter = meter();
         let inner = Arc::clone(&meter);
         let member = alone();
         let result = metered(meter, BUDGET, member.claim(), async move {
-            inner.mark_emit(true);
+            inner.mark_in_task(true);
             tokio::time::sleep(3 * BUDGET.blocked).await;
-            inner.mark_emit(false);
+            inner.mark_in_task(false);
             7
         });
         assert_eq!(result.await, Ok(7));

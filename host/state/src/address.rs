@@ -94,7 +94,26 @@ impl Space {
     }
 }
 
-/// Builds a state key: the address of an entry in the guest contract's encoding.
+/// Appends an entry's address, by which segments sort it: the key group, then the state key.
+#[inline]
+pub(crate) fn append_address(group: u16, state_key: &[u8], out: &mut Vec<u8>) {
+    out.extend_from_slice(&group.to_be_bytes());
+    out.extend_from_slice(state_key);
+}
+
+/// Returns the key group and the state key of an address.
+#[inline]
+pub(crate) fn split_address(address: &[u8]) -> (u16, &[u8]) {
+    address.split_first_chunk().map_or((0, &[]), |(group, state_key)| (u16::from_be_bytes(*group), state_key))
+}
+
+/// Returns what the addresses of all entries of a record's key begin with. `None` if the key is truncated.
+#[inline]
+pub(crate) fn without_sub_key(address: &[u8]) -> Option<&[u8]> {
+    address.get(..size_of::<u16>() + LEN_BYTES + key_of(split_address(address).1)?.len())
+}
+
+/// Builds a state key, as the guest contract encodes it.
 pub fn state_key(key: &[u8], sub_key: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(LEN_BYTES + key.len() + sub_key.len());
     // A key is part of a record, and records are shorter than 4 GiB.

@@ -4,29 +4,29 @@ mod calls;
 mod convert;
 mod restore;
 mod seal;
+mod spill;
 mod sweep;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use millrace_types::{KeyGroupRange, StateKind};
 
 use crate::address::Space;
-use crate::error::StateError;
+use crate::disk::{DiskStore, DiskTable};
+use crate::error::{Refusal, StateError};
 use crate::fingerprint::{fingerprint_accepts, lasting_fingerprint};
 use crate::limits::StateLimits;
 use crate::registry::{SegmentStates, StateDescriptor, StateId};
-use crate::sealed::SealedSegment;
-use crate::store::Store;
-use crate::store::scratch::{ScratchOptions, ScratchStore};
-use crate::store::table::{Growth, Table};
+use crate::segment::SegmentState;
+use crate::store::Growth;
+use crate::store::table::Table;
+pub use restore::KeyedRestore;
 
 /// Where the entries of a state are stored.
 #[derive(Debug)]
 enum Place {
-    /// In the store's table with this number.
-    Keyed(usize),
-    /// In a table of its own, since non-keyed states are small.
-    Subtask(Box<Table>),
+    Memory(Box<Table>),
+    Disk(DiskTable),
 }
 
 #[derive(Debug)]
@@ -36,20 +36,22 @@ struct State {
     place: Place,
 }
 
-/// Where keyed state is kept: Flink's `state.backend.type`.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum Storage {
-    /// In memory, up to [`StateLimits::total_bytes_max`].
-    #[default]
-    Hashmap,
-    /// In memory up to half of [`ScratchOptions::memory_bytes`], beyond that in a scratch file.
-    Redb(ScratchOptions),
+impl State {
+    fn is_keyed(&self) -> bool {
+        self.descriptor.kind == StateKind::Keyed
+    }
+
+    fn table(&mut self) -> Option<&mut Table> {
+        if let Place::Memory(table) = &mut self.place { Some(table) } else { None }
+    }
+
+    fn described(&self) -> SegmentState {
+        SegmentState { name: self.descriptor.name.clone(), expires: self.descriptor.expires }
+    }
 }
 
 #[derive(Debug, Clone)]
 pub struct BackendOptions {
-    /// Where keyed state is kept. States that are not keyed are always in memory.
-    pub storage: Storage,
     /// The key groups of the subtask.
     pub key_groups: KeyGroupRange,
     /// The number of key groups of all subtasks.
@@ -57,7 +59,7 @@ pub struct BackendOptions {
     pub limits: StateLimits,
 }
 
-/// The state of one subtask.
+/// The state of one subtask. It is in memory until [`Self::spill`] is called.
 ///
 /// Batches have the formats that the guest contract describes at `get`, `scan` and `put`. A failed call may have
 /// applied some of its changes, so it ends the attempt.
@@ -66,45 +68,35 @@ pub struct KeyedBackend {
     keyed: Space,
     options: BackendOptions,
     states: Vec<State>,
-    store: Store,
-    /// The scratch store to spill to, and the size in bytes above which the in-memory store spills.
-    spill: Option<(Box<ScratchStore>, u64)>,
+    /// The operators that have had state or timers. A base must replace their segments even if nothing is left.
+    uids: BTreeSet<String>,
+    disk: Option<DiskStore>,
     total_bytes: u64,
     tracking: bool,
     /// An instance was opened, so there may be changes.
     opened: bool,
     /// Some changes were not tracked, so the next seal has to be a base.
     base_due: bool,
-    /// Segments by uid that were written before the next seal, because their changes did not fit into memory.
-    cut: BTreeMap<String, Vec<SealedSegment>>,
     /// The position of the state that is swept next.
     swept: usize,
 }
 
 impl KeyedBackend {
     /// Opens a backend without states. It tracks no changes.
-    pub fn open(options: BackendOptions) -> Result<Self, StateError> {
+    pub fn open(options: BackendOptions) -> Self {
         let keyed = Space::Keyed { range: options.key_groups, max_parallelism: options.max_parallelism };
-        let spill = match &options.storage {
-            Storage::Hashmap => None,
-            Storage::Redb(scratch) => {
-                let store = ScratchStore::open(scratch).map_err(StateError::Scratch)?;
-                Some((Box::new(store), scratch.memory_bytes / 2))
-            }
-        };
-        Ok(Self {
+        Self {
             keyed,
             options,
             states: Vec::new(),
-            store: Store::Memory(Vec::new()),
-            spill,
+            uids: BTreeSet::new(),
+            disk: None,
             total_bytes: 0,
             tracking: false,
             opened: false,
             base_due: false,
-            cut: BTreeMap::new(),
             swept: 0,
-        })
+        }
     }
 
     /// Registers the states that an instance's `open` returned, in that order. Existing states keep their entries; an
@@ -149,13 +141,13 @@ impl KeyedBackend {
                 let StateDescriptor { uid, name, .. } = descriptor;
                 return Err(StateError::TooManyStates { uid, name, max: self.options.limits.states_max });
             }
-            let (space, place) = match descriptor.kind {
-                StateKind::Keyed => (self.keyed, Place::Keyed(self.store.add(self.keyed))),
-                StateKind::List | StateKind::Union | StateKind::Broadcast => {
-                    (Space::Subtask, Place::Subtask(Box::new(Table::new(Space::Subtask))))
-                }
-            };
-            self.states.push(State { descriptor, space, place });
+            let space = if descriptor.kind == StateKind::Keyed { self.keyed } else { Space::Subtask };
+            let mut state = State { descriptor, space, place: Place::Memory(Box::new(Table::new(space))) };
+            if let Some(disk) = self.disk.as_mut().filter(|_| state.is_keyed()) {
+                state.place = Place::Disk(disk.add(&state.descriptor.uid, state.described()));
+            }
+            self.uids.insert(state.descriptor.uid.clone());
+            self.states.push(state);
             return Ok(StateId(self.states.len() - 1));
         };
         accept(&self.states[at].descriptor, &descriptor)?;
@@ -168,33 +160,62 @@ impl KeyedBackend {
 
     /// Returns the size of all state keys and values in memory, with the overhead of each entry, in bytes.
     pub fn total_bytes(&self) -> u64 {
-        let Growth { before, after } = self.store.owed();
-        self.total_bytes.saturating_add(after).saturating_sub(before)
+        let owed =
+            |state: &State| if let Place::Memory(table) = &state.place { table.owed() } else { Growth::default() };
+        self.states.iter().map(owed).fold(Growth::default(), Growth::and).applied_to(self.total_bytes)
     }
 
-    /// Returns the size of the scratch file, in bytes.
-    pub fn disk_bytes(&self) -> u64 {
-        match &self.store {
-            Store::Memory(_) => 0,
-            Store::Scratch(store) => store.disk_bytes(),
+    /// Returns the store that has the keyed state and the timers after a spill.
+    pub fn disk(&mut self) -> Option<&mut DiskStore> {
+        self.disk.as_mut()
+    }
+
+    /// Returns whether the live entries in memory exceed a size. Drops replaced ones as far as it takes to tell.
+    #[inline]
+    pub fn exceeds(&mut self, bytes_max: u64) -> bool {
+        if self.total_bytes > bytes_max {
+            let tables = self.states.iter_mut().filter_map(State::table);
+            self.total_bytes = tables.fold(self.total_bytes, |total, table| table.compact(total, bytes_max));
         }
+        if self.total_bytes > bytes_max {
+            let tables = self.states.iter_mut().filter_map(State::table);
+            self.total_bytes = tables.fold(self.total_bytes, |total, table| table.settle_accounts().applied_to(total));
+        }
+        self.total_bytes > bytes_max
     }
 
     /// Drops replaced entries, until [`Self::total_bytes`] has shrunk by so much or none are left.
     pub fn shrink_by(&mut self, bytes: u64) {
-        self.total_bytes = self.store.shrink(self.total_bytes, self.total_bytes.saturating_sub(bytes));
+        self.exceeds(self.total_bytes.saturating_sub(bytes));
     }
 
-    /// Returns a state with the store and the options that its calls need.
-    fn opened(&mut self, id: StateId) -> Result<(&mut State, &mut Store, &BackendOptions), StateError> {
-        let count = self.states.len();
-        let state = self.states.get_mut(id.0).ok_or_else(|| unknown(id, count))?;
-        Ok((state, &mut self.store, &self.options))
+    /// Updates the size, and fails if it has grown beyond the limit.
+    #[inline]
+    fn grow(&mut self, growth: Growth) -> Result<(), Refusal> {
+        self.total_bytes = growth.applied_to(self.total_bytes);
+        let max = self.options.limits.total_bytes_max;
+        if growth.after > growth.before && self.exceeds(max) { Err(Refusal::TotalTooLarge { max }) } else { Ok(()) }
     }
 
-    fn state(&self, id: StateId) -> Result<&State, StateError> {
-        self.states.get(id.0).ok_or_else(|| unknown(id, self.states.len()))
+    /// Makes a call with the position of a state, and names the state in its error.
+    fn call<T>(
+        &mut self,
+        id: StateId,
+        call: impl FnOnce(&mut Self, usize) -> Result<T, Refusal>,
+    ) -> Result<T, StateError> {
+        if id.0 >= self.states.len() {
+            return Err(unknown(id, self.states.len()));
+        }
+        call(self, id.0).map_err(|cause| {
+            let StateDescriptor { uid, name, .. } = self.states[id.0].descriptor.clone();
+            StateError::Refused { uid, name, cause }
+        })
     }
+}
+
+/// Returns the store of a state that is on disk.
+fn spilled(disk: &mut Option<DiskStore>) -> &mut DiskStore {
+    disk.as_mut().unwrap_or_else(|| unreachable!("only a store hands out tables"))
 }
 
 /// Checks that values written under the descriptor `found` can be read under `requested`. Both have the same name.

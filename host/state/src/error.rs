@@ -66,12 +66,12 @@ pub enum StateError {
         uid: String,
         name: String,
     },
-    /// A segment of a snapshot is damaged or cannot be read, or a new one cannot be written.
+    /// Restoring or sealing an operator has failed, or a call for its timers.
     #[error("operator \"{uid}\": {cause}")]
-    Segment {
+    Operator {
         /// The operator's uid.
         uid: String,
-        cause: SegmentError,
+        cause: Refusal,
     },
     /// The operator state of a snapshot is damaged.
     #[error("operator \"{uid}\": {cause}")]
@@ -80,9 +80,6 @@ pub enum StateError {
         uid: String,
         cause: OperatorStateError,
     },
-    /// An operation on the scratch file failed.
-    #[error("{0}")]
-    Scratch(Refusal),
     /// A call for one state was refused.
     #[error("state \"{name}\" of operator \"{uid}\": {cause}")]
     Refused {
@@ -138,15 +135,11 @@ pub enum Refusal {
         /// The limit, in bytes.
         max: u32,
     },
-    /// An operation on the scratch file failed.
-    #[error("{call} the scratch file of the state failed: {cause}")]
-    Scratch {
-        /// The failed operation, such as "reading".
-        call: &'static str,
-        cause: String,
-    },
+    /// A segment is damaged or cannot be read, or a new one cannot be written.
+    #[error(transparent)]
+    Segment(Box<SegmentError>),
     /// The subtask has too much state for its share of the disk.
-    #[error("the scratch file of the state exceeds the limit of {}", format_bytes(*max))]
+    #[error("the files of the state exceed the limit of {}", format_bytes(*max))]
     DiskTooLarge {
         /// The limit, in bytes.
         max: u64,
@@ -159,12 +152,22 @@ pub enum Refusal {
     },
 }
 
+impl From<SegmentError> for Refusal {
+    fn from(error: SegmentError) -> Self {
+        Self::Segment(Box::new(error))
+    }
+}
+
 impl StateError {
+    pub(crate) fn of_operator(uid: &str, cause: impl Into<Refusal>) -> Self {
+        Self::Operator { uid: uid.to_owned(), cause: cause.into() }
+    }
+
     /// Returns the kind of the failure, and what to do about it.
     fn classify(&self) -> (FailureKind, &'static str) {
         const SDK: &str = "This is a bug in the SDK that the component was built with: build it with a current one.";
-        const SCRATCH: &str = "Make sure that the TaskManager's folder for scratch files is writable and has room.";
-        let (Self::Refused { cause, .. } | Self::Scratch(cause)) = self else {
+        const EARLIER: &str = "Restore an earlier checkpoint, or a backup of the savepoint.";
+        let (Self::Refused { cause, .. } | Self::Operator { cause, .. }) = self else {
             return match self {
                 Self::Fingerprint { .. } => (
                     FailureKind::InvalidApplication,
@@ -178,17 +181,22 @@ impl StateError {
                     FailureKind::InvalidApplication,
                     "Rename the state if its kind has to change, or go back to its previous kind.",
                 ),
-                Self::NoFingerprint { .. } | Self::Segment { .. } | Self::OperatorState { .. } => {
-                    (FailureKind::Internal, "Restore an earlier checkpoint, or a backup of the savepoint.")
+                Self::NoFingerprint { .. } | Self::OperatorState { .. } => (FailureKind::Internal, EARLIER),
+                Self::UnknownState { .. } | Self::Refused { .. } | Self::Operator { .. } => {
+                    (FailureKind::Contract, SDK)
                 }
-                Self::UnknownState { .. } | Self::Refused { .. } | Self::Scratch(_) => (FailureKind::Contract, SDK),
             };
         };
         match cause {
             Refusal::Batch(_) | Refusal::MalformedKey { .. } | Refusal::KeyWithoutKeys { .. } => {
                 (FailureKind::Contract, SDK)
             }
-            Refusal::Scratch { .. } => (FailureKind::Internal, SCRATCH),
+            Refusal::Segment(error) if error.may_pass() => (
+                FailureKind::Checkpoint,
+                "Make sure that the TaskManager reaches the folder of checkpoints, and that both this folder and its \
+                 data.dir are writable and have room.",
+            ),
+            Refusal::Segment(_) => (FailureKind::StateUnreadable, EARLIER),
             Refusal::DiskTooLarge { .. } => (
                 FailureKind::Internal,
                 "Delete state that is not needed any more, or give it a time to live. Or raise the parallelism, or \

@@ -1,4 +1,4 @@
-//! Expiry: the rule by which entries may be dropped, and the sweep that drops them while the state is in use.
+//! Expiry: the rule by which entries may be dropped, and the sweep that drops them from memory. On disk, merges do.
 //!
 //! Each call that changes state checks a few entries for each entry that it changed, like Flink's incremental cleanup.
 //! The checks rotate through all expiring states. So expired entries never number much more than a third of the live
@@ -14,9 +14,23 @@ const LOOKED_AT_PER_CHANGE: usize = 4;
 /// Minimum number of entries checked by each call.
 const LOOKED_AT_MIN: usize = 16;
 
-/// Returns whether a value of an expiring state may be dropped. The value begins with its expiry time.
+/// Expiry time of values that were written before their state had a time to live. Only the guest knows the time to
+/// live, so these values cannot expire until the guest writes them again.
+const NO_END: [u8; 8] = i64::MAX.to_le_bytes();
+
+/// Returns the expiry time that a value of an expiring state begins with.
+pub(crate) fn expiry_of(value: &[u8]) -> Option<i64> {
+    value.first_chunk().copied().map(i64::from_le_bytes)
+}
+
+/// Returns whether a value of an expiring state may be dropped.
 pub(crate) fn has_expired(value: &[u8], now_ms: i64) -> bool {
-    value.first_chunk().is_some_and(|time| i64::from_le_bytes(*time) <= now_ms)
+    expiry_of(value).is_some_and(|expiry| expiry <= now_ms)
+}
+
+/// Returns a value of a state that has just gained a time to live, or lost it.
+pub(crate) fn converted(value: &[u8], expires: bool) -> Vec<u8> {
+    if expires { [&NO_END, value].concat() } else { value.get(NO_END.len()..).unwrap_or_default().to_vec() }
 }
 
 /// The budget of a sweep, and its result.

@@ -3,7 +3,7 @@
 //! Everything here is synchronous. A task uses it as follows:
 //!
 //! 1. Call [`KeyedBackend::open`]. With periodic checkpoints, also call [`KeyedBackend::set_tracking`].
-//! 2. To restore a checkpoint or savepoint, call [`KeyedBackend::restore`] for each operator. It returns the timers.
+//! 2. To restore a checkpoint or savepoint, call [`KeyedBackend::restore`] for each operator.
 //!    Then pass the result of [`OperatorState::redistribute`] to [`KeyedBackend::restore_operator_state`]. A
 //!    `SegmentChain` of `task-core` tracks the state files of each operator.
 //! 3. Call [`KeyedBackend::open_segment`] for each instance, then `get`, `scan` and `put`. After each `put`, call
@@ -12,6 +12,9 @@
 //!    Push the durable segments to the chain in order, and acknowledge the chain's segments. Then run the
 //!    [`LogMerges`], which compact the backend's in-memory logs.
 //! 5. In the background, [`merge`] the segments that the chain chooses.
+//!
+//! With the disk backend, the task calls [`KeyedBackend::spill`] once the state is large, or before it restores a large
+//! one. From then on the [`DiskStore`] has the timers and merges its own files, and [`SealedFiles`] replace the chain.
 //!
 //! Invariants:
 //! - A key is stored only in the subtask that its key group belongs to: a call with any other key is refused.
@@ -22,11 +25,11 @@
 //! - [`StateLimits`] limit what a guest can request and store. Neither a guest's requests nor the content of a file
 //!   cause a panic here.
 //!
-//! Both backends keep keys in order, since the guest contract promises scans by key group and state key. `hashmap`,
-//! named after Flink's backend, keeps them in memory. `redb` spills them to a scratch file when they take much memory.
+//! Both backends keep keys in order, since the guest contract promises scans by key group and state key.
 
 mod address;
 mod backend;
+mod disk;
 mod error;
 mod expiry;
 mod fingerprint;
@@ -34,6 +37,7 @@ mod key;
 mod limits;
 mod merge;
 mod operator_state;
+mod packed;
 mod registry;
 mod sealed;
 mod segment;
@@ -41,7 +45,8 @@ mod store;
 mod timer;
 
 pub use address::{split_state_key, state_key};
-pub use backend::{BackendOptions, KeyedBackend, Storage};
+pub use backend::{BackendOptions, KeyedBackend, KeyedRestore};
+pub use disk::{DiskHost, DiskOptions, DiskStore, Producer, SealedFiles};
 pub use error::{Refusal, StateError};
 pub use fingerprint::fingerprint_accepts;
 pub use limits::StateLimits;
@@ -50,7 +55,7 @@ pub use operator_state::{OperatorState, OperatorStateError, SubtaskState};
 pub use registry::{SegmentStates, StateDescriptor, StateId};
 pub use sealed::{LogMerges, Sealed, SealedOperator, SealedSegment};
 pub use segment::{
-    FileSource, SEGMENT_CHUNK_BYTES, SegmentError, SegmentFault, SegmentInput, SegmentSink, SegmentSource,
-    SegmentSummary,
+    FileSource, SEGMENT_CHUNK_BYTES, SEQUENTIAL_READ_BYTES, SegmentError, SegmentFault, SegmentInput, SegmentSink,
+    SegmentSource, SegmentSummary,
 };
-pub use store::scratch::ScratchOptions;
+pub use timer::TimerKey;

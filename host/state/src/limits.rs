@@ -20,9 +20,9 @@ pub struct StateLimits {
 }
 
 impl StateLimits {
-    /// Approximate overhead of an entry besides its state key and value, in bytes: its place in the tree and the
-    /// allocator's bookkeeping.
-    pub const ENTRY_BYTES: u64 = 64;
+    /// Approximate overhead of an entry besides its state key and value, in bytes: its place in the index, and
+    /// unused room.
+    pub const ENTRY_BYTES: u64 = 32;
 
     /// Returns the size of an entry with its overhead, in bytes.
     pub(crate) fn cost(key: &[u8], value_len: usize) -> u64 {

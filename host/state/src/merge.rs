@@ -1,18 +1,21 @@
-//! Merges segments into one sorted sequence. If several entries have the same address, the latest wins.
+//! Reads segments as one. If several have the same key, the latest wins. All lists of segments begin with the oldest.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use millrace_types::KeyGroupRange;
+use millrace_types::{KeyGroupRange, TimerClock, key_group_for_key};
 
-use crate::expiry::has_expired;
+use crate::expiry::{converted, has_expired};
+use crate::segment::cache::NodeCache;
+use crate::segment::cursor::{AnyCursor, Cursor, Filtered, Merger};
+use crate::segment::floors::Floors;
+use crate::segment::tree_cursor::{Seek, TreeCursor};
 use crate::segment::{
-    Cursor, Section, SegmentError, SegmentInput, SegmentSink, SegmentSource, SegmentState, SegmentSummary,
-    SegmentWriter, Stamp, TIMERS,
+    Segment, SegmentError, SegmentInput, SegmentSink, SegmentState, SegmentSummary, SegmentWriter, Stamp, blocks,
 };
+use crate::timer::{CLOCKS, TimerKey};
 
-/// Maximum number of segments read at once: each takes the memory of its index and one block, or of its unsorted
-/// blocks.
+/// Maximum number of segments that a caller should merge at once: each takes memory for reading ahead, or for its
+/// unsorted blocks.
 pub const MERGE_SEGMENTS_MAX: usize = 64;
 
 /// How segments are merged.
@@ -28,122 +31,104 @@ pub struct MergeOptions {
     pub base: bool,
 }
 
-/// One entry of a merge.
-pub(crate) struct Merged<'a> {
-    /// The position of the state in [`Merger::states`], or the timers.
-    pub(crate) section: Section,
-    pub(crate) key: &'a [u8],
-    pub(crate) value: Option<&'a [u8]>,
+/// Returns the states of all segments, by name.
+pub(crate) fn states_of(segments: &[Segment]) -> Vec<SegmentState> {
+    let all = segments.iter().flat_map(|segment| &segment.footer.states);
+    all.map(|state| (&state.name, state)).collect::<BTreeMap<_, _>>().into_values().cloned().collect()
 }
 
-struct Run<S> {
-    cursor: Cursor<S>,
-    /// Maps the segment's state numbers to those of the merge.
-    states: Vec<u32>,
-    section: Option<Section>,
-}
-
-impl<S: SegmentSource> Run<S> {
-    fn advance(&mut self) -> Result<(), SegmentError> {
-        self.cursor.advance()?;
-        self.section = self.cursor.section().map(|(state, group)| {
-            let state =
-                if state == TIMERS { TIMERS } else { self.states.get(state as usize).copied().unwrap_or(TIMERS) };
-            (state, group)
+/// Returns all entries of a state, by address.
+pub(crate) fn entries_of<'a>(segments: &'a [Segment], name: &str) -> Result<Merger<'a>, SegmentError> {
+    let mut cursors: Vec<AnyCursor<'_>> = Vec::new();
+    for segment in segments.iter().rev() {
+        let Some(state) = segment.state(name) else { continue };
+        let KeyGroupRange { start, end } = segment.key_groups;
+        let seek = Seek { from: &start.to_be_bytes(), last_group: end, only: None };
+        cursors.push(match segment.footer.roots[state] {
+            Some(root) => Box::new(TreeCursor::new(segment, root, None, seek)?),
+            None => blocks::of_state(segment, state)?,
         });
-        Ok(())
     }
-
-    /// Compares the addresses of two current entries.
-    #[inline]
-    fn compare(&self, other: &Self) -> Ordering {
-        let fronts = (self.section, self.cursor.head()).cmp(&(other.section, other.cursor.head()));
-        fronts.then_with(|| self.cursor.key().cmp(&other.cursor.key()))
-    }
+    Merger::new(cursors)
 }
 
-/// Reads several segments together.
-pub(crate) struct Merger<S> {
-    runs: Vec<Run<S>>,
-    pub(crate) states: Vec<SegmentState>,
-    /// The runs whose current entry has the lowest address.
-    least: Vec<usize>,
+/// Returns the timers of a clock that have not fired. `floors` are those that come after the segments, and gain theirs.
+pub(crate) fn timers_of<'a>(
+    segments: &'a [Segment],
+    clock: TimerClock,
+    floors: &mut Floors,
+    cache: Option<&'a NodeCache>,
+) -> Result<Merger<'a>, SegmentError> {
+    let mut cursors: Vec<AnyCursor<'_>> = Vec::new();
+    for segment in segments.iter().rev() {
+        let (footer, groups, later) = (&segment.footer, segment.key_groups, floors.clone());
+        let seek = Seek { from: floors.lowest(groups), last_group: u16::MAX, only: None };
+        let all: AnyCursor<'_> = match footer.roots[footer.states.len() + clock as usize] {
+            Some(root) => Box::new(TreeCursor::new(segment, root, cache, seek)?),
+            None => Box::new(Merger::new(blocks::of_timers(segment)?)?),
+        };
+        // A malformed key passes, so that its reader reports it.
+        let is_pending = move |bytes: &[u8]| {
+            TimerKey::decode(bytes).map_or(true, |timer| {
+                let group = key_group_for_key(timer.key, footer.max_parallelism);
+                timer.clock == clock && groups.contains(group) && bytes >= &later.of(group.0)[..]
+            })
+        };
+        cursors.push(Box::new(Filtered::new(all, is_pending)?));
+        floors.include(&footer.floors[clock as usize], groups);
+    }
+    Merger::new(cursors)
 }
 
-impl<S: SegmentSource> Merger<S> {
-    pub(crate) fn open(
-        segments: Vec<SegmentInput<S>>,
-        key_groups: KeyGroupRange,
-        max_parallelism: u32,
-    ) -> Result<Self, SegmentError> {
-        let open = |segment| Cursor::open(segment, key_groups, max_parallelism);
-        let cursors: Vec<_> = segments.into_iter().map(open).collect::<Result<_, _>>()?;
-        let mut names: BTreeMap<String, bool> = BTreeMap::new();
-        for state in cursors.iter().flat_map(Cursor::states) {
-            names.insert(state.name.clone(), state.expires);
-        }
-        let states: Vec<_> = names.into_iter().map(|(name, expires)| SegmentState { name, expires }).collect();
-        let mut runs = Vec::with_capacity(cursors.len());
-        for cursor in cursors {
-            let position = |state: &SegmentState| {
-                states.binary_search_by(|other| other.name.cmp(&state.name)).map_or(TIMERS, |at| at as u32)
-            };
-            let positions = cursor.states().iter().map(position).collect();
-            let mut run = Run { cursor, states: positions, section: None };
-            run.advance()?;
-            runs.push(run);
-        }
-        Ok(Self { runs, states, least: Vec::new() })
-    }
-
-    /// Calls `visit` with all entries, in order.
-    pub(crate) fn for_each<E: From<SegmentError>>(
-        &mut self,
-        mut visit: impl FnMut(Merged<'_>) -> Result<(), E>,
-    ) -> Result<(), E> {
-        loop {
-            self.least.clear();
-            // Of the runs with the lowest address, the last one has the latest entry.
-            let mut latest: Option<&Run<S>> = None;
-            for (at, run) in self.runs.iter().enumerate().filter(|(_, run)| run.section.is_some()) {
-                match latest.map_or(Ordering::Less, |latest| run.compare(latest)) {
-                    Ordering::Less => self.least.clear(),
-                    Ordering::Equal => {}
-                    Ordering::Greater => continue,
-                }
-                self.least.push(at);
-                latest = Some(run);
-            }
-            let Some((section, entry)) = latest.and_then(|run| run.section.zip(run.cursor.entry())) else {
-                return Ok(());
-            };
-            visit(Merged { section, key: entry.key(), value: entry.value() })?;
-            for at in &self.least {
-                if let Some(run) = self.runs.get_mut(*at) {
-                    run.advance()?;
-                }
-            }
-        }
-    }
-}
-
-/// Merges up to [`MERGE_SEGMENTS_MAX`] segments, given oldest first, into one. The result is sorted.
-pub fn merge<S: SegmentSource>(
-    segments: Vec<SegmentInput<S>>,
+/// Merges segments into one, which has only trees.
+pub fn merge(
+    segments: Vec<SegmentInput>,
     options: &MergeOptions,
     sink: &mut SegmentSink<'_>,
 ) -> Result<SegmentSummary, SegmentError> {
-    let MergeOptions { key_groups, max_parallelism, expired_at, base } = options.clone();
-    let mut merger = Merger::open(segments, key_groups, max_parallelism)?;
-    let states = merger.states.clone();
-    let expiring: Vec<bool> = states.iter().map(|state| state.expires).collect();
+    merge_open(&Segment::open_all(segments, options.key_groups, options.max_parallelism)?, options, None, sink)
+}
+
+/// Like [`merge`]. `changed` is a state that gains or loses its time to live.
+pub(crate) fn merge_open(
+    segments: &[Segment],
+    options: &MergeOptions,
+    changed: Option<&SegmentState>,
+    sink: &mut SegmentSink<'_>,
+) -> Result<SegmentSummary, SegmentError> {
+    let MergeOptions { key_groups, max_parallelism, expired_at, base } = *options;
+    let segments: Vec<_> = segments.iter().filter_map(|segment| segment.clipped(key_groups)).collect();
+    let found = states_of(&segments);
+    let states: Vec<_> =
+        found.iter().map(|old| changed.filter(|new| new.name == old.name).unwrap_or(old).clone()).collect();
     let mut sink = |chunk| sink(chunk);
-    let mut writer = SegmentWriter::new(Stamp { max_parallelism, base, states }, &mut sink);
-    merger.for_each(|Merged { section, key, value }| {
-        let expires = expiring.get(section.0 as usize).is_some_and(|expires| *expires);
-        let expired = |value: &[u8]| expires && expired_at.is_some_and(|now_ms| has_expired(value, now_ms));
-        let value = value.filter(|value| !expired(value));
-        if value.is_none() && base { Ok(()) } else { writer.push(section, key, value) }
-    })?;
+    let mut writer = SegmentWriter::new(Stamp { key_groups, max_parallelism, base, states: states.clone() }, &mut sink);
+    for (number, (old, new)) in found.iter().zip(&states).enumerate() {
+        let (mut entries, expired_at) = (entries_of(&segments, &old.name)?, expired_at.filter(|_| old.expires));
+        while let Some(address) = entries.key() {
+            match entries.value().filter(|value| !expired_at.is_some_and(|now_ms| has_expired(value, now_ms))) {
+                None if base => {}
+                Some(value) if old.expires != new.expires => {
+                    writer.push(number, address, Some(&converted(value, new.expires)))?
+                }
+                value => writer.push(number, address, value)?,
+            }
+            entries.advance()?;
+        }
+    }
+    let mut floors = <[Floors; 2]>::default();
+    for (clock, floors) in CLOCKS.into_iter().zip(&mut floors) {
+        let mut timers = timers_of(&segments, clock, floors, None)?;
+        while let Some(timer) = timers.key() {
+            if timers.value().is_some() || !base {
+                writer.push_timer(clock, timer, timers.value().is_some())?;
+            }
+            timers.advance()?;
+        }
+    }
+    if !base {
+        let fired = segments.iter().map(|segment| segment.share_of(segment.footer.counts.fired));
+        writer.set_floors(floors, fired.fold(0, u64::saturating_add));
+    }
     writer.finish()
 }

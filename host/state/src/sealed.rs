@@ -3,23 +3,18 @@
 //! Invariant: later changes of the live state are not visible here, and nothing here delays them.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Write;
-use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::fmt;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use millrace_types::{KeyGroupRange, TimerUpdate};
+use millrace_types::TimerUpdate;
 
-use crate::segment::{
-    SEGMENT_CHUNK_BYTES, SegmentError, SegmentFault, SegmentSink, SegmentState, SegmentSummary, SegmentWriter, Stamp,
-    TIMERS,
-};
-use crate::store::arena::Run;
-use crate::store::body::Body;
+use crate::disk::SealedFiles;
+use crate::segment::{SegmentError, SegmentSink, SegmentSummary, SegmentWriter, Stamp, UNSORTED_BYTES_MAX};
+use crate::store::arena::{Arena, Run};
+use crate::store::entries::Entries;
 use crate::store::log::LogMerge;
-use crate::timer;
+use crate::timer::{CLOCKS, TimerKey};
 
 /// The state of all operators of a backend at a barrier, by uid.
 pub type Sealed = BTreeMap<String, SealedOperator>;
@@ -27,9 +22,9 @@ pub type Sealed = BTreeMap<String, SealedOperator>;
 /// The state of an operator at a barrier.
 #[derive(Debug)]
 pub struct SealedOperator {
-    /// The changes since the last seal, in order; empty if nothing changed. Together with earlier segments, they make
-    /// up the operator's keyed state and timers. If there is a base, it comes first and replaces all earlier segments.
-    pub segments: Vec<SealedSegment>,
+    /// Keyed state and timers: a base, which replaces all earlier segments, or the changes since the last seal. `None`
+    /// if nothing has changed.
+    pub segment: Option<SealedSegment>,
     /// The fingerprints of all its states, by name.
     pub fingerprints: BTreeMap<String, String>,
     /// A full copy of the non-keyed states, as an encoded [`crate::OperatorState`]. `None` if the operator has none.
@@ -37,13 +32,26 @@ pub struct SealedOperator {
 }
 
 /// A segment that is not encoded yet. It can be sent to another thread.
-#[derive(Debug)]
 pub struct SealedSegment {
     pub(crate) stamp: Stamp,
-    pub(crate) key_groups: KeyGroupRange,
     pub(crate) body: Body,
-    /// Changes of timers, in the order in which they were made; in a base, all timers that are set.
-    pub(crate) timers: Vec<TimerUpdate>,
+}
+
+pub(crate) enum Body {
+    Memory {
+        /// In the order of the stamp's states.
+        states: Vec<Entries>,
+        /// In the order in which they were changed.
+        timers: Vec<TimerUpdate>,
+        merges: Vec<Arc<LogMerge>>,
+    },
+    Files(SealedFiles),
+}
+
+impl fmt::Debug for SealedSegment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SealedSegment").field("stamp", &self.stamp).finish_non_exhaustive()
+    }
 }
 
 impl SealedSegment {
@@ -52,32 +60,33 @@ impl SealedSegment {
         self.stamp.base
     }
 
-    /// Returns the key groups of the subtask.
-    pub fn key_groups(&self) -> KeyGroupRange {
-        self.key_groups
+    /// Returns the files of state on disk. A checkpoint names them, and need not write this segment.
+    pub fn files(&self) -> Option<&SealedFiles> {
+        if let Body::Files(files) = &self.body { Some(files) } else { None }
     }
 
     /// Encodes the segment into chunks. This may take long: do not call it on a task's thread.
     pub fn write(&self, sink: &mut SegmentSink<'_>) -> Result<SegmentSummary, SegmentError> {
+        let (states, timers) = match &self.body {
+            Body::Memory { states, timers, .. } => (states, timers),
+            Body::Files(files) => return files.write(self.stamp.key_groups, sink),
+        };
         let mut sink = |chunk| sink(chunk);
-        if let Body::Written { file, summary } = &self.body {
-            copy_file(file, summary.bytes, &mut sink)?;
-            return Ok(*summary);
+        let (mut writer, mut room) = (SegmentWriter::new(self.stamp.clone(), &mut sink), UNSORTED_BYTES_MAX);
+        for (state, entries) in states.iter().enumerate() {
+            entries.write(state, &mut room, &mut writer)?;
         }
-        let mut writer = SegmentWriter::new(self.stamp.clone(), &mut sink);
-        self.body.write(&mut writer)?;
-        for (group, timers) in timer::by_key_group(&self.timers, self.stamp.max_parallelism) {
-            writer.push_all((TIMERS, group), &Run::new(timers).sorted())?;
+        let (mut by_clock, mut encoded) = (<[Arena; 2]>::default(), Vec::new());
+        for TimerUpdate { timer, set } in timers {
+            TimerKey::of(timer).encode(&mut encoded);
+            by_clock[timer.clock() as usize].push(&encoded, set.then_some(&[]));
+        }
+        for (clock, changes) in CLOCKS.into_iter().zip(by_clock) {
+            for change in Run::new(changes).sorted() {
+                writer.push_timer(clock, change.key(), change.value().is_some())?;
+            }
         }
         writer.finish()
-    }
-
-    /// Moves the segment from memory to an unnamed file in `folder`.
-    pub(crate) fn cut(self, folder: &Path) -> Result<Self, SegmentError> {
-        let failed = |error| SegmentFault::io("creating a scratch file", 0, &error).of("that is being written");
-        let mut file = tempfile::tempfile_in(folder).map_err(failed)?;
-        let summary = self.write(&mut |chunk| file.write_all(&chunk))?;
-        Ok(Self { body: Body::Written { file, summary }, timers: Vec::new(), ..self })
     }
 
     /// Returns the merges that the backend has deferred; `None`: there are none.
@@ -112,23 +121,4 @@ impl LogMerges {
             merge.run();
         }
     }
-}
-
-/// Copies a file to `sink`, chunk by chunk.
-fn copy_file(file: &File, len: u64, sink: &mut SegmentSink<'_>) -> Result<(), SegmentError> {
-    let mut offset = 0;
-    while offset < len {
-        let count = (len - offset).min(SEGMENT_CHUNK_BYTES as u64);
-        let mut chunk = vec![0; count as usize];
-        let copied = file.read_exact_at(&mut chunk, offset).and_then(|()| sink(chunk.into()));
-        copied.map_err(|error| SegmentFault::io("copying", offset, &error).of("that is being written"))?;
-        offset += count;
-    }
-    Ok(())
-}
-
-/// The states of a segment by name, and their tables.
-pub(crate) struct Layout {
-    pub(crate) states: Vec<SegmentState>,
-    pub(crate) tables: Vec<usize>,
 }

@@ -1,23 +1,22 @@
-//! Segments: immutable files of entries, and how they are read.
+//! Segments: immutable files of entries. Checkpoints consist of them, and the disk backend reads them in place.
 //!
 //! # Layout
-//! All integers are little-endian.
+//! Integers are little-endian, except within keys.
 //!
 //! ```text
 //! 8     "MRSTATE" and a zero byte
-//! 4     version: 2
-//! …     blocks, back to back: entries of one state and one key group, about 64 KiB
+//! 4     version: 3
+//! …     the nodes of trees, each after its children (`node.rs`), and blocks (`blocks.rs`)
 //! …     footer
 //! 8     offset of the footer
 //! 8     length of the footer
 //! 8     xxh3_64 of the footer
-//! 4     version: 2
+//! 4     version: 3
 //! 8     "MRSTEND" and a zero byte
 //! ```
 //!
-//! An entry is a tag byte (0 delete, 1 set), the state key and, for a set, the value. Key and value are each prefixed
-//! with their length as `u32`. Blocks are ordered by (state, key group). Within one state and key group, keys are
-//! unique and sorted by their bytes. The footer:
+//! A state's entries are either in a tree, by key group (two bytes, big-endian) and state key, or in unsorted blocks.
+//! The timers of each clock have a tree too, with the keys of `timer.rs` and empty values. The footer:
 //!
 //! ```text
 //! 4     max parallelism
@@ -33,37 +32,49 @@
 //!       4   length
 //!       4   number of entries
 //!       8   xxh3_64 of the block
+//! 2, 2  the first and the last key group of the writer
+//! 40    the five fields of `Counts`
+//! 20    for each state, then for event time and processing time: a link to the root, or zeros
+//! 4     for each of the two clocks, the number of its floors (`floors.rs`); for each, in order:
+//!       2   the first key group that it applies to
+//!       4   length of the key
+//!       …   the key
 //! ```
 //!
-//! An unsorted block is a batch as a guest passed it to `put`, with changes of any key groups. Its rows only set and
-//! delete, and later rows win. The blocks of a state are either all sorted or all unsorted, and timers are always
-//! sorted. Version 1 differs only in having no unsorted blocks.
+//! In version 2, the footer ends after the blocks, and sorted blocks take the place of trees. Version 1 has only those.
 //!
-//! Timers are entries with empty values; their "state keys" are one byte for the clock (0 event time, 1 processing
-//! time), the timestamp big-endian with its sign bit flipped, `u32` the length of the key, the key, the namespace.
-//!
-//! Invariants:
-//! - Entries are read only after the checksum of their block was verified, and no bytes cause a panic.
-//! - A reader holds only the footer, one block, and the unsorted blocks of one state in memory.
+//! Invariant: entries are read only after the checksum of their node or block was verified, and no bytes cause a panic.
 
-mod cursor;
+pub(crate) mod blocks;
+pub(crate) mod cache;
+pub(crate) mod cursor;
 mod entry;
 mod error;
+mod fields;
+pub(crate) mod filter;
+pub(crate) mod floors;
 mod footer;
+pub(crate) mod lookup;
+mod node;
+mod output;
+mod reader;
 mod source;
+mod tree_builder;
+pub(crate) mod tree_cursor;
 mod unsorted;
 mod writer;
 
-pub(crate) use cursor::Cursor;
 pub(crate) use entry::Entry;
 pub use error::{SegmentError, SegmentFault};
-pub(crate) use footer::SegmentState;
+pub(crate) use footer::{Counts, SegmentState};
+pub use output::SegmentSink;
+pub(crate) use reader::Segment;
 pub use source::{FileSource, SegmentInput, SegmentSource};
-pub use writer::{SegmentSink, SegmentSummary};
+pub use writer::SegmentSummary;
 pub(crate) use writer::{SegmentWriter, Stamp};
 
-/// The state number of timers.
-pub(crate) const TIMERS: u32 = u32::MAX;
+/// The state number of the blocks of timers.
+const TIMERS: u32 = u32::MAX;
 
 /// The key group of an unsorted block.
 const UNSORTED: u16 = u16::MAX;
@@ -75,18 +86,15 @@ pub(crate) const UNSORTED_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Maximum length of a chunk of an encoded segment, in bytes.
 pub const SEGMENT_CHUNK_BYTES: usize = 1024 * 1024;
 
-/// Target size of a block, in bytes.
-const BLOCK_BYTES: usize = 64 * 1024;
+/// How much a reader of a whole segment asks for at once, in bytes.
+pub const SEQUENTIAL_READ_BYTES: usize = 128 * 1024;
 
 /// Maximum length of a footer, in bytes: enough for some hundred gigabytes of blocks.
 const FOOTER_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 const MAGIC: [u8; 8] = *b"MRSTATE\0";
 const END_MAGIC: [u8; 8] = *b"MRSTEND\0";
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 const OLDEST_VERSION: u32 = 1;
 const HEADER_BYTES: u64 = 12;
 const TRAILER_BYTES: u64 = 36;
-
-/// Where an entry belongs: state number and key group.
-pub(crate) type Section = (u32, u16);

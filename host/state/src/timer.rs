@@ -1,46 +1,51 @@
-//! Timers as segments store them. The task keeps them in memory; their changes are sealed with those of the state.
+//! Timers as the keys of a segment: one byte for the clock (0 event time, 1 processing time), the timestamp big-endian
+//! with its sign bit flipped, the length of the key as `u32`, the key, the namespace. So they are sorted by time.
 
-use millrace_types::{Timer, TimerClock, TimerUpdate, key_group_for_key};
+use millrace_types::{EventTime, Timer, TimerClock};
 
-use crate::store::arena::Arena;
+use crate::address::split_state_key;
+use crate::segment::{SegmentError, SegmentFault};
 
-/// Appends an encoded timer. The bytes have the same order as the timers.
-fn encode(timer: &Timer, bytes: &mut Vec<u8>) {
-    bytes.push(u8::from(timer.clock() == TimerClock::ProcessingTime));
-    bytes.extend_from_slice(&(timer.timestamp() ^ i64::MIN).to_be_bytes());
-    bytes.extend_from_slice(&(timer.key().len() as u32).to_le_bytes());
-    bytes.extend_from_slice(timer.key());
-    bytes.extend_from_slice(timer.namespace());
+pub(crate) const CLOCKS: [TimerClock; 2] = [TimerClock::EventTime, TimerClock::ProcessingTime];
+
+/// Greater than every timer.
+pub(crate) const END: [u8; 1] = [2];
+
+/// The fields of a timer.
+#[derive(Debug, Clone, Copy)]
+pub struct TimerKey<'a> {
+    pub clock: TimerClock,
+    pub timestamp: EventTime,
+    pub key: &'a [u8],
+    pub namespace: &'a [u8],
 }
 
-/// Decodes a timer written by [`encode`]. Returns `None` if the bytes are malformed.
-pub(crate) fn decode(bytes: &[u8]) -> Option<Timer> {
-    let (clock, rest) = bytes.split_first()?;
-    let clock = match clock {
-        0 => TimerClock::EventTime,
-        1 => TimerClock::ProcessingTime,
-        _ => return None,
-    };
-    let (timestamp, rest) = rest.split_first_chunk::<8>()?;
-    let (len, rest) = rest.split_first_chunk::<4>()?;
-    let (key, namespace) = rest.split_at_checked(u32::from_le_bytes(*len) as usize)?;
-    let timestamp = i64::from_be_bytes(*timestamp) ^ i64::MIN;
-    Some(Timer::new(clock, timestamp, key, namespace))
-}
-
-/// Returns encoded timers by key group, in the order in which they were changed. Timers that are set have empty values,
-/// deleted ones have none.
-pub(crate) fn by_key_group(updates: &[TimerUpdate], max_parallelism: u32) -> impl Iterator<Item = (u16, Arena)> {
-    let mut groups: Vec<Arena> = Vec::new();
-    let mut encoded = Vec::new();
-    for TimerUpdate { timer, set } in updates {
-        encoded.clear();
-        encode(timer, &mut encoded);
-        let group = usize::from(key_group_for_key(timer.key(), max_parallelism).0);
-        if groups.len() <= group {
-            groups.resize_with(group + 1, Arena::default);
-        }
-        groups[group].push(&encoded, set.then_some(&[]));
+impl<'a> TimerKey<'a> {
+    pub fn of(timer: &'a Timer) -> Self {
+        Self { clock: timer.clock(), timestamp: timer.timestamp(), key: timer.key(), namespace: timer.namespace() }
     }
-    (0..).zip(groups).filter(|(_, timers)| !timers.is_empty())
+
+    pub(crate) fn to_timer(self) -> Timer {
+        Timer::new(self.clock, self.timestamp, self.key, self.namespace)
+    }
+
+    /// Replaces the content of `bytes`.
+    pub(crate) fn encode(self, bytes: &mut Vec<u8>) {
+        bytes.clear();
+        bytes.push(self.clock as u8);
+        bytes.extend_from_slice(&(self.timestamp ^ i64::MIN).to_be_bytes());
+        bytes.extend_from_slice(&(self.key.len() as u32).to_le_bytes());
+        bytes.extend_from_slice(self.key);
+        bytes.extend_from_slice(self.namespace);
+    }
+
+    #[inline]
+    pub(crate) fn decode(bytes: &'a [u8]) -> Result<Self, SegmentError> {
+        let decoded = bytes.split_first_chunk::<9>().and_then(|([clock, timestamp @ ..], rest)| {
+            let (clock, (key, namespace)) = (*CLOCKS.get(usize::from(*clock))?, split_state_key(rest)?);
+            Some(Self { clock, timestamp: i64::from_be_bytes(*timestamp) ^ i64::MIN, key, namespace })
+        });
+        let malformed = || SegmentFault::Malformed { part: "key", offset: 0, reason: "it is not a timer" };
+        decoded.ok_or_else(|| malformed().of("with the timers"))
+    }
 }

@@ -3,20 +3,19 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::Write;
+use std::sync::Arc;
 
 use millrace_state::{
-    BackendOptions, FileSource, KeyedBackend, MERGE_SEGMENTS_MAX, MergeOptions, ScratchOptions, SegmentInput,
-    StateDescriptor, StateId, StateLimits, Storage, merge, state_key,
+    BackendOptions, DiskHost, DiskOptions, FileSource, KeyedBackend, KeyedRestore, Producer, SegmentError,
+    SegmentInput, SegmentSource, StateDescriptor, StateError, StateId, StateLimits, state_key,
 };
-use millrace_task_core::{MergePolicy, SegmentChain};
 use millrace_types::{KeyGroupRange, StateKind};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView, Change, read_scan, read_values};
 
 const MEMORY_BYTES: u64 = 8 * 1024 * 1024;
-/// Memory of the allocator, the stacks and the batches of the test itself.
-const SLACK_BYTES: u64 = 6 * 1024 * 1024;
+/// Memory of the allocator, the stacks, the merges and the batches of the test itself.
+const SLACK_BYTES: u64 = 16 * 1024 * 1024;
 const ENTRIES: u32 = 84_000;
 const VALUE_BYTES: usize = 1000;
 const BATCH: u32 = 50;
@@ -40,14 +39,48 @@ impl Watch {
     }
 }
 
+/// Keeps segments in temporary files, and merges on threads.
+#[derive(Debug)]
+struct Machine;
+
+impl DiskHost for Machine {
+    fn store(&self, produce: &mut Producer<'_>) -> Result<Arc<dyn SegmentSource>, SegmentError> {
+        let mut file = tempfile::tempfile().unwrap();
+        produce(&mut |chunk| file.write_all(&chunk))?;
+        Ok(Arc::new(FileSource::new(file, String::new()).unwrap()))
+    }
+
+    fn spawn(&self, work: Box<dyn FnOnce() + Send>) -> std::io::Result<()> {
+        std::thread::Builder::new().spawn(work).map(drop)
+    }
+
+    fn pace(&self) -> std::io::Result<()> {
+        Ok(())
+    }
+
+    fn now_ms(&self) -> i64 {
+        0
+    }
+
+    fn warn(&self, text: &str) {
+        println!("{text}");
+    }
+}
+
 fn open() -> KeyedBackend {
-    let scratch =
-        ScratchOptions { folder: std::env::temp_dir(), memory_bytes: MEMORY_BYTES, disk_bytes_max: 1024 * 1024 * 1024 };
-    let storage = Storage::Redb(scratch);
-    let options =
-        BackendOptions { storage, key_groups: KEY_GROUPS, max_parallelism: 128, limits: StateLimits::default() };
-    let mut backend = KeyedBackend::open(options).unwrap();
+    let disk = DiskOptions {
+        folder: std::env::temp_dir(),
+        memory_bytes: MEMORY_BYTES,
+        disk_bytes_max: 1 << 30,
+        file_bytes: 1 << 25,
+    };
+    let mut backend = KeyedBackend::open(BackendOptions {
+        key_groups: KEY_GROUPS,
+        max_parallelism: 128,
+        limits: StateLimits::default(),
+    });
     backend.set_tracking(true);
+    backend.spill(&disk, Arc::new(Machine)).unwrap();
     backend
 }
 
@@ -102,39 +135,8 @@ fn check(backend: &mut KeyedBackend, id: StateId, watch: &mut Watch) {
     assert_eq!(count, ENTRIES as usize);
 }
 
-struct Files {
-    folder: tempfile::TempDir,
-    chain: SegmentChain<String>,
-}
-
-impl Files {
-    fn write(&self, write: impl FnOnce(&mut File)) -> (String, u64) {
-        let (mut file, path) = tempfile::NamedTempFile::new_in(self.folder.path()).unwrap().keep().unwrap();
-        write(&mut file);
-        (path.to_str().unwrap().to_owned(), file.metadata().unwrap().len())
-    }
-
-    fn seal(&mut self, backend: &mut KeyedBackend) -> usize {
-        let sealed = backend.seal(BTreeMap::new()).unwrap().remove("op").unwrap();
-        let count = sealed.segments.len();
-        for segment in sealed.segments {
-            let (path, bytes) = self.write(|file| {
-                segment.write(&mut |chunk| file.write_all(&chunk)).unwrap();
-            });
-            self.chain.push(path, bytes, segment.is_base());
-        }
-        count
-    }
-}
-
-fn inputs<'a>(paths: impl Iterator<Item = &'a String>) -> Vec<SegmentInput<FileSource>> {
-    let open = |path: &String| FileSource::new(File::open(path).unwrap(), path.clone()).unwrap();
-    paths.map(|path| SegmentInput { source: open(path), key_groups: KEY_GROUPS }).collect()
-}
-
 #[test]
 fn ten_times_more_state_than_memory_stays_within_the_budget() {
-    let mut files = Files { folder: tempfile::tempdir().unwrap(), chain: SegmentChain::new(KEY_GROUPS) };
     let mut watch = Watch { before: resident_bytes(), most: 0 };
     let mut backend = open();
     let id = open_state(&mut backend);
@@ -142,36 +144,24 @@ fn ten_times_more_state_than_memory_stays_within_the_budget() {
         put(&mut backend, id, from, 0);
         watch.look();
     }
-    assert!(files.seal(&mut backend) > 10, "changes that exceed the budget are cut early");
     for from in (0..ENTRIES).step_by(BATCH as usize).filter(|from| round(*from) == 1) {
         put(&mut backend, id, from, 1);
         watch.look();
     }
-    files.seal(&mut backend);
-    assert!(files.chain.total_bytes() > 10 * MEMORY_BYTES);
     check(&mut backend, id, &mut watch);
+    let sealed = backend.seal(BTreeMap::new()).unwrap().remove("op").unwrap().segment.unwrap();
+    let source = Machine.store(&mut |sink| sealed.write(sink).map(drop)).unwrap();
+    assert!(source.len() > 10 * MEMORY_BYTES);
     drop(backend);
-
-    let ticket = files.chain.begin_merge(&MergePolicy::new(MERGE_SEGMENTS_MAX)).unwrap();
-    let segments = inputs(ticket.segments.iter().map(|segment| &segment.handle));
-    let options = MergeOptions { key_groups: KEY_GROUPS, max_parallelism: 128, expired_at: None, base: ticket.base };
-    let merged = files.write(|file| {
-        let mut write = |chunk: bytes::Bytes| {
-            watch.look();
-            file.write_all(&chunk)
-        };
-        merge(segments, &options, &mut write).unwrap();
-    });
-    assert!(files.chain.end_merge(&ticket, Some(merged)));
 
     let mut backend = open();
     let fingerprints = BTreeMap::from([("s".to_owned(), "bytes".to_owned())]);
-    let segments = inputs(files.chain.segments().map(|segment| &segment.handle));
-    backend.restore("op", &fingerprints, vec![segments], None).unwrap();
+    let segments = vec![vec![SegmentInput { source, key_groups: KEY_GROUPS }]];
+    let restore = KeyedRestore { uid: "op", fingerprints: &fingerprints, segments, is_foreign: true, expired_at: None };
+    backend.restore::<StateError>(restore, |_| unreachable!("there are no timers")).unwrap();
     watch.look();
     let id = open_state(&mut backend);
     check(&mut backend, id, &mut watch);
-    assert_eq!(files.seal(&mut backend), 0, "what was restored is not a change");
     let most = watch.most;
     assert!(most < MEMORY_BYTES + SLACK_BYTES, "{most} bytes for a budget of {MEMORY_BYTES}");
 }

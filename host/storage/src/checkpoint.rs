@@ -3,7 +3,8 @@
 //! Invariants:
 //! - A file gets its final name only after its bytes and its parent folders are durable. A failed write leaves nothing
 //!   under the name.
-//! - Every read is checked against the length and checksum that the writer returned.
+//! - Every read is checked against the length and checksum that the writer returned. Readers of mere ranges verify
+//!   the checksums that the file has for its parts.
 //! - A path never escapes the folder. Paths come from metadata, which a user may supply.
 //! - Files are immutable: a write fails if a file with the same name has different content.
 //!
@@ -33,6 +34,7 @@ mod writer;
 
 use std::fs::{self, File};
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -130,7 +132,7 @@ impl CheckpointStore {
         self.prefix.parts().chain(path.location().parts()).collect()
     }
 
-    fn is_local(&self) -> bool {
+    pub fn is_local(&self) -> bool {
         matches!(self.location, StorageLocation::Local(_))
     }
 
@@ -199,6 +201,24 @@ impl CheckpointStore {
         let runtime = Handle::try_current().map_err(|_| CheckpointStoreError::Closed)?;
         let described = (self.name_of(&path), bytes, checksum);
         runtime.block_on(RangedFile::fetch(self.store.as_ref(), &self.key(&path), described, &self.scratch))
+    }
+
+    /// Like [`CheckpointStore::open_ranged`], but verifies only the length. `None` unless the store is a local folder.
+    ///
+    /// # Errors
+    /// As [`CheckpointStore::read`].
+    pub fn open_in_place(&self, path: &str, bytes: u64) -> Result<Option<RangedFile>, CheckpointStoreError> {
+        let (path, StorageLocation::Local(folder)) = (StorePath::parse(path)?, &self.location) else { return Ok(None) };
+        RangedFile::open_unverified(&folder.join(path.as_str()), bytes).map(Some)
+    }
+
+    /// Reads a range of a file, and verifies only the file's length.
+    ///
+    /// # Errors
+    /// As [`CheckpointStore::read`].
+    pub async fn read_range(&self, path: &str, bytes: u64, range: Range<u64>) -> Result<Bytes, CheckpointStoreError> {
+        let path = StorePath::parse(path)?;
+        ranged::fetch_range(self.store.as_ref(), &self.key(&path), &self.name_of(&path), bytes, range).await
     }
 
     /// Deletes these files and any unfinished versions of them. Ignores missing files, and continues after a failed

@@ -4,7 +4,7 @@
 //! timers are taken out in chunks. Timers that a callback sets or deletes affect the next chunk; within the chunk that
 //! is being delivered, the SDK applies them.
 //!
-//! Timers are always in memory, regardless of the state backend.
+//! These timers are in memory. The disk backend takes them over when they or the state have grown large.
 
 mod queue;
 
@@ -164,6 +164,17 @@ impl TimerService {
         let queues = self.queues.iter_mut().filter(|((_, clock), _)| *clock == TimerClock::ProcessingTime);
         let firsts = queues.filter_map(|((node, _), queue)| Some((*node, queue.first()?)));
         firsts.min_by_key(|(_, timestamp)| *timestamp)
+    }
+
+    pub fn is_closed(&self, node: NodeId) -> bool {
+        self.closed.contains(&node)
+    }
+
+    /// Removes and returns all timers, without tracking that.
+    pub fn drain(&mut self) -> Vec<(NodeId, Timer)> {
+        self.bytes = 0;
+        let queues = std::mem::take(&mut self.queues);
+        queues.iter().flat_map(|((node, _), queue)| queue.timers().map(|timer| (*node, timer))).collect()
     }
 
     /// Drops all timers of a finished operator, and ignores any timers that it sets later.

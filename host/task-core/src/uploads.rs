@@ -92,6 +92,11 @@ impl<S> UploadCore<S> {
                 let result = upload.segments_written(result, &mut self.files);
                 self.proceed(now, upload, result, out);
             }
+            UploadInput::FilesWritten(result) => {
+                let mut upload = self.answered();
+                let result = result.map(|(keyed, new_bytes)| upload.files_written(keyed, new_bytes));
+                self.proceed(now, upload, result, out);
+            }
             UploadInput::BlobWritten(result) => {
                 let mut upload = self.answered();
                 let result = result.map(|blob| upload.blob_written(blob, &mut self.files));

@@ -36,12 +36,14 @@ pub struct TaskManagerOptions {
     /// Maximum size of a chain's state in memory, in bytes, with `state.backend.type: hashmap`. With any backend it
     /// also limits the states without keys.
     pub state_heap_bytes_max: u64,
-    /// Maximum size of a chain's timers, in bytes. They are always in memory.
+    /// Maximum size of a chain's timers in memory, in bytes.
     pub timer_bytes_max: u64,
     /// Memory for a chain's state that is kept on disk (`state.backend.type: redb`), in bytes.
     pub state_memory_bytes: u64,
     /// Maximum size of a chain's state on disk, in bytes.
     pub state_disk_bytes_max: u64,
+    /// Size of a task's cache of state that is in S3, on this machine's disk, in bytes.
+    pub state_cache_bytes: u64,
     /// Local copies of state, which survive restarts of the process; `None` to make none.
     pub local_state: Option<LocalCopies>,
     /// Interval between heartbeats.
@@ -78,9 +80,15 @@ impl TaskManagerOptions {
             setter: Setter::Memory(|options, bytes| options.state_disk_bytes_max = bytes),
         },
         Setting {
+            key: "state.backend.redb.cache-per-task",
+            default: "16 gb",
+            description: "local disk for a task's copy of state that is in S3",
+            setter: Setter::Memory(|options, bytes| options.state_cache_bytes = bytes),
+        },
+        Setting {
             key: TIMERS_OPTION,
             default: "1 gb",
-            description: "memory for a task's timers, which both backends keep in memory",
+            description: "memory for a task's timers; with redb, more go to disk",
             setter: Setter::Memory(|options, bytes| options.timer_bytes_max = bytes),
         },
     ];
@@ -99,6 +107,7 @@ impl TaskManagerOptions {
             timer_bytes_max: TimerLimits::default().bytes_max,
             state_memory_bytes: 64 * 1024 * 1024,
             state_disk_bytes_max: 256 * 1024 * 1024 * 1024,
+            state_cache_bytes: 16 * 1024 * 1024 * 1024,
             local_state: None,
             heartbeat_interval: Duration::from_millis(500),
             connect_timeout: CONNECT_TIMEOUT,

@@ -10,7 +10,7 @@ use millrace_protocol::{
     ToJobManager, ToTaskManager,
 };
 use millrace_sandbox::{ProcessLoad, Sandbox};
-use millrace_state::{ScratchOptions, StateLimits};
+use millrace_state::{DiskOptions, StateLimits};
 use millrace_task_core::TimerLimits;
 use millrace_types::{AllocationId, ExecutionState, Failure, FailureKind, LeaderEpoch};
 use tokio::sync::{mpsc, watch};
@@ -94,7 +94,8 @@ impl TaskManager {
             allowances: Allowances::default(),
             checkpoint_storage: options.storage.clone(),
             outbound: outbound.clone(),
-            scratch: scratch(&options)?,
+            disk: disk_options(&options)?,
+            disk_cache_bytes: options.state_cache_bytes,
             state_limits: StateLimits {
                 total_bytes_max: options.state_heap_bytes_max.min(in_memory_max),
                 ..StateLimits::default()
@@ -347,13 +348,13 @@ impl TaskManager {
 }
 
 /// Returns the options for state that is kept on disk, after creating its folder.
-fn scratch(options: &TaskManagerOptions) -> Result<ScratchOptions, TaskManagerError> {
+fn disk_options(options: &TaskManagerOptions) -> Result<DiskOptions, TaskManagerError> {
     let folder = options.data_dir.join("state");
     std::fs::create_dir_all(&folder)
         .map_err(|source| TaskManagerError::ScratchDirectory { path: folder.clone(), source })?;
     let memory_bytes = options.state_memory_bytes;
     let disk_bytes_max = options.state_disk_bytes_max;
-    Ok(ScratchOptions { folder, memory_bytes, disk_bytes_max })
+    Ok(DiskOptions { folder, memory_bytes, disk_bytes_max, file_bytes: DiskOptions::FILE_BYTES })
 }
 
 /// Returns the epoch of the leader that sent a message.

@@ -70,6 +70,17 @@ impl KeyGroupRange {
         (self.start..=self.end).contains(&group.0)
     }
 
+    /// Returns the number of key groups.
+    pub fn count(self) -> u32 {
+        (u32::from(self.end) + 1).saturating_sub(self.start.into())
+    }
+
+    /// Returns the key groups that are in both ranges, if there are any.
+    pub fn intersection(self, other: Self) -> Option<Self> {
+        let (start, end) = (self.start.max(other.start), self.end.min(other.end));
+        (start <= end).then_some(Self { start, end })
+    }
+
     /// Returns the subtask that a key group belongs to.
     #[inline]
     pub fn subtask_of(group: KeyGroup, parallelism: u32, max_parallelism: u32) -> u32 {

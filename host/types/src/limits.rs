@@ -22,7 +22,7 @@ pub const STATE_CACHE_BYTES: u32 = 32 * 1024 * 1024;
 /// The TaskManager option that limits the memory of a task's state in the `hashmap` backend. Error messages cite it.
 pub const STATE_HEAP_OPTION: &str = "state.backend.hashmap.memory-per-task";
 
-/// The option for the size of a task's scratch file with the backend `redb`.
+/// The option for the size of a task's state on disk.
 pub const STATE_DISK_OPTION: &str = "state.backend.redb.disk-per-task";
 
 /// The option for the memory of a task's timers.

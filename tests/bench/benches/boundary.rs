@@ -41,19 +41,19 @@ impl OperatorHost for Nowhere {
         Ok(())
     }
 
-    fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
+    async fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
         Ok(no_rows())
     }
 
-    fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
+    async fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
         Ok(no_rows())
     }
 
-    fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
+    async fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
 
-    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
+    async fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
 

@@ -42,7 +42,8 @@ fn main() -> Result<()> {
     let queries = QUERIES.iter().map(|query| query.name).chain(STATEFUL.iter().map(|query| query.name));
     let known: BTreeSet<&str> = queries
         .chain([
-            RECOVERY, PAUSES, CHECKPOINT, GROUP, TENANTS, NEIGHBOURS, CROWD, GROWTH, KAFKA, STREAMS, CONNECTORS, PEERS,
+            RECOVERY, PAUSES, CHECKPOINT, GROUP, TENANTS, NEIGHBOURS, CROWD, GROWTH, KAFKA, STREAMS, CONNECTORS, STATE,
+            PEERS,
         ])
         .collect();
     let names = Vec::from_iter(known.iter().copied()).join("|");
@@ -91,6 +92,9 @@ const STREAMS: &str = "streams";
 /// Measures PostgreSQL beside Debezium, and Parquet beside PyArrow. Runs only if named, because it needs a server, a JDK and Maven.
 const CONNECTORS: &str = "connectors";
 
+/// Large state, beside Apache Flink. Runs only if it is named.
+const STATE: &str = "state";
+
 /// Compares other engines with Millrace. Runs only if named, because it needs a JDK, Maven and fifteen minutes.
 const PEERS: &str = "peers";
 
@@ -102,7 +106,7 @@ struct Report {
     checkpoint_weights: Vec<stateful::Weight>,
     recovery_ms: Option<u64>,
     pauses: Vec<pauses::Measured>,
-    checkpoints: Vec<snapshots::Measured>,
+    checkpoint: Option<snapshots::Measured>,
     group: Option<group::Measured>,
     shares: Option<tenants::Shares>,
     neighbours: Option<tenants::Neighbours>,
@@ -163,8 +167,7 @@ async fn measure(wanted: &[String]) -> Result<()> {
         report.pauses = Box::pin(pauses::measure(folder.path())).await?;
     }
     if is_wanted(CHECKPOINT) {
-        println!();
-        report.checkpoints = snapshots::measure(folder.path())?;
+        println!("\n{}", report.checkpoint.insert(snapshots::measure()?));
     }
     if is_wanted(GROUP) {
         let group = group::measure(folder.path()).await?;
@@ -197,6 +200,10 @@ async fn measure(wanted: &[String]) -> Result<()> {
         report.postgres = Some(Box::pin(postgres::measure(folder.path())).await?);
         let script = millrace_tests::repository::root().join("tests/lake/parquet_rate.py");
         print!("{}", String::from_utf8(millrace_tests::python::run(&[&script.to_string_lossy()], b"")?)?);
+    }
+    if wanted.iter().any(|name| name == STATE) {
+        let status = std::process::Command::new(repository::root().join("tests/bench/state/measure.py")).status()?;
+        ensure!(status.success(), "the benchmark of large state has failed");
     }
     if wanted.iter().any(|name| name == PEERS) {
         report.beside_peers = peers::measure(folder.path()).await?;

@@ -1,15 +1,12 @@
-//! The cost of a checkpoint by the size of its changes: taken from a guest, sealed, encoded and merged, compared with
-//! copying the bytes.
+//! The cost of a checkpoint of state in memory: changes are taken from a guest, sealed, encoded and merged, compared
+//! with copying the bytes.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hint::black_box;
-use std::path::Path;
 
 use anyhow::{Context, Result};
-use millrace_state::{
-    BackendOptions, KeyedBackend, ScratchOptions, StateDescriptor, StateId, StateLimits, Storage, state_key,
-};
+use millrace_state::{BackendOptions, KeyedBackend, StateDescriptor, StateId, StateLimits, state_key};
 use millrace_types::{KeyGroupRange, StateKind};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView, Change};
 use rustix::time::{ClockId, clock_gettime};
@@ -51,10 +48,8 @@ impl Parts {
     }
 }
 
-/// The results for a backend.
 #[derive(Debug, Serialize)]
 pub struct Measured {
-    backend: &'static str,
     changed_bytes: usize,
     parts: Parts,
     /// Average over all checkpoints, few of which start a merge.
@@ -63,11 +58,11 @@ pub struct Measured {
 
 impl fmt::Display for Measured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { backend, changed_bytes, parts, merge_mean_ms } = self;
+        let Self { changed_bytes, parts, merge_mean_ms } = self;
         let mb = *changed_bytes as f64 / 1e6;
         write!(
             f,
-            "{backend:<8} {CHANGED} changed entries, {mb:.1} MB: taken over in {:.1} ms, sealed in {:.1}, written in \
+            "{CHANGED} changed entries, {mb:.1} MB: taken over in {:.1} ms, sealed in {:.1}, written in \
              {:.1}: {:.1} times a copy ({:.2} ms); merges in the background add {merge_mean_ms:.1} ms on average",
             parts.put_ms,
             parts.seal_ms,
@@ -116,7 +111,7 @@ fn checkpoint(backend: &mut KeyedBackend, state: StateId, round: u32) -> Result<
         timed(&mut parts.put_ms, || backend.put(state, changes))?;
     }
     let sealed = timed(&mut parts.seal_ms, || backend.seal(BTreeMap::new()))?;
-    for segment in sealed.into_values().flat_map(|operator| operator.segments) {
+    for segment in sealed.into_values().filter_map(|operator| operator.segment) {
         timed(&mut parts.write_ms, || {
             segment.write(&mut |chunk| {
                 black_box(chunk);
@@ -130,10 +125,9 @@ fn checkpoint(backend: &mut KeyedBackend, state: StateId, round: u32) -> Result<
     Ok((parts, changes.iter().map(BatchView::byte_len).sum()))
 }
 
-fn of_backend(backend: &'static str, storage: Storage) -> Result<Measured> {
-    let options =
-        BackendOptions { storage, key_groups: KEY_GROUPS, max_parallelism: 128, limits: StateLimits::default() };
-    let mut opened = KeyedBackend::open(options)?;
+pub fn measure() -> Result<Measured> {
+    let options = BackendOptions { key_groups: KEY_GROUPS, max_parallelism: 128, limits: StateLimits::default() };
+    let mut opened = KeyedBackend::open(options);
     opened.set_tracking(true);
     let descriptor = StateDescriptor {
         uid: "operator".to_owned(),
@@ -154,21 +148,5 @@ fn of_backend(backend: &'static str, storage: Storage) -> Result<Measured> {
     let merge_mean_ms = rounds.iter().map(|(parts, _)| parts.merge_ms).sum::<f64>() / f64::from(ROUNDS);
     rounds.sort_by(|(one, _), (other, _)| one.of_copy().total_cmp(&other.of_copy()));
     let (parts, changed_bytes) = rounds.into_iter().nth(ROUNDS as usize / 2).context("a round")?;
-    Ok(Measured { backend, changed_bytes, parts, merge_mean_ms })
-}
-
-/// Measures both backends, and prints the results.
-pub fn measure(folder: &Path) -> Result<Vec<Measured>> {
-    let scratch = ScratchOptions {
-        folder: folder.to_owned(),
-        memory_bytes: 16 * 1024 * 1024,
-        disk_bytes_max: 1024 * 1024 * 1024,
-    };
-    let mut all = Vec::new();
-    for (name, storage) in [("hashmap", Storage::Hashmap), ("redb", Storage::Redb(scratch))] {
-        let measured = of_backend(name, storage)?;
-        println!("{measured}");
-        all.push(measured);
-    }
-    Ok(all)
+    Ok(Measured { changed_bytes, parts, merge_mean_ms })
 }

@@ -18,8 +18,16 @@ use crate::pace::Pace;
 use crate::processes::Processes;
 use crate::repository;
 
-/// Detects dead and silent TaskManagers sooner than by default, to keep a round short.
-const CLUSTER: [&str; 4] = ["-D", "heartbeat.interval=200 ms", "-D", "heartbeat.timeout=1 s"];
+/// Detects dead and silent TaskManagers sooner than by default, to keep a round short. The disk backend gets so little
+/// memory that it uses its files.
+const CLUSTER: [&str; 6] = [
+    "-D",
+    "state.backend.redb.memory-per-task=256 kb",
+    "-D",
+    "heartbeat.interval=200 ms",
+    "-D",
+    "heartbeat.timeout=1 s",
+];
 
 /// Maximum size of a file on a full disk.
 const FULL_DISK_BYTES: u64 = 4096;

@@ -22,7 +22,10 @@ use crate::kafka_broker::KafkaBroker;
 use crate::{repository, wait};
 
 /// Keeps the adaptive scheduler from waiting for slots that do not exist, or for a checkpoint that may be an hour away.
-const CLUSTER: [&str; 8] = [
+/// The disk backend gets so little memory that it uses its files.
+const CLUSTER: [&str; 10] = [
+    "-D",
+    "state.backend.redb.memory-per-task=4 kb",
     "-D",
     "jobmanager.adaptive-scheduler.submission.resource-stabilization-timeout=100 ms",
     "-D",

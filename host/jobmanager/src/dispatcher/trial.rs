@@ -99,19 +99,19 @@ impl OperatorHost for TrialHost {
         Ok(())
     }
 
-    fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
+    async fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
         Err(no_state())
     }
 
-    fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
+    async fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
         Err(no_state())
     }
 
-    fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
+    async fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
         Err(no_state())
     }
 
-    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
+    async fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
 

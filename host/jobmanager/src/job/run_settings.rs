@@ -59,7 +59,7 @@ pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (CHECKPOINT_DIR, "where the job's checkpoints are written, within file.roots"),
     (SAVEPOINT_DIR, "where the job's savepoints are written, within file.roots"),
     (INLINE_MAX, "state up to this size is stored inline in the checkpoint's metadata"),
-    (STATE_BACKEND, "backend of keyed state: hashmap or redb"),
+    (STATE_BACKEND, "backend of keyed state: hashmap (memory), or redb, rocksdb or forst (disk)"),
     (LOCAL_BACKUP, "whether TaskManagers keep local copies of checkpointed state"),
     (FROM_LOCAL, "whether restarted tasks restore their state from local copies"),
     (RECOVERY_PATH, "savepoint or retained checkpoint to restore from"),
@@ -418,9 +418,8 @@ fn flag(value: &str) -> Result<bool, String> {
 pub fn state_backend(value: &str) -> Result<StateBackendKind, String> {
     match value.trim().to_ascii_lowercase().as_str() {
         "hashmap" => Ok(StateBackendKind::Hashmap),
-        "redb" => Ok(StateBackendKind::Redb),
-        "rocksdb" => Err("the disk-based backend is called redb in Millrace".to_owned()),
-        _ => Err("write hashmap or redb".to_owned()),
+        "redb" | "rocksdb" | "forst" => Ok(StateBackendKind::Redb),
+        _ => Err("write hashmap for state in memory, or redb, rocksdb or forst for state on disk".to_owned()),
     }
 }
 

@@ -248,7 +248,12 @@ const STATE_OPTIONS: &[OptionSpec] = &[
         "folders for local copies of state, separated by ',' or ':'; local-state in the data folder unless set",
     ),
     option(LOCAL_MAX, Kind::Memory, "10 gb", "maximum size of local copies of state for each TaskManager"),
-    option(STATE_BACKEND, Kind::Backend, "hashmap", "backend of keyed state: hashmap (memory) or redb (disk)"),
+    option(
+        STATE_BACKEND,
+        Kind::Backend,
+        "hashmap",
+        "backend of keyed state: hashmap (memory), or redb, rocksdb or forst (disk)",
+    ),
 ];
 
 fn listed(kind: Kind, options: &[NamedOption]) -> Vec<OptionSpec> {

@@ -46,6 +46,17 @@ impl StoreData {
         }
     }
 
+    /// Like [`Self::task`], for a function that may wait. Pass its result to [`Self::waited`].
+    fn wait_for_task(&mut self, function: &'static str) -> wasmtime::Result<&mut dyn OperatorHost> {
+        self.meter.mark_in_task(true);
+        self.task(function)
+    }
+
+    fn waited<T>(&self, function: &'static str, result: Result<T, HostError>) -> wasmtime::Result<T> {
+        self.meter.mark_in_task(false);
+        result.map_err(|error| refused(function, error))
+    }
+
     /// Counts the bytes that the guest hands over in this call, and fails beyond the limit.
     fn admit_output(&mut self, bytes: usize) -> wasmtime::Result<()> {
         self.call.output_bytes = self.call.output_bytes.saturating_add(bytes as u64);
@@ -93,12 +104,8 @@ impl host::Host for StoreData {
         self.admit_emit("emit")?;
         self.admit_output(batch.len())?;
         self.drain_log();
-        let meter = self.meter.clone();
-        let task = self.task("emit")?;
-        meter.mark_emit(true);
-        let emitted = task.emit(NodeId(node), port, Bytes::from(batch)).await;
-        meter.mark_emit(false);
-        emitted.map_err(|error| refused("emit", error))
+        let emitted = self.wait_for_task("emit")?.emit(NodeId(node), port, Bytes::from(batch)).await;
+        self.waited("emit", emitted)
     }
 
     fn emit_watermark(&mut self, node: u32, timestamp: i64) -> wasmtime::Result<()> {
@@ -107,32 +114,34 @@ impl host::Host for StoreData {
         task.emit_watermark(NodeId(node), timestamp).map_err(|error| refused("emit-watermark", error))
     }
 
-    fn get(&mut self, state: u32, keys: Vec<u8>) -> wasmtime::Result<Vec<u8>> {
-        self.task("get")?.get(state, keys.into()).map_err(|error| refused("get", error))
+    async fn get(&mut self, state: u32, keys: Vec<u8>) -> wasmtime::Result<Vec<u8>> {
+        let values = self.wait_for_task("get")?.get(state, keys.into()).await;
+        self.waited("get", values)
     }
 
-    fn scan(
+    async fn scan(
         &mut self,
         state: u32,
         prefix: Vec<u8>,
         after: Option<Vec<u8>>,
         max_bytes: u32,
     ) -> wasmtime::Result<Vec<u8>> {
-        let task = self.task("scan")?;
-        task.scan(state, &prefix, after.as_deref(), max_bytes).map_err(|error| refused("scan", error))
+        let entries = self.wait_for_task("scan")?.scan(state, &prefix, after.as_deref(), max_bytes).await;
+        self.waited("scan", entries)
     }
 
-    fn put(&mut self, state: u32, changes: Vec<u8>) -> wasmtime::Result<()> {
+    async fn put(&mut self, state: u32, changes: Vec<u8>) -> wasmtime::Result<()> {
         self.task("put")?;
         self.admit_output(changes.len())?;
-        self.task("put")?.put(state, changes.into()).map_err(|error| refused("put", error))
+        let put = self.wait_for_task("put")?.put(state, changes.into()).await;
+        self.waited("put", put)
     }
 
-    fn set_timers(&mut self, node: u32, timers_clock: host::Clock, changes: Vec<u8>) -> wasmtime::Result<()> {
+    async fn set_timers(&mut self, node: u32, timers_clock: host::Clock, changes: Vec<u8>) -> wasmtime::Result<()> {
         self.task("set-timers")?;
         self.admit_output(changes.len())?;
-        let task = self.task("set-timers")?;
-        task.set_timers(NodeId(node), clock(timers_clock), changes.into()).map_err(|error| refused("set-timers", error))
+        let set = self.wait_for_task("set-timers")?.set_timers(NodeId(node), clock(timers_clock), changes.into()).await;
+        self.waited("set-timers", set)
     }
 
     fn accumulate(&mut self, additions: Vec<host::Addition>) -> wasmtime::Result<()> {

@@ -109,20 +109,20 @@ impl OperatorHost for Host {
         Ok(())
     }
 
-    fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError> {
+    async fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError> {
         if state > 0 { Err(HostError::Contract(format!("no state {state}"))) } else { Ok(keys.to_vec()) }
     }
 
-    fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
+    async fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
         Ok(Vec::new())
     }
 
-    fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError> {
+    async fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError> {
         self.put.push((state, changes.to_vec()));
         Ok(())
     }
 
-    fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
+    async fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
 

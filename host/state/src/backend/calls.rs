@@ -1,21 +1,36 @@
 //! The state calls of guests: `get`, `scan` and `put`.
 
 use bytes::Bytes;
-use millrace_wire::{BatchBuilder, BatchFlags, BatchView, read_changes, read_keys};
+use millrace_wire::{BatchBuilder, BatchFlags, BatchView, Change, read_changes, read_keys};
 
-use super::{KeyedBackend, Place, State, unknown};
+use super::{KeyedBackend, Place, State, spilled};
 use crate::error::{Refusal, StateError};
-use crate::limits::StateLimits;
 use crate::registry::StateId;
-use crate::store::Store;
-use crate::store::table::{Growth, ScanRange};
 
 impl KeyedBackend {
-    /// Reads the values of a batch of state keys, in order. Stops when the answer is full, but reads at least one
-    /// value.
+    /// Reads the values of a batch of state keys, in order. May stop before the last one if the values are long, but
+    /// reads at least one.
     pub fn get(&mut self, state: StateId, keys: &BatchView) -> Result<Bytes, StateError> {
-        let (state, store, options) = self.opened(state)?;
-        state.get(store, keys, &options.limits).map_err(|cause| state.blame(cause))
+        self.call(state, |Self { states, disk, options, .. }, at| {
+            let (State { space, place, .. }, bytes_max) = (&mut states[at], options.limits.answer_bytes_max as usize);
+            let keys =
+                read_keys(keys)?.map(|key| key.map_err(Refusal::from).and_then(|key| Ok((space.slot_of(key)?, key))));
+            let mut answer = BatchBuilder::new(BatchFlags { timestamped: false, keyed: false });
+            let mut push = |value: Option<&[u8]>| {
+                // The row's marker takes 1 byte, and its place in the index 4.
+                let fits = answer.is_empty() || answer.byte_len() + value.map_or(0, <[u8]>::len) + 5 <= bytes_max;
+                if fits {
+                    answer.push_value(value);
+                }
+                fits
+            };
+            let keys = keys.collect::<Result<Vec<_>, _>>()?;
+            match place {
+                Place::Memory(table) => keys.iter().all(|(slot, key)| push(table.get(*slot, key))),
+                Place::Disk(table) => spilled(disk).get(table, &keys, bytes_max)?.iter().all(push),
+            };
+            Ok(answer.finish())
+        })
     }
 
     /// Reads about `bytes_max` bytes of the entries whose state keys begin with `prefix` and come after `after`. Always
@@ -27,116 +42,74 @@ impl KeyedBackend {
         after: Option<&[u8]>,
         bytes_max: u32,
     ) -> Result<Bytes, StateError> {
-        let (state, store, options) = self.opened(state)?;
-        let bytes_max = bytes_max.min(options.limits.answer_bytes_max);
-        state.scan(store, prefix, after, bytes_max).map_err(|cause| state.blame(cause))
+        self.call(state, |Self { states, disk, options, .. }, at| {
+            let (State { space, place, .. }, bytes_max) =
+                (&mut states[at], bytes_max.min(options.limits.answer_bytes_max));
+            let mut answer = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true });
+            let mut visit = |key: &[u8], value: &[u8]| {
+                // Each row also takes 4 bytes for the key's length and 4 for its entry in the index.
+                let fits = answer.is_empty() || answer.byte_len() + key.len() + value.len() + 8 <= bytes_max as usize;
+                if fits {
+                    answer.push(None, Some(key), value);
+                }
+                fits
+            };
+            let next = after.map(|after| (space.own_slot(after), [after, &[0]].concat()));
+            for slot in space.slots_from(prefix, after)? {
+                let from = next
+                    .as_ref()
+                    .filter(|(first, _)| *first == Some(slot))
+                    .map_or(prefix, |(_, next)| prefix.max(next));
+                let has_room = match place {
+                    Place::Memory(table) => table.scan(slot, prefix, from, &mut visit),
+                    Place::Disk(table) => spilled(disk).reader(*table).scan(slot, prefix, from, &mut visit)?,
+                };
+                if !has_room {
+                    break;
+                }
+            }
+            Ok(answer.finish())
+        })
     }
 
     /// Applies a batch of changes, in order.
     pub fn put(&mut self, state: StateId, changes: &BatchView) -> Result<(), StateError> {
-        let Self { store, options, total_bytes, tracking, .. } = self;
-        let count = self.states.len();
-        let Some(state) = self.states.get_mut(state.0) else {
-            return Err(unknown(state, count));
-        };
-        let put = state.put(store, changes, &options.limits, total_bytes, *tracking);
-        put.map_err(|cause| state.blame(cause))?;
-        self.settle(changes.len())
-    }
-}
-
-impl State {
-    pub(super) fn blame(&self, cause: Refusal) -> StateError {
-        StateError::Refused { uid: self.descriptor.uid.clone(), name: self.descriptor.name.clone(), cause }
-    }
-
-    fn get(&mut self, store: &mut Store, keys: &BatchView, limits: &StateLimits) -> Result<Bytes, Refusal> {
-        let mut answer = BatchBuilder::new(BatchFlags { timestamped: false, keyed: false });
-        for key in read_keys(keys)? {
-            let key = key?;
-            let slot = self.space.slot_of(key)?;
-            let mut push = |value: Option<&[u8]>| {
-                // The row's marker takes 1 byte, and its place in the index 4.
-                let with_row = answer.byte_len() + value.map_or(0, <[u8]>::len) + 5;
-                let fits = answer.is_empty() || with_row as u64 <= u64::from(limits.answer_bytes_max);
-                if fits {
-                    answer.push_value(value);
-                }
-                fits
-            };
-            let fits = match &mut self.place {
-                Place::Keyed(table) => store.get(*table, slot, key, push)?,
-                Place::Subtask(table) => push(table.get(slot, key)),
-            };
-            if !fits {
-                break;
+        self.call(state, |backend, at| {
+            let tracked = backend.tracking && backend.states[at].is_keyed();
+            if let Some(table) = backend.states[at].table().filter(|_| tracked)
+                && let Some(growth) = table.log(changes, &backend.options.limits)?
+            {
+                return backend.grow(growth);
             }
-        }
-        Ok(answer.finish())
+            backend.prefetch_appended(at, changes)?;
+            read_changes(changes)?.try_for_each(|change| {
+                let (key, change) = change?;
+                backend.change(at, key, change, tracked)
+            })
+        })
     }
 
-    fn scan(
-        &mut self,
-        store: &mut Store,
-        prefix: &[u8],
-        after: Option<&[u8]>,
-        bytes_max: u32,
-    ) -> Result<Bytes, Refusal> {
-        let mut answer = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true });
-        let slots = self.space.slots_from(prefix, after)?;
-        let after = after.map(|after| Ok::<_, Refusal>((self.space.slot_of(after)?, after))).transpose()?;
-        let mut visit = |key: &[u8], value: &[u8]| {
-            // Each row also takes 4 bytes for the key's length and 4 for its entry in the index.
-            let with_row = answer.byte_len() as u64 + (key.len() + value.len()) as u64 + 8;
-            let fits = answer.is_empty() || with_row <= u64::from(bytes_max);
-            if fits {
-                answer.push(None, Some(key), value);
-            }
-            fits
-        };
-        match &mut self.place {
-            Place::Keyed(table) => store.scan(*table, ScanRange { slots, prefix, after }, &mut visit)?,
-            Place::Subtask(table) => table.scan(slots, prefix, after, &mut visit),
-        }
-        Ok(answer.finish())
-    }
-
-    fn put(
-        &mut self,
-        store: &mut Store,
-        changes: &BatchView,
-        limits: &StateLimits,
-        total_bytes: &mut u64,
-        tracked: bool,
-    ) -> Result<(), Refusal> {
-        if let (Place::Keyed(table), true) = (&self.place, tracked)
-            && let Some(growth) = store.log(*table, changes, limits)?
+    /// Fetches the old values of a batch's appends together, if each might otherwise wait for another machine.
+    fn prefetch_appended(&mut self, at: usize, changes: &BatchView) -> Result<(), Refusal> {
+        if let (State { space, place: Place::Disk(table), .. }, Some(disk)) = (&self.states[at], &self.disk)
+            && disk.may_wait()
         {
-            return grow(store, growth, limits, total_bytes);
-        }
-        for change in read_changes(changes)? {
-            let (key, change) = change?;
-            let slot = self.space.slot_of(key)?;
-            let growth = match &mut self.place {
-                Place::Keyed(table) => store.change(*table, slot, key, change, limits, tracked)?,
-                Place::Subtask(table) => table.change(slot, key, change, limits, false)?,
-            };
-            grow(store, growth, limits, total_bytes)?;
+            let appends = read_changes(changes)?.flatten().filter(|(_, change)| matches!(change, Change::Append(_)));
+            let keys: Vec<_> = appends.filter_map(|(key, _)| Some((space.own_slot(key)?, key))).collect();
+            disk.reader(*table).get(&keys, self.options.limits.answer_bytes_max as usize)?;
         }
         Ok(())
     }
-}
 
-/// Updates the size of the backend, and fails if it has grown beyond the limit.
-#[inline]
-fn grow(store: &mut Store, growth: Growth, limits: &StateLimits, total_bytes: &mut u64) -> Result<(), Refusal> {
-    *total_bytes = growth.applied_to(*total_bytes);
-    if growth.after > growth.before && *total_bytes > limits.total_bytes_max {
-        // The total may include entries that were already replaced.
-        *total_bytes = store.shrink(*total_bytes, limits.total_bytes_max);
-        if *total_bytes > limits.total_bytes_max {
-            return Err(Refusal::TotalTooLarge { max: limits.total_bytes_max });
+    #[inline(always)]
+    pub(super) fn change(&mut self, at: usize, key: &[u8], change: Change<'_>, tracked: bool) -> Result<(), Refusal> {
+        let (State { space, place, .. }, limits) = (&mut self.states[at], &self.options.limits);
+        let slot = space.slot_of(key)?;
+        match place {
+            Place::Memory(table) => {
+                table.change(slot, key, change, limits, tracked).and_then(|growth| self.grow(growth))
+            }
+            Place::Disk(table) => spilled(&mut self.disk).change(*table, slot, key, change, limits),
         }
     }
-    Ok(())
 }

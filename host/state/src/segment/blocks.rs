@@ -1,161 +1,100 @@
-//! Reads the entries of a segment, one after the other.
-
-use std::ops::Range;
+//! Reads the entries that a segment has in blocks, which can only be read in full.
+//!
+//! An unsorted block is a batch as a guest passed it to `put`, with changes of any key groups. Its rows only set and
+//! delete, and later rows win. The blocks of a state are either all sorted or all unsorted.
+//!
+//! Only versions 1 and 2 have sorted blocks. Each has entries of one key group and of one state or the timers, in the
+//! order of their keys: a tag (0 delete, 1 set), the key and, for a set, the value, both after their length as `u32`.
 
 use bytes::Bytes;
-use millrace_types::{KeyGroup, KeyGroupRange, key_head};
+use millrace_types::KeyGroup;
 
+use super::cursor::{AnyCursor, Cursor};
 use super::error::{SegmentError, SegmentFault};
-use super::footer::{Block, Footer};
-use super::source::{SegmentInput, SegmentSource};
+use super::footer::Block;
+use super::reader::Segment;
 use super::unsorted::Unsorted;
-use super::{Entry, Section, SegmentState};
+use super::{Entry, TIMERS};
+use crate::address::append_address;
 
-const OUT_OF_ORDER: &str = "its entries are out of order";
+type Blocks<'a> = Box<dyn Iterator<Item = Result<(Block, Bytes), SegmentFault>> + 'a>;
 
-/// Walks over the entries of some key groups, in order.
-#[derive(Debug)]
-pub(crate) struct Cursor<S> {
-    source: S,
-    states: Vec<SegmentState>,
-    /// The unread blocks, in reverse order.
-    blocks: Vec<Block>,
-    /// The key groups to visit.
-    range: KeyGroupRange,
-    max_parallelism: u32,
-    /// The rest of the current state, if its blocks are unsorted.
-    unsorted: Option<Unsorted>,
-    block: Option<Block>,
-    bytes: Bytes,
-    /// The current entry's range in the block.
-    entry: Range<usize>,
-    /// The first bytes of the current key, which decide most comparisons.
-    head: u128,
-    /// Number of entries after the current entry in the block.
-    left: u32,
+fn blocks_of(segment: &Segment, state: u32) -> &[Block] {
+    let all = &segment.footer.blocks;
+    &all[all.partition_point(|block| block.section.0 < state)..all.partition_point(|block| block.section.0 <= state)]
 }
 
-impl<S: SegmentSource> Cursor<S> {
-    /// Opens a segment before its first entry. The cursor visits only key groups in both `key_groups` and the input.
-    pub(crate) fn open(
-        input: SegmentInput<S>,
-        key_groups: KeyGroupRange,
-        max_parallelism: u32,
-    ) -> Result<Self, SegmentError> {
-        let SegmentInput { source, key_groups: own } = input;
-        let blame = |fault: SegmentFault| fault.of(source.name());
-        let Footer { max_parallelism: found, states, mut blocks, .. } = Footer::read(&source).map_err(blame)?;
-        if found != max_parallelism {
-            return Err(blame(SegmentFault::MaxParallelism { found, expected: max_parallelism }));
+fn sorted<'a>(segment: &'a Segment, blocks: &'a [Block]) -> Blocks<'a> {
+    let own = blocks.iter().filter(|block| segment.key_groups.contains(KeyGroup(block.section.1)));
+    Box::new(own.map(|block| Ok((*block, block.read(&*segment.source)?))))
+}
+
+/// Returns the entries of a state, by address.
+pub(crate) fn of_state(segment: &Segment, state: usize) -> Result<AnyCursor<'_>, SegmentError> {
+    match blocks_of(segment, state as u32) {
+        [first, later @ ..] if first.is_unsorted() => {
+            let unsorted = Unsorted::read(segment, *first, later).map_err(|fault| segment.blame(fault))?;
+            BlockCursor::open(segment, Box::new(unsorted.map(Ok)))
         }
-        let range = KeyGroupRange { start: key_groups.start.max(own.start), end: key_groups.end.min(own.end) };
-        blocks.retain(|block| {
-            if block.is_unsorted() { range.start <= range.end } else { range.contains(KeyGroup(block.section.1)) }
-        });
-        blocks.reverse();
-        Ok(Self {
-            source,
-            states,
-            blocks,
-            range,
-            max_parallelism,
-            unsorted: None,
-            block: None,
-            bytes: Bytes::new(),
-            entry: 0..0,
-            head: 0,
-            left: 0,
-        })
+        blocks => BlockCursor::open(segment, sorted(segment, blocks)),
+    }
+}
+
+/// Returns the timers of each key group.
+pub(crate) fn of_timers(segment: &Segment) -> Result<Vec<AnyCursor<'_>>, SegmentError> {
+    let groups = blocks_of(segment, TIMERS).chunk_by(|one, next| one.section == next.section);
+    groups.map(|blocks| BlockCursor::open(segment, sorted(segment, blocks))).collect()
+}
+
+struct BlockCursor<'a> {
+    segment: &'a Segment,
+    blocks: Blocks<'a>,
+    /// `None` at the end.
+    block: Option<(Block, Bytes)>,
+    /// Where the current entry's value begins in the block, and where the entry ends.
+    value_at: Option<usize>,
+    end: usize,
+    key: Vec<u8>,
+    last_key: Vec<u8>,
+}
+
+impl<'a> BlockCursor<'a> {
+    fn open(segment: &'a Segment, blocks: Blocks<'a>) -> Result<AnyCursor<'a>, SegmentError> {
+        let (key, last_key) = Default::default();
+        let mut cursor = Self { segment, blocks, block: None, value_at: None, end: 0, key, last_key };
+        cursor.advance()?;
+        Ok(Box::new(cursor))
     }
 
-    pub(crate) fn states(&self) -> &[SegmentState] {
-        &self.states
-    }
-
-    /// Moves to the next entry; returns false if there is none.
-    pub(crate) fn advance(&mut self) -> Result<bool, SegmentError> {
-        self.step().map_err(|fault| fault.of(self.source.name()))
-    }
-
-    fn step(&mut self) -> Result<bool, SegmentFault> {
-        if self.left == 0 {
-            let Some((block, bytes)) = self.next_block()? else {
-                self.block = None;
-                self.entry = 0..0;
-                return Ok(false);
-            };
-            let continues = self.section() == Some(block.section);
-            let last_key = self.key().filter(|_| continues).map(<[u8]>::to_vec);
-            self.bytes = bytes;
-            self.entry = 0..0;
-            self.left = block.entries;
-            self.block = Some(block);
-            self.read_entry()?;
-            if last_key.as_deref() >= self.key() {
-                return Err(self.malformed(OUT_OF_ORDER));
-            }
-        } else {
-            self.read_entry()?;
+    fn step(&mut self) -> Result<(), SegmentFault> {
+        if self.block.as_ref().is_none_or(|(_, bytes)| self.end == bytes.len()) {
+            (self.block, self.end) = (self.blocks.next().transpose()?, 0);
         }
-        self.left -= 1;
-        if self.left == 0 && self.entry.end != self.bytes.len() {
-            return Err(self.malformed("it has bytes after its last entry"));
+        let Some((block, bytes)) = &self.block else { return Ok(()) };
+        let malformed = |reason| SegmentFault::Malformed { part: "block", offset: block.offset, reason };
+        let entry = Entry::parse(&bytes[self.end..]).map_err(malformed)?;
+        self.end += entry.bytes.len();
+        self.value_at = entry.value().map(|value| self.end - value.len());
+        std::mem::swap(&mut self.key, &mut self.last_key);
+        self.key.clear();
+        match block.section {
+            (TIMERS, _) => self.key.extend_from_slice(entry.key()),
+            (_, group) => append_address(group, entry.key(), &mut self.key),
         }
-        Ok(true)
+        if self.key > self.last_key { Ok(()) } else { Err(malformed("its entries are out of order")) }
+    }
+}
+
+impl Cursor for BlockCursor<'_> {
+    fn key(&self) -> Option<&[u8]> {
+        self.block.is_some().then_some(&self.key)
     }
 
-    /// Returns the next sorted block, with its bytes.
-    fn next_block(&mut self) -> Result<Option<(Block, Bytes)>, SegmentFault> {
-        loop {
-            if let Some(sorted) = self.unsorted.as_mut().and_then(Iterator::next) {
-                return Ok(Some(sorted));
-            }
-            let Some(block) = self.blocks.pop() else { return Ok(None) };
-            if !block.is_unsorted() {
-                return Ok(Some((block, block.read(&self.source)?)));
-            }
-            let later = std::iter::from_fn(|| self.blocks.pop_if(|later| later.section == block.section));
-            self.unsorted = Some(Unsorted::read(&self.source, block, later, self.range, self.max_parallelism)?);
-        }
+    fn value(&self) -> Option<&[u8]> {
+        self.block.as_ref()?.1.get(self.value_at?..self.end)
     }
 
-    /// Moves to the next entry of the block, and checks that it comes after the current one.
-    #[inline(always)]
-    fn read_entry(&mut self) -> Result<(), SegmentFault> {
-        let at = self.entry.end;
-        let next = Entry::parse(self.bytes.get(at..).unwrap_or_default()).map_err(|reason| self.malformed(reason))?;
-        let head = key_head(next.key());
-        if head <= self.head && self.key() >= Some(next.key()) {
-            return Err(self.malformed(OUT_OF_ORDER));
-        }
-        self.entry = at..at + next.bytes.len();
-        self.head = head;
-        Ok(())
-    }
-
-    fn malformed(&self, reason: &'static str) -> SegmentFault {
-        let offset = self.block.map_or(0, |block| block.offset);
-        SegmentFault::Malformed { part: "block", offset, reason }
-    }
-
-    /// Returns the section of the current entry, if there is a current entry.
-    pub(crate) fn section(&self) -> Option<Section> {
-        self.block.map(|block| block.section)
-    }
-
-    /// Returns the current entry.
-    #[inline]
-    pub(crate) fn entry(&self) -> Option<Entry<'_>> {
-        Entry::parse(self.bytes.get(self.entry.clone())?).ok()
-    }
-
-    /// Returns the key of the current entry.
-    pub(crate) fn key(&self) -> Option<&[u8]> {
-        self.entry().map(Entry::key)
-    }
-
-    /// Returns the [`key_head`] of the current entry.
-    pub(crate) fn head(&self) -> u128 {
-        self.head
+    fn advance(&mut self) -> Result<(), SegmentError> {
+        self.step().map_err(|fault| self.segment.blame(fault))
     }
 }

@@ -1,4 +1,4 @@
-//! The encoding of one entry. Changes are kept in memory in this form, so writing them to a segment only copies them.
+//! The encoding of an entry in a sorted block, and in the copies that a seal makes.
 
 /// Size of the length in front of a key or value, in bytes.
 const LEN_BYTES: usize = 4;

@@ -1,5 +1,6 @@
 //! Errors of segments.
 
+use std::fmt::Display;
 use std::io;
 
 /// An error while reading or writing a segment, with the segment's name.
@@ -14,14 +15,14 @@ pub struct SegmentError {
 /// What is wrong with a segment. Offsets count from its first byte.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SegmentFault {
-    /// An IO operation failed.
-    #[error("{call} at offset {offset} failed: {cause}")]
-    Io {
-        /// The failed operation, such as "reading".
-        call: &'static str,
-        offset: u64,
-        cause: String,
-    },
+    /// A read failed, and may work later.
+    #[error("reading at offset {offset} failed: {cause}")]
+    Read { offset: u64, cause: String },
+    #[error("{cause}")]
+    Write { cause: String },
+    /// The file is gone, or has been cut short.
+    #[error("its bytes at offset {offset} are lost: {cause}")]
+    Lost { offset: u64, cause: String },
     /// The segment is truncated.
     #[error("it is truncated: it has {len} bytes, and the {part} needs {needed}")]
     Truncated {
@@ -73,9 +74,24 @@ pub enum SegmentFault {
     },
 }
 
+impl SegmentError {
+    /// Returns the error for a segment that could not be written.
+    pub fn unwritten(cause: impl Display) -> Self {
+        SegmentFault::Write { cause: cause.to_string() }.of("that is being written")
+    }
+
+    /// Returns whether another try may succeed.
+    pub fn may_pass(&self) -> bool {
+        matches!(self.fault, SegmentFault::Read { .. } | SegmentFault::Write { .. })
+    }
+}
+
 impl SegmentFault {
-    pub(crate) fn io(call: &'static str, offset: u64, cause: &io::Error) -> Self {
-        Self::Io { call, offset, cause: cause.to_string() }
+    pub(crate) fn unread(offset: u64, error: &io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof => Self::Lost { offset, cause: error.to_string() },
+            _ => Self::Read { offset, cause: error.to_string() },
+        }
     }
 
     /// Adds the name of the segment.

@@ -1,19 +1,26 @@
-//! The footer of a segment: its states and the index of its blocks.
+//! The footer of a segment: its states, and where their entries are.
 
 use bytes::Bytes;
+use millrace_types::KeyGroupRange;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::SegmentFault;
-use super::source::SegmentSource;
+use super::fields::Fields;
+use super::floors::Floors;
+use super::node::Link;
+use super::source::{SegmentSource, read};
 use super::{
-    END_MAGIC, FOOTER_BYTES_MAX, HEADER_BYTES, MAGIC, OLDEST_VERSION, Section, TIMERS, TRAILER_BYTES, UNSORTED,
+    END_MAGIC, FOOTER_BYTES_MAX, HEADER_BYTES, MAGIC, OLDEST_VERSION, TIMERS, TRAILER_BYTES, UNSORTED,
     UNSORTED_BYTES_MAX, VERSION,
 };
 
 const FOOTER: &str = "footer";
-/// Minimum size of a state and of a block in the footer, in bytes.
+/// Minimum size of a state, a block and a floor in the footer, in bytes.
 const STATE_BYTES_MIN: usize = 5;
 const BLOCK_BYTES_MIN: usize = 30;
+const FLOOR_BYTES_MIN: usize = 6;
+
+const FIRST_VERSION_WITH_TREES: u32 = 3;
 
 /// A state with entries in a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +32,8 @@ pub(crate) struct SegmentState {
 /// The index entry of a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Block {
-    pub(crate) section: Section,
+    /// The state and the key group.
+    pub(crate) section: (u32, u16),
     pub(crate) offset: u64,
     pub(crate) len: u32,
     pub(crate) entries: u32,
@@ -38,7 +46,7 @@ impl Block {
     }
 
     /// Reads the block's bytes and verifies their checksum.
-    pub(crate) fn read(&self, source: &impl SegmentSource) -> Result<Bytes, SegmentFault> {
+    pub(crate) fn read(&self, source: &dyn SegmentSource) -> Result<Bytes, SegmentFault> {
         let bytes = read(source, self.offset, u64::from(self.len))?;
         let found = xxh3_64(&bytes);
         if found != self.checksum {
@@ -48,15 +56,40 @@ impl Block {
     }
 }
 
+/// What a merge would gain can be told from these.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Counts {
+    /// Deletes and timers included.
+    pub(crate) entries: u64,
+    pub(crate) deletes: u64,
+    /// About how many timers the floors have ended.
+    pub(crate) fired: u64,
+    /// The entries with a time to live, and when the last of them expires, in milliseconds since 1970.
+    pub(crate) expiring: u64,
+    pub(crate) last_expiry: i64,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Footer {
     pub(crate) max_parallelism: u32,
     pub(crate) base: bool,
     pub(crate) states: Vec<SegmentState>,
     pub(crate) blocks: Vec<Block>,
+    pub(crate) key_groups: KeyGroupRange,
+    pub(crate) counts: Counts,
+    /// Those of the states, then those of the two clocks.
+    pub(crate) roots: Vec<Option<Link>>,
+    pub(crate) floors: [Floors; 2],
 }
 
 impl Footer {
+    /// Returns the footer of a segment without entries.
+    pub(crate) fn new(max_parallelism: u32, base: bool, states: Vec<SegmentState>) -> Self {
+        let key_groups = KeyGroupRange { start: 0, end: max_parallelism.saturating_sub(1) as u16 };
+        let (blocks, counts, floors) = Default::default();
+        Self { max_parallelism, base, roots: vec![None; states.len() + 2], states, blocks, key_groups, counts, floors }
+    }
+
     /// Encodes the footer and the trailer after it.
     pub(crate) fn encode(&self, offset: u64) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(64 + self.blocks.len() * BLOCK_BYTES_MIN);
@@ -77,6 +110,16 @@ impl Footer {
             bytes.extend_from_slice(&block.entries.to_le_bytes());
             bytes.extend_from_slice(&block.checksum.to_le_bytes());
         }
+        bytes.extend([self.key_groups.start, self.key_groups.end].into_iter().flat_map(u16::to_le_bytes));
+        let Counts { entries, deletes, fired, expiring, last_expiry } = self.counts;
+        bytes.extend([entries, deletes, fired, expiring, last_expiry as u64].into_iter().flat_map(u64::to_le_bytes));
+        bytes.extend(self.roots.iter().flat_map(|root| root.unwrap_or_default().encode()));
+        for Floors(floors) in &self.floors {
+            bytes.extend_from_slice(&(floors.len() as u32).to_le_bytes());
+            for (group, floor) in floors {
+                bytes.extend([&group.to_le_bytes()[..], &(floor.len() as u32).to_le_bytes(), floor].concat());
+            }
+        }
         let len = bytes.len() as u64;
         let checksum = xxh3_64(&bytes);
         bytes.extend_from_slice(&offset.to_le_bytes());
@@ -87,8 +130,8 @@ impl Footer {
         bytes
     }
 
-    /// Reads and checks all of a segment except its blocks.
-    pub(crate) fn read(source: &impl SegmentSource) -> Result<Self, SegmentFault> {
+    /// Reads and checks all of a segment except its entries.
+    pub(crate) fn read(source: &dyn SegmentSource) -> Result<Self, SegmentFault> {
         let len = source.len();
         let needed = HEADER_BYTES + TRAILER_BYTES;
         if len < needed {
@@ -127,12 +170,12 @@ impl Footer {
         if found != checksum {
             return Err(SegmentFault::Checksum { part: FOOTER, offset, expected: checksum, found });
         }
-        let footer = Self::decode(&bytes, offset)?;
+        let footer = Self::decode(&bytes, offset, version)?;
         footer.check(offset)?;
         Ok(footer)
     }
 
-    fn decode(bytes: &[u8], offset: u64) -> Result<Self, SegmentFault> {
+    fn decode(bytes: &[u8], offset: u64, version: u32) -> Result<Self, SegmentFault> {
         let mut rest = Fields { bytes, part: FOOTER, offset };
         let max_parallelism = rest.u32()?;
         let base = rest.flag()?;
@@ -155,10 +198,28 @@ impl Footer {
             let checksum = rest.u64()?;
             blocks.push(Block { section, offset, len, entries, checksum });
         }
-        if !rest.bytes.is_empty() {
-            return Err(rest.malformed("it has trailing bytes"));
+        let mut footer = Self { blocks, ..Self::new(max_parallelism, base, states) };
+        if version >= FIRST_VERSION_WITH_TREES {
+            footer.decode_trees(&mut rest)?;
         }
-        Ok(Self { max_parallelism, base, states, blocks })
+        if rest.bytes.is_empty() { Ok(footer) } else { Err(rest.malformed("it has trailing bytes")) }
+    }
+
+    fn decode_trees(&mut self, rest: &mut Fields<'_>) -> Result<(), SegmentFault> {
+        self.key_groups = KeyGroupRange { start: rest.u16()?, end: rest.u16()? };
+        let (entries, deletes, fired, expiring) = (rest.u64()?, rest.u64()?, rest.u64()?, rest.u64()?);
+        self.counts = Counts { entries, deletes, fired, expiring, last_expiry: rest.u64()? as i64 };
+        for root in &mut self.roots {
+            let link = Link::decode(rest.take(Link::BYTES)?, rest.offset);
+            *root = Some(link.ok_or_else(|| rest.malformed("it has an invalid link"))?).filter(|link| link.len > 0);
+        }
+        for Floors(floors) in &mut self.floors {
+            for _ in 0..rest.count(FLOOR_BYTES_MIN)? {
+                let (group, len) = (rest.u16()?, rest.u32()? as usize);
+                floors.insert(group, Bytes::copy_from_slice(rest.take(len)?));
+            }
+        }
+        Ok(())
     }
 
     /// Checks that the contents of a footer at `offset` are consistent.
@@ -188,12 +249,12 @@ impl Footer {
             if u32::from(group) >= self.max_parallelism && (!block.is_unsorted() || state == TIMERS) {
                 return malformed("a block belongs to no key group");
             }
-            if block.offset != end || block.entries == 0 {
-                return malformed("its blocks are not contiguous");
+            if block.offset < end || block.entries == 0 {
+                return malformed("its blocks overlap, or one is empty");
             }
-            end += u64::from(block.len);
+            end = block.offset.saturating_add(block.len.into());
         }
-        if end == offset { Ok(()) } else { malformed("its blocks do not end where the footer begins") }
+        if end <= offset { Ok(()) } else { malformed("its blocks reach into the footer") }
     }
 }
 
@@ -202,71 +263,5 @@ fn check_version(found: u32) -> Result<(), SegmentFault> {
         Ok(())
     } else {
         Err(SegmentFault::Version { found, known: VERSION })
-    }
-}
-
-/// Reads a range; all callers have checked that it lies within the segment's length.
-fn read(source: &impl SegmentSource, offset: u64, len: u64) -> Result<Bytes, SegmentFault> {
-    let count = usize::try_from(len).unwrap_or(usize::MAX);
-    let bytes = source.read_at(offset, count).map_err(|error| SegmentFault::io("reading", offset, &error))?;
-    if bytes.len() != count {
-        let needed = offset.saturating_add(len);
-        let len = offset.saturating_add(bytes.len() as u64);
-        return Err(SegmentFault::Truncated { part: "range that was read", needed, len });
-    }
-    Ok(bytes)
-}
-
-/// Reads part of a segment field by field. `bytes` holds the unread rest.
-struct Fields<'a> {
-    bytes: &'a [u8],
-    part: &'static str,
-    offset: u64,
-}
-
-impl<'a> Fields<'a> {
-    fn malformed(&self, reason: &'static str) -> SegmentFault {
-        SegmentFault::Malformed { part: self.part, offset: self.offset, reason }
-    }
-
-    fn take(&mut self, len: usize) -> Result<&'a [u8], SegmentFault> {
-        let (taken, rest) = self.bytes.split_at_checked(len).ok_or_else(|| self.malformed("it is truncated"))?;
-        self.bytes = rest;
-        Ok(taken)
-    }
-
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], SegmentFault> {
-        let (taken, rest) = self.bytes.split_first_chunk().ok_or_else(|| self.malformed("it is truncated"))?;
-        self.bytes = rest;
-        Ok(*taken)
-    }
-
-    fn flag(&mut self) -> Result<bool, SegmentFault> {
-        match self.array::<1>()? {
-            [0] => Ok(false),
-            [1] => Ok(true),
-            _ => Err(self.malformed("a flag is neither 0 nor 1")),
-        }
-    }
-
-    fn u16(&mut self) -> Result<u16, SegmentFault> {
-        self.array().map(u16::from_le_bytes)
-    }
-
-    fn u32(&mut self) -> Result<u32, SegmentFault> {
-        self.array().map(u32::from_le_bytes)
-    }
-
-    fn u64(&mut self) -> Result<u64, SegmentFault> {
-        self.array().map(u64::from_le_bytes)
-    }
-
-    /// Reads the number of elements of a list, each of which has at least `bytes_min` bytes.
-    fn count(&mut self, bytes_min: usize) -> Result<usize, SegmentFault> {
-        let count = self.u32()? as usize;
-        if count > self.bytes.len() / bytes_min {
-            return Err(self.malformed("a list is longer than the remaining bytes"));
-        }
-        Ok(count)
     }
 }

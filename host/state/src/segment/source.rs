@@ -2,13 +2,18 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use millrace_protocol::StateBlob;
 use millrace_types::KeyGroupRange;
 
+use super::error::SegmentFault;
+
 /// Access to the bytes of a segment.
-pub trait SegmentSource {
+pub trait SegmentSource: Send + Sync + 'static {
     /// Returns the number of bytes.
     fn len(&self) -> u64;
 
@@ -16,11 +21,41 @@ pub trait SegmentSource {
         self.len() == 0
     }
 
-    /// Reads exactly `len` bytes from `offset` on. Callers never read beyond [`Self::len`].
+    /// Reads exactly `len` bytes from `offset` on. Callers never read beyond [`Self::len`]. The kinds `NotFound` and
+    /// `UnexpectedEof` mean that the bytes are lost; other errors may pass.
     fn read_at(&self, offset: u64, len: usize) -> io::Result<Bytes>;
 
     /// Returns the name that errors show, such as its path.
     fn name(&self) -> &str;
+
+    /// Returns whether a read may have to wait for another machine.
+    fn is_remote(&self) -> bool {
+        false
+    }
+
+    /// Announces the next reads, so that a remote source can fetch them together. The reads report any errors.
+    fn prefetch(&self, _ranges: &[Range<u64>]) {}
+
+    /// Copies a range of a remote source to this machine, as far as there is room and it works.
+    fn warm(&self, _range: Range<u64>) {}
+
+    /// Returns how a checkpoint names the segment, if it is in the job's checkpoint folder. From then on, only the
+    /// JobMaster may delete it.
+    fn share(&self) -> Option<StateBlob> {
+        None
+    }
+}
+
+/// Reads a range; all callers have checked that it lies within the segment's length.
+pub(super) fn read(source: &dyn SegmentSource, offset: u64, len: u64) -> Result<Bytes, SegmentFault> {
+    let count = usize::try_from(len).unwrap_or(usize::MAX);
+    let bytes = source.read_at(offset, count).map_err(|error| SegmentFault::unread(offset, &error))?;
+    if bytes.len() != count {
+        let needed = offset.saturating_add(len);
+        let len = offset.saturating_add(bytes.len() as u64);
+        return Err(SegmentFault::Truncated { part: "range that was read", needed, len });
+    }
+    Ok(bytes)
 }
 
 /// A segment that is stored within the metadata.
@@ -38,19 +73,9 @@ impl SegmentSource for Bytes {
     fn name(&self) -> &str {
         "within the metadata"
     }
-}
 
-impl SegmentSource for Box<dyn SegmentSource + Send> {
-    fn len(&self) -> u64 {
-        self.as_ref().len()
-    }
-
-    fn read_at(&self, offset: u64, len: usize) -> io::Result<Bytes> {
-        self.as_ref().read_at(offset, len)
-    }
-
-    fn name(&self) -> &str {
-        self.as_ref().name()
+    fn share(&self) -> Option<StateBlob> {
+        Some(StateBlob::Inline(self.clone()))
     }
 }
 
@@ -87,9 +112,9 @@ impl SegmentSource for FileSource {
 }
 
 /// A segment, and the key groups to read from it.
-#[derive(Debug, Clone)]
-pub struct SegmentInput<S> {
-    pub source: S,
+#[derive(Clone)]
+pub struct SegmentInput {
+    pub source: Arc<dyn SegmentSource>,
     /// Readers skip the entries of other key groups. Another subtask owns those entries and may have changed them
     /// since.
     pub key_groups: KeyGroupRange,

@@ -6,7 +6,7 @@ use millrace_wire::BatchView;
 
 use super::error::SegmentFault;
 use super::footer::Block;
-use super::source::SegmentSource;
+use super::reader::Segment;
 use crate::address::Space;
 use crate::limits::StateLimits;
 use crate::store::arena::{Arena, Run};
@@ -22,19 +22,14 @@ pub(super) struct Unsorted {
 }
 
 impl Unsorted {
-    /// Reads and checks the blocks, and keeps the changes of some key groups.
-    pub(super) fn read(
-        source: &impl SegmentSource,
-        first: Block,
-        later: impl Iterator<Item = Block>,
-        range: KeyGroupRange,
-        max_parallelism: u32,
-    ) -> Result<Self, SegmentFault> {
+    /// Reads and checks the blocks, and keeps the changes of the segment's key groups.
+    pub(super) fn read(segment: &Segment, first: Block, later: &[Block]) -> Result<Self, SegmentFault> {
+        let (source, range, max_parallelism) = (&*segment.source, segment.key_groups, segment.footer.max_parallelism);
         let all = Space::Keyed { range: KeyGroupRange::of_subtask(0, 1, max_parallelism), max_parallelism };
         // As with sorted blocks, the backend applies its own limits when it restores the entries.
         let limits = StateLimits { entry_bytes_max: u32::MAX, ..StateLimits::default() };
         let mut batches = Batches::default();
-        for block in std::iter::once(first).chain(later) {
+        for block in std::iter::once(&first).chain(later) {
             let batch =
                 BatchView::parse(block.read(source)?).ok().filter(|batch| batch.len() == block.entries as usize);
             let changes = batch.and_then(|batch| Batches::check(&batch, all, &limits).ok().flatten());
@@ -67,7 +62,7 @@ mod tests {
 
     use super::*;
     use crate::address::state_key;
-    use crate::segment::{Cursor, SegmentInput, SegmentState, SegmentWriter, Stamp};
+    use crate::segment::{SegmentInput, SegmentState, SegmentWriter, Stamp};
 
     /// Writes a change as an unsorted block with a valid checksum, and reads it.
     fn write_and_read(key: &[u8], change: Change<'_>) -> Result<bool, String> {
@@ -79,12 +74,15 @@ mod tests {
             Ok(())
         };
         let states = vec![SegmentState { name: "state".to_owned(), expires: false }];
-        let mut writer = SegmentWriter::new(Stamp { max_parallelism: 8, base: false, states }, &mut sink);
+        let key_groups = KeyGroupRange { start: 0, end: 7 };
+        let mut writer = SegmentWriter::new(Stamp { key_groups, max_parallelism: 8, base: false, states }, &mut sink);
         writer.push_batch(0, &batch.finish_view()).unwrap();
         writer.finish().unwrap();
-        let key_groups = KeyGroupRange { start: 0, end: 7 };
-        let mut cursor = Cursor::open(SegmentInput { source: Bytes::from(bytes), key_groups }, key_groups, 8).unwrap();
-        cursor.advance().map_err(|error| error.to_string())
+        let segment =
+            Segment::open(SegmentInput { source: std::sync::Arc::new(Bytes::from(bytes)), key_groups }, 8).unwrap();
+        Unsorted::read(&segment, segment.footer.blocks[0], &[])
+            .map(|mut blocks| blocks.next().is_some())
+            .map_err(|error| error.to_string())
     }
 
     #[test]

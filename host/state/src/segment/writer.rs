@@ -1,31 +1,17 @@
 //! Writes segments.
 
-use std::io;
-
-use bytes::Bytes;
+use millrace_types::{KeyGroupRange, TimerClock};
 use millrace_wire::BatchView;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::error::{SegmentError, SegmentFault};
+use super::error::SegmentError;
+use super::floors::Floors;
 use super::footer::{Block, Footer, SegmentState};
-use super::{BLOCK_BYTES, Entry, MAGIC, SEGMENT_CHUNK_BYTES, Section, UNSORTED, VERSION};
-
-/// Receives a segment's chunks, in order, each of [`SEGMENT_CHUNK_BYTES`] at most.
-pub type SegmentSink<'a> = dyn FnMut(Bytes) -> io::Result<()> + 'a;
-
-/// Name that errors show for a segment that is being written.
-const NAME: &str = "that is being written";
-
-/// Size at which the writer passes complete blocks to the sink, in bytes.
-const FLUSH_BYTES: usize = 2 * BLOCK_BYTES;
-
-/// Length from which a batch goes to the sink without a copy, in bytes. Shorter batches share a chunk, since each chunk
-/// costs a system call.
-const SHARED_BYTES_MIN: usize = BLOCK_BYTES / 2;
-
-/// Leaves room for one more block. The allocator reuses buffers of this size; the kernel would have to zero larger
-/// ones.
-const CHUNK_CAPACITY_BYTES: usize = FLUSH_BYTES + BLOCK_BYTES + BLOCK_BYTES / 8;
+use super::output::{Output, SegmentSink};
+use super::tree_builder::TreeBuilder;
+use super::{Entry, MAGIC, UNSORTED, VERSION, filter};
+use crate::address::{append_address, without_sub_key};
+use crate::expiry::expiry_of;
 
 /// The size of a whole segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,135 +22,105 @@ pub struct SegmentSummary {
     pub entries: u64,
 }
 
-/// The contents of a segment's footer, except for the block index.
+/// What is known of a segment before its entries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stamp {
+    pub(crate) key_groups: KeyGroupRange,
     pub(crate) max_parallelism: u32,
     pub(crate) base: bool,
     /// In the order of their names.
     pub(crate) states: Vec<SegmentState>,
 }
 
-/// Writes a segment whose entries come in order.
+/// Writes a segment whose entries come in order: state by state, then the timers, clock by clock.
 pub(crate) struct SegmentWriter<'a> {
-    sink: &'a mut SegmentSink<'a>,
+    out: Output<'a>,
     footer: Footer,
-    /// The bytes that the sink has not received yet.
-    chunk: Vec<u8>,
-    /// Where the chunk begins in the segment.
-    offset: u64,
-    /// Where the current block begins in the chunk.
-    block_at: usize,
-    block_entries: u32,
-    section: Section,
+    tree: TreeBuilder,
+    /// The position of the tree among the footer's roots.
+    root: usize,
 }
 
 impl<'a> SegmentWriter<'a> {
     pub(crate) fn new(stamp: Stamp, sink: &'a mut SegmentSink<'a>) -> Self {
-        let Stamp { max_parallelism, base, states } = stamp;
-        let chunk = [&MAGIC[..], &VERSION.to_le_bytes()].concat();
-        Self {
-            sink,
-            footer: Footer { max_parallelism, base, states, blocks: Vec::new() },
-            offset: 0,
-            block_at: chunk.len(),
-            chunk,
-            block_entries: 0,
-            section: (0, 0),
-        }
+        let Stamp { key_groups, max_parallelism, base, states } = stamp;
+        let footer = Footer { key_groups, ..Footer::new(max_parallelism, base, states) };
+        let out = Output::new(sink, [&MAGIC[..], &VERSION.to_le_bytes()].concat());
+        Self { out, footer, tree: TreeBuilder::default(), root: 0 }
     }
 
-    /// Appends an entry after all others; `None`: a delete.
+    /// Appends an entry of a state; `None`: a delete.
     #[inline]
-    pub(crate) fn push(&mut self, section: Section, key: &[u8], value: Option<&[u8]>) -> Result<(), SegmentError> {
-        self.begin_entry(section)?;
-        Entry::encode(key, value, &mut self.chunk);
-        Ok(())
+    pub(crate) fn push(&mut self, state: usize, address: &[u8], value: Option<&[u8]>) -> Result<(), SegmentError> {
+        self.begin_entry(state, value.is_none())?;
+        if self.footer.states[state].expires
+            && let Some(expiry) = value.and_then(expiry_of)
+        {
+            let counts = &mut self.footer.counts;
+            (counts.expiring, counts.last_expiry) = (counts.expiring + 1, counts.last_expiry.max(expiry));
+        }
+        let shared = without_sub_key(address).unwrap_or(address);
+        self.tree.admit(filter::hash(shared), (shared.len() < address.len()).then(|| filter::hash(address)));
+        self.tree.push(address, value, &mut self.out)
     }
 
-    /// Appends encoded entries after all others.
-    pub(crate) fn push_all(&mut self, section: Section, entries: &[Entry<'_>]) -> Result<(), SegmentError> {
-        for entry in entries {
-            self.begin_entry(section)?;
-            self.chunk.extend_from_slice(entry.bytes);
-        }
-        Ok(())
+    /// Appends the entries of a state in one key group.
+    pub(crate) fn push_all(&mut self, state: usize, group: u16, entries: &[Entry<'_>]) -> Result<(), SegmentError> {
+        let mut address = Vec::new();
+        entries.iter().try_for_each(|entry| {
+            address.clear();
+            append_address(group, entry.key(), &mut address);
+            self.push(state, &address, entry.value())
+        })
     }
 
     /// Appends a batch of changes as an unsorted block.
-    pub(crate) fn push_batch(&mut self, state: u32, batch: &BatchView) -> Result<(), SegmentError> {
-        self.end_block();
-        self.section = (state, UNSORTED);
+    pub(crate) fn push_batch(&mut self, state: usize, batch: &BatchView) -> Result<(), SegmentError> {
         let bytes = batch.as_bytes();
+        self.footer.counts.entries += batch.len() as u64;
         self.footer.blocks.push(Block {
-            section: self.section,
-            offset: self.offset + self.chunk.len() as u64,
+            section: (state as u32, UNSORTED),
+            offset: self.out.offset(),
             len: bytes.len() as u32,
             entries: batch.len() as u32,
             checksum: xxh3_64(bytes),
         });
-        if bytes.len() >= SHARED_BYTES_MIN {
-            self.flush()?;
-            return self.send(bytes.clone());
-        }
-        self.chunk.extend_from_slice(bytes);
-        self.block_at = self.chunk.len();
-        if self.chunk.len() >= FLUSH_BYTES { self.flush() } else { Ok(()) }
+        self.out.append(bytes)
+    }
+
+    #[inline]
+    pub(crate) fn push_timer(&mut self, clock: TimerClock, timer: &[u8], is_set: bool) -> Result<(), SegmentError> {
+        self.begin_entry(self.footer.states.len() + clock as usize, !is_set)?;
+        self.tree.push(timer, is_set.then_some(&[]), &mut self.out)
+    }
+
+    /// Ends the timers of earlier segments below these floors, by clock. `fired` is about their number.
+    pub(crate) fn set_floors(&mut self, floors: [Floors; 2], fired: u64) {
+        (self.footer.floors, self.footer.counts.fired) = (floors, fired);
     }
 
     #[inline(always)]
-    fn begin_entry(&mut self, section: Section) -> Result<(), SegmentError> {
-        debug_assert!(section >= self.section, "entries come in order");
-        if section != self.section || self.chunk.len() - self.block_at >= BLOCK_BYTES {
-            self.end_block();
-            self.section = section;
-            if self.chunk.len() >= FLUSH_BYTES {
-                self.flush()?;
-                self.chunk.reserve(CHUNK_CAPACITY_BYTES);
-            }
+    fn begin_entry(&mut self, root: usize, is_delete: bool) -> Result<(), SegmentError> {
+        debug_assert!(root >= self.root, "entries come in order");
+        if root != self.root {
+            self.end_tree()?;
+            self.root = root;
         }
-        self.block_entries += 1;
+        self.footer.counts.entries += 1;
+        self.footer.counts.deletes += u64::from(is_delete);
         Ok(())
     }
 
-    fn end_block(&mut self) {
-        if self.block_entries == 0 {
-            return;
-        }
-        let block = &self.chunk[self.block_at..];
-        self.footer.blocks.push(Block {
-            section: self.section,
-            offset: self.offset + self.block_at as u64,
-            len: block.len() as u32,
-            entries: std::mem::take(&mut self.block_entries),
-            checksum: xxh3_64(block),
-        });
-        self.block_at = self.chunk.len();
-    }
-
-    /// Passes the chunk to the sink, between two blocks.
-    fn flush(&mut self) -> Result<(), SegmentError> {
-        let chunk = std::mem::take(&mut self.chunk);
-        self.block_at = 0;
-        self.send(chunk.into())
-    }
-
-    fn send(&mut self, mut rest: Bytes) -> Result<(), SegmentError> {
-        self.offset += rest.len() as u64;
-        while !rest.is_empty() {
-            let written = (self.sink)(rest.split_to(rest.len().min(SEGMENT_CHUNK_BYTES)));
-            written.map_err(|error| SegmentFault::io("writing before", self.offset, &error).of(NAME))?;
-        }
+    fn end_tree(&mut self) -> Result<(), SegmentError> {
+        self.footer.roots[self.root] = std::mem::take(&mut self.tree).finish(&mut self.out)?;
         Ok(())
     }
 
-    /// Writes the last block and the footer.
     pub(crate) fn finish(mut self) -> Result<SegmentSummary, SegmentError> {
-        self.end_block();
-        let footer = self.footer.encode(self.offset + self.chunk.len() as u64);
-        self.chunk.extend_from_slice(&footer);
-        self.flush()?;
-        let entries = self.footer.blocks.iter().map(|block| u64::from(block.entries)).sum();
-        Ok(SegmentSummary { bytes: self.offset, entries })
+        self.end_tree()?;
+        let footer = self.footer.encode(self.out.offset());
+        self.out.chunk.extend_from_slice(&footer);
+        self.out.flush()?;
+        Ok(SegmentSummary { bytes: self.out.offset(), entries: self.footer.counts.entries })
     }
 }

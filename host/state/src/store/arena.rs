@@ -1,4 +1,4 @@
-//! Copied entries, stored back to back in the encoding of segments: copying one costs no allocation.
+//! Copied entries, stored back to back: copying one costs no allocation.
 
 use super::sort::latest_by_key;
 use crate::limits::StateLimits;

@@ -26,13 +26,13 @@ impl Entries {
     /// Writes the entries. `room` is the number of bytes that the segment may still store unsorted.
     pub(crate) fn write(
         &self,
-        state: u32,
+        state: usize,
         room: &mut usize,
         writer: &mut SegmentWriter<'_>,
     ) -> Result<(), SegmentError> {
         match self {
             Self::Sorted(groups) => {
-                groups.iter().try_for_each(|(group, run)| writer.push_all((state, group.0), &run.sorted()))
+                groups.iter().try_for_each(|(group, run)| writer.push_all(state, group.0, &run.sorted()))
             }
             Self::Logged(_, batches) if batches.byte_len() <= *room => {
                 *room -= batches.byte_len();
@@ -40,7 +40,7 @@ impl Entries {
             }
             Self::Logged(space, batches) => {
                 batches.by_slot(*space).into_iter().enumerate().try_for_each(|(slot, changes)| {
-                    writer.push_all((state, space.group(slot).0), &Run::new(changes).sorted())
+                    writer.push_all(state, space.group(slot).0, &Run::new(changes).sorted())
                 })
             }
         }

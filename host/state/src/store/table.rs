@@ -3,86 +3,30 @@
 //! If the state is new, or was not read between two seals, batches of tracked changes go to the
 //! [log](crate::store::log) instead. The first read applies them.
 //!
-//! Invariant: while changes are tracked, each entry that changed since the last seal is in the log or on its slot's
-//! change list. An existing entry's epoch keeps it from being listed twice.
+//! Invariant: while changes are tracked, each entry that changed since the last seal is in the log or known to its slot.
 
-use std::collections::BTreeMap;
-use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
-use millrace_types::KeyGroup;
 use millrace_wire::{BatchView, Change};
 
 use crate::address::Space;
 use crate::error::Refusal;
 use crate::expiry::Sweep;
-use crate::key::Key;
 use crate::limits::StateLimits;
+use crate::packed::PackedMap;
 use crate::store::arena::{Arena, Run};
 use crate::store::batches::Batches;
 use crate::store::entries::Entries;
 use crate::store::log::{Log, LogMerge};
-
-/// A list of changes is deduplicated only above this length. Deletes cause the duplicates.
-const CHANGES_UNSORTED_MAX: usize = 4096;
-
-#[derive(Debug)]
-struct Value {
-    bytes: Vec<u8>,
-    /// The table's epoch at the last tracked change; 0: there was none.
-    epoch: u32,
-}
-
-#[derive(Debug, Default)]
-struct Slot {
-    entries: BTreeMap<Key, Value>,
-    changed: Vec<Key>,
-    /// Length at which the list is next searched for duplicates.
-    tidy_at: usize,
-}
-
-impl Slot {
-    fn note(&mut self, key: Key) {
-        self.changed.push(key);
-        if self.changed.len() >= self.tidy_at.max(CHANGES_UNSORTED_MAX) {
-            self.changed.sort_unstable();
-            self.changed.dedup();
-            self.tidy_at = 2 * self.changed.len();
-        }
-    }
-
-    /// Takes the changed entries, in order.
-    fn take_changed(&mut self) -> Option<Run> {
-        let mut changed = std::mem::take(&mut self.changed);
-        self.tidy_at = 0;
-        changed.sort_unstable();
-        changed.dedup();
-        let mut arena = Arena::default();
-        for key in &changed {
-            let key = key.as_slice();
-            arena.push(key, self.entries.get(key).map(|value| value.bytes.as_slice()));
-        }
-        (!changed.is_empty()).then(|| Run::in_order(arena))
-    }
-}
-
-/// The range of a scan.
-pub(crate) struct ScanRange<'a> {
-    pub(crate) slots: RangeInclusive<usize>,
-    pub(crate) prefix: &'a [u8],
-    /// The slot and the key after which to start.
-    pub(crate) after: Option<(usize, &'a [u8])>,
-}
+use crate::store::slot::{Growth, Slot};
 
 /// The entries of one state.
 #[derive(Debug)]
 pub(crate) struct Table {
     space: Space,
     slots: Vec<Slot>,
-    /// Counts the seals, from 1. An entry with another epoch has not changed since the last seal.
-    epoch: u32,
-    /// The slot that is swept next, and the key to continue after; `None`: from its beginning.
-    swept: (usize, Option<Key>),
+    /// The slot and the key that are swept next.
+    swept: (usize, Vec<u8>),
     log: Log,
     /// Whether changes go to the log.
     is_logging: bool,
@@ -92,32 +36,12 @@ pub(crate) struct Table {
     owed: Growth,
 }
 
-/// Bytes that a change removed and added, including the overhead of each entry.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Growth {
-    pub(crate) before: u64,
-    pub(crate) after: u64,
-}
-
-impl Growth {
-    /// Returns a total after the change.
-    pub(crate) fn applied_to(self, total_bytes: u64) -> u64 {
-        total_bytes.saturating_add(self.after).saturating_sub(self.before)
-    }
-
-    /// Returns the sum of both.
-    pub(crate) fn and(self, more: Self) -> Self {
-        Self { before: self.before + more.before, after: self.after + more.after }
-    }
-}
-
 impl Table {
     pub(crate) fn new(space: Space) -> Self {
         Self {
             space,
             slots: (0..space.slots()).map(|_| Slot::default()).collect(),
-            epoch: 1,
-            swept: (0, None),
+            swept: (0, Vec::new()),
             log: Log::default(),
             is_logging: matches!(space, Space::Keyed { .. }),
             is_read: false,
@@ -143,8 +67,8 @@ impl Table {
         self.log.drain(self.space, |slot, key, value, was_sealed| {
             let slot = &mut self.slots[slot];
             let growth = match value {
-                Some(value) => set(slot, key, value, self.epoch, !was_sealed),
-                None => delete(slot, key, self.epoch, !was_sealed),
+                Some(value) => slot.set(key, value, !was_sealed),
+                None => slot.delete(key, !was_sealed),
             };
             self.owed = self.owed.and(growth);
         });
@@ -161,8 +85,7 @@ impl Table {
         self.owed = self.owed.and(Growth { before, after: self.log.cost() });
         if self.has_tree_entries() {
             merged.for_each(self.space, |slot, key, _| {
-                let replaced = self.slots[slot].entries.remove(key);
-                self.owed.before += replaced.map_or(0, |value| StateLimits::cost(key, value.bytes.len()));
+                self.owed.before += self.slots[slot].delete(key, false).before;
             });
         }
     }
@@ -171,21 +94,17 @@ impl Table {
         self.owed
     }
 
-    /// Visits all entries with their key groups, in order. Returns their size, including overhead.
-    pub(crate) fn visit_all(&mut self, mut visit: impl FnMut(KeyGroup, &[u8], &[u8])) -> u64 {
+    /// Removes and returns the entries of each slot.
+    pub(crate) fn take_entries(&mut self) -> impl Iterator<Item = PackedMap> + use<> {
         self.settle();
-        let mut cost = 0;
-        for (at, slot) in self.slots.iter().enumerate() {
-            for (key, value) in &slot.entries {
-                visit(self.space.group(at), key.as_slice(), &value.bytes);
-                cost += StateLimits::cost(key.as_slice(), value.bytes.len());
-            }
-        }
-        cost
+        std::mem::replace(self, Self::new(self.space)).slots.into_iter().map(|slot| slot.entries)
     }
 
-    pub(crate) fn space(&self) -> Space {
-        self.space
+    /// Adds a restored or converted entry, which is no change. Fastest if the keys of each slot ascend.
+    #[inline]
+    pub(crate) fn load(&mut self, slot: usize, key: &[u8], value: &[u8]) -> Growth {
+        (self.is_logging, self.is_read) = (false, true);
+        Growth::of(key, self.slots[slot].entries.load(key, value), Some(value.len()))
     }
 
     /// Applies the log, so that the size of the state is known exactly. Returns how the size has changed.
@@ -218,8 +137,7 @@ impl Table {
 
     pub(crate) fn get(&mut self, slot: usize, key: &[u8]) -> Option<&[u8]> {
         self.settle_for_reading();
-        let value = self.slots.get(slot)?.entries.get(key)?;
-        Some(&value.bytes)
+        Some(self.slots.get(slot)?.entries.get(key)?.value)
     }
 
     /// Applies a change. The next seal includes it only if it is tracked.
@@ -236,18 +154,20 @@ impl Table {
             self.settle_for_reading();
         }
         let owed = std::mem::take(&mut self.owed);
-        let epoch = self.epoch;
         let Some(slot) = self.slots.get_mut(slot) else {
             return Ok(owed);
         };
         let made = match change {
             Change::Set(bytes) => {
                 limits.check_entry(key, bytes.len())?;
-                set(slot, key, bytes, epoch, tracked)
+                slot.set(key, bytes, tracked)
             }
-            Change::Delete => delete(slot, key, epoch, tracked),
-            Change::DeletePrefix => delete_prefix(slot, key, epoch, tracked),
-            Change::Append(bytes) => append(slot, key, bytes, epoch, tracked, limits)?,
+            Change::Delete => slot.delete(key, tracked),
+            Change::DeletePrefix => slot.delete_prefix(key, tracked),
+            Change::Append(bytes) => {
+                limits.check_entry(key, slot.entries.get(key).map_or(0, |old| old.value.len()) + bytes.len())?;
+                slot.append(key, bytes, tracked)
+            }
         };
         Ok(owed.and(made))
     }
@@ -255,74 +175,37 @@ impl Table {
     /// Returns all entries of a non-keyed state. Such a state never uses the log.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         debug_assert!(!self.is_logging, "changes may be in the log");
-        let entries = self.slots.iter().flat_map(|slot| &slot.entries);
-        entries.map(|(key, value)| (key.as_slice(), value.bytes.as_slice()))
+        self.slots.iter().flat_map(|slot| slot.entries.from(&[])).map(|entry| (entry.key, entry.value))
     }
 
-    /// Visits the entries of some slots whose keys begin with `prefix` and come after `after`, in order, until `visit`
-    /// returns false.
+    /// Visits the entries of a slot whose keys begin with `prefix` and are at least `from`, in order. Returns false as
+    /// soon as `visit` does.
     pub(crate) fn scan(
         &mut self,
-        slots: RangeInclusive<usize>,
+        slot: usize,
         prefix: &[u8],
-        after: Option<(usize, &[u8])>,
-        visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
-    ) {
+        from: &[u8],
+        mut visit: impl FnMut(&[u8], &[u8]) -> bool,
+    ) -> bool {
         // A scan of an empty state does not count as a read: a new instance scans its states, but may never read again.
-        if self.is_logging && prefix.is_empty() && self.log.is_empty() && !self.has_tree_entries() {
-            return;
+        if prefix.is_empty() && self.log.is_empty() && self.slots[slot].entries.is_empty() {
+            return true;
         }
         self.settle_for_reading();
-        for slot in slots {
-            let Some(Slot { entries, .. }) = self.slots.get(slot) else { return };
-            let from = match after {
-                Some((first, after)) if slot == first && after >= prefix => Bound::Excluded(after),
-                _ => Bound::Included(prefix),
-            };
-            for (key, value) in entries.range::<[u8], _>((from, Bound::Unbounded)) {
-                let key = key.as_slice();
-                if !key.starts_with(prefix) {
-                    break;
-                }
-                if !visit(key, &value.bytes) {
-                    return;
-                }
-            }
-        }
+        let mut entries = self.slots[slot].entries.from(from).take_while(|entry| entry.key.starts_with(prefix));
+        entries.all(|entry| visit(entry.key, entry.value))
     }
 
     /// Continues to drop expired entries. Returns false if the budget ran out; the next sweep resumes at that point.
-    /// Drops need no tracking: changed entries are already on their slot's list. For the others, see [`crate::expiry`].
     pub(crate) fn sweep(&mut self, sweep: &mut Sweep) -> bool {
         self.settle_for_reading();
-        let (first, mut after) = std::mem::take(&mut self.swept);
+        let (first, mut from) = std::mem::take(&mut self.swept);
         for (at, slot) in self.slots.iter_mut().enumerate().skip(first) {
-            let from = after.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(key.as_slice()));
-            let mut entries = slot.entries.range::<[u8], _>((from, Bound::Unbounded));
-            let mut expired = Vec::new();
-            let mut last = None;
-            let mut stopped = true;
-            while sweep.goes_on() {
-                let Some((key, value)) = entries.next() else {
-                    stopped = false;
-                    break;
-                };
-                if sweep.drops(&value.bytes) {
-                    expired.push(key.clone());
-                }
-                last = Some(key);
-            }
-            let last = last.cloned();
-            for key in expired {
-                if let Some(value) = slot.entries.remove(&key) {
-                    sweep.freed_bytes += StateLimits::cost(key.as_slice(), value.bytes.len());
-                }
-            }
-            if stopped {
-                self.swept = (at, last.or(after));
+            let from = std::mem::take(&mut from);
+            if let Some(next) = if sweep.goes_on() { slot.sweep(&from, sweep) } else { Some(from) } {
+                self.swept = (at, next);
                 return false;
             }
-            after = None;
         }
         true
     }
@@ -338,26 +221,17 @@ impl Table {
             }
             Entries::Logged(self.space, batches)
         } else {
-            let changed = |(at, slot): (usize, &mut Slot)| Some((self.space.group(at), slot.take_changed()?));
+            let changed = |(at, slot): (usize, &mut Slot)| Some((self.space.group(at), slot.take_changes()?));
             Entries::Sorted(self.slots.iter_mut().enumerate().filter_map(changed).collect())
         };
         self.is_logging = !std::mem::take(&mut self.is_read);
-        self.next_epoch();
         taken
     }
 
     /// Forgets which entries have changed.
     pub(crate) fn forget_changes(&mut self) {
         self.settle();
-        for slot in &mut self.slots {
-            slot.changed = Vec::new();
-        }
-        self.next_epoch();
-    }
-
-    fn next_epoch(&mut self) {
-        // The epoch wraps after four billion seals. An entry from the first epoch might then look recently changed.
-        self.epoch = self.epoch.wrapping_add(1).max(1);
+        self.slots.iter_mut().for_each(Slot::forget_changes);
     }
 
     /// Copies all entries, by key group.
@@ -366,73 +240,11 @@ impl Table {
         let mut copied = Vec::new();
         for (at, slot) in self.slots.iter().enumerate().filter(|(_, slot)| !slot.entries.is_empty()) {
             let mut arena = Arena::default();
-            slot.entries.iter().for_each(|(key, value)| arena.push(key.as_slice(), Some(&value.bytes)));
+            slot.entries.from(&[]).for_each(|entry| arena.push(entry.key, Some(entry.value)));
             copied.push((self.space.group(at), Run::in_order(arena)));
         }
         Entries::Sorted(copied)
     }
-}
-
-fn set(slot: &mut Slot, key: &[u8], bytes: &[u8], epoch: u32, tracked: bool) -> Growth {
-    let after = StateLimits::cost(key, bytes.len());
-    let Some(value) = slot.entries.get_mut(key) else {
-        if tracked {
-            slot.note(key.into());
-        }
-        let epoch = if tracked { epoch } else { 0 };
-        slot.entries.insert(key.into(), Value { bytes: bytes.to_vec(), epoch });
-        return Growth { before: 0, after };
-    };
-    let before = StateLimits::cost(key, value.bytes.len());
-    value.bytes.clear();
-    // Frees excess capacity after a value has shrunk.
-    value.bytes.shrink_to(2 * bytes.len());
-    value.bytes.extend_from_slice(bytes);
-    if tracked && value.epoch != epoch {
-        value.epoch = epoch;
-        slot.note(key.into());
-    }
-    Growth { before, after }
-}
-
-fn append(
-    slot: &mut Slot,
-    key: &[u8],
-    bytes: &[u8],
-    epoch: u32,
-    tracked: bool,
-    limits: &StateLimits,
-) -> Result<Growth, Refusal> {
-    let Some(value) = slot.entries.get_mut(key) else {
-        limits.check_entry(key, bytes.len())?;
-        return Ok(set(slot, key, bytes, epoch, tracked));
-    };
-    let before = StateLimits::cost(key, value.bytes.len());
-    limits.check_entry(key, value.bytes.len() + bytes.len())?;
-    value.bytes.extend_from_slice(bytes);
-    if tracked && value.epoch != epoch {
-        value.epoch = epoch;
-        slot.note(key.into());
-    }
-    Ok(Growth { before, after: before + bytes.len() as u64 })
-}
-
-fn delete(slot: &mut Slot, key: &[u8], epoch: u32, tracked: bool) -> Growth {
-    let Some(value) = slot.entries.remove(key) else {
-        return Growth::default();
-    };
-    if tracked && value.epoch != epoch {
-        slot.note(key.into());
-    }
-    Growth { before: StateLimits::cost(key, value.bytes.len()), after: 0 }
-}
-
-fn delete_prefix(slot: &mut Slot, prefix: &[u8], epoch: u32, tracked: bool) -> Growth {
-    let onwards = slot.entries.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
-    let keys = onwards.map(|(key, _)| key).take_while(|key| key.as_slice().starts_with(prefix));
-    let keys: Vec<Key> = keys.cloned().collect();
-    let before = keys.iter().map(|key| delete(slot, key.as_slice(), epoch, tracked).before).sum();
-    Growth { before, after: 0 }
 }
 
 #[cfg(test)]

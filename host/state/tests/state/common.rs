@@ -1,15 +1,19 @@
 //! Backends, batches and addresses.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use bytes::Bytes;
 use millrace_state::{
-    BackendOptions, KeyedBackend, ScratchOptions, StateDescriptor, StateId, StateLimits, Storage, split_state_key,
-    state_key,
+    BackendOptions, DiskOptions, KeyedBackend, KeyedRestore, SegmentInput, StateDescriptor, StateError, StateId,
+    StateLimits, split_state_key, state_key,
 };
-use millrace_types::{KeyGroup, KeyGroupRange, StateKind, key_group_for_key};
+use millrace_types::{KeyGroup, KeyGroupRange, StateKind, Timer, key_group_for_key};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView, Change, read_scan};
 use proptest::collection::vec;
 use proptest::prelude::*;
+
+use crate::shared_storage::SharedStorage;
 
 pub const KEYED: BatchFlags = BatchFlags { timestamped: false, keyed: true };
 pub const MAX_PARALLELISM: u32 = 8;
@@ -20,10 +24,47 @@ pub type Model = BTreeMap<(KeyGroup, Vec<u8>), Vec<u8>>;
 /// A change: state key, tag, bytes.
 pub type Row = (Vec<u8>, u8, Vec<u8>);
 
-/// Returns each kind of storage. The scratch store's buffers hold only a few entries.
+#[derive(Debug, Clone)]
+pub enum Storage {
+    Hashmap,
+    /// With a buffer for only a few entries.
+    Disk(SharedStorage),
+}
+
+impl Storage {
+    pub fn is_memory(&self) -> bool {
+        matches!(self, Self::Hashmap)
+    }
+}
+
 pub fn storages() -> [Storage; 2] {
-    let scratch = ScratchOptions { folder: std::env::temp_dir(), memory_bytes: 2000, disk_bytes_max: 1 << 30 };
-    [Storage::Hashmap, Storage::Redb(scratch)]
+    [Storage::Hashmap, Storage::Disk(SharedStorage::default())]
+}
+
+pub fn disk_options(memory_bytes: u64) -> DiskOptions {
+    DiskOptions { folder: std::env::temp_dir(), memory_bytes, disk_bytes_max: 1 << 30, file_bytes: 4 * memory_bytes }
+}
+
+pub fn segment_input(bytes: Bytes, key_groups: KeyGroupRange) -> SegmentInput {
+    SegmentInput { source: Arc::new(bytes), key_groups }
+}
+
+/// Restores the operator. Returns its timers, unless they are on disk.
+pub fn restore_into(
+    backend: &mut KeyedBackend,
+    fingerprints: &BTreeMap<String, String>,
+    segments: Vec<Vec<SegmentInput>>,
+    expired_at: Option<i64>,
+) -> Result<Vec<Timer>, StateError> {
+    let mut timers = Vec::new();
+    backend.restore::<StateError>(
+        KeyedRestore { uid: "op", fingerprints, segments, is_foreign: false, expired_at },
+        |timer| {
+            timers.push(timer);
+            Ok(())
+        },
+    )?;
+    Ok(timers)
 }
 
 pub fn backend(range: KeyGroupRange, max_parallelism: u32, limits: StateLimits) -> KeyedBackend {
@@ -36,7 +77,11 @@ pub fn backend_in(
     max_parallelism: u32,
     limits: StateLimits,
 ) -> KeyedBackend {
-    KeyedBackend::open(BackendOptions { storage, key_groups, max_parallelism, limits }).unwrap()
+    let mut backend = KeyedBackend::open(BackendOptions { key_groups, max_parallelism, limits });
+    if let Storage::Disk(shared) = storage {
+        backend.spill(&disk_options(2000), Arc::new(shared)).unwrap();
+    }
+    backend
 }
 
 pub fn descriptor(name: &str, fingerprint: &str) -> StateDescriptor {

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use millrace_state::{MergeOptions, SegmentInput, StateLimits, merge, state_key};
-use millrace_types::{KeyGroupRange, Timer, TimerClock, TimerUpdate};
+use millrace_state::{MergeOptions, StateLimits, merge, state_key};
+use millrace_types::{KeyGroupRange, Timer, TimerClock, TimerUpdate, key_group_for_key};
 use millrace_wire::Change;
 use proptest::prelude::*;
+use xxhash_rust::xxh3::xxh3_64;
 
-use crate::common::{MAX_PARALLELISM, backend, changes_batch, descriptor};
+use crate::common::{MAX_PARALLELISM, backend, changes_batch, descriptor, restore_into, segment_input};
 
 const ALL: KeyGroupRange = KeyGroupRange { start: 0, end: MAX_PARALLELISM as u16 - 1 };
 
@@ -26,8 +27,7 @@ fn segment(entries: u32, value: usize) -> Bytes {
     let timer = Timer::new(TimerClock::EventTime, -5, b"k", b"");
     let timers = BTreeMap::from([("op".to_owned(), vec![TimerUpdate { timer, set: true }])]);
     let mut sealed = backend.seal(timers).unwrap();
-    let segments = sealed.remove("op").unwrap().segments;
-    let (bytes, summary) = segments[0].encode().unwrap();
+    let (bytes, summary) = sealed.remove("op").unwrap().segment.unwrap().encode().unwrap();
     assert_eq!(summary.bytes, bytes.len() as u64);
     assert_eq!(summary.entries, u64::from(2 * entries + 1));
     bytes
@@ -36,13 +36,13 @@ fn segment(entries: u32, value: usize) -> Bytes {
 fn restore(bytes: Bytes) -> Result<usize, String> {
     let mut backend = backend(ALL, MAX_PARALLELISM, StateLimits::default());
     let fingerprints = ["a", "b"].map(|name| (name.to_owned(), "u64".to_owned()));
-    let input = SegmentInput { source: bytes, key_groups: ALL };
-    let timers = backend.restore("op", &BTreeMap::from(fingerprints), vec![vec![input]], None);
+    let input = segment_input(bytes, ALL);
+    let timers = restore_into(&mut backend, &BTreeMap::from(fingerprints), vec![vec![input]], None);
     timers.map(|timers| timers.len()).map_err(|error| error.to_string())
 }
 
 fn merged(bytes: Bytes) -> Result<Vec<u8>, String> {
-    let input = SegmentInput { source: bytes, key_groups: ALL };
+    let input = segment_input(bytes, ALL);
     let options = MergeOptions { key_groups: ALL, max_parallelism: MAX_PARALLELISM, expired_at: None, base: false };
     let mut out = Vec::new();
     let result = merge(vec![input], &options, &mut |chunk| {
@@ -74,12 +74,26 @@ fn changes_that_are_too_large_to_sort_when_read_are_written_sorted() {
 }
 
 #[test]
-fn a_segment_of_version_1_is_read() {
-    let sorted = merged(segment(30, 10)).unwrap();
-    let mut old = sorted.clone();
-    old[8] = 1;
-    old[sorted.len() - 12] = 1;
-    assert_eq!(merged(old.into()).unwrap(), sorted);
+fn segments_of_versions_1_and_2_are_read() {
+    let sized = |bytes: &[u8]| [&(bytes.len() as u32).to_le_bytes(), bytes].concat();
+    let entry = [vec![1], sized(&state_key(&[0; 4], &[])), sized(&[7])].concat();
+    let timer =
+        [vec![1], sized(&[&[0][..], &(-5 ^ i64::MIN).to_be_bytes(), &sized(b"k")].concat()), sized(&[])].concat();
+    for version in [1_u32, 2] {
+        let mut old = [&b"MRSTATE\0"[..], &version.to_le_bytes()].concat();
+        let mut footer = b"\x08\0\0\0\0\x02\0\0\0\0\x01\0\0\0a\0\x01\0\0\0b\x03\0\0\0".to_vec();
+        for (state, key, block) in [(0, &[0; 4][..], &entry), (1, &[0; 4], &entry), (u32::MAX, b"k", &timer)] {
+            footer.extend(state.to_le_bytes());
+            footer.extend(key_group_for_key(key, MAX_PARALLELISM).0.to_le_bytes());
+            footer.extend(
+                [old.len() as u64, block.len() as u64 | 1 << 32, xxh3_64(block)].map(u64::to_le_bytes).concat(),
+            );
+            old.extend(block);
+        }
+        let trailer = [old.len() as u64, footer.len() as u64, xxh3_64(&footer)].map(u64::to_le_bytes).concat();
+        old.extend([&footer[..], &trailer, &version.to_le_bytes(), b"MRSTEND\0"].concat());
+        assert_eq!(merged(old.into()).unwrap(), merged(segment(1, 1)).unwrap());
+    }
 }
 
 #[test]
@@ -92,10 +106,10 @@ fn errors_say_what_is_damaged_and_where() {
     };
     let block = damaged(20);
     assert!(
-        block.starts_with("operator \"op\": the state segment within the metadata: the block at offset 12 is damaged")
+        block.contains("operator \"op\": the state segment within the metadata: the block at offset 12 is damaged")
     );
     assert!(damaged(0).contains("its header at offset 0 has the wrong magic"));
-    assert!(damaged(8).contains("it has the version 3"));
+    assert!(damaged(9).contains("it has the version 259"));
     assert!(damaged(bytes.len() - 1).contains("its trailer at offset"));
     assert!(damaged(bytes.len() - 40).contains("the footer at offset"));
     assert!(restore(bytes.slice(..40)).unwrap_err().contains("it is truncated: it has 40 bytes"));

@@ -3,10 +3,14 @@
 
 mod common;
 mod damage;
+mod disk_job;
+mod disk_model;
+mod disk_rules;
 mod expiry;
 mod model;
 mod operator_state;
 mod refusals;
 mod rules;
+mod shared_storage;
 mod snapshots;
 mod time_to_live;

@@ -1,14 +1,14 @@
 //! The backend against a model: a map from (key group, state key) to value for each state.
 
-use millrace_state::{KeyedBackend, SegmentStates, StateId, StateLimits, Storage};
+use millrace_state::{KeyedBackend, SegmentStates, StateId, StateLimits};
 use millrace_types::KeyGroupRange;
 use millrace_wire::{BatchView, read_scan, read_values};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::common::{
-    MAX_PARALLELISM, Model, Row, any_state_key, apply, backend_in, cost, descriptor, group, keys_batch, place, put,
-    rows, storages,
+    MAX_PARALLELISM, Model, Row, Storage, any_state_key, apply, backend_in, cost, descriptor, group, keys_batch, place,
+    put, rows, storages,
 };
 
 #[derive(Debug, Clone)]
@@ -67,7 +67,7 @@ fn check_total(backend: &KeyedBackend, models: &[Model; 2]) {
 }
 
 fn run(storage: Storage, range: KeyGroupRange, steps: Vec<Step>) {
-    let in_memory = storage == Storage::Hashmap;
+    let in_memory = storage.is_memory();
     let mine = |key: &[u8]| range.contains(group(key));
     let mut backend = backend_in(storage, range, MAX_PARALLELISM, StateLimits::default());
     let mut segment = open(&mut backend);

@@ -97,7 +97,7 @@ fn batches_of_other_shapes_are_refused() {
 
 #[test]
 fn entries_answers_and_all_state_have_limits() {
-    let limits = StateLimits { entry_bytes_max: 14, answer_bytes_max: 50, total_bytes_max: 200, states_max: 1 };
+    let limits = StateLimits { entry_bytes_max: 14, answer_bytes_max: 50, total_bytes_max: 100, states_max: 1 };
     let (mut backend, id) = backend(1, limits);
     backend.put(id, &changes(&[(b"k", Change::Set(&[1; 9])), (b"l", Change::Append(&[1; 9]))])).unwrap();
     let too_long = Refusal::EntryTooLong { key: "0x010000006b".to_owned(), len: 15, max: 14 };
@@ -114,11 +114,11 @@ fn entries_answers_and_all_state_have_limits() {
     assert_eq!(backend.total_bytes(), 2 * (14 + StateLimits::ENTRY_BYTES));
     let third = changes(&[(b"m", Change::Set(&[]))]);
     let refused = backend.put(id, &third).unwrap_err();
-    assert_eq!(cause(refused.clone()), Refusal::TotalTooLarge { max: 200 });
+    assert_eq!(cause(refused.clone()), Refusal::TotalTooLarge { max: 100 });
     let failure = Failure::from(refused);
     assert_eq!(failure.kind, FailureKind::Memory);
     assert!(failure.remedy.unwrap().contains(STATE_HEAP_OPTION));
-    let disk = StateError::Scratch(Refusal::DiskTooLarge { max: 1 });
+    let disk = StateError::Operator { uid: "op".to_owned(), cause: Refusal::DiskTooLarge { max: 1 } };
     assert!(Failure::from(disk).remedy.unwrap().contains(STATE_DISK_OPTION));
     backend.put(id, &changes(&[(b"m", Change::Delete), (b"k", Change::Set(&[])), (b"l", Change::Delete)])).unwrap();
     backend.put(id, &third).unwrap();

@@ -1,16 +1,17 @@
-//! Single rules of snapshots: time to live, states that are not opened, types, segments that are cut early, merges.
+//! Single rules of snapshots: time to live, states that are not opened, types, merges.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use millrace_state::{
-    KeyedBackend, MergeOptions, Refusal, ScratchOptions, SealedSegment, SegmentInput, StateDescriptor, StateError,
-    StateLimits, Storage, merge, state_key,
+    KeyedBackend, MergeOptions, SealedSegment, SegmentInput, StateDescriptor, StateError, StateLimits, merge, state_key,
 };
 use millrace_types::{KeyGroupRange, StateKind};
 use millrace_wire::Change;
 
-use crate::common::{MAX_PARALLELISM, backend_in, changes_batch, descriptor, scan_all, storages};
+use crate::common::{
+    MAX_PARALLELISM, Storage, backend_in, changes_batch, descriptor, restore_into, scan_all, segment_input, storages,
+};
 
 const ALL: KeyGroupRange = KeyGroupRange { start: 0, end: MAX_PARALLELISM as u16 - 1 };
 
@@ -20,12 +21,12 @@ fn tracked(storage: Storage) -> KeyedBackend {
     backend
 }
 
-fn input(source: Bytes) -> SegmentInput<Bytes> {
-    SegmentInput { source, key_groups: ALL }
+fn input(source: Bytes) -> SegmentInput {
+    segment_input(source, ALL)
 }
 
 fn sealed(backend: &mut KeyedBackend) -> Vec<Bytes> {
-    let segments = backend.seal(BTreeMap::new()).unwrap().remove("op").unwrap().segments;
+    let segments = backend.seal(BTreeMap::new()).unwrap().remove("op").unwrap().segment;
     segments.iter().map(|segment| segment.encode().unwrap().0).collect()
 }
 
@@ -48,7 +49,7 @@ fn types(names: &[&str]) -> BTreeMap<String, String> {
 fn values(storage: Storage, segments: Vec<Bytes>, state: StateDescriptor) -> Vec<Vec<u8>> {
     let mut backend = tracked(storage);
     let inputs = segments.into_iter().map(input).collect();
-    backend.restore("op", &types(&[&state.name]), vec![inputs], None).unwrap();
+    restore_into(&mut backend, &types(&[&state.name]), vec![inputs], None).unwrap();
     let id = backend.open_segment([state]).unwrap().resolve(0).unwrap();
     scan_all(&mut backend, id).into_values().collect()
 }
@@ -95,16 +96,17 @@ fn a_state_that_nobody_opens_is_carried_on() {
         let segments = sealed(&mut backend);
 
         let mut backend = tracked(storage.clone());
-        backend.restore("op", &types(&["old", "s"]), vec![segments.into_iter().map(input).collect()], None).unwrap();
+        restore_into(&mut backend, &types(&["old", "s"]), vec![segments.into_iter().map(input).collect()], None)
+            .unwrap();
         backend.open_segment([descriptor("s", "u64")]).unwrap();
         // Without tracking, a seal returns all state.
         backend.set_tracking(false);
         let operator = backend.seal(BTreeMap::new()).unwrap().remove("op").unwrap();
         assert_eq!(operator.fingerprints, types(&["old", "s"]));
-        let base = operator.segments[0].encode().unwrap().0;
+        let base = operator.segment.unwrap().encode().unwrap().0;
 
         let mut backend = tracked(storage);
-        backend.restore("op", &operator.fingerprints, vec![vec![input(base)]], None).unwrap();
+        restore_into(&mut backend, &operator.fingerprints, vec![vec![input(base)]], None).unwrap();
         let id = backend.open_segment([descriptor("old", "u64")]).unwrap().resolve(0).unwrap();
         assert_eq!(scan_all(&mut backend, id).len(), 1);
         let other = backend.open_segment([descriptor("s", "text")]).unwrap_err();
@@ -121,7 +123,7 @@ fn a_restored_state_without_a_type_is_refused() {
     let id = backend.open_segment([descriptor("s", "u64")]).unwrap().resolve(0).unwrap();
     backend.put(id, &changes_batch([(&state_key(b"k", &[])[..], Change::Set(b"v"))])).unwrap();
     let inputs = sealed(&mut backend).into_iter().map(input).collect();
-    let refused = tracked(Storage::Hashmap).restore("op", &BTreeMap::new(), vec![inputs], None);
+    let refused = restore_into(&mut tracked(Storage::Hashmap), &BTreeMap::new(), vec![inputs], None);
     assert!(matches!(refused, Err(StateError::NoFingerprint { name, .. }) if name == "s"));
 }
 
@@ -135,7 +137,10 @@ fn states_that_are_not_keyed_are_sealed_whole_and_restored() {
         backend.put(id, &changes_batch(changes.iter().map(|(key, value)| (&key[..], Change::Set(*value))))).unwrap();
         for _ in 0..2 {
             let operator = backend.seal(BTreeMap::new()).unwrap().remove("op").unwrap();
-            assert!(operator.segments.is_empty(), "it is not keyed state");
+            assert!(
+                operator.segment.is_none_or(|segment| segment.encode().unwrap().1.entries == 0),
+                "it is not keyed state"
+            );
             let blob = operator.operator_state.unwrap();
             let earlier = [(0, millrace_state::OperatorState::decode(&blob).unwrap())].into();
             let second = millrace_state::OperatorState::redistribute(&earlier, 1, 1, 2);
@@ -147,25 +152,4 @@ fn states_that_are_not_keyed_are_sealed_whole_and_restored() {
             assert_eq!(values, [(state_key(&[], &[0; 4]), b"b".to_vec())]);
         }
     }
-}
-
-#[test]
-fn a_scratch_file_does_not_grow_with_changes_of_the_same_keys() {
-    let scratch =
-        ScratchOptions { folder: std::env::temp_dir(), memory_bytes: 256 * 1024, disk_bytes_max: 16 * 1024 * 1024 };
-    let mut backend = backend_in(Storage::Redb(scratch), ALL, MAX_PARALLELISM, StateLimits::default());
-    let id = backend.open_segment([descriptor("s", "u64")]).unwrap().resolve(0).unwrap();
-    let keys: Vec<_> = (0..1000u32).map(|at| state_key(&at.to_be_bytes(), &[])).collect();
-    for round in 0..200u8 {
-        let value = [round; 1000];
-        for some in keys.chunks(100) {
-            let changes = some.iter().map(|key| (key.as_slice(), Change::Set(&value)));
-            backend.put(id, &changes_batch(changes)).unwrap();
-        }
-    }
-    let more = vec![0; 1024 * 1024];
-    let full = (0..40u32)
-        .map(|at| state_key(&[9, at as u8], &[]))
-        .find_map(|key| backend.put(id, &changes_batch([(key.as_slice(), Change::Set(&more))])).err());
-    assert!(matches!(full, Some(StateError::Scratch(Refusal::DiskTooLarge { .. }))), "{full:?}");
 }

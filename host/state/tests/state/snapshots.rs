@@ -1,11 +1,10 @@
-//! Tests subtasks against a model of their state while they seal, merge, fail and rescale.
+//! Tests subtasks with state in memory against a model while they seal, merge, fail and rescale.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use millrace_state::{
-    KeyedBackend, LogMerges, MERGE_SEGMENTS_MAX, MergeOptions, Sealed, SegmentInput, SegmentStates, StateLimits,
-    Storage, merge,
+    KeyedBackend, LogMerges, MERGE_SEGMENTS_MAX, MergeOptions, Sealed, SegmentInput, SegmentStates, StateLimits, merge,
 };
 use millrace_task_core::{MergePolicy, MergeTicket, SegmentChain};
 use millrace_types::{KeyGroupRange, Timer, TimerClock, TimerUpdate, key_group_for_key};
@@ -13,7 +12,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::common::{
-    MAX_PARALLELISM, Model, Row, apply, backend_in, cost, descriptor, group, plain_rows, put, rows, scan_all, storages,
+    MAX_PARALLELISM, Model, Row, apply, backend, cost, descriptor, group, plain_rows, put, restore_into, rows,
+    scan_all, segment_input,
 };
 
 const NAMES: [&str; 2] = ["a", "b"];
@@ -75,23 +75,23 @@ fn fingerprints() -> BTreeMap<String, String> {
 }
 
 /// The segments to restore, by earlier subtask.
-type Earlier = Vec<Vec<SegmentInput<Bytes>>>;
+type Earlier = Vec<Vec<SegmentInput>>;
 
-fn inputs(chain: &SegmentChain<Bytes>) -> Vec<SegmentInput<Bytes>> {
-    chain.segments().map(|s| SegmentInput { source: s.handle.clone(), key_groups: s.key_groups }).collect()
+fn inputs(chain: &SegmentChain<Bytes>) -> Vec<SegmentInput> {
+    chain.segments().map(|s| segment_input(s.handle.clone(), s.key_groups)).collect()
 }
 
-fn restored(storage: &Storage, range: KeyGroupRange, earlier: Earlier) -> (KeyedBackend, Vec<Timer>) {
-    let mut backend = backend_in(storage.clone(), range, MAX_PARALLELISM, StateLimits::default());
+fn restored(range: KeyGroupRange, earlier: Earlier) -> (KeyedBackend, Vec<Timer>) {
+    let mut backend = backend(range, MAX_PARALLELISM, StateLimits::default());
     backend.set_tracking(true);
-    let timers = backend.restore("op", &fingerprints(), earlier, None).unwrap();
+    let timers = restore_into(&mut backend, &fingerprints(), earlier, None).unwrap();
     (backend, timers)
 }
 
 impl Subtask {
-    fn new(storage: &Storage, subtask: u32, parallelism: u32, earlier: &[SegmentChain<Bytes>]) -> (Self, Vec<Timer>) {
+    fn new(subtask: u32, parallelism: u32, earlier: &[SegmentChain<Bytes>]) -> (Self, Vec<Timer>) {
         let range = KeyGroupRange::of_subtask(subtask, parallelism, MAX_PARALLELISM);
-        let (mut backend, timers) = restored(storage, range, earlier.iter().map(inputs).collect());
+        let (mut backend, timers) = restored(range, earlier.iter().map(inputs).collect());
         let states = backend.open_segment(NAMES.map(|name| descriptor(name, "u64"))).unwrap();
         let chain = SegmentChain::restored(range, earlier.iter().map(|chain| chain.segments().cloned().collect()));
         (Self { range, backend, states, chain, merging: None, timers: Vec::new() }, timers)
@@ -137,7 +137,7 @@ impl Subtask {
             base: ticket.base,
         };
         let segments = ticket.segments.iter();
-        let segments = segments.map(|s| SegmentInput { source: s.handle.clone(), key_groups: s.key_groups }).collect();
+        let segments = segments.map(|s| segment_input(s.handle.clone(), s.key_groups)).collect();
         let mut out = Vec::new();
         merge(segments, &options, &mut |chunk| {
             out.extend_from_slice(&chunk);
@@ -152,10 +152,10 @@ impl Subtask {
 fn encoded(sealed: Sealed) -> Vec<(Bytes, bool)> {
     let operators = sealed.into_values();
     operators
-        .flat_map(|operator| {
+        .filter_map(|operator| {
             assert_eq!(operator.fingerprints, fingerprints());
             assert_eq!(operator.operator_state, None);
-            operator.segments
+            operator.segment
         })
         .map(|segment| {
             let (bytes, summary) = segment.encode().unwrap();
@@ -169,17 +169,17 @@ fn encoded(sealed: Sealed) -> Vec<(Bytes, bool)> {
 }
 
 /// Starts subtasks from the segments of earlier subtasks.
-fn start(storage: &Storage, parallelism: u32, earlier: &[SegmentChain<Bytes>], expected: &World) -> Vec<Subtask> {
+fn start(parallelism: u32, earlier: &[SegmentChain<Bytes>], expected: &World) -> Vec<Subtask> {
     let (mut subtasks, timers): (Vec<_>, Vec<_>) =
-        (0..parallelism).map(|subtask| Subtask::new(storage, subtask, parallelism, earlier)).unzip();
+        (0..parallelism).map(|subtask| Subtask::new(subtask, parallelism, earlier)).unzip();
     let timers: Vec<_> = timers.into_iter().flatten().collect();
     assert_eq!(timers.iter().cloned().collect::<BTreeSet<_>>(), expected.timers);
     assert_eq!(timers.len(), expected.timers.len(), "each timer in one subtask");
-    check(storage, &mut subtasks, expected);
+    check(&mut subtasks, expected);
     subtasks
 }
 
-fn check(storage: &Storage, subtasks: &mut [Subtask], world: &World) {
+fn check(subtasks: &mut [Subtask], world: &World) {
     for (state, expected) in (0u32..).zip(&world.states) {
         let mut found = Model::new();
         for subtask in subtasks.iter_mut() {
@@ -187,20 +187,18 @@ fn check(storage: &Storage, subtasks: &mut [Subtask], world: &World) {
         }
         assert_eq!(found, *expected);
     }
-    if *storage == Storage::Hashmap {
-        let bytes: u64 = subtasks.iter().map(|subtask| subtask.backend.total_bytes()).sum();
-        assert_eq!(bytes, cost(&world.states));
-    }
+    let bytes: u64 = subtasks.iter().map(|subtask| subtask.backend.total_bytes()).sum();
+    assert_eq!(bytes, cost(&world.states));
 }
 
 fn chains(subtasks: Vec<Subtask>) -> Vec<SegmentChain<Bytes>> {
     subtasks.into_iter().map(|subtask| subtask.chain).collect()
 }
 
-fn run(storage: &Storage, steps: Vec<(Step, bool)>) {
+fn run(steps: Vec<(Step, bool)>) {
     let mut now = World::default();
     let mut sealed = World::default();
-    let mut subtasks = start(storage, 1, &[], &now);
+    let mut subtasks = start(1, &[], &now);
     for (step, is_looked_at) in steps {
         match step {
             Step::Put(state, rows) => {
@@ -228,12 +226,12 @@ fn run(storage: &Storage, steps: Vec<(Step, bool)>) {
             Step::Fail => {
                 let parallelism = subtasks.len() as u32;
                 now = sealed.clone();
-                subtasks = start(storage, parallelism, &chains(subtasks), &now);
+                subtasks = start(parallelism, &chains(subtasks), &now);
             }
             Step::Rescale(parallelism) => {
                 subtasks.iter_mut().for_each(|subtask| subtask.seal(&now.timers));
                 sealed = now.clone();
-                subtasks = start(storage, parallelism, &chains(subtasks), &now);
+                subtasks = start(parallelism, &chains(subtasks), &now);
             }
             Step::Untracked(state, rows) => {
                 subtasks.iter_mut().for_each(|subtask| subtask.backend.set_tracking(false));
@@ -244,11 +242,11 @@ fn run(storage: &Storage, steps: Vec<(Step, bool)>) {
         }
         // Unread state stays in the logs, so it takes a different code path.
         if is_looked_at {
-            check(storage, &mut subtasks, &now);
+            check(&mut subtasks, &now);
         }
     }
     now = sealed;
-    start(storage, subtasks.len() as u32, &chains(subtasks), &now);
+    start(subtasks.len() as u32, &chains(subtasks), &now);
 }
 
 proptest! {
@@ -256,6 +254,6 @@ proptest! {
 
     #[test]
     fn nothing_sealed_is_lost_and_nothing_else_comes_back(steps in vec((step(), prop::bool::weighted(0.3)), 1..60)) {
-        storages().iter().for_each(|storage| run(storage, steps.clone()));
+        run(steps);
     }
 }

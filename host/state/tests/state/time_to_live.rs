@@ -3,17 +3,16 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use millrace_state::{
-    KeyedBackend, SegmentInput, StateDescriptor, StateError, StateId, StateLimits, Storage, state_key,
-};
+use millrace_state::{KeyedBackend, StateDescriptor, StateError, StateId, StateLimits, state_key};
 use millrace_types::KeyGroupRange;
 use millrace_wire::Change;
 
-use crate::common::{MAX_PARALLELISM, backend_in, changes_batch, descriptor, scan_all, storages};
+use crate::common::{
+    MAX_PARALLELISM, Storage, backend_in, changes_batch, descriptor, restore_into, scan_all, segment_input, storages,
+};
 
 const ALL: KeyGroupRange = KeyGroupRange { start: 0, end: MAX_PARALLELISM as u16 - 1 };
 
-/// More keys than a conversion rewrites in one step.
 const KEYS: u64 = 3000;
 
 fn declared(shape: &str, expires: bool) -> StateDescriptor {
@@ -31,14 +30,14 @@ fn restored(
     let mut backend = backend_in(storage.clone(), ALL, MAX_PARALLELISM, StateLimits::default());
     backend.set_tracking(true);
     let types = BTreeMap::from([("s".to_owned(), found.fingerprint.clone())]);
-    let inputs = segments.iter().map(|source| SegmentInput { source: source.clone(), key_groups: ALL });
-    backend.restore("op", &types, vec![inputs.collect()], Some(0))?;
+    let inputs = segments.iter().map(|source| segment_input(source.clone(), ALL));
+    restore_into(&mut backend, &types, vec![inputs.collect()], Some(0))?;
     let id = backend.open_segment([declared.clone()])?.resolve(0)?;
     Ok((backend, id))
 }
 
 fn seal(backend: &mut KeyedBackend) -> Vec<Bytes> {
-    let sealed = backend.seal(BTreeMap::new()).unwrap().remove("op").unwrap().segments;
+    let sealed = backend.seal(BTreeMap::new()).unwrap().remove("op").unwrap().segment;
     sealed.iter().map(|segment| segment.encode().unwrap().0).collect()
 }
 
@@ -70,6 +69,7 @@ fn values_are_kept_when_a_state_gains_or_loses_its_time_to_live() {
             let mut segments = seal(&mut backend);
             let key = state_key(&0u64.to_le_bytes(), &[]);
             backend.put(id, &changes_batch([(&key[..], Change::Delete)])).unwrap();
+            segments.retain(|_| storage.is_memory());
             segments.extend(seal(&mut backend));
             let (mut backend, id) = restored(&storage, new, &segments, new).unwrap();
             assert_eq!(values(&mut backend, id), vec![expected.clone(); KEYS as usize - 1]);

@@ -2,11 +2,12 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
-use object_store::{GetOptions, GetRange, ObjectStore};
+use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::CheckpointStoreError;
@@ -17,7 +18,7 @@ const CHECK_BYTES: usize = 1024 * 1024;
 /// Number of bytes requested from S3 at once. An object up to this size is kept in memory while it is open.
 const FETCH_BYTES: u64 = 8 * 1024 * 1024;
 
-/// A checked and open file.
+/// An open file.
 #[derive(Debug)]
 pub struct RangedFile {
     content: Content,
@@ -33,23 +34,29 @@ enum Content {
 }
 
 impl RangedFile {
-    pub(crate) fn open(path: &Path, bytes: u64, checksum: u64) -> Result<Self, CheckpointStoreError> {
+    /// Opens a file and checks only its length.
+    pub(super) fn open_unverified(path: &Path, bytes: u64) -> Result<Self, CheckpointStoreError> {
         let name = path.display().to_string();
         let failed = |cause| CheckpointStoreError::read_io(&name, cause);
         let file = File::open(path).map_err(failed)?;
         check_length(&name, bytes, file.metadata().map_err(failed)?.len())?;
+        Ok(Self { content: Content::File(file), name, bytes })
+    }
+
+    pub(crate) fn open(path: &Path, bytes: u64, checksum: u64) -> Result<Self, CheckpointStoreError> {
+        let file = Self::open_unverified(path, bytes)?;
         let mut hasher = Xxh3::new();
         let mut buffer = vec![0; CHECK_BYTES.min(usize::try_from(bytes).unwrap_or(CHECK_BYTES))];
         let mut offset = 0;
         while offset < bytes {
             let length = buffer.len().min(usize::try_from(bytes - offset).unwrap_or(usize::MAX));
             let part = &mut buffer[..length];
-            file.read_exact_at(part, offset).map_err(failed)?;
+            file.read_at(offset, part)?;
             hasher.update(part);
             offset += length as u64;
         }
-        check_checksum(&name, checksum, hasher.digest())?;
-        Ok(Self { content: Content::File(file), name, bytes })
+        check_checksum(&file.name, checksum, hasher.digest())?;
+        Ok(file)
     }
 
     /// Downloads an S3 object in one pass. A small object stays in memory, and a large object goes to an unnamed file
@@ -68,12 +75,7 @@ impl RangedFile {
         let mut offset = 0;
         while offset < bytes {
             let end = bytes.min(offset + FETCH_BYTES);
-            let options = GetOptions { range: Some(GetRange::Bounded(offset..end)), ..GetOptions::default() };
-            let failed = |cause| CheckpointStoreError::read(name.clone(), cause);
-            let found = store.get_opts(key, options).await.map_err(failed)?;
-            check_length(&name, bytes, found.meta.size)?;
-            let part = found.bytes().await.map_err(failed)?;
-            check_length(&name, end, offset + part.len() as u64)?;
+            let part = fetch_range(store, key, &name, bytes, offset..end).await?;
             hasher.update(&part);
             match &file {
                 Some(file) => file.write_all_at(&part, offset).map_err(scratch_failed)?,
@@ -113,6 +115,31 @@ impl RangedFile {
             }
         }
     }
+}
+
+/// Reads a range of an object that must have `bytes` bytes.
+pub(super) async fn fetch_range(
+    store: &dyn ObjectStore,
+    key: &object_store::path::Path,
+    name: &str,
+    bytes: u64,
+    range: Range<u64>,
+) -> Result<Bytes, CheckpointStoreError> {
+    let options = GetOptions { range: Some(GetRange::Bounded(range.clone())), ..GetOptions::default() };
+    let failed = |cause| CheckpointStoreError::read(name.to_owned(), cause);
+    let found = match store.get_opts(key, options).await {
+        Ok(found) => found,
+        // The server refuses a range beyond the end of a truncated object, and no retry would help.
+        Err(cause) if range.start > 0 => {
+            store.head(key).await.map_or(Ok(()), |found| check_length(name, bytes, found.size))?;
+            return Err(failed(cause));
+        }
+        Err(cause) => return Err(failed(cause)),
+    };
+    check_length(name, bytes, found.meta.size)?;
+    let part = found.bytes().await.map_err(failed)?;
+    check_length(name, range.end, range.start + part.len() as u64)?;
+    Ok(part)
 }
 
 /// Checks a file's length against the one that its writer returned.

@@ -66,11 +66,9 @@ impl<H: Clone> SegmentChain<H> {
     /// owned some of `key_groups`. Each segment is restricted to `key_groups`.
     pub fn restored(key_groups: KeyGroupRange, earlier: impl IntoIterator<Item = Vec<ChainSegment<H>>>) -> Self {
         let mut chain = Self::new(key_groups);
-        for mut segment in earlier.into_iter().flatten() {
-            let KeyGroupRange { start, end } = segment.key_groups;
-            segment.key_groups = KeyGroupRange { start: start.max(key_groups.start), end: end.min(key_groups.end) };
-            if segment.key_groups.start <= segment.key_groups.end {
-                chain.append(segment);
+        for segment in earlier.into_iter().flatten() {
+            if let Some(key_groups) = segment.key_groups.intersection(key_groups) {
+                chain.append(ChainSegment { key_groups, ..segment });
             }
         }
         chain

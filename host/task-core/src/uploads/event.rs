@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_protocol::{CheckpointAck, CheckpointDecline, StateBlob};
+use millrace_protocol::{CheckpointAck, CheckpointDecline, StateBlob, StateSegment};
 use millrace_types::Failure;
 
 use super::chain::{ChainSegment, SegmentChain};
@@ -76,6 +76,8 @@ pub enum UploadInput<S> {
     SegmentsWritten(SegmentsWritten<S>),
     /// Answers [`UploadCommand::WriteSegments`]: the writer has crashed, and the segments are gone with it.
     SegmentsLost(Failure),
+    /// Answers [`UploadCommand::WriteFiles`] with all segments of the state, and the number of bytes that were new.
+    FilesWritten(Result<(Vec<StateSegment>, u64), Failure>),
     /// Answers [`UploadCommand::WriteBlob`].
     BlobWritten(Result<StateBlob, Failure>),
     /// Answers [`UploadCommand::Compact`].
@@ -87,6 +89,8 @@ pub enum UploadInput<S> {
 pub enum UploadCommand<S> {
     /// Write segments in order, up to the first that fails.
     WriteSegments { folder: Folder, segments: Vec<S> },
+    /// Write what the folder lacks of state that is on disk.
+    WriteFiles { folder: Folder, state: S },
     /// Write one blob.
     WriteBlob { folder: Folder, content: BlobContent },
     /// Merge segments in the job's folder, in the background: no snapshot waits for it.

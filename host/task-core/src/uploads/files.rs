@@ -48,6 +48,11 @@ impl<S> Files<S> {
         self.operator(uid).unwritten.extend(sealed);
     }
 
+    /// Forgets an operator whose state has moved to disk.
+    pub(super) fn forget(&mut self, uid: &str) {
+        self.operators.remove(uid);
+    }
+
     pub(super) fn take_unwritten(&mut self, uid: &str) -> Vec<S> {
         std::mem::take(&mut self.operator(uid).unwritten)
     }
@@ -106,14 +111,14 @@ impl<S> Files<S> {
         Some(merge)
     }
 
-    /// Ends the running compaction, with its result if it has one. Returns the operator's uid.
+    /// Ends the running compaction, with its result if it has one. Returns the operator's uid, unless it is forgotten.
     pub(super) fn end_compaction(&mut self, result: Option<StateBlob>) -> Option<String> {
         let (uid, ticket) = self.compaction.take()?;
         let merged = result.map(|blob| {
             let bytes = blob.byte_len();
             (SegmentHandle { blob, folder: None }, bytes)
         });
-        self.operator(&uid).chain.end_merge(&ticket, merged);
+        self.operators.get_mut(&uid)?.chain.end_merge(&ticket, merged);
         Some(uid)
     }
 }

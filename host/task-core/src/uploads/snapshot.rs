@@ -12,6 +12,8 @@ use millrace_types::{Barrier, Failure, Timestamp};
 pub struct OperatorParts<S> {
     /// Changes of keyed state and timers since the last barrier. Holds the full state if changes are not tracked.
     pub sealed: Vec<S>,
+    /// All keyed state and timers, if they are on disk. That backend merges its own files, so they replace the chain.
+    pub on_disk: Option<S>,
     /// Fingerprints of the operator's states, by name.
     pub fingerprints: BTreeMap<String, String>,
     /// A full copy of the operator's list, union and broadcast states.
@@ -25,7 +27,7 @@ pub struct OperatorParts<S> {
 impl<S> Default for OperatorParts<S> {
     fn default() -> Self {
         let (sealed, fingerprints, committables) = Default::default();
-        Self { sealed, fingerprints, operator_state: None, reader: None, committables }
+        Self { sealed, on_disk: None, fingerprints, operator_state: None, reader: None, committables }
     }
 }
 

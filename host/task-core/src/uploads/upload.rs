@@ -3,7 +3,9 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use millrace_protocol::{CheckpointAck, InFlight, OperatorSnapshot, SnapshotFigures, StateBlob, SubtaskSnapshot};
+use millrace_protocol::{
+    CheckpointAck, InFlight, OperatorSnapshot, SnapshotFigures, StateBlob, StateSegment, SubtaskSnapshot,
+};
 use millrace_types::{AttemptId, CheckpointId, Failure, SnapshotKind, Timestamp};
 
 use super::event::{BlobContent, Folder, SegmentsWritten, UploadCommand};
@@ -21,6 +23,8 @@ enum Step<S> {
     CopyOfChain(String),
     /// Write segments that hold the full state to the savepoint, and keep nothing of them.
     FullState(String, Vec<S>),
+    /// Write what the target lacks of state on disk. A failure loses nothing, since each snapshot has all of it.
+    OnDisk(String, Option<S>),
     OperatorState(String, Bytes),
     Records(OvertakenRecords),
     Refuse(Failure),
@@ -55,8 +59,11 @@ impl<S> Upload<S> {
         let mut steps = VecDeque::new();
         let mut written = SubtaskSnapshot { finished, ..SubtaskSnapshot::default() };
         for (uid, parts) in operators {
-            let OperatorParts { sealed, fingerprints, operator_state, reader, committables } = parts;
-            if is_savepoint && !periodic {
+            let OperatorParts { sealed, on_disk, fingerprints, operator_state, reader, committables } = parts;
+            if on_disk.is_some() {
+                files.forget(&uid);
+                steps.push_back(Step::OnDisk(uid.clone(), on_disk));
+            } else if is_savepoint && !periodic {
                 // No later snapshot needs these segments, since each one holds the full state.
                 steps.push_back(Step::FullState(uid.clone(), sealed));
             } else {
@@ -92,6 +99,9 @@ impl<S> Upload<S> {
                 }
                 Step::CopyOfChain(uid) => files.whole(uid).map(|merge| blob(&self.target, BlobContent::Merged(merge))),
                 Step::FullState(_, sealed) => segments(&self.target, std::mem::take(sealed)),
+                Step::OnDisk(_, state) => {
+                    state.take().map(|state| UploadCommand::WriteFiles { folder: self.target.clone(), state })
+                }
                 Step::OperatorState(_, bytes) => {
                     Some(blob(&self.target, BlobContent::OperatorState(std::mem::take(bytes))))
                 }
@@ -126,6 +136,14 @@ impl<S> Upload<S> {
             _ => unreachable!("the shell has written segments that nobody asked for"),
         }
         failure.map_or(Ok(()), Err)
+    }
+
+    pub(super) fn files_written(&mut self, keyed: Vec<StateSegment>, new_bytes: u64) {
+        let Some(Step::OnDisk(uid, _)) = self.steps.pop_front() else {
+            unreachable!("the shell has written files that nobody asked for")
+        };
+        self.figures.checkpointed_bytes += new_bytes;
+        operator(&mut self.written, &uid).keyed = keyed;
     }
 
     /// Ends the write of a blob.

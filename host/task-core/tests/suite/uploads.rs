@@ -69,6 +69,7 @@ fn short(command: &UploadCommand<Name>) -> String {
             format!("merge {} to {}", inputs(merge), place(folder))
         }
         UploadCommand::WriteBlob { folder, .. } => format!("write a blob to {}", place(folder)),
+        UploadCommand::WriteFiles { folder, state } => format!("write the files of {state} to {}", place(folder)),
         UploadCommand::Compact(merge) => format!("compact {}", inputs(merge)),
         UploadCommand::Acknowledge(ack) => {
             let keyed = ack.snapshot.operators.values().flat_map(|operator| &operator.keyed);
@@ -181,6 +182,24 @@ fn a_savepoint_names_only_its_own_files() {
     let mut without_checkpoints = Task::new(false, Chains::new());
     assert_eq!(without_checkpoints.take(savepoint(1, &[("a", &["all"])])), ["write all to /saved"]);
     assert_eq!(without_checkpoints.wrote(&["all"], &[]), ["acknowledge 1: all"]);
+}
+
+#[test]
+fn state_that_moves_to_disk_replaces_its_chain_even_while_that_is_compacted() {
+    let mut task = Task::new(true, Chains::new());
+    let four = ["a1", "a2", "a3", "a4"];
+    task.take(checkpoint(1, &[("a", &four)]));
+    task.wrote(&four, &[]);
+    let on_disk = |id| Snapshot {
+        operators: [("a".to_owned(), OperatorParts { on_disk: Some("runs"), ..OperatorParts::default() })].into(),
+        ..checkpoint(id, &[])
+    };
+    assert_eq!(task.take(on_disk(2)), ["write the files of runs to the job"]);
+    assert_eq!(task.step(UploadInput::FilesWritten(Err(full_disk()))), ["warn", "decline 2"]);
+    assert_eq!(task.step(UploadInput::Compacted(Ok(file("merged")))), [""; 0]);
+    task.take(on_disk(3));
+    let keyed = vec![millrace_protocol::StateSegment { key_groups: ALL, blob: file("run") }];
+    assert_eq!(task.step(UploadInput::FilesWritten(Ok((keyed, 10)))), ["acknowledge 3: run"]);
 }
 
 #[test]

@@ -216,7 +216,7 @@ impl Chain {
     /// Fires some of the due timers. Returns whether there were any.
     async fn fire_chunk(&mut self, node: NodeId, clock: TimerClock, upto: EventTime) -> Result<bool, TaskError> {
         let guest = self.segment(node)?.guest()?;
-        let due = guest.host().timers.due(node, clock, upto, TIMERS_PER_CALL);
+        let due = guest.host().due_timers(node, clock, upto, TIMERS_PER_CALL).await?;
         if due.is_empty() {
             return Ok(false);
         }
@@ -252,7 +252,7 @@ impl Chain {
                 Segment::Guest(guest) => {
                     guest.flush().await?;
                     guest.host().outlet.push_barrier(barrier)?;
-                    parts.append(&mut guest.host().seal().map_err(|error| TaskError::Failed(error.into()))?);
+                    parts.append(&mut guest.host().seal().await?);
                 }
                 Segment::Source(source) => {
                     source.snapshot(barrier.checkpoint);
@@ -370,7 +370,7 @@ impl Chain {
             if let Segment::Guest(guest) = segment
                 && has_room
             {
-                let next = guest.host().timers.next_processing_time().map(|(_, at)| at);
+                let next = guest.host().state.lock().next_processing_time().map(|(_, at)| at);
                 timer = [timer, next].into_iter().flatten().min();
             }
             if let Some(outlet) = segment.outlet() {
@@ -413,7 +413,7 @@ impl Chain {
     fn timer_due(&mut self, now_ms: EventTime) -> Option<NodeId> {
         for segment in &mut self.segments {
             if let Segment::Guest(guest) = segment
-                && let Some((node, at)) = guest.host().timers.next_processing_time()
+                && let Some((node, at)) = guest.host().state.lock().next_processing_time()
                 && at <= now_ms
             {
                 return Some(node);

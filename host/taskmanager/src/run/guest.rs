@@ -56,7 +56,7 @@ impl GuestSegment {
             operator.add(OperatorCounter::InstantiateMs, ms);
         }
         self.count(None);
-        self.host().bind_states(&states).map_err(|error| TaskError::Failed(error.into()))
+        self.host().bind_states(&states).await.map_err(TaskError::Failed)
     }
 
     /// Returns the host side of the segment, which outlives its instances.
@@ -227,7 +227,7 @@ impl GuestSegment {
     pub(crate) async fn finish(&mut self, node: NodeId) -> Result<(), TaskError> {
         let result = self.instance().finish(node).await;
         self.ended(node, result).await?;
-        self.host().timers.close(node);
+        self.host().state.lock().close_timers(node);
         Ok(())
     }
 }

@@ -9,10 +9,9 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_protocol::{DeclaredStates, OperatorCounter, TaskGauge};
 use millrace_sandbox::{HostError, LogLevel, LogSource, OperatorHost};
-use millrace_state::{KeyedBackend, SealedOperator, SegmentStates, StateDescriptor, StateError};
-use millrace_task_core::TimerService;
-use millrace_types::{Accumulated, Failure, FailureKind, NodeId, RECORD_BYTES_MAX, TimerClock};
-use millrace_wire::{BatchError, BatchView, read_timer_changes};
+use millrace_state::{SegmentStates, StateDescriptor, StateError, TimerKey};
+use millrace_types::{Accumulated, EventTime, Failure, FailureKind, NodeId, RECORD_BYTES_MAX, Timer, TimerClock};
+use millrace_wire::{BatchError, BatchView, Change, read_changes, read_timer_changes};
 
 use crate::allowance::StateSize;
 use crate::log::Level;
@@ -20,13 +19,13 @@ use crate::run::outlet::Outlet;
 use crate::run::rejected::{REJECTED_PORT, Rejected};
 use crate::run::shared::{TaskError, TaskShared, wall_clock_ms};
 use crate::run::snapshot::OperatorParts;
+use crate::run::state::{Effort, FEW_KEYS_MAX, GuestState, StateAccess};
 use crate::sampler::GuestSample;
 
 pub(crate) struct SegmentHost {
     pub outlet: Outlet,
-    pub timers: TimerService,
+    pub state: StateAccess,
     pub rejected: Rejected,
-    backend: KeyedBackend,
     states: SegmentStates,
     /// The operator that owns each state, indexed by the guest's state number.
     state_owners: Vec<NodeId>,
@@ -65,8 +64,7 @@ impl Drop for StateCharge {
 impl SegmentHost {
     pub(crate) fn new(
         outlet: Outlet,
-        timers: TimerService,
-        backend: KeyedBackend,
+        state: GuestState,
         operators: BTreeMap<NodeId, (String, String)>,
         shared: Arc<TaskShared>,
     ) -> Self {
@@ -75,23 +73,22 @@ impl SegmentHost {
         let state_owners = Vec::new();
         let (rejected, charge) =
             (Rejected::default(), StateCharge { size: StateSize::default(), shared: shared.clone() });
-        Self { outlet, timers, rejected, backend, states, state_owners, operators, label, charge, shared }
+        let state = StateAccess::new(state, Arc::clone(&shared));
+        Self { outlet, state, rejected, states, state_owners, operators, label, charge, shared }
     }
 
-    fn state_size(&self) -> StateSize {
-        StateSize { memory: self.backend.total_bytes() + self.timers.bytes(), disk: self.backend.disk_bytes() }
-    }
-
-    /// Counts the state and timers for the tenant. Fails if they have grown beyond a quota.
-    pub(crate) fn account_for_state(&mut self) -> Result<(), Box<Failure>> {
-        let has_grown = self.charge.resize(self.state_size());
+    /// Makes room for the state and timers, and counts them for the tenant. Fails if they have grown beyond a quota.
+    pub(crate) async fn account_for_state(&mut self) -> Result<(), Failure> {
+        self.state.make_room().await?;
+        let mut state = self.state.lock();
+        let has_grown = self.charge.resize(state.size());
         let Some((excess, _)) = has_grown.then(|| self.shared.allowance.check_state().err()).flatten() else {
             return Ok(());
         };
         // The size may include entries that were replaced.
-        self.backend.shrink_by(excess);
-        self.charge.resize(self.state_size());
-        self.shared.allowance.check_state().map_err(|(_, failure)| failure)
+        state.backend.shrink_by(excess);
+        self.charge.resize(state.size());
+        self.shared.allowance.check_state().map_err(|(_, failure)| *failure)
     }
 
     /// Renames operators.
@@ -108,7 +105,7 @@ impl SegmentHost {
     pub(crate) fn check_states(&self, states: &DeclaredStates) -> Result<(), StateError> {
         let uids = self.operators.values().map(|(uid, _)| uid);
         let declared = uids.filter_map(|uid| Some((uid, states.get(uid)?)));
-        self.backend.check_segment(declared.flat_map(|(uid, states)| {
+        self.state.lock().backend.check_segment(declared.flat_map(|(uid, states)| {
             states.iter().map(move |state| StateDescriptor {
                 uid: uid.clone(),
                 name: state.name.clone(),
@@ -120,7 +117,7 @@ impl SegmentHost {
     }
 
     /// Registers the states that a newly opened instance declares.
-    pub(crate) fn bind_states(&mut self, states: &[millrace_sandbox::StateDescriptor]) -> Result<(), StateError> {
+    pub(crate) async fn bind_states(&mut self, states: &[millrace_sandbox::StateDescriptor]) -> Result<(), Failure> {
         let uid = |node: NodeId| self.operators.get(&node).map(|(uid, _)| uid.clone()).unwrap_or_default();
         let descriptors = states.iter().map(|state| StateDescriptor {
             uid: uid(state.node),
@@ -129,23 +126,31 @@ impl SegmentHost {
             kind: state.kind,
             expires: state.expires,
         });
-        self.states = self.backend.open_segment(descriptors)?;
+        let descriptors: Vec<_> = descriptors.collect();
+        self.states = self.state.call(Effort::Much, |state| Ok(state.backend.open_segment(descriptors)?)).await?;
         self.state_owners = states.iter().map(|state| state.node).collect();
         Ok(())
     }
 
     /// Returns the state of the segment's operators at a barrier, by uid. The guest must have flushed.
-    pub(crate) fn seal(&mut self) -> Result<BTreeMap<String, OperatorParts>, StateError> {
-        let timers = if self.backend.base_due() { self.timers.take_all() } else { self.timers.take_changes() };
-        let uid = |node: NodeId| self.operators.get(&node).map(|(uid, _)| uid.clone());
-        let timers = timers.into_iter().filter_map(|(node, updates)| Some((uid(node)?, updates))).collect();
-        let sealed = self.backend.seal(timers)?;
-        self.charge.resize(self.state_size());
-        let parts = sealed.into_iter().map(|(uid, operator)| {
-            let SealedOperator { segments: sealed, fingerprints, operator_state } = operator;
-            (uid, OperatorParts { sealed, fingerprints, operator_state, ..OperatorParts::default() })
-        });
-        Ok(parts.collect())
+    pub(crate) async fn seal(&mut self) -> Result<BTreeMap<String, OperatorParts>, Failure> {
+        let parts = self.state.call(Effort::Much, GuestState::seal).await?;
+        self.charge.resize(self.state.lock().size());
+        Ok(parts)
+    }
+
+    /// Removes and returns an operator's first timers up to a time. An empty result means that none is due.
+    pub(crate) async fn due_timers(
+        &mut self,
+        node: NodeId,
+        clock: TimerClock,
+        upto: EventTime,
+        count_max: usize,
+    ) -> Result<Vec<Timer>, Failure> {
+        if !self.state.lock().may_have_due(node, clock, upto) {
+            return Ok(Vec::new());
+        }
+        self.state.call(Effort::Much, move |state| state.due_timers(node, clock, upto, count_max)).await
     }
 
     /// Fails the guest's call, and keeps the full cause for the task's failure.
@@ -182,18 +187,15 @@ impl SegmentHost {
         self.fail(node, TaskError::Failed(failure.into()))
     }
 
-    fn bad_batch(&self, node: Option<NodeId>, call: &str, error: &BatchError) -> HostError {
-        let failure = Failure::new(FailureKind::Contract, format!("`{call}` got a malformed batch: {error}"));
-        self.refuse(node, failure.with_remedy("build the component with the SDK for this Millrace version"))
-    }
-
     fn parse(&self, node: Option<NodeId>, call: &str, batch: Bytes) -> Result<BatchView, HostError> {
-        let view = BatchView::parse(batch).map_err(|error| self.bad_batch(node, call, &error))?;
-        match view.check_record_limit(RECORD_BYTES_MAX) {
-            Ok(()) => Ok(view),
-            Err(error) => Err(self.bad_batch(node, call, &error)),
-        }
+        let view = BatchView::parse(batch).and_then(|view| view.check_record_limit(RECORD_BYTES_MAX).map(|()| view));
+        view.map_err(|error| self.refuse(node, bad_batch(call, &error)))
     }
+}
+
+fn bad_batch(call: &str, error: &BatchError) -> Failure {
+    Failure::new(FailureKind::Contract, format!("`{call}` got a malformed batch: {error}"))
+        .with_remedy("build the component with the SDK for this Millrace version")
 }
 
 #[async_trait]
@@ -218,46 +220,65 @@ impl OperatorHost for SegmentHost {
         Ok(())
     }
 
-    fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError> {
+    async fn get(&mut self, state: u32, keys: Bytes) -> Result<Vec<u8>, HostError> {
         let keys = self.parse(None, "get", keys)?;
         self.count(state, OperatorCounter::StateReads, keys.len());
-        let answer = self.states.resolve(state).and_then(|state| self.backend.get(state, &keys));
+        let id = self.states.resolve(state);
+        let answer =
+            self.state.call(Effort::of_keys(keys.len()), move |state| Ok(state.backend.get(id?, &keys)?)).await;
         answer.map(Vec::from).map_err(|error| self.refuse(None, error))
     }
 
-    fn scan(&mut self, state: u32, prefix: &[u8], after: Option<&[u8]>, max_bytes: u32) -> Result<Vec<u8>, HostError> {
-        let answer = self.states.resolve(state).and_then(|state| self.backend.scan(state, prefix, after, max_bytes));
+    async fn scan(
+        &mut self,
+        state: u32,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        max_bytes: u32,
+    ) -> Result<Vec<u8>, HostError> {
+        let (id, prefix, after) = (self.states.resolve(state), prefix.to_vec(), after.map(<[u8]>::to_vec));
+        let effort = if prefix.is_empty() { Effort::Much } else { Effort::Little };
+        let answer = self
+            .state
+            .call(effort, move |state| Ok(state.backend.scan(id?, &prefix, after.as_deref(), max_bytes)?))
+            .await;
         answer.map(Vec::from).map_err(|error| self.refuse(None, error))
     }
 
-    fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError> {
+    async fn put(&mut self, state: u32, changes: Bytes) -> Result<(), HostError> {
         self.count(state, OperatorCounter::FlushBytes, changes.len());
         let changes = self.parse(None, "put", changes)?;
-        let result = self.states.resolve(state).and_then(|state| {
-            self.backend.put(state, &changes)?;
-            self.backend.sweep(wall_clock_ms(), changes.len())
+        let is_short = changes.len() <= FEW_KEYS_MAX
+            && read_changes(&changes)
+                .is_ok_and(|rows| rows.flatten().all(|(_, change)| !matches!(change, Change::DeletePrefix)));
+        let id = self.states.resolve(state);
+        let put = self.state.call(if is_short { Effort::Little } else { Effort::Much }, move |state| {
+            state.backend.put(id?, &changes)?;
+            state.backend.sweep(wall_clock_ms(), changes.len());
+            Ok(())
         });
-        result.map_err(|error| self.refuse(None, error))?;
-        self.account_for_state().map_err(|failure| self.refuse(None, *failure))
+        put.await.map_err(|failure| self.refuse(None, failure))?;
+        self.account_for_state().await.map_err(|failure| self.refuse(None, failure))
     }
 
-    fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: Bytes) -> Result<(), HostError> {
+    async fn set_timers(&mut self, node: NodeId, clock: TimerClock, changes: Bytes) -> Result<(), HostError> {
         if !self.operators.contains_key(&node) {
             let message = format!("set timers of node {node}, which does not run in this instance");
             return Err(self.refuse(None, Failure::new(FailureKind::Contract, message)));
         }
         let changes = self.parse(Some(node), "set-timers", changes)?;
-        let rows = read_timer_changes(&changes).map_err(|error| self.bad_batch(Some(node), "set-timers", &error))?;
-        for change in rows {
-            let change = change.map_err(|error| self.bad_batch(Some(node), "set-timers", &error))?;
-            if change.set {
-                let set = self.timers.set(node, clock, change.timestamp, change.key, change.namespace);
-                set.map_err(|error| self.refuse(Some(node), error))?;
-            } else {
-                self.timers.delete(node, clock, change.timestamp, change.key, change.namespace);
+        let set = self.state.call(Effort::of_keys(changes.len()), move |state| {
+            let malformed = |error| bad_batch("set-timers", &error);
+            for change in read_timer_changes(&changes).map_err(malformed)? {
+                let change = change.map_err(malformed)?;
+                let timer =
+                    TimerKey { clock, timestamp: change.timestamp, key: change.key, namespace: change.namespace };
+                state.change_timer(node, timer, change.set)?;
             }
-        }
-        self.account_for_state().map_err(|failure| self.refuse(Some(node), *failure))
+            Ok(())
+        });
+        set.await.map_err(|failure| self.refuse(Some(node), failure))?;
+        self.account_for_state().await.map_err(|failure| self.refuse(Some(node), failure))
     }
 
     fn accumulate(&mut self, node: NodeId, name: &str, added: Accumulated) -> Result<(), HostError> {

@@ -10,9 +10,9 @@ use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, 
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
 use millrace_protocol::{OperatorCounter, OutputChannel, OutputEdge, Rerouting, TaskDeployment, ToJobManager};
 use millrace_sandbox::{OpenSpec, OperatorSpec, Sandbox};
-use millrace_state::{BackendOptions, KeyedBackend, ScratchOptions, StateLimits, Storage};
+use millrace_state::{BackendOptions, DiskOptions, StateLimits};
 use millrace_storage::{LocalCopies, StorageAccess};
-use millrace_task_core::{TimerLimits, TimerService};
+use millrace_task_core::TimerLimits;
 use millrace_types::{
     BATCH_BYTES, CrashPoints, Failure, FailureKind, KeyGroupRange, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX,
     STATE_CACHE_BYTES, StateBackendKind, TaskManagerId,
@@ -29,12 +29,14 @@ use crate::log::Level;
 use crate::run::asynchronous::{AsyncSegment, restored_rows};
 use crate::run::chain::Chain;
 use crate::run::collect::CollectLink;
+use crate::run::disk::TaskDisk;
 use crate::run::guest::{GuestPlan, GuestSegment};
 use crate::run::host::SegmentHost;
 use crate::run::outlet::{ChainTarget, OpenEdge, Outlet, Reader, Route};
-use crate::run::restore::{self, GuestState};
+use crate::run::restore;
 use crate::run::segment::{NativeSink, NativeSource, Segment, SourceProgress};
 use crate::run::shared::{TaskError, TaskShared};
+use crate::run::state::GuestState;
 use crate::run::stop::Stop;
 use crate::run::uploads::{Chains, TaskCopies};
 
@@ -52,8 +54,9 @@ pub(crate) struct TaskEnvironment {
     /// Opens the folders of checkpoints and savepoints.
     pub checkpoint_storage: StorageAccess,
     pub outbound: mpsc::Sender<ToJobManager>,
-    /// The folder for state that is larger than memory.
-    pub scratch: ScratchOptions,
+    pub disk: DiskOptions,
+    /// Size of each task's cache of state that is in S3, in bytes.
+    pub disk_cache_bytes: u64,
     pub state_limits: StateLimits,
     pub timer_limits: TimerLimits,
     /// Copies of state on this machine's disk, if enabled.
@@ -69,6 +72,7 @@ pub(crate) struct Opener<'a> {
     /// The components that the task holds, by name.
     pub components: BTreeMap<String, (Held, millrace_sandbox::CompiledComponent)>,
     pub copies: TaskCopies,
+    pub disk: &'a Arc<TaskDisk>,
     /// Number of acknowledged rows of each sink.
     pub acknowledged: &'a BTreeMap<NodeId, watch::Receiver<u64>>,
 }
@@ -433,15 +437,18 @@ impl Opener<'_> {
         let first = segment.nodes.first().map_or(0, |node| node.0);
         let discard = self.task.settings.discard_instances_seed.map(|seed| attempt_rng(self.task, seed, first));
         let plan = GuestPlan { sandbox: self.environment.sandbox.clone(), component: compiled.clone(), spec, discard };
-        let mut state = self.restored_state(&names).await?;
-        restored.append(&mut state.chains);
-        let mut host = SegmentHost::new(outlet, state.timers, state.backend, names, Arc::clone(self.shared));
-        host.account_for_state().map_err(|failure| *failure)?;
+        let (state, mut chains) = self.restored_state(&names).await?;
+        restored.append(&mut chains);
+        let mut host = SegmentHost::new(outlet, state, names, Arc::clone(self.shared));
+        host.account_for_state().await?;
         Ok(Segment::Guest(Box::new(GuestSegment::open(plan, host, Arc::clone(self.shared)).await?)))
     }
 
-    /// Returns the initial state and timers of a guest segment's operators.
-    async fn restored_state(&self, names: &BTreeMap<NodeId, (String, String)>) -> Result<GuestState, TaskError> {
+    /// Returns the initial state and timers of a guest segment's operators, and the segments that were loaded.
+    async fn restored_state(
+        &self,
+        names: &BTreeMap<NodeId, (String, String)>,
+    ) -> Result<(GuestState, Chains), TaskError> {
         let settings = &self.task.settings;
         let subtask = self.task.attempt.subtask;
         let vertex = &self.task.vertex;
@@ -449,23 +456,13 @@ impl Opener<'_> {
         if settings.state_backend == StateBackendKind::Hashmap {
             limits.total_bytes_max = limits.total_bytes_max.min(self.shared.allowance.restored_bytes_max());
         }
-        let mut backend = KeyedBackend::open(BackendOptions {
-            storage: match settings.state_backend {
-                StateBackendKind::Hashmap => Storage::Hashmap,
-                StateBackendKind::Redb => Storage::Redb(self.environment.scratch.clone()),
-            },
-            key_groups: KeyGroupRange::of_subtask(subtask, vertex.parallelism, vertex.max_parallelism),
-            max_parallelism: vertex.max_parallelism,
-            limits,
-        })
-        .map_err(Failure::from)?;
-        backend.set_tracking(settings.checkpoints.periodic);
-        let timers = TimerService::new(self.environment.timer_limits.clone());
-        let state = GuestState { backend, timers, chains: Chains::new() };
-        let operators = names.iter().map(|(node, (uid, _))| (*node, uid.clone())).collect();
-        let storage = &self.environment.checkpoint_storage;
-        let mut state = restore::restore(self.task, storage, operators, &self.copies, state).await?;
+        let key_groups = KeyGroupRange::of_subtask(subtask, vertex.parallelism, vertex.max_parallelism);
+        let options = BackendOptions { key_groups, max_parallelism: vertex.max_parallelism, limits };
+        let uids = names.iter().map(|(node, (uid, _))| (*node, uid.clone())).collect();
+        let disk = (settings.state_backend == StateBackendKind::Redb).then(|| Arc::clone(self.disk));
+        let mut state = GuestState::new(options, &self.environment.timer_limits, uids, disk);
+        state.backend.set_tracking(settings.checkpoints.periodic);
         state.timers.set_tracking(settings.checkpoints.periodic);
-        Ok(state)
+        Ok(restore::restore(self.task, &self.environment.checkpoint_storage, &self.copies, state).await?)
     }
 }

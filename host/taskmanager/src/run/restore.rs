@@ -5,23 +5,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use millrace_protocol::{OperatorRestore, StateBlob, StateSegment, TaskDeployment, TaskRestore};
-use millrace_state::{KeyedBackend, OperatorState, SegmentInput};
+use millrace_state::{KeyedRestore, OperatorState, SegmentInput, SegmentSource};
 use millrace_storage::{CheckpointStoreError, StorageAccess};
-use millrace_task_core::{ChainSegment, SegmentChain, SegmentHandle, TimerService};
+use millrace_task_core::{ChainSegment, SegmentChain, SegmentHandle};
 use millrace_types::{Failure, FailureKind, KeyGroupRange, NodeId};
 use tokio::runtime::Handle;
 
 use crate::run::shared::wall_clock_ms;
 use crate::run::snapshot::LINEAGE;
+use crate::run::state::GuestState;
 use crate::run::uploads::{Chains, TaskCopies};
 
-/// The state of one guest segment.
-pub(crate) struct GuestState {
-    pub backend: KeyedBackend,
-    pub timers: TimerService,
-    /// The segments that it was restored from, by operator uid.
-    pub chains: Chains,
-}
+/// Maximum number of segments that are opened at a time.
+const OPENED_AT_ONCE_MAX: usize = 8;
 
 /// Returns the base folder for the paths in a restored checkpoint.
 pub(crate) fn folder(restore: &TaskRestore, task: &TaskDeployment) -> String {
@@ -82,17 +78,16 @@ pub(crate) async fn operator_state(
     Ok(Some(RestoredState { state, fingerprints: operator.fingerprints.clone() }))
 }
 
-/// Restores the state of operators, given by node and uid, into an empty backend and timer service.
+/// Restores the operators of an empty state. Also returns the segments that it has loaded into memory.
 pub(crate) async fn restore(
     task: &TaskDeployment,
     storage: &StorageAccess,
-    operators: Vec<(NodeId, String)>,
     copies: &TaskCopies,
     state: GuestState,
-) -> Result<GuestState, Failure> {
-    let Some(restore) = &task.restore else { return Ok(state) };
+) -> Result<(GuestState, Chains), Failure> {
+    let Some(restore) = &task.restore else { return Ok((state, Chains::new())) };
     let mut found = Vec::new();
-    for (node, uid) in operators {
+    for (node, uid) in state.uids.clone() {
         if let Some(operator) = restore.operators.get(&uid) {
             found.push((node, uid, operator.clone()));
         }
@@ -108,6 +103,7 @@ pub(crate) async fn restore(
         runtime: Handle::current(),
         copies: copies.clone(),
         state,
+        chains: Chains::new(),
     };
     let restoring = tokio::task::spawn_blocking(move || restorer.restore_all(found));
     let lost = |error| Failure::new(FailureKind::Internal, format!("restoring state was aborted: {error}"));
@@ -124,23 +120,58 @@ struct Restorer {
     runtime: Handle,
     copies: TaskCopies,
     state: GuestState,
+    chains: Chains,
 }
 
 impl Restorer {
-    fn restore_all(mut self, operators: Vec<(NodeId, String, OperatorRestore)>) -> Result<GuestState, Failure> {
+    fn restore_all(
+        mut self,
+        operators: Vec<(NodeId, String, OperatorRestore)>,
+    ) -> Result<(GuestState, Chains), Failure> {
+        let segments = operators.iter().flat_map(|(.., operator)| operator.keyed.iter().flatten());
+        if self.state.is_large(segments.map(|segment| segment.blob.byte_len()).fold(0, u64::saturating_add)) {
+            self.state.spill()?;
+        }
         for (node, uid, operator) in operators {
             self.restore_keyed(node, &uid, &operator)?;
             self.restore_operator_state(&uid, &operator)?;
         }
-        Ok(self.state)
+        if let Some(disk) = self.state.backend.disk() {
+            disk.warm();
+        }
+        Ok((self.state, self.chains))
+    }
+
+    /// Opens segments, several at a time: each is either read in full to check it, or waits for S3.
+    fn open_all(&mut self, handles: &[SegmentHandle]) -> Result<Vec<Arc<dyn SegmentSource>>, CheckpointStoreError> {
+        let in_place = self.state.backend.disk().and(self.state.disk.as_deref());
+        let Self { storage, job_folder, runtime, copies, .. } = self;
+        let open = |handle: &SegmentHandle| -> Result<Arc<dyn SegmentSource>, _> {
+            let _context = runtime.enter();
+            let Some(disk) = in_place else { return Ok(Arc::new(copies.restore(storage, handle)?)) };
+            disk.open(
+                &storage.open_at(handle.folder.as_deref().unwrap_or(job_folder))?,
+                &handle.blob,
+                handle.folder.is_some(),
+            )
+        };
+        let open_some = |some: &[SegmentHandle]| -> Vec<_> {
+            if some.iter().filter(|handle| handle.blob.path().is_some()).count() < 2 {
+                return some.iter().map(open).collect();
+            }
+            std::thread::scope(|scope| {
+                let threads: Vec<_> = some.iter().map(|handle| scope.spawn(|| open(handle))).collect();
+                threads.into_iter().map(|thread| thread.join().unwrap_or(Err(CheckpointStoreError::Closed))).collect()
+            })
+        };
+        handles.chunks(OPENED_AT_ONCE_MAX).flat_map(open_some).collect()
     }
 
     fn restore_keyed(&mut self, node: NodeId, uid: &str, operator: &OperatorRestore) -> Result<(), Failure> {
         let handle =
             |segment: &StateSegment| SegmentHandle { blob: segment.blob.clone(), folder: self.foreign.clone() };
         let handles: Vec<_> = operator.keyed.iter().flatten().map(handle).collect();
-        let sources =
-            self.copies.restore_all(&self.storage, &handles, &self.runtime).map_err(|error| unreadable(&error))?;
+        let sources = self.open_all(&handles).map_err(|error| unreadable(&error))?;
         let mut opened = handles.into_iter().zip(sources);
         let mut inputs = Vec::with_capacity(operator.keyed.len());
         let mut chain = Vec::with_capacity(operator.keyed.len());
@@ -156,10 +187,14 @@ impl Restorer {
             inputs.push(segments);
             chain.push(handles);
         }
-        for timer in self.state.backend.restore(uid, &operator.fingerprints, inputs, Some(wall_clock_ms()))? {
-            self.state.timers.restore(node, &timer)?;
+        let (fingerprints, is_foreign) = (&operator.fingerprints, self.foreign.is_some());
+        let restore =
+            KeyedRestore { uid, fingerprints, segments: inputs, is_foreign, expired_at: Some(wall_clock_ms()) };
+        let GuestState { backend, timers, .. } = &mut self.state;
+        backend.restore(restore, |timer| timers.restore(node, &timer).map_err(Failure::from))?;
+        if backend.disk().is_none() {
+            self.chains.insert(uid.to_owned(), SegmentChain::restored(self.key_groups, chain));
         }
-        self.state.chains.insert(uid.to_owned(), SegmentChain::restored(self.key_groups, chain));
         Ok(())
     }
 

@@ -90,6 +90,12 @@ impl TaskShared {
         Self { allowance, ..self }
     }
 
+    /// Counts processor time for the task and its tenant.
+    pub(crate) fn charge_processor(&self, ns: u64) {
+        self.metrics.add_processor_time(ns);
+        self.allowance.charge_processor(ns);
+    }
+
     /// Yields to the other tasks on this thread now and then, and pauses while the tenant is beyond its processor time.
     pub(crate) async fn take_turns(&self) {
         let Some(until) = self.allowance.pause_until() else { return tokio::task::consume_budget().await };

@@ -14,7 +14,7 @@ use std::time::Duration;
 use millrace_connectors::{BLOCKING_NS, thread_processor_ns};
 use millrace_protocol::{ChannelId, SplitAssignment, TaskDeployment, TaskFigures, TaskReport, ToJobManager};
 use millrace_task_core::{ChainProgress, TaskProtocol};
-use millrace_types::{AttemptId, ExecutionState, Failure, FailureKind, KeyGroupRange, NodeId, TaskManagerId};
+use millrace_types::{AttemptId, ExecutionState, Failure, FailureKind, NodeId, TaskManagerId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -22,6 +22,7 @@ use crate::log::{Level, LogKey, TaskLogs};
 use crate::metrics::TaskMetrics;
 use crate::run::chain::Chain;
 use crate::run::checkpoints::{Participation, Snapshots};
+use crate::run::disk::TaskDisk;
 use crate::run::generators::Generators;
 use crate::run::input::Inputs;
 use crate::run::open::{Opener, TaskEnvironment, places};
@@ -32,7 +33,7 @@ use crate::run::shared::{TaskError, TaskShared, steady_clock};
 use crate::run::source::SourceDriver;
 use crate::run::stop::{Stop, StopSignal};
 use crate::run::upgrade::Upgrades;
-use crate::run::uploads::{TaskCopies, UploadPlan, Uploads};
+use crate::run::uploads::{TaskCopies, UploadPlan, Uploads, Writer};
 
 /// Maximum time for removing unfinished output.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -114,8 +115,7 @@ async fn metered<T>(shared: &TaskShared, work: impl Future<Output = T>) -> T {
         let before = thread_processor_ns();
         let polled = work.as_mut().poll(context);
         let ns = thread_processor_ns().saturating_sub(before) + blocking_ns.swap(0, Ordering::Relaxed);
-        shared.metrics.add_processor_time(ns);
-        shared.allowance.charge_processor(ns);
+        shared.charge_processor(ns);
         polled
     })
     .await
@@ -181,9 +181,25 @@ impl Body {
         report(environment, shared, ExecutionState::Initializing).await?;
         let checkpoints = &task.settings.checkpoints;
         let copies = TaskCopies::new(environment.local_state.as_ref(), checkpoints, task.attempt);
+        let writer = Writer::new(task, environment.checkpoint_storage.clone(), copies.clone());
+        let alive = watch::Sender::new(());
+        let disk = &Arc::new(TaskDisk::new(
+            environment.disk.clone(),
+            environment.disk_cache_bytes,
+            writer.clone(),
+            &alive,
+            Arc::clone(shared),
+        ));
         let acknowledged = &links.acknowledged;
-        let opener =
-            || Opener { environment, task, shared, components: BTreeMap::new(), copies: copies.clone(), acknowledged };
+        let opener = || Opener {
+            environment,
+            task,
+            shared,
+            components: BTreeMap::new(),
+            copies: copies.clone(),
+            disk,
+            acknowledged,
+        };
         let connecting = opener();
         let mut opener = opener();
         let ((), writers, ()) =
@@ -196,12 +212,9 @@ impl Body {
         if let Some(restore) = &task.restore {
             copies.restored(restore.checkpoint, &chains, shared);
         }
-        let vertex = &task.vertex;
         let uploads = Uploads::start(UploadPlan {
-            settings: task.settings.checkpoints.clone(),
-            storage: environment.checkpoint_storage.clone(),
-            key_groups: KeyGroupRange::of_subtask(task.attempt.subtask, vertex.parallelism, vertex.max_parallelism),
-            max_parallelism: vertex.max_parallelism,
+            writer,
+            periodic: checkpoints.periodic,
             chains,
             copies,
             outbound: environment.outbound.clone(),

@@ -9,12 +9,11 @@ mod writing;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use millrace_protocol::{CheckpointAck, CheckpointSettings, ToJobManager};
+use millrace_protocol::{CheckpointAck, ToJobManager};
 use millrace_state::{MERGE_SEGMENTS_MAX, SealedSegment};
-use millrace_storage::StorageAccess;
 pub(crate) use millrace_task_core::Chains;
 use millrace_task_core::{MergePolicy, UploadCommand, UploadCore, UploadInput, UploadSpec};
-use millrace_types::{CheckpointId, CrashPoint, CrashPoints, Failure, FailureKind, KeyGroupRange};
+use millrace_types::{CheckpointId, CrashPoint, CrashPoints, Failure, FailureKind};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
@@ -22,7 +21,8 @@ use crate::log::Level;
 use crate::run::shared::{TaskError, TaskShared, steady_clock};
 use crate::run::snapshot::Snapshot;
 pub(crate) use copies::TaskCopies;
-use writing::Writer;
+pub(crate) use reading::{BlobReader, io_error};
+pub(crate) use writing::Writer;
 
 /// Maximum number of snapshots that wait for room in the core. Beyond it the task waits.
 const SNAPSHOTS_MAX: usize = 1;
@@ -37,11 +37,9 @@ pub(crate) struct Uploads {
 
 /// Parameters for the uploads of a task.
 pub(crate) struct UploadPlan {
-    /// Opens the folders of checkpoints and savepoints.
-    pub storage: StorageAccess,
-    pub settings: CheckpointSettings,
-    pub key_groups: KeyGroupRange,
-    pub max_parallelism: u32,
+    pub writer: Writer,
+    /// Whether the job takes periodic checkpoints.
+    pub periodic: bool,
     /// The restored state.
     pub chains: Chains,
     /// Copies of its files on this machine's disk.
@@ -57,11 +55,11 @@ impl Uploads {
         let shared = Arc::clone(&plan.shared);
         let copies = plan.copies.clone();
         let (snapshots, taken) = mpsc::channel(SNAPSHOTS_MAX);
-        let writer = Writer::new(shared.attempt, &plan);
+        let writer = plan.writer;
         let core = UploadCore::new(UploadSpec {
             attempt: shared.attempt,
-            key_groups: plan.key_groups,
-            periodic: plan.settings.periodic,
+            key_groups: writer.key_groups,
+            periodic: plan.periodic,
             policy: MergePolicy::new(MERGE_SEGMENTS_MAX),
             chains: plan.chains,
         });
@@ -155,6 +153,9 @@ impl Worker {
         match command {
             UploadCommand::WriteSegments { folder, segments } => {
                 self.write = Some(Box::pin(self.writer.clone().segments(folder, segments)));
+            }
+            UploadCommand::WriteFiles { folder, state } => {
+                self.write = Some(Box::pin(self.writer.clone().files(folder, state)));
             }
             UploadCommand::WriteBlob { folder, content } => {
                 self.write = Some(Box::pin(self.writer.clone().content(folder, content)));

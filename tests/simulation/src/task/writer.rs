@@ -106,7 +106,9 @@ impl Writer {
                 UploadCommand::Fail(failure) => self.failure = Some(failure),
                 // A compaction often outlasts several checkpoints.
                 UploadCommand::Compact(_) => self.begin(command, 8 * env.scenario.write_ms, env),
-                UploadCommand::WriteSegments { .. } | UploadCommand::WriteBlob { .. } => {
+                UploadCommand::WriteSegments { .. }
+                | UploadCommand::WriteFiles { .. }
+                | UploadCommand::WriteBlob { .. } => {
                     self.begin(command, env.scenario.write_ms, env);
                 }
             }

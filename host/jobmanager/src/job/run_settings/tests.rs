@@ -18,7 +18,7 @@ fn unknown_and_ill_typed_options_are_named() {
         ("restart-strategy.typ", "none"),
         ("execution.checkpointing.interval", "often"),
         (INLINE_MAX, "2 mb"),
-        (STATE_BACKEND, "rocksdb"),
+        (STATE_BACKEND, "leveldb"),
         (RECOVERY_CLAIM, "LEGACY"),
         (RECOVERY_SKIP, "perhaps"),
         ("jobmanager.scheduler", "eager"),

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use millrace_protocol::OperatorDetail;
-use millrace_state::{BackendOptions, StateLimits, Storage};
+use millrace_state::{BackendOptions, StateLimits};
 use millrace_task_core::TimerLimits;
 use millrace_types::{AttemptId, JobId, KeyGroupRange, StateKind, TenantId, VertexId};
 use millrace_wire::{BatchBuilder, BatchFlags};
@@ -21,16 +21,15 @@ async fn state_counts_for_the_operator_that_it_is_of() {
     let attempt = AttemptId { job, vertex, subtask: 0, attempt: 0 };
     let metrics = Arc::new(TaskMetrics::new([NodeId(1), NodeId(2)]));
     let shared = Arc::new(TaskShared::new(attempt, Arc::clone(&metrics), logs.open(key, 1).await));
-    let backend = KeyedBackend::open(BackendOptions {
-        storage: Storage::Hashmap,
+    let options = BackendOptions {
         key_groups: KeyGroupRange::of_subtask(0, 1, 128),
         max_parallelism: 128,
         limits: StateLimits::default(),
-    });
+    };
     let operators = [1, 2].map(|node| (NodeId(node), (format!("uid {node}"), format!("name {node}"))));
     let outlet = Outlet::new(BTreeMap::new(), Vec::new(), Arc::clone(&shared));
-    let timers = TimerService::new(TimerLimits::default());
-    let mut host = SegmentHost::new(outlet, timers, backend.unwrap(), operators.into(), shared);
+    let state = GuestState::new(options, &TimerLimits::default(), BTreeMap::new(), None);
+    let mut host = SegmentHost::new(outlet, state, operators.into(), shared);
     let state = |node: u32, name: &str| millrace_sandbox::StateDescriptor {
         node: NodeId(node),
         name: name.to_owned(),
@@ -38,12 +37,12 @@ async fn state_counts_for_the_operator_that_it_is_of() {
         kind: StateKind::Keyed,
         expires: false,
     };
-    host.bind_states(&[state(2, "counts"), state(1, "seen"), state(2, "sums")]).unwrap();
+    host.bind_states(&[state(2, "counts"), state(1, "seen"), state(2, "sums")]).await.unwrap();
 
     let nothing = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true }).finish();
-    host.put(0, nothing.clone()).unwrap();
-    host.put(2, nothing.clone()).unwrap();
-    host.put(1, nothing.clone()).unwrap();
+    host.put(0, nothing.clone()).await.unwrap();
+    host.put(2, nothing.clone()).await.unwrap();
+    host.put(1, nothing.clone()).await.unwrap();
     let detail = metrics.detail(attempt);
     let flushed = |of: &OperatorDetail| of.counts.total(OperatorCounter::FlushBytes);
     let bytes = nothing.len() as u64;

@@ -11,14 +11,10 @@ use millrace_protocol::{CheckpointSettings, StateBlob};
 use millrace_storage::{CheckpointStoreError, CopyKey, CopyOwner, CopyWriter, LocalCopies, StorageAccess};
 use millrace_task_core::{Chains, SegmentHandle};
 use millrace_types::{AttemptId, CheckpointId, JobId, VertexId};
-use tokio::runtime::Handle;
 
 use super::reading::{BlobReader, open_segment};
 use crate::log::Level;
 use crate::run::shared::TaskShared;
-
-/// Maximum number of segments opened in parallel by a restore.
-const OPENED_AT_ONCE_MAX: usize = 8;
 
 /// A task's access to local copies. Clones belong to the same task.
 #[derive(Debug, Clone)]
@@ -76,42 +72,13 @@ impl TaskCopies {
         Some(BlobReader::File { file: Arc::new(file), name: format!("the local copy of {path}") })
     }
 
-    /// Opens the segments that the task is restored from, several in parallel: each is read in full to check it.
-    /// Blocks.
-    pub(crate) fn restore_all(
-        &self,
-        storage: &StorageAccess,
-        handles: &[SegmentHandle],
-        runtime: &Handle,
-    ) -> Result<Vec<BlobReader>, CheckpointStoreError> {
-        let mut opened = Vec::with_capacity(handles.len());
-        for some in handles.chunks(OPENED_AT_ONCE_MAX) {
-            if some.iter().filter(|handle| handle.blob.path().is_some()).count() < 2 {
-                for handle in some {
-                    opened.push(self.restore(storage, handle)?);
-                }
-                continue;
-            }
-            std::thread::scope(|scope| {
-                let open = |handle| {
-                    scope.spawn(move || {
-                        let _context = runtime.enter();
-                        self.restore(storage, handle)
-                    })
-                };
-                let threads: Vec<_> = some.iter().map(open).collect();
-                for thread in threads {
-                    opened.push(thread.join().unwrap_or(Err(CheckpointStoreError::Closed))?);
-                }
-                Ok(())
-            })?;
-        }
-        Ok(opened)
-    }
-
     /// Opens a segment for a restore. Uses the local copy if there is one. Otherwise opens the checkpoint's file and
     /// makes a local copy. Blocks.
-    fn restore(&self, storage: &StorageAccess, handle: &SegmentHandle) -> Result<BlobReader, CheckpointStoreError> {
+    pub(crate) fn restore(
+        &self,
+        storage: &StorageAccess,
+        handle: &SegmentHandle,
+    ) -> Result<BlobReader, CheckpointStoreError> {
         if let Some(copy) = self.find(handle) {
             self.restored.local_bytes.fetch_add(handle.blob.byte_len(), Ordering::Relaxed);
             return Ok(copy);

@@ -9,6 +9,14 @@ use millrace_state::SegmentSource;
 use millrace_storage::{CheckpointStore, CheckpointStoreError, RangedFile, StorageAccess};
 use millrace_task_core::SegmentHandle;
 
+/// Converts an error for [`SegmentSource::read_at`].
+pub(crate) fn io_error(error: &CheckpointStoreError) -> io::Error {
+    io::Error::new(
+        if error.is_state_lost() { io::ErrorKind::NotFound } else { io::ErrorKind::Other },
+        error.to_string(),
+    )
+}
+
 /// A blob that can be read in parts.
 pub(crate) enum BlobReader {
     Inline(Bytes),
@@ -41,7 +49,7 @@ impl SegmentSource for BlobReader {
             Self::Inline(bytes) => bytes.read_at(offset, len),
             Self::File { file, .. } => {
                 let mut part = vec![0; len];
-                file.read_at(offset, &mut part).map_err(|error| io::Error::other(error.to_string()))?;
+                file.read_at(offset, &mut part).map_err(|error| io_error(&error))?;
                 Ok(part.into())
             }
         }

@@ -4,17 +4,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use millrace_protocol::{SHARED_FOLDER, StateBlob, file_prefix};
+use millrace_protocol::{SHARED_FOLDER, StateBlob, StateSegment, TaskDeployment, file_prefix};
 use millrace_state::{
     LogMerges, MERGE_SEGMENTS_MAX, MergeOptions, SealedSegment, SegmentError, SegmentInput, SegmentSink, merge,
 };
 use millrace_storage::{CheckpointStore, CheckpointStoreError, StorageAccess};
 use millrace_task_core::{BlobContent, ChainSegment, Folder, Merge, SegmentHandle, SegmentsWritten, UploadInput};
-use millrace_types::{AttemptId, Failure, FailureKind, KeyGroupRange};
+use millrace_types::{Failure, FailureKind, KeyGroupRange};
 use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 
-use super::UploadPlan;
 use super::blob::BlobWriter;
 use super::copies::TaskCopies;
 use super::reading::open_segment;
@@ -23,15 +22,15 @@ use crate::run::shared::wall_clock_ms;
 
 /// Writes files for one task. Clones write for the same task.
 #[derive(Debug, Clone)]
-pub(super) struct Writer {
+pub(crate) struct Writer {
     storage: StorageAccess,
     /// Prefix of all file names, unique to this attempt.
     prefix: Arc<str>,
     next: Arc<AtomicU64>,
     copies: TaskCopies,
     job_folder: Arc<str>,
-    inline_bytes_max: usize,
-    key_groups: KeyGroupRange,
+    pub inline_bytes_max: usize,
+    pub key_groups: KeyGroupRange,
     max_parallelism: u32,
 }
 
@@ -45,21 +44,22 @@ fn failed(error: &CheckpointStoreError) -> Failure {
 }
 
 impl Writer {
-    pub(super) fn new(attempt: AttemptId, plan: &UploadPlan) -> Self {
+    pub(crate) fn new(task: &TaskDeployment, storage: StorageAccess, copies: TaskCopies) -> Self {
+        let TaskDeployment { attempt, vertex, settings, .. } = task;
         Self {
-            storage: plan.storage.clone(),
-            prefix: file_prefix(&attempt).into(),
+            storage,
+            prefix: file_prefix(attempt).into(),
             next: Arc::default(),
-            copies: plan.copies.clone(),
-            job_folder: plan.settings.folder.as_str().into(),
-            inline_bytes_max: plan.settings.inline_bytes_max as usize,
-            key_groups: plan.key_groups,
-            max_parallelism: plan.max_parallelism,
+            copies,
+            job_folder: settings.checkpoints.folder.as_str().into(),
+            inline_bytes_max: settings.checkpoints.inline_bytes_max as usize,
+            key_groups: KeyGroupRange::of_subtask(attempt.subtask, vertex.parallelism, vertex.max_parallelism),
+            max_parallelism: vertex.max_parallelism,
         }
     }
 
     /// Opens a folder and returns the path of its next file. Blocks.
-    fn place(&self, folder: &Folder) -> Result<(CheckpointStore, String), Failure> {
+    pub(crate) fn place(&self, folder: &Folder) -> Result<(CheckpointStore, String), Failure> {
         let folder_path = match folder {
             Folder::Job => &self.job_folder,
             Folder::Savepoint(folder) => folder,
@@ -132,6 +132,25 @@ impl Writer {
         }
     }
 
+    /// Writes state that is on disk: its new files to the job's folder, or all of it to a savepoint.
+    pub(super) async fn files(self, folder: Folder, state: SealedSegment) -> UploadInput<SealedSegment> {
+        let work = move |writer: Self, runtime: &Handle| {
+            let files = state.files().ok_or_else(|| Failure::new(FailureKind::Internal, "the state is not on disk"))?;
+            if folder == Folder::Job {
+                return files.checkpoint().map_err(|error| Failure::new(FailureKind::Checkpoint, error.to_string()));
+            }
+            let write = |key_groups| {
+                writer
+                    .blob(&folder, runtime, |sink| files.write(key_groups, sink))
+                    .map(|blob| StateSegment { key_groups, blob })
+            };
+            let segments = files.parts().map(write).collect::<Result<Vec<_>, _>>()?;
+            let bytes = segments.iter().map(|segment| segment.blob.byte_len()).sum();
+            Ok((segments, bytes))
+        };
+        UploadInput::FilesWritten(self.blocking(work).await.unwrap_or_else(|error| Err(lost(&error))))
+    }
+
     /// Writes one blob of a snapshot.
     pub(super) async fn content(self, folder: Folder, content: BlobContent) -> UploadInput<SealedSegment> {
         UploadInput::BlobWritten(match content {
@@ -194,7 +213,7 @@ impl Writer {
             let copy = self.copies.find(&handle).map(Ok);
             let open = || open_segment(&self.storage, &handle, &self.job_folder);
             let source = copy.unwrap_or_else(open).map_err(|error| failed(&error))?;
-            inputs.push(SegmentInput { source, key_groups });
+            inputs.push(SegmentInput { source: Arc::new(source), key_groups });
         }
         let options = MergeOptions {
             key_groups: self.key_groups,

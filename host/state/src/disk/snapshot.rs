@@ -1,0 +1,47 @@
+//! The files of an operator at a barrier.
+
+use std::sync::Arc;
+
+use millrace_protocol::StateSegment;
+use millrace_types::KeyGroupRange;
+
+use super::file::{MergeJob, RunFile};
+use super::runs::Runs;
+use crate::segment::{Segment, SegmentError, SegmentSink, SegmentSummary};
+
+/// All keyed state and timers of an operator. Its functions may take long: do not call them on a task's thread.
+pub struct SealedFiles {
+    pub(super) runs: Arc<Runs>,
+    pub(super) files: Vec<RunFile>,
+}
+
+impl SealedFiles {
+    /// Moves the files to the job's checkpoint folder, as far as they are not there. Returns them as a checkpoint names
+    /// them, and the number of bytes that were written. Only one seal of an operator may do this at a time.
+    pub fn checkpoint(&self) -> Result<(Vec<StateSegment>, u64), SegmentError> {
+        let written: Result<u64, _> = self.files.iter().map(|file| file.store(&self.runs.writer)).sum();
+        self.runs.refresh();
+        let written = written?;
+        let name = |Segment { source, key_groups, .. }| Some(StateSegment { key_groups, blob: source.share()? });
+        let named = self.segments().into_iter().map(name).collect::<Option<_>>();
+        Ok((named.ok_or_else(|| SegmentError::unwritten("a file is not in the job's folder"))?, written))
+    }
+
+    fn segments(&self) -> Vec<Segment> {
+        self.files.iter().map(RunFile::segment).collect()
+    }
+
+    /// Returns the key groups of each file of a savepoint.
+    pub fn parts(&self) -> impl Iterator<Item = KeyGroupRange> {
+        self.runs.writer.parts(&self.segments()).filter(|_| !self.files.is_empty())
+    }
+
+    /// Writes the state of some key groups as one segment.
+    pub fn write(&self, key_groups: KeyGroupRange, sink: &mut SegmentSink<'_>) -> Result<SegmentSummary, SegmentError> {
+        self.runs.writer.merge_part(
+            MergeJob { segments: &self.segments(), base: true, changed: None },
+            key_groups,
+            sink,
+        )
+    }
+}

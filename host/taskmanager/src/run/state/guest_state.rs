@@ -1,0 +1,150 @@
+//! Passes the calls for timers to the service in memory, or to the disk store.
+//!
+//! Invariant: once the backend has spilled, the timer service is empty.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use millrace_state::{BackendOptions, KeyedBackend, SealedOperator, TimerKey};
+use millrace_task_core::{TimerLimits, TimerService};
+use millrace_types::{EventTime, Failure, NodeId, STATE_HEAP_OPTION, TIMERS_OPTION, Timer, TimerClock, format_bytes};
+
+use crate::allowance::StateSize;
+use crate::run::disk::TaskDisk;
+use crate::run::snapshot::OperatorParts;
+
+/// What to do about state that has taken half of its memory.
+pub(crate) enum Overflow {
+    Spill,
+    Warn(String),
+}
+
+pub(crate) struct GuestState {
+    pub backend: KeyedBackend,
+    pub timers: TimerService,
+    pub uids: BTreeMap<NodeId, String>,
+    /// `None` with the backend `hashmap`.
+    pub disk: Option<Arc<TaskDisk>>,
+    /// The memory for state and for timers, in bytes; `None` after their overflow.
+    room: Option<(u64, u64)>,
+}
+
+impl GuestState {
+    pub fn new(
+        options: BackendOptions,
+        limits: &TimerLimits,
+        uids: BTreeMap<NodeId, String>,
+        disk: Option<Arc<TaskDisk>>,
+    ) -> Self {
+        let memory = disk.as_ref().map_or(u64::MAX, |disk| disk.options.memory_bytes);
+        let room = Some((memory.min(options.limits.total_bytes_max), memory.min(limits.bytes_max)));
+        let timers =
+            TimerService::new(if disk.is_some() { TimerLimits { bytes_max: u64::MAX } } else { limits.clone() });
+        Self { backend: KeyedBackend::open(options), timers, uids, disk, room }
+    }
+
+    pub fn size(&mut self) -> StateSize {
+        let disk = self.backend.disk().map_or(0, |disk| disk.bytes());
+        StateSize { memory: self.backend.total_bytes() + self.timers.bytes(), disk }
+    }
+
+    /// Returns whether files of this length are better read in place than loaded. Their entries take about four times
+    /// as much in memory.
+    pub fn is_large(&self, stored_bytes: u64) -> bool {
+        self.disk.is_some() && self.room.is_none_or(|(bytes, _)| stored_bytes > bytes / 8)
+    }
+
+    pub fn overflow(&mut self) -> Option<Overflow> {
+        let (what, bytes, option) = match self.room? {
+            (bytes, _) if self.backend.exceeds(bytes / 2) => ("state has", bytes, STATE_HEAP_OPTION),
+            (_, bytes) if self.timers.bytes() > bytes / 2 => ("timers have", bytes, TIMERS_OPTION),
+            _ => return None,
+        };
+        self.room = None;
+        let warning = format!(
+            "the task's {what} taken half of the {} at which the job fails: take a savepoint and run the job with \
+             -D state.backend.type=redb, which keeps state and timers on disk, or raise {option}",
+            format_bytes(bytes)
+        );
+        Some(if self.disk.is_some() { Overflow::Spill } else { Overflow::Warn(warning) })
+    }
+
+    /// Keeps keyed state and timers on disk from now on. Blocks.
+    pub fn spill(&mut self) -> Result<(), Failure> {
+        let Some(disk) = &self.disk else { return Ok(()) };
+        self.room = None;
+        self.backend.spill(&disk.options, Arc::clone(disk) as _)?;
+        self.timers.drain().iter().try_for_each(|(node, timer)| self.change_timer(*node, TimerKey::of(timer), true))
+    }
+
+    #[inline]
+    pub fn change_timer(&mut self, node: NodeId, timer: TimerKey<'_>, is_set: bool) -> Result<(), Failure> {
+        let TimerKey { clock, timestamp, key, namespace } = timer;
+        match self.backend.disk() {
+            Some(_) if self.timers.is_closed(node) => {}
+            Some(disk) => disk.change_timer(&self.uids[&node], timer, is_set)?,
+            None if is_set => self.timers.set(node, clock, timestamp, key, namespace)?,
+            None => self.timers.delete(node, clock, timestamp, key, namespace),
+        }
+        Ok(())
+    }
+
+    /// Returns false only if no timer is due.
+    pub fn may_have_due(&mut self, node: NodeId, clock: TimerClock, upto: EventTime) -> bool {
+        self.backend
+            .disk()
+            .is_none_or(|disk| disk.earliest_timer(&self.uids[&node], clock).is_some_and(|at| at <= upto))
+    }
+
+    pub fn due_timers(
+        &mut self,
+        node: NodeId,
+        clock: TimerClock,
+        upto: EventTime,
+        count_max: usize,
+    ) -> Result<Vec<Timer>, Failure> {
+        match self.backend.disk() {
+            Some(disk) => Ok(disk.due_timers(&self.uids[&node], clock, upto, count_max)?),
+            None => Ok(self.timers.due(node, clock, upto, count_max)),
+        }
+    }
+
+    /// Returns when to ask for processing-time timers next, and of which operator.
+    pub fn next_processing_time(&mut self) -> Option<(NodeId, EventTime)> {
+        let Some(disk) = self.backend.disk() else { return self.timers.next_processing_time() };
+        let earliest = self
+            .uids
+            .iter()
+            .filter_map(|(node, uid)| Some((*node, disk.earliest_timer(uid, TimerClock::ProcessingTime)?)));
+        earliest.min_by_key(|(_, at)| *at)
+    }
+
+    /// Drops the timers of a finished operator, and ignores its later ones.
+    pub fn close_timers(&mut self, node: NodeId) {
+        self.timers.close(node);
+        if let Some(disk) = self.backend.disk() {
+            disk.drop_timers(&self.uids[&node]);
+        }
+    }
+
+    /// Returns the state of the operators at a barrier, by uid.
+    pub fn seal(&mut self) -> Result<BTreeMap<String, OperatorParts>, Failure> {
+        let timers = if self.backend.base_due() { self.timers.take_all() } else { self.timers.take_changes() };
+        let timers = timers.into_iter().map(|(node, updates)| (self.uids[&node].clone(), updates));
+        let parts = self.backend.seal(timers.collect())?.into_iter().map(|(uid, operator)| {
+            let SealedOperator { mut segment, fingerprints, operator_state } = operator;
+            let on_disk = segment.take_if(|segment| segment.files().is_some());
+            (
+                uid,
+                OperatorParts {
+                    sealed: Vec::from_iter(segment),
+                    on_disk,
+                    fingerprints,
+                    operator_state,
+                    ..OperatorParts::default()
+                },
+            )
+        });
+        Ok(parts.collect())
+    }
+}
