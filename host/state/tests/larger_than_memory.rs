@@ -63,7 +63,7 @@ impl DiskHost for Machine {
     }
 
     fn warn(&self, text: &str) {
-        println!("{text}");
+        eprintln!("{text}");
     }
 }
 

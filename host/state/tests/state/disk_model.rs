@@ -82,7 +82,7 @@ impl Story {
 
 /// Returns the number of writes. If the job does not crash at the failing one, it has to go on.
 fn run(seed: u64, size: u32, failing_write: Option<usize>, crashes: bool) -> usize {
-    println!("seed {seed}, size {size}, failing write {failing_write:?}, crash {crashes}");
+    eprintln!("seed {seed}, size {size}, failing write {failing_write:?}, crash {crashes}");
     let job = Job::new(600 * u64::from(size));
     job.storage.lock().failing_write = failing_write;
     let mut story = Story { random: StdRng::seed_from_u64(seed), job, world: World::default(), size };
