@@ -11,7 +11,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::{SchemaDescriptor, TypePtr};
 
 use super::schema::schema_of;
-use super::shred::{Column, Shredder};
+use super::shred::{Block, Column, Shredder};
 use super::statistics::statistics_of;
 use crate::format::interface::{ColumnStatistics, Columns, Encoder, OutputFormat};
 
@@ -76,7 +76,7 @@ struct ParquetEncoder {
     /// Empty while the row group has no rows.
     columns: Vec<Column>,
     /// The columns of the row group's earlier rows, [`BLOCK_ROWS`] at a time.
-    blocks: Vec<Vec<Column>>,
+    blocks: Vec<Vec<Block>>,
     /// The number of rows in `columns`.
     rows: usize,
     held_bytes: usize,
@@ -88,7 +88,7 @@ impl ParquetEncoder {
             return Ok(());
         }
         let mut group = self.file.next_row_group()?;
-        self.blocks.push(std::mem::take(&mut self.columns));
+        self.blocks.push(std::mem::take(&mut self.columns).into_iter().map(|mut column| column.take_block()).collect());
         let mut blocks: Vec<_> = self.blocks.drain(..).map(Vec::into_iter).collect();
         while let Some(mut writer) = group.next_column()? {
             for column in blocks.iter_mut().filter_map(Iterator::next) {
@@ -108,8 +108,7 @@ impl Encoder for ParquetEncoder {
             self.columns = self.file.schema_descr().columns().iter().map(|column| Column::new(column)).collect();
             self.held_bytes = self.columns.len() * COLUMN_BYTES;
         } else if self.rows == BLOCK_ROWS {
-            let next = self.columns.iter().map(Column::successor).collect();
-            self.blocks.push(std::mem::replace(&mut self.columns, next));
+            self.blocks.push(self.columns.iter_mut().map(Column::take_block).collect());
             (self.rows, self.held_bytes) = (0, self.held_bytes + self.columns.len() * COLUMN_BYTES);
         }
         self.rows += 1;

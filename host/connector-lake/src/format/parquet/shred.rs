@@ -18,6 +18,7 @@ const SHARED_BYTES: usize = 16 * 1024;
 /// Maximum memory for the values of one row, in bytes. A null in a list takes room in every column of its type.
 const ROW_BYTES_MAX: usize = 256 * 1024 * 1024;
 
+#[derive(Clone)]
 enum Values {
     Boolean(Vec<bool>),
     Int32(Vec<i32>),
@@ -62,21 +63,29 @@ impl Column {
         Self { values, definitions: Vec::new(), repetitions, length: described.type_length().max(0) as usize }
     }
 
-    /// Returns an empty column with room for as many values.
-    pub fn successor(&self) -> Self {
-        fn room<T>(of: &[T]) -> Vec<T> {
-            Vec::with_capacity(of.len())
-        }
+    /// Takes the values. The column keeps its memory, which stays in the processor's cache.
+    pub fn take_block(&mut self) -> Block {
         let values = match &self.values {
-            Values::Boolean(values) => Values::Boolean(room(values)),
-            Values::Int32(values) => Values::Int32(room(values)),
-            Values::Int64(values) => Values::Int64(room(values)),
-            Values::Float(values) => Values::Float(room(values)),
-            Values::Double(values) => Values::Double(room(values)),
-            Values::Bytes(all, lengths) => Values::Bytes(room(all), room(lengths)),
+            Values::Int64(values) if values.iter().all(|value| i32::try_from(*value).is_ok()) => {
+                Values::Int32(values.iter().map(|value| *value as i32).collect())
+            }
+            values => values.clone(),
         };
-        let repetitions = self.repetitions.as_deref().map(room);
-        Self { values, definitions: room(&self.definitions), repetitions, length: self.length }
+        match &mut self.values {
+            Values::Boolean(values) => values.clear(),
+            Values::Int32(values) => values.clear(),
+            Values::Int64(values) => values.clear(),
+            Values::Float(values) => values.clear(),
+            Values::Double(values) => values.clear(),
+            Values::Bytes(all, lengths) => {
+                all.clear();
+                all.shrink_to(SHARED_BYTES);
+                lengths.clear();
+            }
+        }
+        // A schema has far fewer than 256 levels.
+        let definitions = self.definitions.drain(..).map(|level| level as u8).collect();
+        Block { values, definitions, repetitions: self.repetitions.as_mut().map(std::mem::take) }
     }
 
     #[inline]
@@ -114,13 +123,26 @@ impl Column {
         }
         Ok(size_of::<u64>())
     }
+}
 
+/// Some rows of a column, in narrower numbers where they fit: the kernel has to clear every page that a row group takes.
+pub struct Block {
+    values: Values,
+    definitions: Vec<u8>,
+    repetitions: Option<Vec<i16>>,
+}
+
+impl Block {
     pub fn encode(&self, writer: &mut ColumnWriter<'_>) -> ParquetResult<usize> {
-        let (definitions, repetitions) = (Some(&self.definitions[..]), self.repetitions.as_deref());
+        let definitions: Vec<_> = self.definitions.iter().copied().map(i16::from).collect();
+        let (definitions, repetitions) = (Some(&definitions[..]), self.repetitions.as_deref());
         match (writer, &self.values) {
             (ColumnWriter::BoolColumnWriter(to), Values::Boolean(it)) => to.write_batch(it, definitions, repetitions),
             (ColumnWriter::Int32ColumnWriter(to), Values::Int32(it)) => to.write_batch(it, definitions, repetitions),
             (ColumnWriter::Int64ColumnWriter(to), Values::Int64(it)) => to.write_batch(it, definitions, repetitions),
+            (ColumnWriter::Int64ColumnWriter(to), Values::Int32(it)) => {
+                to.write_batch(&Vec::from_iter(it.iter().copied().map(i64::from)), definitions, repetitions)
+            }
             (ColumnWriter::FloatColumnWriter(to), Values::Float(it)) => to.write_batch(it, definitions, repetitions),
             (ColumnWriter::DoubleColumnWriter(to), Values::Double(it)) => to.write_batch(it, definitions, repetitions),
             (ColumnWriter::ByteArrayColumnWriter(to), Values::Bytes(all, lengths)) => {
