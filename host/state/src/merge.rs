@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_types::{KeyGroupRange, TimerClock, key_group_for_key};
+use millrace_types::{EventTime, KeyGroupRange, TimerClock, key_group_for_key};
 
 use crate::expiry::{converted, has_expired};
 use crate::segment::cache::NodeCache;
@@ -53,9 +53,11 @@ pub(crate) fn entries_of<'a>(segments: &'a [Segment], name: &str) -> Result<Merg
 }
 
 /// Returns the timers of a clock that have not fired. `floors` are those that come after the segments, and gain theirs.
+/// After `upto` it may also show others, since the search for the next pending one may be long.
 pub(crate) fn timers_of<'a>(
     segments: &'a [Segment],
     clock: TimerClock,
+    upto: EventTime,
     floors: &mut Floors,
     cache: Option<&'a NodeCache>,
 ) -> Result<Merger<'a>, SegmentError> {
@@ -71,7 +73,8 @@ pub(crate) fn timers_of<'a>(
         let is_pending = move |bytes: &[u8]| {
             TimerKey::decode(bytes).map_or(true, |timer| {
                 let group = key_group_for_key(timer.key, footer.max_parallelism);
-                timer.clock == clock && groups.contains(group) && bytes >= &later.of(group.0)[..]
+                let is_own = groups.contains(group) && bytes >= &later.of(group.0)[..];
+                timer.clock == clock && (is_own || timer.timestamp > upto)
             })
         };
         cursors.push(Box::new(Filtered::new(all, is_pending)?));
@@ -107,7 +110,7 @@ pub(crate) fn merge_open(
         let (mut entries, expired_at) = (entries_of(&segments, &old.name)?, expired_at.filter(|_| old.expires));
         while let Some(address) = entries.key() {
             match entries.value().filter(|value| !expired_at.is_some_and(|now_ms| has_expired(value, now_ms))) {
-                None if base => {}
+                None if base => writer.skip()?,
                 Some(value) if old.expires != new.expires => {
                     writer.push(number, address, Some(&converted(value, new.expires)))?
                 }
@@ -118,10 +121,12 @@ pub(crate) fn merge_open(
     }
     let mut floors = <[Floors; 2]>::default();
     for (clock, floors) in CLOCKS.into_iter().zip(&mut floors) {
-        let mut timers = timers_of(&segments, clock, floors, None)?;
+        let mut timers = timers_of(&segments, clock, EventTime::MAX, floors, None)?;
         while let Some(timer) = timers.key() {
             if timers.value().is_some() || !base {
                 writer.push_timer(clock, timer, timers.value().is_some())?;
+            } else {
+                writer.skip()?;
             }
             timers.advance()?;
         }

@@ -1,15 +1,18 @@
 //! Restores state from the snapshots of earlier subtasks.
 
 use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
 
-use millrace_types::{StateKind, Timer};
+use bytes::Bytes;
+use millrace_types::{EventTime, StateKind, Timer};
 use millrace_wire::Change;
 
 use super::KeyedBackend;
 use crate::address::{split_address, state_key};
 use crate::error::{Refusal, StateError};
 use crate::expiry::has_expired;
-use crate::merge::{entries_of, states_of, timers_of};
+use crate::merge::{MERGE_SEGMENTS_MAX, MergeOptions, entries_of, merge, states_of, timers_of};
 use crate::operator_state::OperatorState;
 use crate::registry::{StateDescriptor, StateId};
 use crate::segment::cursor::Cursor;
@@ -44,7 +47,9 @@ impl KeyedBackend {
     ) -> Result<(), E> {
         let KeyedRestore { uid, fingerprints, segments, is_foreign, expired_at } = restore;
         let blame = |cause: SegmentError| StateError::of_operator(uid, cause);
-        for inputs in segments {
+        let at_once = if self.disk.is_some() { MERGE_SEGMENTS_MAX } else { usize::MAX };
+        for inputs in segments.iter().flat_map(|subtask| subtask.chunks(at_once)) {
+            let inputs = self.shortened(inputs.to_vec()).map_err(blame)?;
             self.uids.insert(uid.to_owned());
             let segments =
                 Segment::open_all(inputs, self.options.key_groups, self.options.max_parallelism).map_err(blame)?;
@@ -55,11 +60,12 @@ impl KeyedBackend {
                 }
             }
             if let Some(disk) = &mut self.disk {
-                disk.restore(uid, segments, is_foreign).map_err(blame)?;
+                disk.restore(uid, segments, is_foreign).map_err(|cause| StateError::of_operator(uid, cause))?;
                 continue;
             }
             for clock in CLOCKS {
-                let mut timers = timers_of(&segments, clock, &mut Floors::default(), None).map_err(blame)?;
+                let mut timers =
+                    timers_of(&segments, clock, EventTime::MAX, &mut Floors::default(), None).map_err(blame)?;
                 while let Some(timer) = timers.key() {
                     if timers.value().is_some() {
                         set_timer(TimerKey::decode(timer).map_err(blame)?.to_timer())?;
@@ -69,6 +75,22 @@ impl KeyedBackend {
             }
         }
         Ok(())
+    }
+
+    /// Merges the first segments in memory while there are too many to read at once.
+    fn shortened(&self, mut inputs: Vec<SegmentInput>) -> Result<Vec<SegmentInput>, SegmentError> {
+        let (key_groups, max_parallelism) = (self.options.key_groups, self.options.max_parallelism);
+        let options = MergeOptions { key_groups, max_parallelism, expired_at: None, base: true };
+        let max = self.options.limits.total_bytes_max;
+        while inputs.len() > MERGE_SEGMENTS_MAX {
+            let mut merged = Vec::new();
+            merge(inputs.drain(..MERGE_SEGMENTS_MAX).collect(), &options, &mut |chunk| {
+                merged.extend_from_slice(&chunk);
+                if merged.len() as u64 > max { Err(io::Error::other(Refusal::TotalTooLarge { max })) } else { Ok(()) }
+            })?;
+            inputs.insert(0, SegmentInput { source: Arc::new(Bytes::from(merged)), key_groups });
+        }
+        Ok(inputs)
     }
 
     fn load(&mut self, at: usize, segments: &[Segment], expired_at: Option<i64>) -> Result<(), Refusal> {

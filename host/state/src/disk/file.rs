@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use millrace_types::KeyGroupRange;
+use millrace_types::{KeyGroupRange, STATE_DISK_OPTION};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use super::host::{DiskHost, DiskOptions, Producer};
@@ -129,7 +129,12 @@ impl FileWriter {
     ) -> Result<SegmentSummary, SegmentError> {
         let (max_parallelism, expired_at) = (self.max_parallelism, Some(self.host.now_ms()));
         let options = MergeOptions { key_groups, max_parallelism, expired_at, base: job.base };
-        merge_open(job.segments, &options, job.changed, &mut |chunk| self.host.pace().and_then(|()| sink(chunk)))
+        let mut room = self.options.disk_bytes_max;
+        merge_open(job.segments, &options, job.changed, &mut |chunk| {
+            let too_long = || std::io::Error::other(format!("it exceeds {STATE_DISK_OPTION}"));
+            room = room.checked_sub(chunk.len() as u64).ok_or_else(too_long)?;
+            self.host.pace().and_then(|()| sink(chunk))
+        })
     }
 
     /// Returns the files of the new run; none if nothing is left.

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::file::{FileWriter, Home, MergeJob, RunFile, bytes_of};
 use super::policy::{RUNS_CROWDED, RUNS_MAX, RunSize, choose};
+use crate::merge::MERGE_SEGMENTS_MAX;
 use crate::segment::{Counts, Segment, SegmentError, SegmentState};
 
 /// Maximum number of an operator's merges at a time. Small ones have to go on during a large one.
@@ -23,6 +24,9 @@ const FAILING_MAX: Duration = Duration::from_secs(15 * 60);
 
 /// How often the log says that the writer waits, or that merges fail.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A scan takes some milliseconds to pass this many deletes.
+const DELETES_MANY: u64 = 200_000;
 
 /// Runs count as equally small below this fraction of the buffer.
 const SMALL_DIVISOR: u64 = 64;
@@ -108,10 +112,11 @@ impl Runs {
         self.state().bytes
     }
 
-    /// Returns whether a few reads or writes may have to wait for merges or for another machine.
+    /// Returns whether a few reads or writes may wait for merges or another machine, or pass many deletes.
     pub fn may_wait(&self) -> bool {
         let state = self.state();
-        state.runs.len() >= RUNS_CROWDED || state.segments.iter().any(|segment| segment.source.is_remote())
+        let is_slow = |segment: &Segment| segment.source.is_remote() || segment.footer.counts.deletes > DELETES_MANY;
+        state.runs.len() >= RUNS_CROWDED || state.segments.iter().any(is_slow)
     }
 
     /// Lets readers follow the files that have moved.
@@ -168,6 +173,7 @@ impl Runs {
         let sizes: Vec<_> = state.runs.iter().map(|run| run.size(now_ms)).collect();
         let may_start = state.merges_running < MERGES_MAX && state.damage().is_none();
         let Some(chosen) = choose(&sizes, options.buffer_bytes() / SMALL_DIVISOR).filter(|_| may_start) else { return };
+        let chosen = chosen.start..chosen.end.min(chosen.start + MERGE_SEGMENTS_MAX);
         (state.merges_begun, state.merges_running) = (state.merges_begun + 1, state.merges_running + 1);
         let (number, base, chosen) = (state.merges_begun, chosen.start == 0, &mut state.runs[chosen]);
         chosen.iter_mut().for_each(|run| run.merge = Some(number));

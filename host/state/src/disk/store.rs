@@ -98,8 +98,9 @@ impl DiskStore {
         DiskTable { operator, state: states.len() - 1, keys_at_once: KEYS_AT_ONCE_MAX }
     }
 
-    pub(crate) fn restore(&mut self, uid: &str, segments: Vec<Segment>, is_foreign: bool) -> Result<(), SegmentError> {
-        self.operator(uid).restore(segments, if is_foreign { Home::Foreign } else { Home::Job })
+    pub(crate) fn restore(&mut self, uid: &str, segments: Vec<Segment>, is_foreign: bool) -> Result<(), Refusal> {
+        self.operator(uid).restore(segments, if is_foreign { Home::Foreign } else { Home::Job })?;
+        self.check_size()
     }
 
     /// Begins to copy the restored files to this machine in the background, the newest first.
@@ -131,6 +132,10 @@ impl DiskStore {
 
     fn flush(&mut self, operator: usize) -> Result<(), Refusal> {
         self.operators[operator].flush()?;
+        self.check_size()
+    }
+
+    fn check_size(&self) -> Result<(), Refusal> {
         let max = self.writer.options.disk_bytes_max;
         if self.bytes() > max { Err(Refusal::DiskTooLarge { max }) } else { Ok(()) }
     }

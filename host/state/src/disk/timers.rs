@@ -53,7 +53,8 @@ impl Timers {
         upto: EventTime,
         count_max: usize,
     ) -> Result<Vec<Timer>, SegmentError> {
-        let stored = timers_of(segments, self.clock, &mut Floors::new(key_groups, &self.buffer.floor), Some(cache))?;
+        let stored =
+            timers_of(segments, self.clock, upto, &mut Floors::new(key_groups, &self.buffer.floor), Some(cache))?;
         let mut timers = Merger::new(vec![buffer::cursor(&self.buffer.changes, &[]), Box::new(stored)])?;
         let (mut due, mut bytes) = (Vec::new(), 0);
         self.earliest = None;

@@ -35,6 +35,12 @@ impl Floors {
         for ((start, floor), end) in other.0.iter().zip(ends) {
             self.raise(groups.start.max(*start), (groups.end + 1).min(*end), floor);
         }
+        let mut last = Bytes::new();
+        self.0.retain(|_, floor| std::mem::replace(&mut last, floor.clone()) != *floor);
+    }
+
+    pub fn byte_len(&self) -> u64 {
+        self.0.values().map(|floor| floor.len() as u64).sum()
     }
 
     fn raise(&mut self, start: u16, end: u16, floor: &Bytes) {

@@ -135,6 +135,11 @@ impl Node {
         link.ok_or_else(|| self.malformed("it has an invalid link"))
     }
 
+    /// Returns whether some entries share bytes, so that a copy of them all could be much longer than the node.
+    pub fn has_overlaps(&self) -> bool {
+        !(0..2 * self.len).map(|number| self.end(number) >> (1 - number % 2)).is_sorted()
+    }
+
     /// Checks the height, which limits the depth of a tree.
     pub fn check_below(&self, parent_height: u8) -> Result<(), SegmentFault> {
         if self.height < parent_height { Ok(()) } else { Err(self.malformed("it is as high as its parent")) }

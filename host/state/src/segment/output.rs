@@ -55,6 +55,10 @@ impl<'a> Output<'a> {
         self.send(chunk.into())
     }
 
+    pub fn send_nothing(&mut self) -> Result<(), SegmentError> {
+        (self.sink)(Bytes::new()).map_err(SegmentError::unwritten)
+    }
+
     fn send(&mut self, mut rest: Bytes) -> Result<(), SegmentError> {
         self.sent_bytes += rest.len() as u64;
         while !rest.is_empty() {

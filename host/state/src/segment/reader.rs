@@ -33,6 +33,12 @@ impl Segment {
             let fault = SegmentFault::MaxParallelism { found: footer.max_parallelism, expected: max_parallelism };
             return Err(fault.of(source.name()));
         }
+        if footer.key_groups.intersection(key_groups) != Some(key_groups)
+            || u32::from(footer.key_groups.end) >= max_parallelism
+        {
+            let reason = "its key groups are not those that the metadata states";
+            return Err(SegmentFault::Malformed { part: "file", offset: 0, reason }.of(source.name()));
+        }
         Ok(Self { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), source, footer: footer.into(), key_groups })
     }
 

@@ -33,6 +33,8 @@ pub(crate) struct TreeCursor<'a> {
     path: Vec<(Node, usize)>,
     key: Vec<u8>,
     last_group: u16,
+    /// Where the current leaf ends in the segment.
+    leaf_end: u64,
 }
 
 impl<'a> TreeCursor<'a> {
@@ -43,7 +45,7 @@ impl<'a> TreeCursor<'a> {
         seek: Seek<'_>,
     ) -> Result<Self, SegmentError> {
         let (window, path, key) = Default::default();
-        let mut cursor = Self { segment, cache, window, path, key, last_group: seek.last_group };
+        let mut cursor = Self { segment, cache, window, path, key, last_group: seek.last_group, leaf_end: 0 };
         cursor.descend(root, seek.from, seek.only).map_err(|fault| segment.blame(fault))?;
         Ok(cursor)
     }
@@ -86,7 +88,10 @@ impl<'a> TreeCursor<'a> {
                 if key <= self.key || key.as_slice() < from {
                     return Err(node.malformed(OUT_OF_ORDER));
                 }
-                self.key = key;
+                if link.offset < self.leaf_end || (self.cache.is_none() && node.has_overlaps()) {
+                    return Err(node.malformed("its entries overlap"));
+                }
+                (self.key, self.leaf_end) = (key, link.offset + u64::from(link.len));
                 self.path.push((node, at));
                 self.end_after_last_group();
                 return Ok(());

@@ -9,7 +9,7 @@ use super::floors::Floors;
 use super::footer::{Block, Footer, SegmentState};
 use super::output::{Output, SegmentSink};
 use super::tree_builder::TreeBuilder;
-use super::{Entry, MAGIC, UNSORTED, VERSION, filter};
+use super::{Entry, FOOTER_BYTES_MAX, MAGIC, UNSORTED, VERSION, filter};
 use crate::address::{append_address, without_sub_key};
 use crate::expiry::expiry_of;
 
@@ -39,6 +39,7 @@ pub(crate) struct SegmentWriter<'a> {
     tree: TreeBuilder,
     /// The position of the tree among the footer's roots.
     root: usize,
+    skipped: u16,
 }
 
 impl<'a> SegmentWriter<'a> {
@@ -46,7 +47,7 @@ impl<'a> SegmentWriter<'a> {
         let Stamp { key_groups, max_parallelism, base, states } = stamp;
         let footer = Footer { key_groups, ..Footer::new(max_parallelism, base, states) };
         let out = Output::new(sink, [&MAGIC[..], &VERSION.to_le_bytes()].concat());
-        Self { out, footer, tree: TreeBuilder::default(), root: 0 }
+        Self { out, footer, tree: TreeBuilder::default(), root: 0, skipped: 0 }
     }
 
     /// Appends an entry of a state; `None`: a delete.
@@ -94,6 +95,13 @@ impl<'a> SegmentWriter<'a> {
         self.tree.push(timer, is_set.then_some(&[]), &mut self.out)
     }
 
+    /// Notes that a merge has left out an entry. The sink hears of many, so that it can pause or end the merge.
+    #[inline]
+    pub(crate) fn skip(&mut self) -> Result<(), SegmentError> {
+        self.skipped = self.skipped.wrapping_add(1);
+        if self.skipped == 0 { self.out.send_nothing() } else { Ok(()) }
+    }
+
     /// Ends the timers of earlier segments below these floors, by clock. `fired` is about their number.
     pub(crate) fn set_floors(&mut self, floors: [Floors; 2], fired: u64) {
         (self.footer.floors, self.footer.counts.fired) = (floors, fired);
@@ -118,6 +126,9 @@ impl<'a> SegmentWriter<'a> {
 
     pub(crate) fn finish(mut self) -> Result<SegmentSummary, SegmentError> {
         self.end_tree()?;
+        if self.footer.floors.iter().map(Floors::byte_len).sum::<u64>() > FOOTER_BYTES_MAX / 2 {
+            return Err(SegmentError::unwritten("the keys of its timers are too long for its footer"));
+        }
         let footer = self.footer.encode(self.out.offset());
         self.out.chunk.extend_from_slice(&footer);
         self.out.flush()?;

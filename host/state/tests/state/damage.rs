@@ -115,6 +115,28 @@ fn errors_say_what_is_damaged_and_where() {
     assert!(restore(bytes.slice(..40)).unwrap_err().contains("it is truncated: it has 40 bytes"));
 }
 
+/// A tenant can upload a savepoint, so its checksums prove nothing.
+#[test]
+fn overlapping_entries_and_false_key_groups_are_refused_despite_valid_checksums() {
+    let valid = merged(segment(30, 10)).unwrap();
+    let trailer = valid.len() - 36;
+    let footer = u64::from_le_bytes(valid[trailer..][..8].try_into().unwrap()) as usize;
+    let (key_groups, root) = (footer + 25, footer + 69);
+    let zeroed = |at: usize| {
+        let mut bytes = valid.clone();
+        bytes[at..at + 2].fill(0);
+        let leaf = 12..12 + u32::from_le_bytes(bytes[root + 8..][..4].try_into().unwrap()) as usize;
+        for (part, checksum_at) in [(leaf, root + 12), (footer..trailer, trailer + 16)] {
+            let checksum = xxh3_64(&bytes[part]);
+            bytes[checksum_at..][..8].copy_from_slice(&checksum.to_le_bytes());
+        }
+        merged(bytes.into()).unwrap_err()
+    };
+    let offsets = 23 + usize::from(valid[14]);
+    assert!(zeroed(offsets + 6).contains("its entries overlap"));
+    assert!(zeroed(key_groups + 2).contains("its key groups are not those"));
+}
+
 proptest! {
     #[test]
     fn no_damage_goes_unseen(entries in 0u32..40, sorts: bool, at: prop::sample::Index, bit in 0u8..8) {

@@ -153,3 +153,20 @@ fn states_that_are_not_keyed_are_sealed_whole_and_restored() {
         }
     }
 }
+
+#[test]
+fn more_segments_than_are_read_at_once_are_restored_in_order() {
+    let mut backend = tracked(Storage::Hashmap);
+    let id = backend.open_segment([descriptor("s", "u64")]).unwrap().resolve(0).unwrap();
+    let mut segments = Vec::new();
+    for number in 0..150_u8 {
+        let [key, deleted] = [number % 100, number / 4].map(|key| state_key(&[key], &[]));
+        backend.put(id, &changes_batch([(&key[..], Change::Set(&[number])), (&deleted[..], Change::Delete)])).unwrap();
+        segments.extend(sealed(&mut backend));
+    }
+    for storage in storages() {
+        assert!(
+            values(storage, segments.clone(), descriptor("s", "u64")).iter().eq(scan_all(&mut backend, id).values())
+        );
+    }
+}
