@@ -39,9 +39,10 @@ def recovery(cluster: Standalone, query: str, keys: int) -> Row:
 
     def has_counted(records: int, parallelism: int) -> bool:
         vertex = cluster.details(job)["vertices"][-1]
-        return bool(
-            (vertex["parallelism"], vertex["status"]) == (parallelism, "RUNNING") and vertex["metrics"]["read-records"] > records
-        )
+        if (vertex["parallelism"], vertex["status"]) != (parallelism, "RUNNING"):
+            return False
+        # These metrics are at most 0.4 s old, and those of the job's details up to 5 s.
+        return any(it["sum"] > records for it in cluster.call(f"{job}/vertices/{vertex['id']}/subtasks/metrics?get=numRecordsIn"))
 
     def seconds_until_back(began: float, parallelism: int) -> float:
         until(lambda: has_counted(RECORDS_AFTER_RESTORE, parallelism))
