@@ -6,7 +6,7 @@ use millrace_tests::processes::Processes;
 use millrace_tests::{repository, wait};
 
 /// Number of keys, each with a counter in memory.
-const KEYS: &str = "400000";
+const KEYS: &str = "1200000";
 
 /// Minimum size of their state, in bytes. It consists of blocks too small for the allocator to return by itself.
 const STATE_BYTES_MIN: u64 = 40 * 1024 * 1024;
