@@ -96,8 +96,10 @@ async fn round(faults: &[Fault], count: usize, is_unaligned: bool) -> Result<()>
 }
 
 fn graph(lake: &Lake) -> Result<String> {
+    // Each file has a few splits. With thousands, the job would read most rows only after the last fault.
+    let split = if is_long() { "256 KiB" } else { "16 KiB" };
     let source = json!({
-        "paths": [lake.server.prefix("in")], "s3": lake.s3(), "monitor-interval": "100 ms", "split-size": "16 KiB",
+        "paths": [lake.server.prefix("in")], "s3": lake.s3(), "monitor-interval": "100 ms", "split-size": split,
         "format": "csv", "schema": SCHEMA, "null-literal": "NA",
     });
     let folder = json!({
