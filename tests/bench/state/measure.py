@@ -19,7 +19,7 @@ FLINK = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "millrace
 COMMON = {"execution.checkpointing.interval": "1 s", "restart-strategy.type": "none"}
 RECORDS_PER_KEY = 2
 
-# After a restore, a job is back when it has counted so many records of so many keys.
+# Recovery ends when the job has processed this many records, spread over this many keys.
 RECORDS_AFTER_RESTORE = 1_000_000
 KEYS_AFTER_RESTORE = 1000
 
