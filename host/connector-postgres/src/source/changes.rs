@@ -82,7 +82,12 @@ impl<'a> Changes<'a> {
                 self.has_moved = false;
             }
             match message {
-                None => input.fill().await?,
+                None => {
+                    // With a backlog, reads never wait. They would use up the task's budget in each turn, so that no
+                    // status is sent, and the server would close the connection.
+                    tokio::task::yield_now().await;
+                    input.fill().await?;
+                }
                 Some(message) if message.tag == b'd' => self.handle(pgoutput::decode(&message.body)?, status).await?,
                 Some(_) => return Err(std::io::Error::other("the server has ended the replication").into()),
             }
