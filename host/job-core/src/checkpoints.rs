@@ -50,6 +50,7 @@ mod completed;
 mod completing;
 mod coordinator;
 mod default_uids;
+mod deleting;
 mod garbage;
 mod id_block;
 mod ids;

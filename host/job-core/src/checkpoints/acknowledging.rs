@@ -36,6 +36,7 @@ impl Coordinator {
             let why = format!("{} sent an invalid acknowledgement: {what}", job.task_name(task));
             return self.declined(job, ack.checkpoint, task, &why, out);
         }
+        self.delete_replaced_files(&ack, out);
         let waits = |pending: &&mut Pending| pending.awaited.contains(&task);
         let Some(pending) = self.pending.get_mut(&ack.checkpoint).filter(waits) else {
             // These files are garbage if the checkpoint was aborted, but not if it completed. A completed savepoint has

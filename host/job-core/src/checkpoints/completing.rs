@@ -6,24 +6,18 @@
 //! - A failed write of a pointer may have taken effect: the pointer is read back before anything else happens to its
 //!   checkpoint.
 
-use std::collections::BTreeSet;
-
 use millrace_protocol::TaskOrder;
-use millrace_types::{CheckpointId, ExecutionState, Failure, FailureKind, JobStatus, SnapshotKind};
+use millrace_types::{CheckpointId, ExecutionState, Failure, FailureKind, SnapshotKind};
 
 use super::acknowledging::files_of;
 use super::completed::StoredCheckpoint;
 use super::coordinator::{Coordinator, Pending, Retained, Stage};
-use super::options::Retention;
 use crate::counted::counted;
 use crate::dropped::DropReason;
 use crate::event::{Command, SnapshotLocation, WriteId};
 use crate::job::Job;
 use crate::phase::Phase;
 use crate::task::Task;
-
-/// Maximum number of files that one command deletes.
-const DELETED_FILES_MAX: usize = 10_000;
 
 impl Coordinator {
     pub(crate) fn checkpoint_stored(
@@ -227,18 +221,6 @@ impl Coordinator {
         }
     }
 
-    fn delete_unused_files(&mut self, completed: CheckpointId, out: &mut Vec<Command>) {
-        let kept = self.retained.iter().map(|kept| &kept.stored.checkpoint);
-        let mut in_use: BTreeSet<&str> =
-            kept.filter(|kept| kept.folder.is_none()).flat_map(|kept| kept.files()).collect();
-        let pending = self.pending.values().filter(|pending| pending.is_checkpoint());
-        in_use.extend(pending.flat_map(|p| p.acknowledged.values()).flat_map(|taken| files_of(&taken.snapshot)));
-        let paths = self.garbage.collect(completed, &in_use);
-        debug_assert!(paths.iter().all(|path| !in_use.contains(&**path)));
-        let deletions = paths.chunks(DELETED_FILES_MAX).map(|paths| Command::DeleteFiles { paths: paths.to_vec() });
-        out.extend(deletions);
-    }
-
     /// Aborts a checkpoint without counting a failure. Does nothing if its pointer may have been written.
     pub(crate) fn abort(&mut self, job: &mut Job, id: CheckpointId, why: &str, out: &mut Vec<Command>) {
         if self.pending.get(&id).is_none_or(Pending::is_unsettled) {
@@ -296,20 +278,6 @@ impl Coordinator {
     pub(crate) fn abort_all(&mut self, job: &mut Job, why: &str, out: &mut Vec<Command>) {
         self.give_up_checkpoints(job, why, out);
         self.not_stopped(why, out);
-    }
-
-    /// Keeps or deletes the checkpoints of a job that has ended, as its options say.
-    pub(crate) fn leave_checkpoints(&mut self, job: &Job, status: JobStatus, out: &mut Vec<Command>) {
-        let kept = match job.spec.checkpoints.retention {
-            Retention::NoExternalized => false,
-            Retention::DeleteOnCancellation => status == JobStatus::Failed,
-            Retention::RetainOnCancellation => status != JobStatus::Finished,
-        };
-        let any = job.view.checkpoints.counts.total > 0 || !self.retained.is_empty();
-        if !kept && any {
-            out.push(Command::DeleteAllCheckpoints);
-        }
-        self.stopped(out);
     }
 
     pub(crate) fn give_up_checkpoints(&mut self, job: &mut Job, why: &str, out: &mut Vec<Command>) {

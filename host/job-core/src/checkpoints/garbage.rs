@@ -9,6 +9,9 @@
 //!   task has reported it for a checkpoint above n, it is kept until such a checkpoint completes.
 //! - An attempt that starts later is restored from a retained checkpoint.
 //!
+//! While no checkpoint completes, an attempt's files are deleted once it has acknowledged a later checkpoint without them.
+//! Other attempts know them only from retained checkpoints.
+//!
 //! Savepoints and the checkpoint that a job started from have folders of their own, which are not touched. n is never a
 //! savepoint: acknowledgements of a savepoint do not show which of the job's files the tasks will refer to again.
 //!
@@ -38,10 +41,14 @@ impl Garbage {
         }
     }
 
-    /// Returns the files that can be deleted after a checkpoint has completed. Files in use leave the candidates but
-    /// are not returned. They become candidates again when their checkpoints are discarded.
-    pub fn collect(&mut self, completed: CheckpointId, in_use: &BTreeSet<&str>) -> Vec<Box<str>> {
-        let settled: Vec<_> = self.0.extract_if(.., |_, last| *last <= completed).map(|(file, _)| file).collect();
-        settled.into_iter().filter(|file| !in_use.contains(&**file)).collect()
+    /// Removes and returns the candidates whose paths begin with `prefix` and that a later checkpoint has not `named`.
+    pub fn take_replaced(&mut self, prefix: &str, later: CheckpointId, named: &BTreeSet<&str>) -> BTreeSet<Box<str>> {
+        let paths = Box::from(prefix)..format!("{prefix}{}", char::MAX).into_boxed_str();
+        self.0.extract_if(paths, |file, last| *last < later && !named.contains(&**file)).map(|(file, _)| file).collect()
+    }
+
+    /// Removes and returns the candidates that no checkpoint after a completed one has named.
+    pub fn take_settled(&mut self, completed: CheckpointId) -> BTreeSet<Box<str>> {
+        self.0.extract_if(.., |_, last| *last <= completed).map(|(file, _)| file).collect()
     }
 }

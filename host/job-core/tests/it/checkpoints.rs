@@ -8,10 +8,11 @@ use millrace_job_core::{
 };
 use millrace_protocol::{
     CheckpointAck, CheckpointDecline, OperatorSnapshot, ReaderSnapshot, SnapshotFigures, SplitPosition, SplitRequest,
-    StateBlob, StateSegment, SubtaskSnapshot, TaskOrder,
+    StateBlob, StateSegment, SubtaskSnapshot, TaskOrder, file_prefix,
 };
 use millrace_types::{
-    Alignment, AttemptId, CheckpointId, ExecutionState, FailureKind, JobStatus, KeyGroupRange, NodeId, Timestamp,
+    Alignment, AttemptId, CheckpointId, ExecutionState, Failure, FailureKind, JobStatus, KeyGroupRange, NodeId,
+    Timestamp,
 };
 
 use crate::graphs::{spec, word_count};
@@ -294,6 +295,44 @@ fn files_of_a_checkpoint_that_was_given_up_go_with_the_next_complete_one() {
     let commands = harness.complete(SECOND, &["kept"]);
     let Some(Command::DeleteFiles { paths }) = commands.last() else { panic!("{commands:?}") };
     assert_eq!(paths.iter().map(|path| &**path).collect::<Vec<_>>(), ["late", "x"]);
+}
+
+#[test]
+fn replaced_files_are_deleted_while_every_checkpoint_times_out() {
+    let mut harness = checkpointed(|spec| {
+        spec.checkpoints.timeout_ms = 500;
+        spec.checkpoints.tolerable_failures = 9;
+    });
+    let task = harness.attempt(1, 0);
+    let prefix = format!("shared/{}", file_prefix(&task));
+    harness.deadline();
+    harness.complete(FIRST, &[&prefix]);
+    let mut late = |id, prefix: &str, numbers: &[u32]| {
+        harness.deadline();
+        assert_eq!(kinds(&harness.deadline()), ["aborted"; 4]);
+        let keyed = numbers.iter().map(|number| segment(&format!("{prefix}-{number}"))).collect();
+        harness.step(ack(task, CheckpointId(id), snapshot("count", OperatorSnapshot { keyed, ..Default::default() })))
+    };
+    assert_eq!(late(2, &prefix, &[0, 2, 3]), []);
+    assert_eq!(late(3, &file_prefix(&task), &[4]), [], "a savepoint has files of its own");
+    assert_eq!(late(4, &prefix, &[5, 3]), [Command::DeleteFiles { paths: vec![format!("{prefix}-2").into()] }]);
+}
+
+#[test]
+fn a_job_that_fails_to_read_its_state_keeps_its_checkpoints() {
+    for (kind, is_deleted) in [(FailureKind::StateUnreadable, false), (FailureKind::Checkpoint, true)] {
+        let mut harness = checkpointed(|spec| {
+            spec.options.restart_strategy = RestartStrategy::FixedDelay { attempts: 0, delay_ms: 0 };
+        });
+        harness.deadline();
+        harness.complete(FIRST, &["file"]);
+        let commands = harness.report_with(harness.attempt(1, 0), ExecutionState::Failed, Some(Failure::new(kind, "")));
+        let ended: Vec<_> =
+            cancelled(&commands).into_iter().flat_map(|task| harness.report(task, ExecutionState::Canceled)).collect();
+        let (write, status) = crate::harness::persisted(&ended).unwrap();
+        assert_eq!(status, JobStatus::Failed);
+        assert_eq!(harness.written(write).contains(&Command::DeleteAllCheckpoints), is_deleted);
+    }
 }
 
 #[test]

@@ -144,9 +144,10 @@ impl Snapshots {
     /// Lets barriers reach all tasks: each seals its changes.
     fn seal(&mut self, core: &JobCore, checkpoint: CheckpointId) {
         for (attempt, files) in &mut self.attempts {
-            let name = |what: u32| format!("{SHARED_FOLDER}/{}-{what}{checkpoint}", file_prefix(attempt));
-            let mut of_savepoint = vec![name(SAVE)];
             let savepoint = self.kinds[&checkpoint] != SnapshotKind::Checkpoint;
+            let folder = if savepoint { String::new() } else { format!("{SHARED_FOLDER}/") };
+            let name = |what: u32| format!("{folder}{}-{what}{checkpoint}", file_prefix(attempt));
+            let mut of_savepoint = vec![name(SAVE)];
             let files = if savepoint { &mut of_savepoint } else { files };
             // A base replaces the files that it was merged from.
             if files.len() > 3 {

@@ -69,7 +69,7 @@ async fn find_files(folder: &StorageLocation, checkpoint: &CompletedCheckpoint) 
     let message = format!("a task has written {}, but the JobManager cannot find it there", missing.display());
     Err(failed(message).with_remedy(
         "use a folder that all processes share, or s3://bucket/prefix: for checkpoints it is the option \
-         execution.checkpointing.dir",
+         execution.checkpointing.dir. If they do share it, something else has deleted the file: put it back",
     ))
 }
 

@@ -32,6 +32,7 @@ fn line(entry: &CheckpointEntry) -> String {
     let acknowledged = format!("{}/{}", entry.num_acknowledged_subtasks, entry.num_subtasks);
     let sizes = format!("{} of {}", format_bytes(entry.checkpointed_size), format_bytes(entry.state_size));
     let what = entry.external_path.as_deref().or(entry.failure_message.as_deref()).unwrap_or_default();
+    let what = what.replace('\n', ". ");
     let kind = if entry.is_savepoint { "savepoint" } else { "checkpoint" };
     let took = span(entry.end_to_end_duration);
     format!("{:<6} {kind:<10} {:<11} {acknowledged:<9} {took:<9} {sizes:<22} {what}", entry.id, entry.status)

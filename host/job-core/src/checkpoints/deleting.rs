@@ -1,0 +1,71 @@
+//! Deletes the files that no checkpoint and no task needs. [`super::garbage`] says why that is safe.
+
+use std::collections::BTreeSet;
+
+use millrace_protocol::{CheckpointAck, SHARED_FOLDER, file_prefix};
+use millrace_types::{CheckpointId, FailureKind, JobStatus};
+
+use super::acknowledging::files_of;
+use super::coordinator::Coordinator;
+use super::options::Retention;
+use crate::event::Command;
+use crate::job::Job;
+
+/// Maximum number of files that one command deletes.
+const DELETED_FILES_MAX: usize = 10_000;
+
+impl Coordinator {
+    /// Returns the files of the job's folder that retained and pending checkpoints name.
+    fn files_in_use(&self) -> impl Iterator<Item = &str> {
+        let retained = self.retained.iter().map(|kept| &kept.stored.checkpoint).filter(|kept| kept.folder.is_none());
+        let pending = self.pending.values().filter(|pending| pending.is_checkpoint());
+        let acknowledged = pending.flat_map(|pending| pending.acknowledged.values());
+        retained.flat_map(|kept| kept.files()).chain(acknowledged.flat_map(|taken| files_of(&taken.snapshot)))
+    }
+
+    pub(super) fn delete_unused_files(&mut self, completed: CheckpointId, out: &mut Vec<Command>) {
+        let unused = self.garbage.take_settled(completed);
+        self.delete_unless_in_use(unused, out);
+    }
+
+    /// Deletes what a task has written for failed checkpoints and has replaced since. Otherwise its merges would fill
+    /// the storage for as long as checkpoints fail.
+    pub(super) fn delete_replaced_files(&mut self, ack: &CheckpointAck, out: &mut Vec<Command>) {
+        let prefix = format!("{SHARED_FOLDER}/{}-", file_prefix(&ack.attempt));
+        let named: BTreeSet<_> = files_of(&ack.snapshot).filter(|file| file.starts_with(&prefix)).collect();
+        // The acknowledgement of a savepoint names none of these files, although the task needs them.
+        if !named.is_empty() && self.pending.range(..ack.checkpoint).next().is_none() {
+            let replaced = self.garbage.take_replaced(&prefix, ack.checkpoint, &named);
+            self.delete_unless_in_use(replaced, out);
+        }
+    }
+
+    /// Files in use become candidates again when their checkpoints are discarded.
+    fn delete_unless_in_use(&self, mut paths: BTreeSet<Box<str>>, out: &mut Vec<Command>) {
+        if paths.is_empty() {
+            return;
+        }
+        for file in self.files_in_use() {
+            paths.remove(file);
+        }
+        let paths = Vec::from_iter(paths);
+        out.extend(paths.chunks(DELETED_FILES_MAX).map(|paths| Command::DeleteFiles { paths: paths.to_vec() }));
+    }
+
+    /// Keeps or deletes the checkpoints of a job that has ended.
+    pub(crate) fn leave_checkpoints(&mut self, job: &Job, status: JobStatus, out: &mut Vec<Command>) {
+        let cause = job.view.exceptions.entries.first().map(|entry| entry.failure.kind);
+        let kept = match job.spec.checkpoints.retention {
+            // One missing file must not cost all the others: its owner may be able to put it back.
+            Retention::NoExternalized => status == JobStatus::Failed && cause == Some(FailureKind::StateUnreadable),
+            Retention::DeleteOnCancellation => status == JobStatus::Failed,
+            Retention::RetainOnCancellation => status != JobStatus::Finished,
+        };
+        if kept {
+            self.delete_unused_files(CheckpointId(u64::MAX), out);
+        } else if job.view.checkpoints.counts.total > 0 || !self.retained.is_empty() {
+            out.push(Command::DeleteAllCheckpoints);
+        }
+        self.stopped(out);
+    }
+}
