@@ -216,9 +216,10 @@ impl Coordinator {
         self.pending.values().any(|pending| pending.barrier.kind == SnapshotKind::Move)
     }
 
-    /// Returns the checkpoints that a region may be restored from, oldest first.
+    /// Returns the checkpoints that a region may be restored from, oldest first. A job with checkpoints of its own
+    /// never goes back to the savepoint that it started from, which may be months old.
     pub fn ladder(&self) -> impl DoubleEndedIterator<Item = &Retained> {
-        self.start_from.iter().chain(&self.retained)
+        self.start_from.iter().filter(|_| self.retained.is_empty()).chain(&self.retained)
     }
 
     /// Returns the newest checkpoint that a region can read.

@@ -8,6 +8,7 @@ use millrace_types::{CheckpointId, FailureKind, JobStatus};
 use super::acknowledging::files_of;
 use super::coordinator::Coordinator;
 use super::options::Retention;
+use super::orphans::has_writer_ended;
 use crate::event::Command;
 use crate::job::Job;
 
@@ -24,7 +25,7 @@ impl Coordinator {
     }
 
     pub(super) fn delete_unused_files(&mut self, completed: CheckpointId, out: &mut Vec<Command>) {
-        let unused = self.garbage.take_settled(completed);
+        let unused = self.garbage.take(|_, last| last <= completed);
         self.delete_unless_in_use(unused, out);
     }
 
@@ -37,6 +38,16 @@ impl Coordinator {
         if !named.is_empty() && self.pending.range(..ack.checkpoint).next().is_none() {
             let replaced = self.garbage.take_replaced(&prefix, ack.checkpoint, &named);
             self.delete_unless_in_use(replaced, out);
+        }
+    }
+
+    /// Deletes what ended attempts have written for failed checkpoints. Otherwise a job that restarts before each first
+    /// checkpoint would leave a copy of its state each time.
+    pub(crate) fn delete_abandoned_files(&mut self, job: &Job, out: &mut Vec<Command>) {
+        // A savepoint does not show which of these files the tasks of other regions have inherited.
+        if self.retained.last().is_none_or(|newest| newest.stored.checkpoint.folder.is_none()) {
+            let abandoned = self.garbage.take(|file, _| has_writer_ended(job, file));
+            self.delete_unless_in_use(abandoned, out);
         }
     }
 

@@ -9,8 +9,8 @@
 //!   task has reported it for a checkpoint above n, it is kept until such a checkpoint completes.
 //! - An attempt that starts later is restored from a retained checkpoint.
 //!
-//! While no checkpoint completes, an attempt's files are deleted once it has acknowledged a later checkpoint without them.
-//! Other attempts know them only from retained checkpoints.
+//! While no checkpoint completes, an attempt's files are deleted once it has acknowledged a later checkpoint without them,
+//! or has ended. Other attempts know them only from retained checkpoints.
 //!
 //! Savepoints and the checkpoint that a job started from have folders of their own, which are not touched. n is never a
 //! savepoint: acknowledgements of a savepoint do not show which of the job's files the tasks will refer to again.
@@ -47,8 +47,8 @@ impl Garbage {
         self.0.extract_if(paths, |file, last| *last < later && !named.contains(&**file)).map(|(file, _)| file).collect()
     }
 
-    /// Removes and returns the candidates that no checkpoint after a completed one has named.
-    pub fn take_settled(&mut self, completed: CheckpointId) -> BTreeSet<Box<str>> {
-        self.0.extract_if(.., |_, last| *last <= completed).map(|(file, _)| file).collect()
+    /// Removes and returns the candidates that pass a test of their path and the last checkpoint that has named them.
+    pub fn take(&mut self, passes: impl Fn(&str, CheckpointId) -> bool) -> BTreeSet<Box<str>> {
+        self.0.extract_if(.., |file, last| passes(file, *last)).map(|(file, _)| file).collect()
     }
 }

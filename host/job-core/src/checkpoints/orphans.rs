@@ -10,7 +10,7 @@
 //! next listing.
 
 use millrace_protocol::writer_of;
-use millrace_types::{AttemptId, CheckpointId};
+use millrace_types::CheckpointId;
 
 use super::coordinator::Coordinator;
 use crate::event::Command;
@@ -25,16 +25,16 @@ impl Coordinator {
     }
 
     pub(crate) fn files_listed(&mut self, job: &Job, files: &[Box<str>]) {
-        let is_over = |file: &&str| writer_of(job.spec.job, file).is_some_and(|writer| self.is_over(job, &writer));
-        let left: Vec<&str> = files.iter().map(|file| &**file).filter(is_over).collect();
+        let left: Vec<&str> = files.iter().map(|file| &**file).filter(|file| has_writer_ended(job, file)).collect();
         // If a task uses one of these files for a later checkpoint, it reports the file again.
         self.garbage.note(left, CheckpointId(0));
     }
+}
 
-    /// Returns whether an attempt is older than the current attempts of its vertex.
-    fn is_over(&self, job: &Job, attempt: &AttemptId) -> bool {
-        let vertex = job.spec.graph.vertex_index(attempt.vertex);
-        let present = vertex.and_then(|at| job.view.vertices[at].subtasks.iter().map(|task| task.attempt).min());
-        present.is_some_and(|present| attempt.attempt < present)
-    }
+/// Returns whether the attempt that wrote a file is older than the current attempts of its vertex.
+pub(super) fn has_writer_ended(job: &Job, file: &str) -> bool {
+    let Some(writer) = writer_of(job.spec.job, file) else { return false };
+    let vertex = job.spec.graph.vertex_index(writer.vertex);
+    let present = vertex.and_then(|at| job.view.vertices[at].subtasks.iter().map(|task| task.attempt).min());
+    present.is_some_and(|present| writer.attempt < present)
 }

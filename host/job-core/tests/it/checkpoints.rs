@@ -298,7 +298,7 @@ fn files_of_a_checkpoint_that_was_given_up_go_with_the_next_complete_one() {
 }
 
 #[test]
-fn replaced_files_are_deleted_while_every_checkpoint_times_out() {
+fn replaced_and_abandoned_files_are_deleted_while_every_checkpoint_times_out() {
     let mut harness = checkpointed(|spec| {
         spec.checkpoints.timeout_ms = 500;
         spec.checkpoints.tolerable_failures = 9;
@@ -316,6 +316,12 @@ fn replaced_files_are_deleted_while_every_checkpoint_times_out() {
     assert_eq!(late(2, &prefix, &[0, 2, 3]), []);
     assert_eq!(late(3, &file_prefix(&task), &[4]), [], "a savepoint has files of its own");
     assert_eq!(late(4, &prefix, &[5, 3]), [Command::DeleteFiles { paths: vec![format!("{prefix}-2").into()] }]);
+
+    let commands = harness.report_with(task, ExecutionState::Failed, Some(failure("trap")));
+    let stopped: Vec<_> =
+        cancelled(&commands).into_iter().flat_map(|task| harness.report(task, ExecutionState::Canceled)).collect();
+    let paths = [3, 5].map(|number| format!("{prefix}-{number}").into()).to_vec();
+    assert!(stopped.contains(&Command::DeleteFiles { paths }), "{stopped:?}");
 }
 
 #[test]

@@ -134,6 +134,23 @@ fn what_cannot_be_read_is_passed_over_and_the_history_says_so() {
     assert!(message.contains("no checkpoint before 1 is left"), "{message}");
 }
 
+#[test]
+fn a_job_with_its_own_checkpoint_fails_rather_than_go_back_to_its_savepoint() {
+    let mut harness = checkpointed(|spec| {
+        let savepoint = CompletedCheckpoint { id: CheckpointId(1), ..saved(vec![]) };
+        let from = StoredCheckpoint { checkpoint: Arc::new(savepoint), location: "/save".into() };
+        spec.start_from = Some(StartFrom { from, allow_non_restored_state: false, claim: false });
+    });
+    harness.deadline();
+    harness.complete(CheckpointId(2), &["f"]);
+    for why in [failure("trap"), Failure::new(FailureKind::StateUnreadable, "f-0 is missing")] {
+        assert_eq!(harness.status(), JobStatus::Running);
+        let task = harness.attempt(1, 0);
+        restart(&mut harness, task, why);
+    }
+    assert_eq!(harness.status(), JobStatus::Failing);
+}
+
 fn state(parallelism: u32, subtasks: &[(u32, &str)]) -> OperatorState {
     let snapshots = subtasks.iter().map(|(subtask, name)| {
         let range = KeyGroupRange::of_subtask(*subtask, parallelism, 128);

@@ -149,7 +149,7 @@ async fn spec_of(
             return Err(Failure::new(FailureKind::Storage, reason));
         }
         Err(error) if restored.is_empty() => return Err(unreadable(error)),
-        // The job needs its initial savepoint only if none of its own checkpoints can be restored.
+        // The job needs its initial savepoint only until it has a checkpoint of its own.
         Err(error) => {
             tracing::info!(job = %submission.id, %error, "the savepoint that the job started from cannot be read");
             None
@@ -161,7 +161,7 @@ async fn spec_of(
     let inputs = JobInputs { graph, components, folder: folder.clone(), start_from, restored, lost };
     let mut spec = job_spec(options, &resumer.records, (tenant, record), inputs).map_err(unusable)?;
     let starts = match starts_of(resumer, &spec, &folder).await {
-        // As with the savepoint, the job needs these only if none of its own checkpoints can be restored.
+        // As with the savepoint, the job needs these only until it has a checkpoint of its own.
         Err(failure) if !spec.restored.is_empty() => {
             tracing::info!(job = %spec.job, %failure, "the starts of the job's sources cannot be read");
             spec.start_from = None;
