@@ -23,6 +23,7 @@ use log_fields::log_fields;
 pub(crate) use members::parse_addresses;
 use millrace_types::{LogTail, Timestamp};
 pub(crate) use native::worker_options;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -35,6 +36,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Runs a role to its end on the control plane threads.
 fn block_on<T>(role: impl Future<Output = Result<T>>) -> Result<T> {
     limit_heaps();
+    allow_open_files();
     start_logging();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(CONTROL_THREADS)
@@ -48,6 +50,16 @@ fn block_on<T>(role: impl Future<Output = Result<T>>) -> Result<T> {
     });
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     outcome
+}
+
+/// Raises the limit on open files, which is often only 1,024. Each file of state on disk stays open.
+fn allow_open_files() {
+    const OPEN_FILES_MAX: u64 = 262_144;
+
+    let limit = getrlimit(Resource::Nofile);
+    let allowed = limit.maximum.unwrap_or(u64::MAX).min(OPEN_FILES_MAX);
+    let current = limit.current.map(|current| current.max(allowed));
+    let _optional = setrlimit(Resource::Nofile, Rlimit { current, ..limit });
 }
 
 /// Limits glibc's malloc arenas. By default nearly every thread gets its own arena. After large blocks are freed, the

@@ -18,7 +18,7 @@ mod upload;
 use std::collections::VecDeque;
 
 use millrace_protocol::{CheckpointDecline, StateBlob};
-use millrace_types::{AttemptId, Failure, KeyGroupRange, Timestamp};
+use millrace_types::{AttemptId, CheckpointId, Failure, KeyGroupRange, Timestamp};
 
 pub use chain::{ChainSegment, MergePolicy, MergeTicket, SegmentChain};
 pub use event::{BlobContent, Chains, Folder, Merge, SegmentHandle, SegmentsWritten, UploadCommand, UploadInput};
@@ -70,6 +70,11 @@ impl<S> UploadCore<S> {
     /// Returns whether every snapshot is acknowledged or declined. A compaction may still run.
     pub fn is_idle(&self) -> bool {
         self.upload.is_none() && self.waiting.is_empty()
+    }
+
+    /// Returns the checkpoint or savepoint that is being written.
+    pub fn writing(&self) -> Option<CheckpointId> {
+        self.upload.as_ref().map(|upload| upload.checkpoint)
     }
 
     /// Handles an input, and appends the commands that follow from it.

@@ -80,9 +80,9 @@ impl TaskManagerOptions {
             setter: Setter::Memory(|options, bytes| options.state_disk_bytes_max = bytes),
         },
         Setting {
-            key: "state.backend.redb.cache-per-task",
+            key: "state.backend.redb.cache-size",
             default: "16 gb",
-            description: "local disk for a task's copy of state that is in S3",
+            description: "local disk for the copies of state in S3, of all tasks together",
             setter: Setter::Memory(|options, bytes| options.state_cache_bytes = bytes),
         },
         Setting {

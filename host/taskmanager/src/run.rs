@@ -27,7 +27,9 @@ mod stop;
 mod task;
 mod upgrade;
 mod uploads;
+mod waiting;
 
+pub(crate) use disk::CacheSpace;
 pub(crate) use open::TaskEnvironment;
 pub(crate) use orders::OrderBox;
 pub(crate) use source::ASSIGNMENTS_MAX;

@@ -26,7 +26,7 @@ use crate::log::TaskLogs;
 use crate::machine;
 use crate::options::TaskManagerOptions;
 use crate::prefetch::Prefetches;
-use crate::run::{TaskEnvironment, task_report};
+use crate::run::{CacheSpace, TaskEnvironment, task_report};
 use crate::slots::{EpochFence, SlotTable};
 use crate::stale::{StaleCounts, StaleReason};
 use crate::task_table::{EndedTask, TaskTable};
@@ -84,6 +84,7 @@ impl TaskManager {
         let stale = StaleCounts::default();
         let live = LiveTasks::default();
         let in_memory_max = machine::state_bytes_max();
+        let disk = disk_options(&options)?;
         let environment = TaskEnvironment {
             id: options.id.clone(),
             sandbox: sandbox.clone(),
@@ -94,8 +95,8 @@ impl TaskManager {
             allowances: Allowances::default(),
             checkpoint_storage: options.storage.clone(),
             outbound: outbound.clone(),
-            disk: disk_options(&options)?,
-            disk_cache_bytes: options.state_cache_bytes,
+            cache_space: CacheSpace::new(disk.folder.clone(), options.state_cache_bytes),
+            disk,
             state_limits: StateLimits {
                 total_bytes_max: options.state_heap_bytes_max.min(in_memory_max),
                 ..StateLimits::default()

@@ -10,6 +10,10 @@ use crate::error::TaskManagerError;
 /// long guest call does not delay the records of other tasks.
 const DATA_THREADS: usize = 1;
 
+/// Maximum number of threads for blocking work, which start as they are needed. A task's upload holds one while it waits
+/// for another, so there have to be several for each task.
+const BLOCKING_THREADS_MAX: usize = 16 * 1024;
+
 /// A runtime. Dropping it does not wait for its tasks, so it may be dropped where blocking is not allowed.
 pub(crate) struct Threads(Option<Runtime>);
 
@@ -17,6 +21,7 @@ impl Threads {
     pub(crate) fn start(name: &str, threads: usize) -> Result<Self, TaskManagerError> {
         let runtime = Builder::new_multi_thread()
             .worker_threads(threads.max(1))
+            .max_blocking_threads(BLOCKING_THREADS_MAX)
             .thread_name(name)
             .enable_all()
             .build()

@@ -58,7 +58,7 @@ async fn state_in_s3_that_exceeds_memory_and_disk_outlasts_a_kill_and_an_outage(
         "-D",
         "state.backend.redb.memory-per-task=1 mb",
         "-D",
-        "state.backend.redb.cache-per-task=4 mb",
+        "state.backend.redb.cache-size=4 mb",
     ];
     arguments.extend(stored.iter().map(String::as_str));
     let mut cluster = Processes::start(folder.path(), 1, 2, &arguments).await?;

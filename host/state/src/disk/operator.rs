@@ -46,7 +46,10 @@ impl Operator {
     pub fn restore(&mut self, segments: Vec<Segment>, home: Home) -> Result<(), SegmentError> {
         let adopt = |segment: Segment| match segment.footer.blocks.is_empty() {
             true => Ok(RunFile::new(segment, home)),
-            false => self.runs.writer.rewrite(segment, false),
+            false => {
+                segment.source.warm(0..segment.source.len());
+                self.runs.writer.rewrite(segment, false)
+            }
         };
         self.runs.add(segments.into_iter().map(adopt).collect::<Result<Vec<_>, _>>()?);
         let segments = self.runs.segments();

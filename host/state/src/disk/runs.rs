@@ -177,17 +177,22 @@ impl Runs {
         (state.merges_begun, state.merges_running) = (state.merges_begun + 1, state.merges_running + 1);
         let (number, base, chosen) = (state.merges_begun, chosen.start == 0, &mut state.runs[chosen]);
         chosen.iter_mut().for_each(|run| run.merge = Some(number));
-        let mut files = chosen.iter().flat_map(|run| &run.files);
-        let segments: Vec<_> = files.clone().map(RunFile::segment).collect();
+        let files: Vec<_> = chosen.iter().flat_map(|run| run.files.clone()).collect();
+        let segments: Vec<_> = files.iter().map(RunFile::segment).collect();
         // No checkpoint should have to upload a large file, or old entries. Other results may be gone by the next one.
         let to_job = *is_checkpointed
-            && (bytes_of(&segments) > options.memory_bytes || files.any(|file| file.home() == Home::Job));
+            && (bytes_of(&segments) > options.memory_bytes || files.iter().any(|file| file.home() == Home::Job));
         drop(state);
         let runs = Arc::clone(self);
         let merge = move || {
             let job = MergeJob { segments: &segments, base, changed: None };
             let merged = catch_unwind(AssertUnwindSafe(|| runs.writer.merge(job, to_job)));
-            runs.end_merge(number, merged.unwrap_or_else(|_| Err(SegmentError::unwritten("the merge has crashed"))));
+            let mut merged = merged.unwrap_or_else(|_| Err(SegmentError::unwritten("the merge has crashed")));
+            // A savepoint may be deleted once a checkpoint has copied it. The next try reads the copy.
+            if files.iter().zip(&segments).any(|(file, read)| file.segment().id != read.id) {
+                merged = merged.map_err(SegmentError::unwritten);
+            }
+            runs.end_merge(number, merged);
         };
         if let Err(error) = host.spawn(Box::new(merge)) {
             self.end_merge(number, Err(SegmentError::unwritten(error)));

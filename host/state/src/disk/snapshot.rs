@@ -10,6 +10,7 @@ use super::runs::Runs;
 use crate::segment::{Segment, SegmentError, SegmentSink, SegmentSummary};
 
 /// All keyed state and timers of an operator. Its functions may take long: do not call them on a task's thread.
+#[derive(Clone)]
 pub struct SealedFiles {
     pub(super) runs: Arc<Runs>,
     pub(super) files: Vec<RunFile>,
@@ -22,9 +23,14 @@ impl SealedFiles {
         let written: Result<u64, _> = self.files.iter().map(|file| file.store(&self.runs.writer)).sum();
         self.runs.refresh();
         let written = written?;
-        let name = |Segment { source, key_groups, .. }| Some(StateSegment { key_groups, blob: source.share()? });
+        let name = |Segment { source, key_groups, .. }| Some(StateSegment { key_groups, blob: source.blob()? });
         let named = self.segments().into_iter().map(name).collect::<Option<_>>();
         Ok((named.ok_or_else(|| SegmentError::unwritten("a file is not in the job's folder"))?, written))
+    }
+
+    /// Leaves the deletion of the files to the JobMaster. Call it before the checkpoint is acknowledged. Never blocks.
+    pub fn share(&self) {
+        self.segments().iter().for_each(|segment| segment.source.share());
     }
 
     fn segments(&self) -> Vec<Segment> {

@@ -39,11 +39,13 @@ pub trait SegmentSource: Send + Sync + 'static {
     /// Copies a range of a remote source to this machine, as far as there is room and it works.
     fn warm(&self, _range: Range<u64>) {}
 
-    /// Returns how a checkpoint names the segment, if it is in the job's checkpoint folder. From then on, only the
-    /// JobMaster may delete it.
-    fn share(&self) -> Option<StateBlob> {
+    /// Returns how a checkpoint names the segment, if it is in the job's checkpoint folder.
+    fn blob(&self) -> Option<StateBlob> {
         None
     }
+
+    /// Notes that the JobMaster hears of the segment. From then on, only the JobMaster may delete it.
+    fn share(&self) {}
 }
 
 /// Reads a range; all callers have checked that it lies within the segment's length.
@@ -74,7 +76,7 @@ impl SegmentSource for Bytes {
         "within the metadata"
     }
 
-    fn share(&self) -> Option<StateBlob> {
+    fn blob(&self) -> Option<StateBlob> {
         Some(StateBlob::Inline(self.clone()))
     }
 }

@@ -131,6 +131,7 @@ impl Job {
         let (mut all, mut bytes, mut needed) = (Vec::new(), 0, BTreeSet::new());
         for subtask in sealed {
             let (segments, written) = subtask.files().unwrap().checkpoint()?;
+            subtask.files().unwrap().share();
             needed.extend(segments.iter().map(|segment| segment.blob.path().unwrap().to_owned()));
             self.known.extend(needed.clone());
             all.push(segments);

@@ -102,6 +102,31 @@ fn damage_that_only_a_merge_meets_fails_the_writer() {
 }
 
 #[test]
+fn a_savepoint_that_is_deleted_after_the_first_checkpoint_fails_no_writer() {
+    let mut job = filled(40_000, 300, 20);
+    job.restart(1, Start::Foreign).unwrap();
+    job.storage.lock().waiting_max = usize::MAX;
+    (0..300).for_each(|number| job.put((key(number), 0, Vec::new())));
+    job.checkpoint();
+    while job.storage.merge(0) {}
+    assert!(job.storage.lock().warnings[0].contains("a merge of the state has failed"));
+    job.storage.lock().waiting_max = 0;
+    job.checkpoint();
+    assert_eq!(job.stored_bytes(), 0);
+}
+
+#[test]
+fn the_files_of_declined_checkpoints_are_deleted_when_they_are_replaced() {
+    let mut job = filled(400_000, 100, 100);
+    let bytes = job.stored_bytes();
+    for _ in 0..50 {
+        (0..100).for_each(|number| job.put((key(number), 1, vec![0; 100])));
+        job.seal()[0].files().unwrap().checkpoint().unwrap();
+    }
+    assert!(job.stored_bytes() < 5 * bytes);
+}
+
+#[test]
 fn the_writer_waits_for_merges_that_have_fallen_behind() {
     let mut job = Job::new(100);
     let storage = job.storage.clone();

@@ -111,9 +111,12 @@ impl SegmentSource for Object {
         self.blob.path().unwrap()
     }
 
-    fn share(&self) -> Option<StateBlob> {
-        self.is_shared.store(true, Ordering::Relaxed);
+    fn blob(&self) -> Option<StateBlob> {
         Some(self.blob.clone())
+    }
+
+    fn share(&self) {
+        self.is_shared.store(true, Ordering::Relaxed);
     }
 }
 

@@ -89,18 +89,6 @@ impl CheckpointStoreError {
         matches!(self, Self::Missing { .. } | Self::Damaged { .. } | Self::BadPath { .. })
     }
 
-    /// Returns whether the error may be transient. The state may still exist, so the job should not fall back to an
-    /// earlier checkpoint.
-    pub fn may_pass(&self) -> bool {
-        match self {
-            Self::Folder { folder: path, .. } | Self::Read { path, .. } | Self::List { path, .. } => {
-                StorageLocation::is_s3_text(path)
-            }
-            Self::Scratch { .. } | Self::Closed => true,
-            _ => false,
-        }
-    }
-
     /// Returns what to do about the error.
     pub fn remedy(&self) -> Option<&'static str> {
         Some(match self {

@@ -132,6 +132,8 @@ impl CheckpointFileWriter {
             },
             None => return Ok(()),
         };
+        // A local upload leaves its unfinished file behind if it cannot sync it.
+        let _optional = self.store.delete_unfinished(std::slice::from_ref(&self.path)).await;
         // If the server no longer knows the upload, an earlier request may have completed it.
         let in_doubt = is_in_doubt(&cause) || matches!(cause, Error::NotFound { .. });
         let found = if in_doubt { self.store.find(&self.path, self.bytes, checksum).await? } else { Found::Nothing };

@@ -4,6 +4,6 @@ mod block_cache;
 mod host;
 mod remote;
 mod stored;
-mod waiting;
 
+pub(crate) use block_cache::CacheSpace;
 pub(crate) use host::TaskDisk;

@@ -29,7 +29,7 @@ use crate::log::Level;
 use crate::run::asynchronous::{AsyncSegment, restored_rows};
 use crate::run::chain::Chain;
 use crate::run::collect::CollectLink;
-use crate::run::disk::TaskDisk;
+use crate::run::disk::{CacheSpace, TaskDisk};
 use crate::run::guest::{GuestPlan, GuestSegment};
 use crate::run::host::SegmentHost;
 use crate::run::outlet::{ChainTarget, OpenEdge, Outlet, Reader, Route};
@@ -56,7 +56,7 @@ pub(crate) struct TaskEnvironment {
     pub outbound: mpsc::Sender<ToJobManager>,
     pub disk: DiskOptions,
     /// Size of each task's cache of state that is in S3, in bytes.
-    pub disk_cache_bytes: u64,
+    pub cache_space: Arc<CacheSpace>,
     pub state_limits: StateLimits,
     pub timer_limits: TimerLimits,
     /// Copies of state on this machine's disk, if enabled.

@@ -7,12 +7,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use millrace_protocol::TaskOrder;
 use millrace_task_core::Orders;
+use millrace_types::CheckpointId;
 use tokio::sync::Notify;
 
 #[derive(Debug, Default)]
 struct Shared {
     waiting: AtomicBool,
     orders: Mutex<Orders>,
+    /// The latest orders to abort, also those that were taken.
+    aborts: Mutex<Orders>,
     arrived: Notify,
 }
 
@@ -23,12 +26,20 @@ pub(crate) struct OrderBox(Arc<Shared>);
 impl OrderBox {
     /// Adds an order.
     pub(crate) fn put(&self, order: TaskOrder) {
+        if matches!(order, TaskOrder::CheckpointAborted(_) | TaskOrder::Adopt { .. }) {
+            self.0.aborts.lock().unwrap_or_else(PoisonError::into_inner).add(order.clone());
+        }
         {
             let mut orders = self.0.orders.lock().unwrap_or_else(PoisonError::into_inner);
             orders.add(order);
             self.0.waiting.store(true, Ordering::Release);
         }
         self.0.arrived.notify_one();
+    }
+
+    /// Returns whether an incomplete checkpoint was aborted. The task may be waiting for it, and take no orders.
+    pub(crate) fn has_aborted(&self, checkpoint: CheckpointId) -> bool {
+        self.0.aborts.lock().unwrap_or_else(PoisonError::into_inner).has_aborted(checkpoint)
     }
 
     /// Puts back orders that were taken and not executed, ahead of newer ones.
@@ -68,7 +79,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
     use millrace_task_core::ORDERED_CHECKPOINTS_MAX;
-    use millrace_types::{Alignment, Barrier, CheckpointId, SnapshotKind, Timestamp};
+    use millrace_types::{Alignment, Barrier, SnapshotKind, Timestamp};
 
     fn barrier(id: u64) -> Barrier {
         Barrier {

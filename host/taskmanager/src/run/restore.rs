@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use millrace_connectors::blocking;
 use millrace_protocol::{OperatorRestore, StateBlob, StateSegment, TaskDeployment, TaskRestore};
 use millrace_state::{KeyedRestore, OperatorState, SegmentInput, SegmentSource};
 use millrace_storage::{CheckpointStoreError, StorageAccess};
@@ -27,7 +28,7 @@ pub(crate) fn folder(restore: &TaskRestore, task: &TaskDeployment) -> String {
 /// Converts an error from reading a checkpoint. The job falls back to the previous checkpoint, unless the error may be
 /// temporary.
 fn unreadable(error: &CheckpointStoreError) -> Failure {
-    let kind = if error.may_pass() { FailureKind::Checkpoint } else { FailureKind::StateUnreadable };
+    let kind = if error.is_state_lost() { FailureKind::StateUnreadable } else { FailureKind::Checkpoint };
     let failure = Failure::new(kind, error.to_string());
     match error.remedy() {
         Some(remedy) => failure.with_remedy(remedy),
@@ -97,6 +98,7 @@ pub(crate) async fn restore(
         storage: storage.clone(),
         job_folder: task.settings.checkpoints.folder.clone(),
         foreign: restore.folder.as_deref().map(Arc::from),
+        is_checkpointed: task.settings.checkpoints.periodic,
         key_groups: KeyGroupRange::of_subtask(task.attempt.subtask, vertex.parallelism, vertex.max_parallelism),
         subtask: task.attempt.subtask,
         parallelism: vertex.parallelism,
@@ -105,15 +107,15 @@ pub(crate) async fn restore(
         state,
         chains: Chains::new(),
     };
-    let restoring = tokio::task::spawn_blocking(move || restorer.restore_all(found));
-    let lost = |error| Failure::new(FailureKind::Internal, format!("restoring state was aborted: {error}"));
-    restoring.await.unwrap_or_else(|error| Err(lost(error)))
+    blocking(move || Ok(restorer.restore_all(found))).await?
 }
 
 struct Restorer {
     storage: StorageAccess,
     job_folder: String,
     foreign: Option<Arc<str>>,
+    /// Whether the job takes periodic checkpoints.
+    is_checkpointed: bool,
     key_groups: KeyGroupRange,
     subtask: u32,
     parallelism: u32,
@@ -145,15 +147,17 @@ impl Restorer {
     /// Opens segments, several at a time: each is either read in full to check it, or waits for S3.
     fn open_all(&mut self, handles: &[SegmentHandle]) -> Result<Vec<Arc<dyn SegmentSource>>, CheckpointStoreError> {
         let in_place = self.state.backend.disk().and(self.state.disk.as_deref());
-        let Self { storage, job_folder, runtime, copies, .. } = self;
+        let Self { storage, job_folder, runtime, copies, is_checkpointed, .. } = self;
         let open = |handle: &SegmentHandle| -> Result<Arc<dyn SegmentSource>, _> {
             let _context = runtime.enter();
             let Some(disk) = in_place else { return Ok(Arc::new(copies.restore(storage, handle)?)) };
-            disk.open(
-                &storage.open_at(handle.folder.as_deref().unwrap_or(job_folder))?,
-                &handle.blob,
-                handle.folder.is_some(),
-            )
+            let store = storage.open_at(handle.folder.as_deref().unwrap_or(job_folder))?;
+            // Without checkpoints the job never copies its savepoint, whose owner may delete it. An open file outlives
+            // that, but an object does not.
+            if handle.folder.is_some() && !*is_checkpointed && !store.is_local() {
+                return disk.download(&store, &handle.blob);
+            }
+            disk.open(store, &handle.blob)
         };
         let open_some = |some: &[SegmentHandle]| -> Vec<_> {
             if some.iter().filter(|handle| handle.blob.path().is_some()).count() < 2 {

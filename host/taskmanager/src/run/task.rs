@@ -15,6 +15,7 @@ use millrace_connectors::{BLOCKING_NS, thread_processor_ns};
 use millrace_protocol::{ChannelId, SplitAssignment, TaskDeployment, TaskFigures, TaskReport, ToJobManager};
 use millrace_task_core::{ChainProgress, TaskProtocol};
 use millrace_types::{AttemptId, ExecutionState, Failure, FailureKind, NodeId, TaskManagerId};
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -34,6 +35,7 @@ use crate::run::source::SourceDriver;
 use crate::run::stop::{Stop, StopSignal};
 use crate::run::upgrade::Upgrades;
 use crate::run::uploads::{TaskCopies, UploadPlan, Uploads, Writer};
+use crate::run::waiting::Waiter;
 
 /// Maximum time for removing unfinished output.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -181,15 +183,17 @@ impl Body {
         report(environment, shared, ExecutionState::Initializing).await?;
         let checkpoints = &task.settings.checkpoints;
         let copies = TaskCopies::new(environment.local_state.as_ref(), checkpoints, task.attempt);
-        let writer = Writer::new(task, environment.checkpoint_storage.clone(), copies.clone());
         let alive = watch::Sender::new(());
-        let disk = &Arc::new(TaskDisk::new(
-            environment.disk.clone(),
-            environment.disk_cache_bytes,
-            writer.clone(),
-            &alive,
-            Arc::clone(shared),
-        ));
+        let waiter = Waiter {
+            runtime: Handle::current(),
+            shared: Arc::clone(shared),
+            alive: alive.subscribe(),
+            stop: links.stop.clone(),
+        };
+        let storage = environment.checkpoint_storage.clone();
+        let writer = Writer::new(task, storage, copies.clone(), waiter, links.orders.clone());
+        let disk =
+            &Arc::new(TaskDisk::new(environment.disk.clone(), Arc::clone(&environment.cache_space), writer.clone()));
         let acknowledged = &links.acknowledged;
         let opener = || Opener {
             environment,

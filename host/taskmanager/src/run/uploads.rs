@@ -10,9 +10,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use millrace_protocol::{CheckpointAck, ToJobManager};
-use millrace_state::{MERGE_SEGMENTS_MAX, SealedSegment};
+use millrace_state::{MERGE_SEGMENTS_MAX, SealedFiles, SealedSegment};
 pub(crate) use millrace_task_core::Chains;
-use millrace_task_core::{MergePolicy, UploadCommand, UploadCore, UploadInput, UploadSpec};
+use millrace_task_core::{Folder, MergePolicy, UploadCommand, UploadCore, UploadInput, UploadSpec};
 use millrace_types::{CheckpointId, CrashPoint, CrashPoints, Failure, FailureKind};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -67,6 +67,7 @@ impl Uploads {
             core,
             writer,
             write: None,
+            unreported: Vec::new(),
             compaction: None,
             copies: plan.copies,
             outbound: plan.outbound,
@@ -115,6 +116,8 @@ struct Worker {
     core: UploadCore<SealedSegment>,
     writer: Writer,
     write: Option<Running>,
+    /// The state on disk of the checkpoint that is being written.
+    unreported: Vec<SealedFiles>,
     compaction: Option<Running>,
     copies: TaskCopies,
     outbound: mpsc::Sender<ToJobManager>,
@@ -150,23 +153,29 @@ impl Worker {
 
     /// Executes a command, or starts to. Returns an error only if the task cannot continue.
     async fn execute(&mut self, command: UploadCommand<SealedSegment>) -> Result<(), Failure> {
+        let writer = self.writer.of(self.core.writing());
         match command {
             UploadCommand::WriteSegments { folder, segments } => {
-                self.write = Some(Box::pin(self.writer.clone().segments(folder, segments)));
+                self.write = Some(Box::pin(writer.segments(folder, segments)));
             }
             UploadCommand::WriteFiles { folder, state } => {
-                self.write = Some(Box::pin(self.writer.clone().files(folder, state)));
+                self.unreported.extend(state.files().filter(|_| folder == Folder::Job).cloned());
+                self.write = Some(Box::pin(writer.files(folder, state)));
             }
             UploadCommand::WriteBlob { folder, content } => {
-                self.write = Some(Box::pin(self.writer.clone().content(folder, content)));
+                self.write = Some(Box::pin(writer.content(folder, content)));
             }
-            UploadCommand::Compact(merge) => self.compaction = Some(Box::pin(self.writer.clone().compact(merge))),
+            UploadCommand::Compact(merge) => self.compaction = Some(Box::pin(writer.compact(merge))),
             UploadCommand::Acknowledge(ack) => {
+                self.unreported.drain(..).for_each(|files| files.share());
                 self.keep_copies(&ack);
                 self.crash_points.pass(CrashPoint::Prepared);
                 self.report(ToJobManager::CheckpointAcknowledged(ack)).await;
             }
-            UploadCommand::Decline(decline) => self.report(ToJobManager::CheckpointDeclined(decline)).await,
+            UploadCommand::Decline(decline) => {
+                self.unreported.clear();
+                self.report(ToJobManager::CheckpointDeclined(decline)).await;
+            }
             UploadCommand::Warn(text) => self.shared.line(Level::Warn, "", &text),
             UploadCommand::Fail(failure) => return Err(failure),
         }

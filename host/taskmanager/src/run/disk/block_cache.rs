@@ -6,12 +6,51 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use lru::LruCache;
 
 /// A request for less takes S3 about as long.
 pub(super) const BLOCK_BYTES: u64 = 64 * 1024;
+
+/// The local disk that the caches of all tasks share in equal parts.
+#[derive(Debug)]
+pub(crate) struct CacheSpace {
+    folder: PathBuf,
+    bytes_max: u64,
+    caches: Mutex<Vec<Weak<BlockCache>>>,
+}
+
+impl CacheSpace {
+    pub fn new(folder: PathBuf, bytes_max: u64) -> Arc<Self> {
+        Arc::new(Self { folder, bytes_max, caches: Mutex::default() })
+    }
+
+    /// Returns a cache that has no room until the space is divided again.
+    pub(super) fn add_cache(&self) -> Arc<BlockCache> {
+        let cache = Arc::new(BlockCache {
+            folder: self.folder.clone(),
+            slots_max: AtomicU64::new(0),
+            slots: Mutex::new(Slots { file: None, used: LruCache::unbounded(), free: Vec::new() }),
+            files: AtomicU64::new(0),
+        });
+        self.caches.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::downgrade(&cache));
+        cache
+    }
+
+    /// Resizes the caches. They leave as much of the disk free as they take, since a task fails if it cannot write its
+    /// changes there. Blocks.
+    pub(super) fn divide(&self) {
+        let mut known = self.caches.lock().unwrap_or_else(PoisonError::into_inner);
+        known.retain(|cache| cache.strong_count() > 0);
+        let caches: Vec<_> = known.iter().filter_map(Weak::upgrade).collect();
+        let taken: u64 = caches.iter().map(|cache| cache.slots().count() * BLOCK_BYTES).sum();
+        let free =
+            rustix::fs::statvfs(&self.folder).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        let slots = self.bytes_max.min(taken.midpoint(free)) / BLOCK_BYTES;
+        caches.iter().for_each(|cache| cache.resize(slots / caches.len() as u64));
+    }
+}
 
 #[derive(Debug)]
 struct Slots {
@@ -22,18 +61,34 @@ struct Slots {
     free: Vec<u64>,
 }
 
+impl Slots {
+    fn count(&self) -> u64 {
+        (self.used.len() + self.free.len()) as u64
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct BlockCache {
     folder: PathBuf,
-    slots_max: u64,
+    slots_max: AtomicU64,
     slots: Mutex<Slots>,
     files: AtomicU64,
 }
 
 impl BlockCache {
-    pub fn new(folder: PathBuf, bytes_max: u64) -> Arc<Self> {
-        let slots = Mutex::new(Slots { file: None, used: LruCache::unbounded(), free: Vec::new() });
-        Arc::new(Self { folder, slots_max: bytes_max / BLOCK_BYTES, slots, files: AtomicU64::new(0) })
+    fn resize(&self, slots_max: u64) {
+        let mut slots = self.slots();
+        self.slots_max.store(slots_max, Ordering::Relaxed);
+        if slots.count() <= slots_max {
+            return;
+        }
+        let Slots { file, used, free } = &mut *slots;
+        let beyond: Vec<_> = used.iter().filter(|(_, (slot, _))| *slot >= slots_max).map(|(block, _)| *block).collect();
+        for (_, count) in beyond.iter().filter_map(|block| used.pop(block)) {
+            count.fetch_sub(1, Ordering::Relaxed);
+        }
+        free.retain(|slot| *slot < slots_max);
+        let _optional = file.as_ref().map(|file| file.set_len(slots_max * BLOCK_BYTES));
     }
 
     pub fn add_file(self: &Arc<Self>) -> CachedFile {
@@ -63,7 +118,7 @@ impl CachedFile {
 
     /// Returns how many blocks of all files the cache can hold.
     pub fn capacity(&self) -> u64 {
-        self.cache.slots_max
+        self.cache.slots_max.load(Ordering::Relaxed)
     }
 
     pub fn has_room(&self) -> bool {
@@ -141,14 +196,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_read_misses_or_has_the_bytes_of_its_own_file() {
-        let (cache, mut random, mut hits) =
-            (BlockCache::new(std::env::temp_dir(), 5 * BLOCK_BYTES), StdRng::seed_from_u64(1), 0);
+    fn a_read_misses_or_has_the_bytes_of_its_own_file_while_other_tasks_come_and_go() {
+        let space = CacheSpace::new(std::env::temp_dir(), 6 * BLOCK_BYTES);
+        let cache = space.add_cache();
+        let mut random = StdRng::seed_from_u64(1);
+        let mut hits = 0;
         let mut contents = [(); 2].map(|()| vec![0; 4 * BLOCK_BYTES as usize - 99]);
         contents.iter_mut().for_each(|content| random.fill_bytes(content));
         let mut files = [cache.add_file(), cache.add_file()];
         for step in 0..1_000 {
             let (at, block) = (random.random_range(0..2), random.random_range(0..4));
+            let other = (step % 70 > 60).then(|| space.add_cache());
+            space.divide();
             if step % 50 == 0 {
                 files[at] = cache.add_file();
             }
@@ -163,8 +222,9 @@ mod tests {
                 hits += 1;
             }
             assert_eq!(file.count(), (0..4).filter(|block| file.has(*block)).count() as u64);
+            let file_bytes = cache.slots().file.as_ref().unwrap().metadata().unwrap().len();
+            assert!(file_bytes <= BLOCK_BYTES * if other.is_some() { 3 } else { 6 });
         }
         assert!((100..900).contains(&hits), "{hits}");
-        assert!(cache.slots().file.as_ref().unwrap().metadata().unwrap().len() <= 5 * BLOCK_BYTES);
     }
 }

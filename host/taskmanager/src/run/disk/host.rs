@@ -1,25 +1,24 @@
 //! A task's side of the disk backend.
 
-use std::cell::Cell;
 use std::io;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use millrace_connectors::thread_processor_ns;
 use millrace_protocol::StateBlob;
 use millrace_state::{DiskHost, DiskOptions, Producer, SegmentError, SegmentSource};
 use millrace_storage::{CheckpointStore, CheckpointStoreError};
 use millrace_task_core::Folder;
-use tokio::runtime::Handle;
-use tokio::sync::{mpsc, watch};
+use millrace_types::STATE_DISK_OPTION;
+use tokio::sync::mpsc;
 
-use super::block_cache::{BLOCK_BYTES, BlockCache, CachedFile};
+use super::block_cache::{BLOCK_BYTES, BlockCache, CacheSpace, CachedFile};
 use super::remote::RemoteFile;
 use super::stored::{Content, StoredSegment};
-use super::waiting::Waiter;
 use crate::log::Level;
-use crate::run::shared::{TaskShared, wall_clock_ms};
+use crate::run::shared::wall_clock_ms;
 use crate::run::uploads::{BlobReader, Writer, io_error};
+use crate::run::waiting::Waiter;
 
 /// Maximum number of chunks between the producer of a file and its upload.
 const CHUNKS_MAX: usize = 8;
@@ -27,71 +26,85 @@ const CHUNKS_MAX: usize = 8;
 /// Beside a busy task, a merge gets about a quarter of the processor.
 const MERGE_NICENESS: i32 = 5;
 
-thread_local! {
-    /// On a background thread: its processor time that the task was charged for, in nanoseconds.
-    static CHARGED_NS: Cell<Option<u64>> = const { Cell::new(None) };
-}
-
 #[derive(Debug)]
 pub(crate) struct TaskDisk {
     pub options: DiskOptions,
     writer: Writer,
-    cache: Arc<BlockCache>,
     waiter: Waiter,
-    shared: Arc<TaskShared>,
+    cache_space: Arc<CacheSpace>,
+    /// Only a task that has files in S3 takes a share of the space.
+    cache: OnceLock<Arc<BlockCache>>,
+    downloaded_bytes: AtomicU64,
 }
 
 impl TaskDisk {
-    /// All its work and waiting ends when `alive` is dropped.
-    pub fn new(
-        options: DiskOptions,
-        cache_bytes: u64,
-        writer: Writer,
-        alive: &watch::Sender<()>,
-        shared: Arc<TaskShared>,
-    ) -> Self {
-        let waiter = Waiter { runtime: Handle::current(), alive: alive.subscribe() };
-        Self { cache: BlockCache::new(options.folder.clone(), cache_bytes), options, writer, waiter, shared }
+    pub fn new(options: DiskOptions, cache_space: Arc<CacheSpace>, writer: Writer) -> Self {
+        let waiter = writer.waiter.clone();
+        Self { options, writer, waiter, cache_space, cache: OnceLock::new(), downloaded_bytes: AtomicU64::new(0) }
     }
 
-    /// Opens a segment of a checkpoint or savepoint. Blocks.
-    ///
-    /// The owner of a foreign segment may delete it at any time. An open file outlives that, but an object does not,
-    /// so it is downloaded.
+    /// Opens a segment of a checkpoint or savepoint where it is. Blocks.
     pub fn open(
+        &self,
+        store: CheckpointStore,
+        blob: &StateBlob,
+    ) -> Result<Arc<dyn SegmentSource>, CheckpointStoreError> {
+        let source = self.source(store, blob.clone(), None, true)?;
+        source.prefetch(&[0..1, source.len().saturating_sub(BLOCK_BYTES)..source.len()]);
+        Ok(source)
+    }
+
+    /// Copies a segment from S3 to this machine. Blocks.
+    pub fn download(
         &self,
         store: &CheckpointStore,
         blob: &StateBlob,
-        is_foreign: bool,
     ) -> Result<Arc<dyn SegmentSource>, CheckpointStoreError> {
-        if is_foreign && !store.is_local() {
-            return Ok(Arc::new(BlobReader::open(store, blob)?));
+        let refused =
+            |cause| CheckpointStoreError::Scratch { folder: self.options.folder.display().to_string(), cause };
+        self.waiter.check().map_err(refused)?;
+        let earlier_bytes = self.downloaded_bytes.fetch_add(blob.byte_len(), Ordering::Relaxed);
+        if earlier_bytes.saturating_add(blob.byte_len()) > self.options.disk_bytes_max {
+            let why =
+                format!("the files exceed {STATE_DISK_OPTION}; a job with periodic checkpoints leaves them in S3");
+            return Err(refused(io::Error::other(why)));
         }
-        let source = self.source(store.clone(), blob.clone(), self.cache.add_file(), true)?;
-        source.prefetch(&[0..1, source.len().saturating_sub(BLOCK_BYTES)..source.len()]);
-        Ok(source)
+        Ok(Arc::new(BlobReader::open(store, blob)?))
+    }
+
+    fn add_cached_file(&self) -> CachedFile {
+        let cache = self.cache.get_or_init(|| self.cache_space.add_cache());
+        self.cache_space.divide();
+        cache.add_file()
     }
 
     fn source(
         &self,
         store: CheckpointStore,
         blob: StateBlob,
-        cached: CachedFile,
+        cached: Option<CachedFile>,
         is_shared: bool,
     ) -> Result<Arc<dyn SegmentSource>, CheckpointStoreError> {
         let (path, bytes) = match &blob {
             StateBlob::Inline(bytes) => return Ok(Arc::new(bytes.clone())),
             StateBlob::File { path, bytes, .. } => (path.as_str(), *bytes),
         };
-        let (name, waiter, shared) = (store.full_name(path), self.waiter.clone(), Arc::clone(&self.shared));
+        let name = store.full_name(path);
         let content = match store.open_in_place(path, bytes)? {
-            Some(file) => Content::Local(BlobReader::File { file: file.into(), name: name.clone() }),
-            None => {
-                Content::Remote(RemoteFile { store: store.clone(), path: path.into(), bytes, cached, waiter, shared })
-            }
+            Some(file) => Content::InFolder {
+                is_on_network: file.is_on_network(),
+                file: BlobReader::File { file: file.into(), name: name.clone() },
+            },
+            None => Content::Remote(RemoteFile {
+                store: store.clone(),
+                path: path.into(),
+                bytes,
+                cached: cached.unwrap_or_else(|| self.add_cached_file()),
+                waiter: self.waiter.clone(),
+            }),
         };
-        let (is_shared, runtime) = (is_shared.into(), self.waiter.runtime.clone());
-        Ok(Arc::new(StoredSegment { content, blob, name, is_shared, store, runtime }))
+        let runtime = self.waiter.runtime.clone();
+        Ok(Arc::new(StoredSegment { content, blob, name, is_shared: is_shared.into(), store, runtime }))
     }
 }
 
@@ -126,9 +139,11 @@ impl DiskHost for TaskDisk {
             self.writer.place(&Folder::Job).map_err(|failure| SegmentError::unwritten(failure.message))?;
         let (chunks, received) = mpsc::channel(CHUNKS_MAX);
         let uploading = self.waiter.spawn(upload(store.clone(), path, self.writer.inline_bytes_max, received));
-        let (cached, mut uncached, mut block) = (self.cache.add_file(), Vec::new(), 0);
+        let cached = (!store.is_local()).then(|| self.add_cached_file());
+        let mut uncached = Vec::new();
+        let mut block = 0;
         let produced = produce(&mut |chunk| {
-            if !store.is_local() {
+            if let Some(cached) = &cached {
                 uncached.extend_from_slice(&chunk);
                 let whole = uncached.len() as u64 / BLOCK_BYTES;
                 cached.insert(block, uncached.drain(..(whole * BLOCK_BYTES) as usize).as_slice());
@@ -136,7 +151,9 @@ impl DiskHost for TaskDisk {
             }
             chunks.blocking_send(Some(chunk)).map_err(io::Error::other)
         });
-        cached.insert(block, &uncached);
+        if let Some(cached) = &cached {
+            cached.insert(block, &uncached);
+        }
         let produced = produced.and_then(|()| chunks.blocking_send(None).map_err(SegmentError::unwritten));
         drop(chunks);
         // The upload's error comes first: the producer has only seen the channel close.
@@ -146,27 +163,19 @@ impl DiskHost for TaskDisk {
     }
 
     fn spawn(&self, work: Box<dyn FnOnce() + Send>) -> io::Result<()> {
+        let waiter = self.waiter.clone();
         let run = move || {
             // Only on Linux does each thread have its own priority.
             if cfg!(target_os = "linux") {
                 let _optional = rustix::process::setpriority_process(None, MERGE_NICENESS);
             }
-            CHARGED_NS.set(Some(0));
-            work();
+            waiter.charged(work);
         };
         std::thread::Builder::new().name("state-merge".to_owned()).spawn(run).map(drop)
     }
 
     fn pace(&self) -> io::Result<()> {
-        let Some(charged_ns) = CHARGED_NS.get() else { return self.waiter.check() };
-        let ns = thread_processor_ns().saturating_sub(charged_ns);
-        CHARGED_NS.set(Some(charged_ns + ns));
-        self.shared.charge_processor(ns);
-        let Some(until) = self.shared.allowance.pause_until() else { return self.waiter.check() };
-        self.waiter.wait(async move {
-            tokio::time::sleep_until(until).await;
-            Ok(())
-        })
+        self.waiter.pace()
     }
 
     fn now_ms(&self) -> i64 {
@@ -174,6 +183,6 @@ impl DiskHost for TaskDisk {
     }
 
     fn warn(&self, text: &str) {
-        self.shared.line(Level::Warn, "", text);
+        self.waiter.shared.line(Level::Warn, "", text);
     }
 }

@@ -12,10 +12,9 @@ use millrace_storage::CheckpointStore;
 use tokio::time::Instant;
 
 use super::block_cache::{BLOCK_BYTES, CachedFile};
-use super::waiting::Waiter;
 use crate::log::Level;
-use crate::run::shared::TaskShared;
 use crate::run::uploads::io_error;
+use crate::run::waiting::Waiter;
 
 /// Maximum number of a read's requests at a time.
 const REQUESTS_MAX: usize = 32;
@@ -37,7 +36,6 @@ pub(super) struct RemoteFile {
     pub bytes: u64,
     pub cached: CachedFile,
     pub waiter: Waiter,
-    pub shared: Arc<TaskShared>,
 }
 
 fn blocks_of(bytes: &Range<u64>) -> Range<u64> {
@@ -51,13 +49,15 @@ impl RemoteFile {
 
     /// Fetches blocks, and tries again for at most `patience`.
     fn fetch(&self, blocks: Range<u64>, patience: Duration) -> impl Future<Output = io::Result<(u64, Bytes)>> + use<> {
-        let (store, path, bytes, shared) =
-            (self.store.clone(), Arc::clone(&self.path), self.bytes, Arc::clone(&self.shared));
+        let store = self.store.clone();
+        let path = Arc::clone(&self.path);
+        let bytes = self.bytes;
+        let shared = Arc::clone(&self.waiter.shared);
         async move {
             let (began, range) = (Instant::now(), blocks.start * BLOCK_BYTES..bytes.min(blocks.end * BLOCK_BYTES));
             loop {
                 match store.read_range(&path, bytes, range.clone()).await {
-                    Err(error) if error.may_pass() && began.elapsed() < patience => {
+                    Err(error) if !error.is_state_lost() && began.elapsed() < patience => {
                         shared.line(Level::Warn, "", &format!("the task waits for the storage of its state: {error}"));
                         tokio::time::sleep(RETRY_PAUSE).await;
                     }

@@ -1,4 +1,4 @@
-//! A segment in the job's checkpoint folder that a task reads in place.
+//! A segment of a checkpoint or savepoint that a task reads in place.
 
 use std::io;
 use std::ops::Range;
@@ -14,7 +14,7 @@ use super::remote::RemoteFile;
 use crate::run::uploads::BlobReader;
 
 pub(super) enum Content {
-    Local(BlobReader),
+    InFolder { file: BlobReader, is_on_network: bool },
     Remote(RemoteFile),
 }
 
@@ -35,7 +35,7 @@ impl SegmentSource for StoredSegment {
 
     fn read_at(&self, offset: u64, len: usize) -> io::Result<Bytes> {
         match &self.content {
-            Content::Local(file) => file.read_at(offset, len),
+            Content::InFolder { file, .. } => file.read_at(offset, len),
             Content::Remote(file) => file.read_at(offset, len),
         }
     }
@@ -45,7 +45,10 @@ impl SegmentSource for StoredSegment {
     }
 
     fn is_remote(&self) -> bool {
-        matches!(&self.content, Content::Remote(file) if !file.is_cached())
+        match &self.content {
+            Content::InFolder { is_on_network, .. } => *is_on_network,
+            Content::Remote(file) => !file.is_cached(),
+        }
     }
 
     fn prefetch(&self, ranges: &[Range<u64>]) {
@@ -60,9 +63,12 @@ impl SegmentSource for StoredSegment {
         }
     }
 
-    fn share(&self) -> Option<StateBlob> {
-        self.is_shared.store(true, Ordering::Relaxed);
+    fn blob(&self) -> Option<StateBlob> {
         Some(self.blob.clone())
+    }
+
+    fn share(&self) {
+        self.is_shared.store(true, Ordering::Relaxed);
     }
 }
 

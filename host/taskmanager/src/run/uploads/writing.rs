@@ -1,5 +1,6 @@
 //! Writes segments and other parts of a snapshot, on threads that may block.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,15 +11,17 @@ use millrace_state::{
 };
 use millrace_storage::{CheckpointStore, CheckpointStoreError, StorageAccess};
 use millrace_task_core::{BlobContent, ChainSegment, Folder, Merge, SegmentHandle, SegmentsWritten, UploadInput};
-use millrace_types::{Failure, FailureKind, KeyGroupRange};
+use millrace_types::{CheckpointId, Failure, FailureKind, KeyGroupRange};
 use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 
 use super::blob::BlobWriter;
 use super::copies::TaskCopies;
 use super::reading::open_segment;
+use crate::run::orders::OrderBox;
 use crate::run::overtaken;
 use crate::run::shared::wall_clock_ms;
+use crate::run::waiting::Waiter;
 
 /// Writes files for one task. Clones write for the same task.
 #[derive(Debug, Clone)]
@@ -32,6 +35,10 @@ pub(crate) struct Writer {
     pub inline_bytes_max: usize,
     pub key_groups: KeyGroupRange,
     max_parallelism: u32,
+    pub waiter: Waiter,
+    orders: OrderBox,
+    /// The checkpoint or savepoint that this clone writes.
+    checkpoint: Option<CheckpointId>,
 }
 
 /// Returns the failure for a blocking thread that crashed, or ended with the runtime.
@@ -44,7 +51,13 @@ fn failed(error: &CheckpointStoreError) -> Failure {
 }
 
 impl Writer {
-    pub(crate) fn new(task: &TaskDeployment, storage: StorageAccess, copies: TaskCopies) -> Self {
+    pub(crate) fn new(
+        task: &TaskDeployment,
+        storage: StorageAccess,
+        copies: TaskCopies,
+        waiter: Waiter,
+        orders: OrderBox,
+    ) -> Self {
         let TaskDeployment { attempt, vertex, settings, .. } = task;
         Self {
             storage,
@@ -55,7 +68,23 @@ impl Writer {
             inline_bytes_max: settings.checkpoints.inline_bytes_max as usize,
             key_groups: KeyGroupRange::of_subtask(attempt.subtask, vertex.parallelism, vertex.max_parallelism),
             max_parallelism: vertex.max_parallelism,
+            waiter,
+            orders,
+            checkpoint: None,
         }
+    }
+
+    pub(super) fn of(&self, checkpoint: Option<CheckpointId>) -> Self {
+        Self { checkpoint, ..self.clone() }
+    }
+
+    /// Ends the work on an aborted savepoint, for which the next checkpoints would wait. They need what an aborted
+    /// checkpoint writes.
+    fn pace(&self, folder: &Folder) -> io::Result<()> {
+        if *folder != Folder::Job && self.checkpoint.is_some_and(|savepoint| self.orders.has_aborted(savepoint)) {
+            return Err(io::Error::other("the savepoint was aborted"));
+        }
+        self.waiter.pace()
     }
 
     /// Opens a folder and returns the path of its next file. Blocks.
@@ -87,7 +116,7 @@ impl Writer {
             Folder::Savepoint(_) => TaskCopies::none(),
         };
         let mut blob = BlobWriter::new(&store, runtime, path, self.inline_bytes_max, copies);
-        if let Err(error) = produce(&mut |chunk| blob.append(chunk)) {
+        if let Err(error) = produce(&mut |chunk| self.pace(folder).and_then(|()| blob.append(chunk))) {
             let unreadable = || Failure::new(FailureKind::Checkpoint, error.to_string());
             return Err(blob.failure().map_or_else(unreadable, |error| failed(&error)));
         }
@@ -99,6 +128,15 @@ impl Writer {
         let writer = self.clone();
         let runtime = Handle::current();
         tokio::task::spawn_blocking(move || work(writer, &runtime))
+    }
+
+    /// Runs work that may write all state again. It counts as the tenant's.
+    async fn charged<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self, &Handle) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let working = self.blocking(|writer, runtime| writer.waiter.charged(|| work(&writer, runtime)));
+        working.await.unwrap_or_else(|error| Err(lost(&error)))
     }
 
     /// Writes segments in order, up to the first that fails.
@@ -134,21 +172,30 @@ impl Writer {
 
     /// Writes state that is on disk: its new files to the job's folder, or all of it to a savepoint.
     pub(super) async fn files(self, folder: Folder, state: SealedSegment) -> UploadInput<SealedSegment> {
-        let work = move |writer: Self, runtime: &Handle| {
+        let work = move |writer: &Self, runtime: &Handle| {
             let files = state.files().ok_or_else(|| Failure::new(FailureKind::Internal, "the state is not on disk"))?;
             if folder == Folder::Job {
                 return files.checkpoint().map_err(|error| Failure::new(FailureKind::Checkpoint, error.to_string()));
             }
-            let write = |key_groups| {
-                writer
-                    .blob(&folder, runtime, |sink| files.write(key_groups, sink))
-                    .map(|blob| StateSegment { key_groups, blob })
-            };
-            let segments = files.parts().map(write).collect::<Result<Vec<_>, _>>()?;
+            let mut segments = Vec::new();
+            for key_groups in files.parts() {
+                let written = writer.blob(&folder, runtime, |sink| files.write(key_groups, sink));
+                let blob = written.inspect_err(|_| writer.discard(&folder, &segments, runtime))?;
+                segments.push(StateSegment { key_groups, blob });
+            }
             let bytes = segments.iter().map(|segment| segment.blob.byte_len()).sum();
             Ok((segments, bytes))
         };
-        UploadInput::FilesWritten(self.blocking(work).await.unwrap_or_else(|error| Err(lost(&error))))
+        UploadInput::FilesWritten(self.charged(work).await)
+    }
+
+    /// Tries to delete the finished files of a savepoint that has failed. Blocks.
+    fn discard(&self, folder: &Folder, segments: &[StateSegment], runtime: &Handle) {
+        if let Folder::Savepoint(folder) = folder
+            && let Ok(store) = self.storage.open_at(folder)
+        {
+            let _optional = runtime.block_on(store.delete(segments.iter().filter_map(|segment| segment.blob.path())));
+        }
     }
 
     /// Writes one blob of a snapshot.
@@ -179,8 +226,7 @@ impl Writer {
 
     /// Merges segments into one in the given folder.
     async fn merge(&self, folder: Folder, Merge { segments, base }: Merge) -> Result<StateBlob, Failure> {
-        let work = move |writer: Self, runtime: &Handle| writer.merge_blocking(&folder, segments, base, runtime);
-        self.blocking(work).await.unwrap_or_else(|error| Err(lost(&error)))
+        self.charged(move |writer, runtime| writer.merge_blocking(&folder, segments, base, runtime)).await
     }
 
     fn merge_blocking(
