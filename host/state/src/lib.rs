@@ -40,6 +40,7 @@ mod operator_state;
 mod packed;
 mod registry;
 mod sealed;
+mod search;
 mod segment;
 mod store;
 mod timer;

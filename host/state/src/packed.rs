@@ -3,24 +3,28 @@
 //!
 //! Invariant: no branch and no leaf is empty.
 
+mod children;
 mod leaf;
 
+use crate::key::Key;
+use crate::search::compare;
+use children::Children;
 use leaf::Leaf;
 pub(crate) use leaf::PackedEntry;
 
 /// A branch with this many leaves is split.
-const LEAVES_MAX: usize = if cfg!(test) { 4 } else { 128 };
+const LEAVES_MAX: usize = if cfg!(test) { 4 } else { 64 };
 
 #[derive(Debug)]
 struct Branch {
-    leaves: Vec<Leaf>,
+    leaves: Children<Leaf>,
     /// False only if no entry is marked.
     has_marks: bool,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct PackedMap {
-    branches: Vec<Branch>,
+    branches: Children<Branch>,
 }
 
 impl PackedMap {
@@ -31,8 +35,8 @@ impl PackedMap {
     /// Returns the branch and the leaf that a key belongs in; `None` if the map is empty.
     #[inline]
     fn locate(&self, key: &[u8]) -> Option<(usize, usize)> {
-        let branch = self.branches.get(1..)?.partition_point(|branch| branch.leaves[0].bound() <= key);
-        Some((branch, self.branches[branch].leaves[1..].partition_point(|leaf| leaf.bound() <= key)))
+        let branch = self.branches.position(key);
+        Some((branch, self.branches.get(branch)?.leaves.position(key)))
     }
 
     #[inline]
@@ -54,25 +58,26 @@ impl PackedMap {
     #[inline]
     fn write(&mut self, entry: PackedEntry<'_>, appends: bool) -> Option<usize> {
         let Some((branch, leaf)) = self.locate(entry.key) else {
-            self.branches.push(Branch { leaves: vec![Leaf::new(entry)], has_marks: entry.is_marked });
+            self.branches =
+                Children::new(Branch { leaves: Children::new(Leaf::new(entry)), has_marks: entry.is_marked });
             return None;
         };
         let Branch { leaves, has_marks } = &mut self.branches[branch];
         *has_marks |= entry.is_marked;
         let old_len = leaves[leaf].write(entry, appends);
         if let Some(upper) = leaves[leaf].split_if_full() {
-            self.insert_leaf(branch, leaf + 1, upper);
+            self.insert_leaf(branch, leaf, upper);
         }
         old_len
     }
 
-    fn insert_leaf(&mut self, branch: usize, at: usize, leaf: Leaf) {
+    fn insert_leaf(&mut self, branch: usize, after: usize, leaf: Leaf) {
         let Branch { leaves, has_marks } = &mut self.branches[branch];
-        leaves.insert(at, leaf);
+        leaves.insert_after(after, Key::from(leaf.entry(0).key), leaf);
         if leaves.len() >= LEAVES_MAX {
-            let upper = Branch { leaves: leaves.split_off(LEAVES_MAX / 2), has_marks: *has_marks };
-            leaves.shrink_to_fit();
-            self.branches.insert(branch + 1, upper);
+            let (bound, leaves) = leaves.split();
+            let upper = Branch { leaves, has_marks: *has_marks };
+            self.branches.insert_after(branch, bound, upper);
         }
     }
 
@@ -81,12 +86,12 @@ impl PackedMap {
     pub fn load(&mut self, key: &[u8], value: &[u8]) -> Option<usize> {
         let entry = PackedEntry { key, value, is_marked: false };
         let last = self.branches.last_mut().and_then(|branch| branch.leaves.last_mut());
-        let Some(last) = last.filter(|last| last.entry(last.len() - 1).key < key) else {
+        let Some(last) = last.filter(|last| compare(last.entry(last.len() - 1).key, key).is_lt()) else {
             return self.write(entry, false);
         };
         if let Some(next) = last.push(entry) {
             let branch = self.branches.len() - 1;
-            self.insert_leaf(branch, self.branches[branch].leaves.len(), next);
+            self.insert_leaf(branch, self.branches[branch].leaves.len() - 1, next);
         }
         None
     }
@@ -129,7 +134,7 @@ impl PackedMap {
 
     /// Visits the marked entries in order, and removes their marks.
     pub fn take_marks(&mut self, mut visit: impl FnMut(PackedEntry<'_>)) {
-        for branch in &mut self.branches {
+        for branch in self.branches.iter_mut() {
             if std::mem::take(&mut branch.has_marks) {
                 branch.leaves.iter_mut().for_each(|leaf| leaf.take_marks(&mut visit));
             }

@@ -1,11 +1,14 @@
 //! A few neighbouring entries of a packed map, in one buffer.
 
-use crate::key::Key;
+use crate::search::{compare, preload};
 
 /// A leaf is split when it has this many entries or bytes. So a long value soon has a leaf of its own, where it grows
 /// in place.
 const ENTRIES_MAX: usize = 64;
 const BYTES_MAX: usize = 8 * 1024;
+
+/// A search preloads a buffer up to this length. Most of a longer one is values.
+const PRELOADED_BYTES_MAX: usize = 2048;
 
 /// The bit of a value's length that holds the mark. Entries are much shorter than 2 GiB.
 const MARK: u32 = 1 << 31;
@@ -41,7 +44,6 @@ impl Slot {
 
 #[derive(Debug)]
 pub(super) struct Leaf {
-    bound: Key,
     /// In the order of the keys.
     slots: Vec<Slot>,
     bytes: Vec<u8>,
@@ -53,20 +55,13 @@ pub(super) struct Leaf {
 
 impl Leaf {
     pub fn new(first: PackedEntry<'_>) -> Self {
-        let mut leaf = Self::with_capacity(first.key, 1, 0);
+        let mut leaf = Self::with_capacity(1, 0);
         leaf.insert(0, first);
         leaf
     }
 
-    fn with_capacity(bound: &[u8], entries: usize, bytes: usize) -> Self {
-        let (slots, bytes) = (Vec::with_capacity(entries), Vec::with_capacity(bytes));
-        Self { bound: bound.into(), slots, bytes, live_bytes: 0, has_marks: false }
-    }
-
-    /// Returns the least key that belongs here, unless this is the first leaf.
-    #[inline]
-    pub fn bound(&self) -> &[u8] {
-        self.bound.as_slice()
+    fn with_capacity(entries: usize, bytes: usize) -> Self {
+        Self { slots: Vec::with_capacity(entries), bytes: Vec::with_capacity(bytes), live_bytes: 0, has_marks: false }
     }
 
     pub fn len(&self) -> usize {
@@ -75,7 +70,11 @@ impl Leaf {
 
     #[inline]
     pub fn search(&self, key: &[u8]) -> Result<usize, usize> {
-        self.slots.binary_search_by(|slot| self.bytes[slot.start as usize..slot.key_end as usize].cmp(key))
+        preload(&self.slots, |slot| slot.start as usize);
+        if self.bytes.len() <= PRELOADED_BYTES_MAX {
+            preload(&self.bytes, |byte| usize::from(*byte));
+        }
+        self.slots.binary_search_by(|slot| compare(&self.bytes[slot.start as usize..slot.key_end as usize], key))
     }
 
     #[inline]
@@ -112,7 +111,7 @@ impl Leaf {
             return None;
         }
         self.bytes.shrink_to_fit();
-        let mut next = Self::with_capacity(entry.key, self.len(), self.live_bytes.min(BYTES_MAX / 2));
+        let mut next = Self::with_capacity(self.len(), self.live_bytes.min(BYTES_MAX / 2));
         next.insert(0, entry);
         Some(next)
     }
@@ -156,13 +155,13 @@ impl Leaf {
     #[inline]
     fn compact_if_sparse(&mut self) {
         if self.bytes.len() > self.live_bytes + self.live_bytes / 2 {
-            *self = self.copy(self.bound(), 0..self.len());
+            *self = self.copy(0..self.len());
         }
     }
 
-    fn copy(&self, bound: &[u8], entries: std::ops::Range<usize>) -> Self {
+    fn copy(&self, entries: std::ops::Range<usize>) -> Self {
         let bytes = self.slots[entries.clone()].iter().map(|slot| slot.byte_len()).sum();
-        let mut copy = Self::with_capacity(bound, entries.len(), bytes);
+        let mut copy = Self::with_capacity(entries.len(), bytes);
         entries.for_each(|at| copy.insert(copy.len(), self.entry(at)));
         copy
     }
@@ -176,17 +175,16 @@ impl Leaf {
     /// Copies the shorter half, since the other one may have a very long value.
     fn split(&mut self) -> Self {
         let middle = self.len() / 2;
-        let bound = Key::from(self.entry(middle).key);
         let lower_bytes: usize = self.slots[..middle].iter().map(|slot| slot.byte_len()).sum();
         let moved = if 2 * lower_bytes < self.live_bytes { 0..middle } else { middle..self.len() };
-        let mut other = self.copy(self.bound(), moved.clone());
+        let mut other = self.copy(moved.clone());
         self.slots.drain(moved.clone());
         self.live_bytes -= other.live_bytes;
         self.compact_if_sparse();
         if moved.start == 0 {
             std::mem::swap(self, &mut other);
         }
-        Self { bound, ..other }
+        other
     }
 
     /// Copies the entries of the next leaf if both have few. Returns whether it has.

@@ -1,9 +1,9 @@
-//! The nodes that a backend has read last.
+//! The nodes that a backend has read lately. Eviction gives a used node a second chance, so a hit only sets a flag.
 
-use std::cell::RefCell;
+use std::cell::{Cell, Ref, RefCell};
+use std::collections::VecDeque;
 
-use hashbrown::DefaultHashBuilder;
-use lru::LruCache;
+use hashbrown::HashMap;
 
 use super::error::SegmentFault;
 use super::node::{Link, Node};
@@ -16,41 +16,85 @@ const NODE_OVERHEAD_BYTES: usize = 192;
 /// more keys, and the guest caches the hot values anyway.
 const LEAF_SHARE_DIVISOR: usize = 8;
 
-struct Nodes {
-    /// By segment and offset.
-    nodes: LruCache<(u64, u64), Node, DefaultHashBuilder>,
+/// The cache takes one in this many nodes whose reuse is unlikely. Replacing a node costs about as much as reading it.
+const ADMISSION_INTERVAL: usize = 17;
+
+/// Whether a node will soon be needed again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reuse {
+    Likely,
+    Unlikely,
+}
+
+/// A segment's id and an offset.
+type Place = (u64, u64);
+
+#[derive(Default)]
+struct Queue {
+    /// The next to be evicted is first.
+    places: VecDeque<Place>,
     bytes: usize,
 }
 
+#[derive(Default)]
+pub(super) struct CachedNodes {
+    /// Each with whether it was used since it joined its queue.
+    nodes: HashMap<Place, (Node, Cell<bool>)>,
+    inner: Queue,
+    leaves: Queue,
+    misses: usize,
+}
+
+impl CachedNodes {
+    #[inline]
+    pub fn get(&self, segment: &Segment, link: Link) -> Option<&Node> {
+        let (node, is_used) = self.nodes.get(&(segment.id, link.offset))?;
+        is_used.set(true);
+        Some(node)
+    }
+
+    fn insert(&mut self, place: Place, node: Node, bytes_max: usize) {
+        let Self { nodes, inner, leaves, .. } = self;
+        let queue = if node.height == 0 { &mut *leaves } else { &mut *inner };
+        queue.bytes += node.byte_len() + NODE_OVERHEAD_BYTES;
+        queue.places.push_back(place);
+        nodes.insert(place, (node, Cell::new(false)));
+        while inner.bytes + leaves.bytes > bytes_max {
+            let queue = if leaves.bytes > bytes_max / LEAF_SHARE_DIVISOR { &mut *leaves } else { &mut *inner };
+            let Some(oldest) = queue.places.pop_front() else { break };
+            if nodes.get(&oldest).is_some_and(|(_, is_used)| is_used.take()) {
+                queue.places.push_back(oldest);
+            } else if let Some((node, _)) = nodes.remove(&oldest) {
+                queue.bytes -= node.byte_len() + NODE_OVERHEAD_BYTES;
+            }
+        }
+    }
+}
+
 pub(crate) struct NodeCache {
-    /// The inner nodes, then the leaves.
-    kinds: RefCell<[Nodes; 2]>,
+    cached: RefCell<CachedNodes>,
     bytes_max: usize,
 }
 
 impl NodeCache {
     pub fn new(bytes_max: usize) -> Self {
-        let empty = || Nodes { nodes: LruCache::unbounded_with_hasher(DefaultHashBuilder::default()), bytes: 0 };
-        Self { kinds: RefCell::new([empty(), empty()]), bytes_max }
+        Self { cached: RefCell::default(), bytes_max }
     }
 
-    pub fn contains(&self, segment: &Segment, link: Link) -> bool {
-        self.kinds.borrow().iter().any(|kind| kind.nodes.contains(&(segment.id, link.offset)))
+    /// Drop the result before the next load.
+    pub(super) fn cached(&self) -> Ref<'_, CachedNodes> {
+        self.cached.borrow()
     }
 
-    pub fn load(&self, segment: &Segment, link: Link) -> Result<Node, SegmentFault> {
-        let (key, [inner, leaves]) = ((segment.id, link.offset), &mut *self.kinds.borrow_mut());
-        if let Some(node) = inner.nodes.get(&key).or_else(|| leaves.nodes.get(&key)) {
+    pub fn load(&self, segment: &Segment, link: Link, reuse: Reuse) -> Result<Node, SegmentFault> {
+        let mut cached = self.cached.borrow_mut();
+        if let Some(node) = cached.get(segment, link) {
             return Ok(node.clone());
         }
         let node = Node::parse(segment.read(link.offset, link.len.into())?, link)?;
-        let kind = if node.height == 0 { &mut *leaves } else { &mut *inner };
-        kind.bytes += node.byte_len() + NODE_OVERHEAD_BYTES;
-        kind.nodes.put(key, node.clone());
-        while inner.bytes + leaves.bytes > self.bytes_max {
-            let kind = if leaves.bytes > self.bytes_max / LEAF_SHARE_DIVISOR { &mut *leaves } else { &mut *inner };
-            let Some((_, oldest)) = kind.nodes.pop_lru() else { break };
-            kind.bytes -= oldest.byte_len() + NODE_OVERHEAD_BYTES;
+        cached.misses += 1;
+        if reuse == Reuse::Likely || cached.misses.is_multiple_of(ADMISSION_INTERVAL) {
+            cached.insert((segment.id, link.offset), node.clone(), self.bytes_max);
         }
         Ok(node)
     }

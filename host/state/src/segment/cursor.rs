@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use super::error::SegmentError;
+use crate::search::compare;
 
 /// Walks over entries in the order of their keys. A new cursor is at its first entry.
 pub(crate) trait Cursor {
@@ -32,14 +33,15 @@ impl<'a> Merger<'a> {
 
     #[inline]
     fn insert(&mut self, mut aged: (usize, AnyCursor<'a>)) -> Result<(), SegmentError> {
-        while let key @ Some(_) = aged.1.key() {
+        while let Some(key) = aged.1.key() {
+            let order = |other: &AnyCursor<'_>| compare(key, other.key().unwrap_or_default());
             // Most entries follow one of the same cursor.
             let found = match self.cursors.split_last() {
                 None => Err(0),
-                Some(((_, least), others)) => match key.cmp(&least.key()) {
+                Some(((_, least), others)) => match order(least) {
                     Ordering::Less => Err(others.len() + 1),
                     Ordering::Equal => Ok(others.len()),
-                    Ordering::Greater => others.binary_search_by(|(_, other)| key.cmp(&other.key())),
+                    Ordering::Greater => others.binary_search_by(|(_, other)| order(other)),
                 },
             };
             match found {

@@ -13,10 +13,23 @@ pub(crate) fn hash(key: &[u8]) -> u64 {
     xxh3_64(key)
 }
 
+#[inline]
+fn line_of(hash: u64, filter_bytes: usize) -> usize {
+    (((hash >> 32) * (filter_bytes / LINE_BYTES) as u64) >> 32) as usize * LINE_BYTES
+}
+
+/// Reads both ends of a hash's line, which is not aligned in memory.
+#[inline]
+pub(super) fn preload(filter: &[u8], hash: u64) {
+    std::hint::black_box(
+        filter[line_of(hash, filter.len())..].first_chunk::<LINE_BYTES>().map(|line| line[0] ^ line[LINE_BYTES - 1]),
+    );
+}
+
 /// Returns the byte and the mask of each bit of a hash.
 #[inline]
 fn bits(hash: u64, filter_bytes: usize) -> impl Iterator<Item = (usize, u8)> {
-    let line = (((hash >> 32) * (filter_bytes / LINE_BYTES) as u64) >> 32) as usize * LINE_BYTES;
+    let line = line_of(hash, filter_bytes);
     let mixed = hash.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (0..PROBES).map(move |probe| {
         let bit = (mixed >> (55 - 9 * probe)) as usize % (8 * LINE_BYTES);

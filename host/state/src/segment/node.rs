@@ -22,6 +22,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::SegmentFault;
 use super::filter;
+use crate::search::compare;
 
 const HEADER_BYTES: usize = 11;
 
@@ -150,17 +151,26 @@ impl Node {
         filter::may_contain(&self.bytes[self.filter_at..], hash)
     }
 
+    /// Brings the part of the filter that decides about a hash into the processor's cache.
+    #[inline]
+    pub fn preload_filter(&self, hash: u64) {
+        filter::preload(&self.bytes[self.filter_at..], hash);
+    }
+
     /// Searches the entries from `first` on, like a slice's `binary_search`. Tries the first two before the others,
     /// since keys are looked up in order, and are often neighbours.
     #[inline]
     pub fn search(&self, key: &[u8], first: usize) -> Result<usize, usize> {
-        let Some(suffix) = key.strip_prefix(self.prefix()) else {
-            return Err(if key < self.prefix() { first } else { self.len });
-        };
+        let (prefix, suffix) = key.split_at(self.prefix().len().min(key.len()));
+        match compare(prefix, self.prefix()) {
+            Ordering::Less => return Err(first),
+            Ordering::Equal => {}
+            Ordering::Greater => return Err(self.len),
+        }
         let (mut low, mut high) = (first, self.len);
         while low < high {
             let middle = if first > 0 && low < first + 2 { low } else { low.midpoint(high) };
-            match self.suffix(middle).cmp(suffix) {
+            match compare(self.suffix(middle), suffix) {
                 Ordering::Less => low = middle + 1,
                 Ordering::Equal => return Ok(middle),
                 Ordering::Greater => high = middle,

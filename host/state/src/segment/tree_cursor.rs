@@ -5,11 +5,12 @@
 use bytes::Bytes;
 
 use super::SEQUENTIAL_READ_BYTES;
-use super::cache::NodeCache;
+use super::cache::{NodeCache, Reuse};
 use super::cursor::Cursor;
 use super::error::{SegmentError, SegmentFault};
 use super::node::{Link, Node};
 use super::reader::Segment;
+use crate::search::compare;
 
 const OUT_OF_ORDER: &str = "its entries are out of order";
 
@@ -57,7 +58,7 @@ impl<'a> TreeCursor<'a> {
 
     fn load(&mut self, link: Link, is_leaf: bool) -> Result<Node, SegmentFault> {
         if let Some(cache) = self.cache {
-            return cache.load(self.segment, link);
+            return cache.load(self.segment, link, Reuse::Likely);
         }
         let (len, (start, window)) = (u64::from(link.len), &mut self.window);
         if link.offset < *start || link.offset + len > *start + window.len() as u64 {
@@ -133,7 +134,7 @@ impl Cursor for TreeCursor<'_> {
         };
         *at += 1;
         let (shared, suffix) = (leaf.prefix().len(), leaf.suffix(*at));
-        if suffix <= leaf.suffix(*at - 1) {
+        if compare(suffix, leaf.suffix(*at - 1)).is_le() {
             return Err(self.segment.blame(leaf.malformed(OUT_OF_ORDER)));
         }
         self.key.truncate(shared);
