@@ -57,13 +57,14 @@ def recovery(cluster: Standalone, query: str, keys: int) -> Row:
     cluster.start()
     row["recovery_s"] = seconds_until_back(began, 1)
     vertices = [vertex["id"] for vertex in cluster.details(job)["vertices"]]
-    times = cluster.call(f"{job}/vertices/{vertices[-1]}/subtasktimes")["subtasks"][0]["timestamps"]
-    row["restore_s"] = (times["RUNNING"] - times["INITIALIZING"]) / 1000
     began = time.monotonic()
     cluster.call(
         f"{job}/resource-requirements", {it: {"parallelism": {"lowerBound": 2, "upperBound": 2}} for it in vertices}, "PUT"
     )
-    return row | {"rescale_s": seconds_until_back(began, 2)}
+    row["rescale_s"] = seconds_until_back(began, 2)
+    # This time the tasks have not waited for the compiler.
+    times = [it["timestamps"] for it in cluster.call(f"{job}/vertices/{vertices[-1]}/subtasktimes")["subtasks"]]
+    return row | {"restore_s": max(it["RUNNING"] - it["INITIALIZING"] for it in times) / 1000}
 
 
 def build_flinks_program() -> str:

@@ -104,6 +104,7 @@ mod tests {
         let taken = orders.take().unwrap();
         assert_eq!(taken.triggers.into_keys().collect::<Vec<_>>(), [CheckpointId(4)]);
         assert_eq!((taken.completed, taken.aborted), (Some(CheckpointId(2)), [CheckpointId(3)].into()));
+        assert_eq!([3, 4].map(|id| orders.has_aborted(CheckpointId(id))), [true, false]);
         assert!(orders.take().is_none());
     }
 
