@@ -5,6 +5,7 @@ mod deletions;
 pub(crate) mod deployer;
 pub(crate) mod inbox;
 pub(crate) mod launcher;
+mod retries;
 pub(crate) mod splits;
 mod upgrades;
 

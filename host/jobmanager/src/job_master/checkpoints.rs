@@ -15,6 +15,7 @@ use millrace_types::{
 
 use super::JobMaster;
 use super::inbox::{Described, MasterInput};
+use super::retries::keep_trying;
 use crate::checkpoints::checkpoint_files::{self, Written};
 use crate::checkpoints::description::Description;
 use crate::checkpoints::users::FolderUsers;
@@ -71,10 +72,14 @@ impl JobMaster {
                 });
             }
             Command::DeleteFiles { paths } => {
-                tokio::spawn(async move { log(spec.job, delete_files(&store.options.storage, &spec, &paths).await) });
+                tokio::spawn(keep_trying(spec.job, self.inbox.clone(), move || {
+                    delete_files(store.clone(), spec.clone(), paths.clone())
+                }));
             }
             Command::DeleteCheckpoint { checkpoint, location } => {
-                self.deletions.spawn(async move { log(spec.job, delete(&store, &spec, checkpoint, &location).await) });
+                self.deletions.spawn(keep_trying(spec.job, self.inbox.clone(), move || {
+                    delete(store.clone(), spec.clone(), checkpoint, location.clone())
+                }));
             }
             Command::DeleteAllCheckpoints => {
                 tokio::spawn(async move { delete_own(&store.options.storage, &records, &spec).await });
@@ -161,8 +166,8 @@ async fn list_files(storage: &StorageAccess, records: &Records, spec: &JobSpec) 
     checkpoint_files::list_shared(storage, &folder).await
 }
 
-async fn delete_files(storage: &StorageAccess, spec: &JobSpec, paths: &[Box<str>]) -> Result<(), Failure> {
-    checkpoint_files::delete_files(storage, &job_folder(spec)?, paths).await
+async fn delete_files(store: CheckpointStore, spec: Arc<JobSpec>, paths: Vec<Box<str>>) -> Result<(), Failure> {
+    checkpoint_files::delete_files(&store.options.storage, &job_folder(&spec)?, &paths).await
 }
 
 async fn delete_own(storage: &StorageAccess, records: &Records, spec: &JobSpec) {
@@ -256,20 +261,21 @@ async fn reserve(records: Records, spec: Arc<JobSpec>, write: WriteId, upto: u64
 /// Deletes the files that only this checkpoint uses. If the job claimed the checkpoint from another job at its start,
 /// also deletes the checkpoint's shared files.
 async fn delete(
-    store: &CheckpointStore,
-    spec: &JobSpec,
+    store: CheckpointStore,
+    spec: Arc<JobSpec>,
     checkpoint: CheckpointId,
-    location: &str,
+    location: Box<str>,
 ) -> Result<(), Failure> {
     let storage = &store.options.storage;
-    let folder = checkpoint_files::parse(location)?;
+    let folder = checkpoint_files::parse(&location)?;
     let start = spec.start_from.as_ref().map(|start| &start.from);
     match start.filter(|from| from.checkpoint.id == checkpoint && *location == *from.location) {
         Some(from) => {
             // Another job may have been submitted with the same checkpoint in the meantime.
             let unused = store.folders.hold_unused(&spec.tenant, &folder, Some(spec.job)).await;
-            // In that case the claimed checkpoint is left to the other job.
-            let _held = unused.map_err(|error| Failure::new(FailureKind::Checkpoint, error.to_string()))?;
+            let Ok(_held) = unused.inspect_err(|error| tracing::warn!(%error, "a claimed checkpoint is kept")) else {
+                return Ok(());
+            };
             checkpoint_files::delete_foreign(storage, &folder, &from.checkpoint).await
         }
         None => checkpoint_files::delete_folder(storage, &folder).await,

@@ -151,7 +151,7 @@ async fn spec_of(
         Err(error) if restored.is_empty() => return Err(unreadable(error)),
         // The job needs its initial savepoint only until it has a checkpoint of its own.
         Err(error) => {
-            tracing::info!(job = %submission.id, %error, "the savepoint that the job started from cannot be read");
+            tracing::debug!(job = %submission.id, %error, "the savepoint that the job started from cannot be read");
             None
         }
         Ok(start_from) => start_from,
