@@ -79,6 +79,8 @@ pub struct KeyedBackend {
     base_due: bool,
     /// The position of the state that is swept next.
     swept: usize,
+    /// The time of the last sweep, in milliseconds since 1970.
+    swept_at_ms: i64,
 }
 
 impl KeyedBackend {
@@ -96,11 +98,13 @@ impl KeyedBackend {
             opened: false,
             base_due: false,
             swept: 0,
+            swept_at_ms: i64::MIN,
         }
     }
 
     /// Registers the states that an instance's `open` returned, in that order. Existing states keep their entries; an
-    /// incompatible type or kind is refused.
+    /// incompatible type or kind is refused. A state that loses its time to live also loses what had expired at the
+    /// last [sweep](Self::sweep).
     pub fn open_segment(
         &mut self,
         descriptors: impl IntoIterator<Item = StateDescriptor>,

@@ -166,7 +166,8 @@ impl StateError {
     /// Returns the kind of the failure, and what to do about it.
     fn classify(&self) -> (FailureKind, &'static str) {
         const SDK: &str = "This is a bug in the SDK that the component was built with: build it with a current one.";
-        const EARLIER: &str = "Restore an earlier checkpoint, or a backup of the savepoint.";
+        const EARLIER: &str = "Put the file back, and if the job has failed, run it again with -s and the folder of its checkpoint. \
+                               Or restore an earlier checkpoint, or a savepoint.";
         let (Self::Refused { cause, .. } | Self::Operator { cause, .. }) = self else {
             return match self {
                 Self::Fingerprint { .. } => (
@@ -198,7 +199,7 @@ impl StateError {
             ),
             Refusal::Segment(_) => (FailureKind::StateUnreadable, EARLIER),
             Refusal::DiskTooLarge { .. } => (
-                FailureKind::Internal,
+                FailureKind::Quota,
                 "Delete state that is not needed any more, or give it a time to live. Or raise the parallelism, or \
                  state.backend.redb.disk-per-task of the TaskManagers.",
             ),

@@ -2,7 +2,7 @@
 
 use super::{KeyedBackend, Place, spilled};
 use crate::error::StateError;
-use crate::expiry::converted;
+use crate::expiry::{converted, has_expired};
 use crate::registry::StateId;
 use crate::store::Growth;
 
@@ -18,8 +18,10 @@ impl KeyedBackend {
             let mut growth = table.settle_accounts();
             for (slot, entries) in table.take_entries().enumerate() {
                 for old in entries.from(&[]) {
-                    let new = table.load(slot, old.key, &converted(old.value, expires));
-                    growth = growth.and(Growth::of(old.key, Some(old.value.len()), None)).and(new);
+                    growth = growth.and(Growth::of(old.key, Some(old.value.len()), None));
+                    if expires || !has_expired(old.value, backend.swept_at_ms) {
+                        growth = growth.and(table.load(slot, old.key, &converted(old.value, expires)));
+                    }
                 }
             }
             backend.grow(growth)

@@ -7,6 +7,7 @@ impl KeyedBackend {
     /// Drops entries that have expired at `now_ms`, in milliseconds since 1970. Resumes where the last sweep stopped,
     /// and checks a few entries for each of the `changed` entries. A drop adds no change to the next segment.
     pub fn sweep(&mut self, now_ms: i64, changed: usize) {
+        self.swept_at_ms = now_ms;
         let mut sweep = Sweep::after(changed, now_ms);
         // Visits each state once. Visits the first state twice, since the sweep may have resumed in its middle.
         for _ in 0..=self.states.len() {

@@ -90,3 +90,19 @@ fn lists_whose_elements_expire_one_by_one_stay_as_they_are() {
         assert!(refused.to_string().contains("time to live"), "{refused}");
     }
 }
+
+#[test]
+fn expired_values_stay_gone_when_a_state_loses_its_time_to_live() {
+    let expiring = declared("value<u64,string>", true);
+    for storage in storages() {
+        let (mut backend, id) = restored(&storage, &expiring, &filled(&storage, &expiring), &expiring).unwrap();
+        let live = [&8i64.to_le_bytes(), &b"live"[..]].concat();
+        backend.put(id, &changes_batch([(&state_key(b"new", &[])[..], Change::Set(&live))])).unwrap();
+        backend.sweep(7, 0);
+        if let Storage::Disk(shared) = &storage {
+            shared.lock().now_ms = 7;
+        }
+        backend.open_segment([declared("value<u64,string>", false)]).unwrap();
+        assert_eq!(values(&mut backend, id), [b"live"]);
+    }
+}

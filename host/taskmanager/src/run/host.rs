@@ -127,7 +127,11 @@ impl SegmentHost {
             expires: state.expires,
         });
         let descriptors: Vec<_> = descriptors.collect();
-        self.states = self.state.call(Effort::Much, |state| Ok(state.backend.open_segment(descriptors)?)).await?;
+        let opened = self.state.call(Effort::Much, |state| {
+            state.backend.sweep(wall_clock_ms(), 0);
+            Ok(state.backend.open_segment(descriptors)?)
+        });
+        self.states = opened.await?;
         self.state_owners = states.iter().map(|state| state.node).collect();
         Ok(())
     }

@@ -67,6 +67,8 @@ impl From<ExchangeError> for TaskError {
 #[derive(Debug)]
 pub(crate) struct TaskShared {
     pub attempt: AttemptId,
+    /// The name of the task's vertex.
+    name: String,
     pub metrics: Arc<TaskMetrics>,
     pub log: TaskLog,
     pub allowance: Allowance,
@@ -83,7 +85,11 @@ impl TaskShared {
     pub(crate) fn new(attempt: AttemptId, metrics: Arc<TaskMetrics>, log: TaskLog) -> Self {
         let (allowance, pause_logged_at, cause) = Default::default();
         let (stopper, failed) = stop_signal();
-        Self { attempt, metrics, log, allowance, pause_logged_at, cause, stopper, failed }
+        Self { attempt, name: String::new(), metrics, log, allowance, pause_logged_at, cause, stopper, failed }
+    }
+
+    pub(crate) fn with_name(self, name: String) -> Self {
+        Self { name, ..self }
     }
 
     pub(crate) fn with_allowance(self, allowance: Allowance) -> Self {
@@ -130,9 +136,9 @@ impl TaskShared {
         }
     }
 
-    /// Writes a line to the task's log.
+    /// Writes a line to the task's log. Without an operator, the line names the task.
     pub(crate) fn line(&self, level: Level, operator: &str, text: &str) {
-        self.log.line(wall_clock(), level, operator, text);
+        self.log.line(wall_clock(), level, if operator.is_empty() { &self.name } else { operator }, text);
     }
 }
 

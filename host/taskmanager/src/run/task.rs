@@ -80,7 +80,8 @@ pub(crate) async fn run_task(
         LogKey { tenant: task.tenant.clone(), job: attempt.job, vertex: attempt.vertex, subtask: attempt.subtask };
     let log = logs.open(key, task.vertex.parallelism).await;
     let allowance = environment.allowances.of(&task.tenant, &task.settings.tenant, &environment.sandbox);
-    let shared = Arc::new(TaskShared::new(attempt, Arc::clone(&links.metrics), log).with_allowance(allowance));
+    let shared = TaskShared::new(attempt, Arc::clone(&links.metrics), log);
+    let shared = Arc::new(shared.with_name(task.vertex.name.clone()).with_allowance(allowance));
     let (mut stop, mut failed) = (links.stop.clone(), shared.failed.clone());
     let outcome = match Body::prepare(&environment, &task, &mut links) {
         Err(error) => Outcome::Ended(Err(error)),

@@ -30,6 +30,9 @@ const AHEAD_DIVISOR: u64 = 32;
 const AWAY_MAX: Duration = Duration::from_secs(15 * 60);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
+/// How often the log says that a read waits.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
 pub(super) struct RemoteFile {
     pub store: CheckpointStore,
     pub path: Arc<str>,
@@ -54,11 +57,20 @@ impl RemoteFile {
         let bytes = self.bytes;
         let shared = Arc::clone(&self.waiter.shared);
         async move {
-            let (began, range) = (Instant::now(), blocks.start * BLOCK_BYTES..bytes.min(blocks.end * BLOCK_BYTES));
+            let range = blocks.start * BLOCK_BYTES..bytes.min(blocks.end * BLOCK_BYTES);
+            let began = Instant::now();
+            let mut warn_at = began;
             loop {
                 match store.read_range(&path, bytes, range.clone()).await {
                     Err(error) if !error.is_state_lost() && began.elapsed() < patience => {
-                        shared.line(Level::Warn, "", &format!("the task waits for the storage of its state: {error}"));
+                        if Instant::now() >= warn_at {
+                            warn_at = Instant::now() + WARNING_INTERVAL;
+                            shared.line(
+                                Level::Warn,
+                                "",
+                                &format!("the task waits for the storage of its state: {error}"),
+                            );
+                        }
                         tokio::time::sleep(RETRY_PAUSE).await;
                     }
                     result => return result.map(|part| (blocks.start, part)).map_err(|error| io_error(&error)),
