@@ -150,7 +150,6 @@ impl JobCore {
             tasks.iter().for_each(|task| self.job.renew(*task));
             !tasks.is_empty()
         });
-        self.coordinator.delete_abandoned_files(&self.job, out);
         if let Some(scaling) = &mut self.scaling {
             scaling.waits(self.job.now);
         }

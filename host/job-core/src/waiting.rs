@@ -132,6 +132,7 @@ impl JobCore {
         let recorded = self.attempts.unrecorded(&self.job).is_none();
         let listed = self.sources.are_listed();
         if recorded && listed && has_slots {
+            self.coordinator.delete_abandoned_files(&self.job, out);
             self.deploy(out);
         } else {
             self.show_waiting(None);

@@ -43,6 +43,8 @@ impl Coordinator {
 
     /// Deletes what ended attempts have written for failed checkpoints. Otherwise a job that restarts before each first
     /// checkpoint would leave a copy of its state each time.
+    ///
+    /// The new attempts must be recorded. Until then, another leader may adopt the old ones.
     pub(crate) fn delete_abandoned_files(&mut self, job: &Job, out: &mut Vec<Command>) {
         // A savepoint does not show which of these files the tasks of other regions have inherited.
         if self.retained.last().is_none_or(|newest| newest.stored.checkpoint.folder.is_none()) {
@@ -66,9 +68,10 @@ impl Coordinator {
     /// Keeps or deletes the checkpoints of a job that has ended.
     pub(crate) fn leave_checkpoints(&mut self, job: &Job, status: JobStatus, out: &mut Vec<Command>) {
         let cause = job.view.exceptions.entries.first().map(|entry| entry.failure.kind);
+        // One missing file must not cost all the others: its owner may be able to put it back.
+        let blames_storage = matches!(cause, Some(FailureKind::StateUnreadable | FailureKind::Checkpoint));
         let kept = match job.spec.checkpoints.retention {
-            // One missing file must not cost all the others: its owner may be able to put it back.
-            Retention::NoExternalized => status == JobStatus::Failed && cause == Some(FailureKind::StateUnreadable),
+            Retention::NoExternalized => status == JobStatus::Failed && blames_storage && !self.retained.is_empty(),
             Retention::DeleteOnCancellation => status == JobStatus::Failed,
             Retention::RetainOnCancellation => status != JobStatus::Finished,
         };

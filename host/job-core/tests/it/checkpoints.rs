@@ -321,12 +321,19 @@ fn replaced_and_abandoned_files_are_deleted_while_every_checkpoint_times_out() {
     let stopped: Vec<_> =
         cancelled(&commands).into_iter().flat_map(|task| harness.report(task, ExecutionState::Canceled)).collect();
     let paths = [3, 5].map(|number| format!("{prefix}-{number}").into()).to_vec();
-    assert!(stopped.contains(&Command::DeleteFiles { paths }), "{stopped:?}");
+    assert!(
+        !stopped.iter().any(|command| matches!(command, Command::DeleteFiles { .. })),
+        "a new leader may adopt them"
+    );
+    let Some(Command::PersistAttempts { write, .. }) = commands.last() else { panic!("{commands:?}") };
+    assert!(harness.written(write.0).contains(&Command::DeleteFiles { paths }));
 }
 
 #[test]
-fn a_job_that_fails_to_read_its_state_keeps_its_checkpoints() {
-    for (kind, is_deleted) in [(FailureKind::StateUnreadable, false), (FailureKind::Checkpoint, true)] {
+fn a_job_that_fails_because_of_its_storage_keeps_its_checkpoints() {
+    for (kind, is_deleted) in
+        [(FailureKind::StateUnreadable, false), (FailureKind::Checkpoint, false), (FailureKind::Trap, true)]
+    {
         let mut harness = checkpointed(|spec| {
             spec.options.restart_strategy = RestartStrategy::FixedDelay { attempts: 0, delay_ms: 0 };
         });

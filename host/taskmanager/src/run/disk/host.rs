@@ -164,7 +164,10 @@ impl DiskHost for TaskDisk {
 
     fn spawn(&self, work: Box<dyn FnOnce() + Send>) -> io::Result<()> {
         let waiter = self.waiter.clone();
+        let cache_space = Arc::clone(&self.cache_space);
         let run = move || {
+            // Scratch files may have taken much of the disk since the last upload.
+            cache_space.divide();
             // Only on Linux does each thread have its own priority.
             if cfg!(target_os = "linux") {
                 let _optional = rustix::process::setpriority_process(None, MERGE_NICENESS);
