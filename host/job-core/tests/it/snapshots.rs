@@ -257,6 +257,7 @@ impl Snapshots {
             }
             Command::PersistCheckpoint { write, checkpoint, retained, .. } => {
                 assert!(self.stored.contains_key(checkpoint) && !self.storing.contains(checkpoint), "bytes first");
+                assert!(self.stored[checkpoint].files().all(|file| !self.deleted.contains(file)), "a file is gone");
                 assert_eq!(retained.last(), Some(checkpoint));
                 assert!(self.pointers.last() < Some(checkpoint) || self.pointers.is_empty(), "pointers only grow");
                 assert!(self.pointer_writes.is_empty(), "one pointer at a time");
@@ -281,7 +282,14 @@ impl Snapshots {
                 assert_eq!(self.kinds[checkpoint], SnapshotKind::Checkpoint, "savepoints are the user's");
             }
             Command::ListFiles => self.listed = Some(self.written.iter().map(|file| file.as_str().into()).collect()),
-            Command::DeleteFiles { paths } => paths.iter().for_each(|path| self.delete(path)),
+            Command::DeleteFiles { paths } => {
+                // An abort sends no order if no task is left.
+                if core.view().checkpoints.counts.in_progress == 0 {
+                    assert!(self.pointer_writes.is_empty() && self.reading.is_empty());
+                    self.aborted.extend(self.expected.keys().filter(|id| !self.known.contains(id)));
+                }
+                paths.iter().for_each(|path| self.delete(path));
+            }
             Command::SavepointEnded { request, .. } => {
                 assert!(self.asked.contains(request) && self.answered.insert(*request), "one answer to a request");
             }
