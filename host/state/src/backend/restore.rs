@@ -18,7 +18,12 @@ use crate::registry::{StateDescriptor, StateId};
 use crate::segment::cursor::Cursor;
 use crate::segment::floors::Floors;
 use crate::segment::{Segment, SegmentError, SegmentInput};
+use crate::store::Growth;
 use crate::timer::{CLOCKS, TimerKey};
+
+/// A restore allocates and frees this much ahead of its entries. Otherwise glibc grows a thread's heap with one system call
+/// for each page, which also holds up the other threads' page faults.
+const HEAP_STEP_BYTES: usize = 120 * 1024;
 
 /// The types of an operator's states, by name.
 type Fingerprints = BTreeMap<String, String>;
@@ -95,13 +100,25 @@ impl KeyedBackend {
 
     fn load(&mut self, at: usize, segments: &[Segment], expired_at: Option<i64>) -> Result<(), Refusal> {
         let mut entries = entries_of(segments, &self.states[at].descriptor.name)?;
-        while let Some((group, key)) = entries.key().map(split_address) {
-            let value = entries.value().filter(|value| !expired_at.is_some_and(|now_ms| has_expired(value, now_ms)));
-            if let Some((value, table)) = value.zip(self.states[at].table()) {
-                let growth = table.load(usize::from(group - self.options.key_groups.start), key, value);
-                self.grow(growth)?;
+        let first_group = self.options.key_groups.start;
+        let mut grown_at = self.total_bytes;
+        while let Some(table) = self.states[at].table() {
+            let mut growth = Growth::default();
+            let goes_on = entries.take_next(&mut |address, value| {
+                let (group, key) = split_address(address);
+                if let Some(value) = value.filter(|value| !expired_at.is_some_and(|now_ms| has_expired(value, now_ms)))
+                {
+                    growth = growth.and(table.load(usize::from(group - first_group), key, value));
+                }
+            })?;
+            if !goes_on {
+                break;
             }
-            entries.advance()?;
+            self.grow(growth)?;
+            if self.total_bytes > grown_at + HEAP_STEP_BYTES as u64 {
+                grown_at = self.total_bytes;
+                drop(std::hint::black_box(Vec::<u8>::with_capacity(HEAP_STEP_BYTES)));
+            }
         }
         Ok(())
     }

@@ -92,7 +92,7 @@ impl Leaf {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn insert(&mut self, at: usize, PackedEntry { key, value, is_marked }: PackedEntry<'_>) {
         self.reserve(key.len() + value.len());
         let (start, marked_len) = (self.bytes.len() as u32, value.len() as u32 | if is_marked { MARK } else { 0 });
@@ -104,7 +104,7 @@ impl Leaf {
     }
 
     /// Adds an entry after all others. If the leaf is half full, returns the next leaf with the entry instead.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, entry: PackedEntry<'_>) -> Option<Self> {
         if self.len() < ENTRIES_MAX / 2 && self.live_bytes + entry.value.len() < BYTES_MAX / 2 {
             self.insert(self.len(), entry);

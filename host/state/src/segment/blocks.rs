@@ -16,6 +16,7 @@ use super::reader::Segment;
 use super::unsorted::Unsorted;
 use super::{Entry, TIMERS};
 use crate::address::append_address;
+use crate::search::compare;
 
 type Blocks<'a> = Box<dyn Iterator<Item = Result<(Block, Bytes), SegmentFault>> + 'a>;
 
@@ -81,7 +82,7 @@ impl<'a> BlockCursor<'a> {
             (TIMERS, _) => self.key.extend_from_slice(entry.key()),
             (_, group) => append_address(group, entry.key(), &mut self.key),
         }
-        if self.key > self.last_key { Ok(()) } else { Err(malformed("its entries are out of order")) }
+        if compare(&self.key, &self.last_key).is_gt() { Ok(()) } else { Err(malformed("its entries are out of order")) }
     }
 }
 

@@ -14,7 +14,16 @@ pub(crate) trait Cursor {
     fn value(&self) -> Option<&[u8]>;
 
     fn advance(&mut self) -> Result<(), SegmentError>;
+
+    /// Visits the current entry, and perhaps the next few whose keys are below a limit. Then advances beyond them.
+    fn take_some(&mut self, _limit: Option<&[u8]>, visit: &mut Visitor<'_>) -> Result<(), SegmentError> {
+        visit(self.key().unwrap_or_default(), self.value());
+        self.advance()
+    }
 }
+
+/// Gets the key and the value of an entry.
+pub(crate) type Visitor<'a> = dyn FnMut(&[u8], Option<&[u8]>) + 'a;
 
 pub(crate) type AnyCursor<'a> = Box<dyn Cursor + 'a>;
 
@@ -29,6 +38,14 @@ impl<'a> Merger<'a> {
         let mut merger = Self { cursors: Vec::with_capacity(newest_first.len()) };
         newest_first.into_iter().enumerate().try_for_each(|aged| merger.insert(aged))?;
         Ok(merger)
+    }
+
+    /// Visits at least one entry and at most a leaf's. Returns false at the end.
+    #[inline]
+    pub fn take_next(&mut self, visit: &mut Visitor<'_>) -> Result<bool, SegmentError> {
+        let Some(mut least) = self.cursors.pop() else { return Ok(false) };
+        least.1.take_some(self.key(), visit)?;
+        self.insert(least).map(|()| true)
     }
 
     #[inline]

@@ -138,7 +138,11 @@ impl Node {
 
     /// Returns whether some entries share bytes, so that a copy of them all could be much longer than the node.
     pub fn has_overlaps(&self) -> bool {
-        !(0..2 * self.len).map(|number| self.end(number) >> (1 - number % 2)).is_sorted()
+        let mut start = 0;
+        (0..self.len).any(|at| {
+            let end = self.end(2 * at + 1);
+            !(std::mem::replace(&mut start, end)..=end).contains(&(self.end(2 * at) / 2))
+        })
     }
 
     /// Checks the height, which limits the depth of a tree.

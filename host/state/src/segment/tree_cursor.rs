@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::SEQUENTIAL_READ_BYTES;
 use super::cache::{NodeCache, Reuse};
-use super::cursor::Cursor;
+use super::cursor::{Cursor, Visitor};
 use super::error::{SegmentError, SegmentFault};
 use super::node::{Link, Node};
 use super::reader::Segment;
@@ -126,6 +126,29 @@ impl Cursor for TreeCursor<'_> {
 
     fn value(&self) -> Option<&[u8]> {
         self.path.last().and_then(|(leaf, at)| leaf.value(*at))
+    }
+
+    fn take_some(&mut self, limit: Option<&[u8]>, visit: &mut Visitor<'_>) -> Result<(), SegmentError> {
+        visit(&self.key, self.value());
+        // Takes a whole leaf if it has one key group and ends below the limit.
+        if let Some((leaf, at @ 0)) = self.path.last_mut()
+            && leaf.prefix().len() >= size_of::<u16>()
+            && limit.is_none_or(|limit| leaf.search(limit, leaf.len - 1) == Err(leaf.len))
+        {
+            let shared = leaf.prefix().len();
+            let mut last = leaf.suffix(0);
+            for next in 1..leaf.len {
+                let suffix = leaf.suffix(next);
+                if compare(suffix, std::mem::replace(&mut last, suffix)).is_le() {
+                    return Err(self.segment.blame(leaf.malformed(OUT_OF_ORDER)));
+                }
+                self.key.truncate(shared);
+                self.key.extend_from_slice(suffix);
+                visit(&self.key, leaf.value(next));
+            }
+            *at = leaf.len - 1;
+        }
+        self.advance()
     }
 
     fn advance(&mut self) -> Result<(), SegmentError> {
