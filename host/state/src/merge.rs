@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use millrace_types::{EventTime, KeyGroupRange, TimerClock, key_group_for_key};
 
 use crate::expiry::{converted, has_expired};
+use crate::search::compare;
 use crate::segment::cache::NodeCache;
 use crate::segment::cursor::{AnyCursor, Cursor, Filtered, Merger};
 use crate::segment::floors::Floors;
@@ -73,7 +74,7 @@ pub(crate) fn timers_of<'a>(
         let is_pending = move |bytes: &[u8]| {
             TimerKey::decode(bytes).map_or(true, |timer| {
                 let group = key_group_for_key(timer.key, footer.max_parallelism);
-                let is_own = groups.contains(group) && bytes >= &later.of(group.0)[..];
+                let is_own = groups.contains(group) && compare(bytes, &later.of(group.0)[..]).is_ge();
                 timer.clock == clock && (is_own || timer.timestamp > upto)
             })
         };

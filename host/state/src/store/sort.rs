@@ -14,13 +14,15 @@ const WORDS_MAX: usize = 6;
 /// Returns the last change of each key, in the order of the keys. `entries` are in the order in which they were made.
 pub(super) fn latest_by_key<'a>(entries: &[Entry<'a>]) -> Vec<Entry<'a>> {
     let position_bits = usize::BITS - entries.len().leading_zeros();
-    let mut words: Vec<u64> = (0..entries.len() as u64).collect();
     let shifts = (position_bits.div_ceil(8)..8).rev().map(|byte| 8 * byte);
-    for (shift, offset) in shifts.zip(differing_offsets(entries)) {
-        for (word, entry) in words.iter_mut().zip(entries) {
-            *word |= u64::from(entry.key().get(offset).copied().unwrap_or(0)) << shift;
-        }
-    }
+    let places: Vec<_> = shifts.zip(differing_offsets(entries)).collect();
+    let word = |(position, entry): (u64, &Entry<'_>)| {
+        let key = entry.key();
+        places
+            .iter()
+            .fold(position, |word, (shift, offset)| word | u64::from(key.get(*offset).copied().unwrap_or(0)) << shift)
+    };
+    let mut words: Vec<u64> = (0..).zip(entries).map(word).collect();
     words.sort_unstable();
 
     let entry = |word: &u64| entries[(word & !(u64::MAX << position_bits)) as usize];

@@ -22,6 +22,9 @@ const UNUSED_MAX: usize = 4096;
 /// Approximate size of a timer's entries in the queue besides its key and namespace, in bytes.
 const ENTRY_BYTES: usize = 80;
 
+/// The slots and index entries of this many due timers are read together, so that their cache misses overlap.
+const PRELOADED: usize = 32;
+
 /// Returns the size of a timer, in bytes.
 pub(super) fn cost(timer: &Timer) -> u64 {
     (timer.byte_len() + ENTRY_BYTES) as u64
@@ -221,6 +224,12 @@ impl Queue {
                 self.reset_if_empty();
                 continue;
             };
+            if first.get().numbers.len().is_multiple_of(PRELOADED)
+                && let Some(next) = first.get().numbers.last_chunk::<PRELOADED>()
+            {
+                let hashes = next.map(|number| index_hash(self.slots[number as usize].hash));
+                std::hint::black_box(hashes.map(|hash| self.index.find(hash, |_| true).copied()));
+            }
             self.free.push(number);
             if let Some(timer) = self.take(number, tracked) {
                 return Some(timer);
