@@ -7,7 +7,7 @@ use millrace_state::{DiskOptions, Refusal, StateError, StateLimits, state_key};
 use millrace_types::{Failure, FailureKind, KeyGroupRange, Timer, TimerClock, TimerUpdate};
 use millrace_wire::Change;
 
-use crate::common::{backend, changes_batch, descriptor, disk_options};
+use crate::common::{Model, backend, changes_batch, descriptor, disk_options, place};
 use crate::disk_job::{Job, Start};
 use crate::shared_storage::SharedStorage;
 
@@ -44,6 +44,26 @@ fn a_restore_reads_and_a_checkpoint_writes_next_to_nothing_of_a_large_state() {
         assert!(job.storage.lock().read_bytes < 150_000);
     }
     assert_eq!(due(&mut job, 40_000), [timer(40_000)]);
+}
+
+#[test]
+fn a_restore_into_memory_merges_runs_that_overlap_within_and_between_leaves() {
+    let mut job = Job::new(64 << 20);
+    job.storage.lock().waiting_max = usize::MAX;
+    let mut model = Model::new();
+    for (run, (keys, step)) in
+        [(0..9_000, 1), (500..3_000, 1), (0..9_000, 97), (2_000..2_900, 1), (8_500..12_000, 1)].into_iter().enumerate()
+    {
+        for key in keys.step_by(step).map(|number: u32| state_key(&number.to_be_bytes(), &[])) {
+            let value = (run != 3).then(|| vec![run as u8; 400]);
+            model.remove(&place(&key));
+            model.extend(value.clone().map(|value| (place(&key), value)));
+            job.put((key, value.is_some().into(), value.unwrap_or_default()));
+        }
+        job.checkpoint();
+    }
+    job.restart(3, Start::ThroughMemory).unwrap();
+    assert!(job.scan(&[]).unwrap() == model);
 }
 
 #[test]
