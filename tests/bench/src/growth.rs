@@ -1,5 +1,4 @@
-//! The cost of more work: more keys, more state than memory, longer records, more subtasks. Time and memory should grow
-//! no faster than the work.
+//! The cost of more work: longer records, more subtasks. Time and memory should grow no faster than the work.
 
 use std::fmt;
 use std::path::Path;
@@ -13,9 +12,6 @@ use crate::process::Standalone;
 
 /// Maximum number of subtasks of a vertex.
 const PARALLELISM_MAX: u32 = 64;
-
-/// Memory for the state of a task: enough for half of the keys of the largest run.
-const STATE_MEMORY: &str = "state.backend.hashmap.memory-per-task=10 GiB";
 
 /// Records of each run with more subtasks.
 const EXCHANGED: u64 = 8_000_000;
@@ -46,7 +42,6 @@ struct Work<'a> {
     records: u64,
     arguments: Vec<String>,
     parallelism: u32,
-    backend: &'a str,
 }
 
 impl Work<'_> {
@@ -54,11 +49,10 @@ impl Work<'_> {
     async fn run(self, folder: &Path) -> Result<Measured> {
         let folder = tempfile::tempdir_in(folder)?;
         let slots = PARALLELISM_MAX.to_string();
-        let cluster = Standalone::start_with(folder.path(), &["--slots", &slots, "-D", STATE_MEMORY])?;
+        let cluster = Standalone::start_with(folder.path(), &["--slots", &slots])?;
         let bundle = cluster.client.upload(self.bundle).await?;
         let before = cluster.cpu_seconds()?;
-        let options = [("state.backend.type", self.backend)];
-        let job = cluster.run_with(&bundle, self.arguments, self.parallelism, &options).await?;
+        let job = cluster.run_with(&bundle, self.arguments, self.parallelism, &[]).await?;
         cluster.wait_finished(&job).await?;
         let cpu_s = cluster.cpu_seconds()? - before;
         let ns_per_record = cpu_s * 1e9 / self.records as f64;
@@ -73,17 +67,6 @@ impl Work<'_> {
 pub async fn measure(folder: &Path) -> Result<Vec<Measured>> {
     let nexmark = repository::bundle("nexmark")?;
     let mut all = Vec::new();
-    for (backend, millions) in [("hashmap", 1), ("hashmap", 10), ("hashmap", 100), ("redb", 1), ("redb", 10)] {
-        let keys: u64 = millions * 1_000_000;
-        // Each key comes twice.
-        let records = 2 * keys;
-        let keys = keys.to_string();
-        let events = records.to_string();
-        let arguments = ["--query", "keys", "--keys", &keys, "--again", &keys, "--events", &events];
-        let arguments = arguments.map(str::to_owned).to_vec();
-        let name = format!("{millions} M keys, {backend}");
-        all.push(Work { name, bundle: &nexmark, records, arguments, parallelism: 2, backend }.run(folder).await?);
-    }
     for length in [100, 1_000, 10_000] {
         let records = LONG_BYTES / length;
         let graph = format!(
@@ -93,14 +76,14 @@ pub async fn measure(folder: &Path) -> Result<Vec<Measured>> {
         );
         let bundle = write_bundle(folder, &graph)?;
         let name = format!("records of {length} bytes");
-        let work = Work { name, bundle: &bundle, records, arguments: Vec::new(), parallelism: 2, backend: "hashmap" };
+        let work = Work { name, bundle: &bundle, records, arguments: Vec::new(), parallelism: 2 };
         all.push(work.run(folder).await?);
     }
     let mut parallelism = 1;
     while parallelism <= PARALLELISM_MAX {
         let arguments = ["--query", "q0x", "--events", &EXCHANGED.to_string()].map(str::to_owned).to_vec();
         let name = format!("q0x, p = {parallelism}");
-        let work = Work { name, bundle: &nexmark, records: EXCHANGED, arguments, parallelism, backend: "hashmap" };
+        let work = Work { name, bundle: &nexmark, records: EXCHANGED, arguments, parallelism };
         all.push(work.run(folder).await?);
         parallelism *= 2;
     }

@@ -80,7 +80,7 @@ const TENANTS: &str = "tenants";
 const NEIGHBOURS: &str = "neighbours";
 const CROWD: &str = "crowd";
 
-/// Measures growing loads. Runs only if named, because it takes some minutes and much memory.
+/// Measures growing loads. Runs only if named, because it takes a minute or two.
 const GROWTH: &str = "growth";
 
 /// Measures reading and writing Kafka. Runs only if named, because the broker is a Java process.
