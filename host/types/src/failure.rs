@@ -32,8 +32,8 @@ pub enum FailureKind {
     TaskManagerLost,
     /// No slots were available.
     NoResources,
-    /// A task's part of a checkpoint cannot be read: a file is missing or damaged. Occurs only while the task is
-    /// restored: the job then falls back to the previous checkpoint.
+    /// A task's part of a checkpoint cannot be read: a file is missing or damaged. If the task is being
+    /// restored, the job falls back to the previous checkpoint.
     StateUnreadable,
     /// A checkpoint or savepoint failed or is temporarily unreadable, or too many checkpoints failed in a row.
     Checkpoint,
