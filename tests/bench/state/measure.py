@@ -5,12 +5,14 @@ import argparse
 import itertools
 import json
 import os
+import re
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 from typing import Any
 
-from servers import WAIT_SECONDS_MAX, Standalone, storage, until
+from servers import Standalone, storage, until
 
 HERE = Path(__file__).resolve().parent
 TARGET = HERE.parents[2] / "target"
@@ -88,8 +90,19 @@ def flink(class_path: str, options: dict[str, str], keys: int, order: str) -> Ro
     options |= {"taskmanager.memory.managed.size": "96m", "s3.endpoint.region": "us-east-1"}
     command = ["java", "-Xmx1g", "-XX:+UseParallelGC", "-cp", class_path, "Keys", str(keys), str(RECORDS_PER_KEY * keys), order]
     command += [f"{name}={value}" for name, value in options.items()]
-    printed = subprocess.check_output(command, env=os.environ | {"AWS_EC2_METADATA_DISABLED": "true"}, timeout=WAIT_SECONDS_MAX)
-    return {"us_a_record": round(float(printed.split()[-1]) / keys / RECORDS_PER_KEY * 1e6, 2)}
+    environment = os.environ | {"AWS_EC2_METADATA_DISABLED": "true"}
+    with tempfile.NamedTemporaryFile() as output, subprocess.Popen(command, env=environment, stdout=output) as java:
+
+        def results() -> list[str]:
+            return re.findall(r"^([0-9.]+)\n", Path(output.name).read_text(), re.MULTILINE)
+
+        try:
+            until(lambda: java.poll() is not None or results(), 1)
+            (printed,) = results()
+        finally:
+            # After a job with ForSt, the JVM hangs as it exits.
+            java.kill()
+    return {"us_a_record": round(float(printed) / keys / RECORDS_PER_KEY * 1e6, 2)}
 
 
 def main() -> None:
