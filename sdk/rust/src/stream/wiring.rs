@@ -93,8 +93,16 @@ impl<T: Data> Stream<T> {
     }
 
     pub(crate) fn owned(&self) -> Self {
-        let upstreams = self.upstreams.iter().map(|upstream| self.own(upstream)).collect();
-        Self { definition: self.definition.clone(), upstreams }
+        let upstreams = self.upstreams.iter().map(|upstream| {
+            let own = self.own(upstream);
+            // With another parallelism, the records of a key would take several ways and overtake each other.
+            if upstream.partitioning.is_none() {
+                let nodes = &mut self.definition.borrow_mut().nodes;
+                nodes[own.node as usize].parallelism = nodes[upstream.node as usize].parallelism;
+            }
+            own
+        });
+        Self { definition: self.definition.clone(), upstreams: upstreams.collect() }
     }
 
     /// Returns the node and output that feed the stream, if there is only one.

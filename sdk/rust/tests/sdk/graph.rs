@@ -114,6 +114,17 @@ fn a_source_of_the_host_gets_an_operator_that_can_give_keys() {
 }
 
 #[test]
+fn the_records_of_a_single_reader_are_not_spread_before_they_get_their_keys() {
+    let graph = graph_at(4, |env| {
+        let rows = env.from_source(DatagenSource::rows(3), "rows").set_parallelism(1);
+        rows.key_by(|row| row.len() as u64).reduce(|a, _| a);
+    })
+    .unwrap();
+    let partitionings: Vec<_> = graph.edges.iter().map(|edge| edge.partitioning).collect();
+    assert_eq!(partitionings, [Partitioning::Forward, Partitioning::Hash]);
+}
+
+#[test]
 fn rows_of_the_host_go_to_a_sink_of_the_host_as_they_are() {
     let graph = graph_at(1, |env| {
         env.from_source(DatagenSource::rows(3), "rows").sink_to(FileSink::lines("a"), "lines");
