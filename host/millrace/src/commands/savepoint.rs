@@ -32,7 +32,12 @@ pub(crate) async fn run(options: Savepoint) -> Result<()> {
 pub(crate) async fn wait(client: &Client, job: &str, trigger: &str, hidden: bool) -> Result<String> {
     let progress = Progress::new(hidden);
     progress.set_step("waiting for the savepoint");
-    let outcome = outcome(async || client.savepoint_status(job, trigger).await).await?;
+    let outcome = outcome(async || client.savepoint_status(job, trigger).await).await.map_err(|error| {
+        error.context(
+            "the result of the savepoint is unknown, as after a change of leader. `millrace list -a` shows whether the job \
+             still runs, and `millrace savepoints list` whether the savepoint is complete",
+        )
+    })?;
     progress.done();
     match (outcome.location, outcome.failure_cause) {
         (Some(location), _) => Ok(location),
