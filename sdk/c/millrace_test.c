@@ -175,6 +175,16 @@ char *mr_serve_core(const char *run, mr_caller call) {
 
 char *mr_run_json(const char *run) { return mr_serve_core(run, mr_call); }
 
+char *mr_replay(const char *capture) {
+  mr_buffer run = {0};
+  mr_puts(&run, "{\"capture\":");
+  mr_put_string(&run, mr_str_of(capture));
+  mr_puts(&run, "}");
+  char *replayed = mr_run_json(run.data);
+  free(run.data);
+  return replayed;
+}
+
 bool mr_refuse_test(const char *why) {
   last_failure.length = 0;
   mr_puts(&last_failure, why);

@@ -44,6 +44,10 @@ char *mr_run_test(const mr_test *test);
    whole records. Returns an object with the rows of each sink. */
 char *mr_run_json(const char *run);
 
+/* Gives the application the record in a file of `millrace capture`, with the state that its operator had. Returns NULL as
+   long as the code fails on it. Otherwise returns an object with the lists `output`, `state` and `timers`, to be freed. */
+char *mr_replay(const char *capture);
+
 /* Describes a test of a custom sink. */
 typedef struct {
   /* A JSON list of the records to write: at least four. */

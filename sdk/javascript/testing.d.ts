@@ -81,3 +81,12 @@ export function checkSink<T>(open: Open<SinkWriter<T>>, check: SinkCheck<T>): Pr
 
 /** Like `checkSink`, for a source. */
 export function checkSource<T>(open: Open<SourceReader<T>>, check: SourceCheck<T>): Promise<void>;
+
+/**
+ * Gives an application the record in a file of `millrace capture`, with the state that its operator had. Rejects as long as the
+ * code fails on it. Returns the output as text, and the changes of state and timers as JSON.
+ */
+export function replay(
+  functions: Parameters<typeof run>[0],
+  capture: string,
+): Promise<{ output: string[]; state: string[]; timers: string[] }>;

@@ -22,7 +22,7 @@ function runOf({ inputs = {}, values, args, parallelism, discardInstances, batch
 
 /** @param {ReturnType<import("./application.js").application>} functions @param {any} options */
 async function runNow(functions, options) {
-  return (await serve(runOf(options), functions, options.command)).sinks;
+  return (await serve(options.capture ? JSON.stringify(options) : runOf(options), functions, options.command)).sinks;
 }
 
 /** Runs take turns, because an application holds the functions of its last build. @type {Promise<unknown>} */
@@ -33,4 +33,9 @@ export function run(functions, options) {
   const rows = last.then(() => runNow(functions, options));
   last = rows.catch(() => {});
   return rows;
+}
+
+/** @param {Parameters<typeof run>[0]} functions @param {string} capture */
+export function replay(functions, capture) {
+  return run(functions, { capture });
 }

@@ -15,7 +15,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
 use millrace::host::Host;
-use millrace::testing::{PipelineOptions, run_pipeline};
+use millrace::testing::{PipelineOptions, Replayed, replay, run_pipeline};
 use millrace::{Args, Environment, Error, Result};
 use millrace_services::connections::Connections;
 use millrace_services::states::{self, Store};
@@ -165,7 +165,8 @@ pub fn serve(
     calls: impl Write + 'static,
 ) -> Result<()> {
     let test = Some(Test { batch: run.batch, tables: run.tables.clone(), folders: None });
-    let settings = Settings { has_exact_values, reads_files: true, test };
+    // A replay needs the graph that the job had, without stand-ins.
+    let settings = Settings { has_exact_values, reads_files: true, test: test.filter(|_| run.capture.is_none()) };
     let process = Rc::new(TestProcess {
         ends: RefCell::new((replies, calls)),
         settings,
@@ -182,11 +183,17 @@ pub fn serve(
     }
     let builder = move |env: &Environment, args: &Args| application::build(&layer, env, args);
     // A fold can report a failure only by panicking.
-    let ran = catch_unwind(AssertUnwindSafe(|| run_pipeline(builder, &options_of(run)?)));
-    let ran = ran.unwrap_or_else(|panic| {
+    let ran = catch_unwind(AssertUnwindSafe(|| {
+        if let Some(file) = &run.capture {
+            let Replayed { output, state, timers, .. } = replay(builder, file)?;
+            return Ok(Rows::from([("output".into(), output), ("state".into(), state), ("timers".into(), timers)]));
+        }
+        let output = run_pipeline(builder, &options_of(run)?)?;
+        run.sinks.iter().map(|sink| Ok((sink.clone(), output.lines(sink)?))).collect()
+    }));
+    let rows = ran.unwrap_or_else(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
         Err(Error::msg(message.unwrap_or("the core has panicked: see its output")))
     });
-    let rows = ran.and_then(|output| run.sinks.iter().map(|sink| Ok((sink.clone(), output.lines(sink)?))).collect());
     conclude(&mut process.ends.borrow_mut().1, rows.map_err(|error| error.to_string()))
 }

@@ -37,6 +37,25 @@ type Options struct {
 func Run(build millrace.Builder, options Options) (rows map[string][]string, err error) {
 	options.Parallelism = max(options.Parallelism, 1)
 	options.Sinks = append([]string{}, options.Sinks...)
+	return rowsOf(build, options)
+}
+
+// Replayed is what a captured call has done.
+type Replayed struct {
+	// Output has the records that it has sent to sinks and other tasks, as text.
+	Output []string
+	// State and Timers have its changes, each as JSON.
+	State, Timers []string
+}
+
+// Replay gives an application the record in a file of `millrace capture`, with the state that its operator had. It
+// returns an error as long as the code fails on it.
+func Replay(build millrace.Builder, capture string) (Replayed, error) {
+	rows, err := rowsOf(build, map[string]string{"capture": capture})
+	return Replayed{Output: rows["output"], State: rows["state"], Timers: rows["timers"]}, err
+}
+
+func rowsOf(build millrace.Builder, options any) (map[string][]string, error) {
 	app, h := millrace.NewApplication(build), &harness{}
 	app.AnswerRequests(h.newInstance())
 	return h.run(options, func(asked question) ([]byte, error) {

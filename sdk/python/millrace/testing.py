@@ -59,7 +59,19 @@ def run(
         "hasExactValues": values and values == "exact",
         "sinks": sinks,
     }
+    return _rows(application, start)
 
+
+def replay(application: Application, capture: str | os.PathLike[str]) -> dict[str, list[str]]:
+    """Gives an application the record in a file of ``millrace capture``, with the state that its operator had.
+
+    Raises ``RuntimeError`` as long as the code fails on it. Returns the ``output`` as text, and the changes of ``state``
+    and ``timers`` as JSON.
+    """
+    return _rows(application, {"capture": os.fspath(capture)})
+
+
+def _rows(application: Application, start: dict[str, Any]) -> dict[str, list[str]]:
     def answer(message: dict[str, Any]) -> str:
         build = message.get("build")
         return application.call(*message["call"]) if build is None else application.build(build)

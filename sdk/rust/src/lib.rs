@@ -39,6 +39,9 @@ mod text;
 #[doc(hidden)]
 pub mod glue;
 #[cfg(not(target_arch = "wasm32"))]
+#[doc(hidden)]
+pub mod inspect;
+#[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
 
 pub use accumulators::{

@@ -17,7 +17,8 @@ use crate::json::{self, Json};
 use crate::layer::Function;
 use crate::plan::{Trigger, Windows};
 
-/// Number of record bytes to buffer before a fold call. A window that ends sooner folds fewer.
+/// Number of record bytes to buffer before a fold call. A window that ends sooner folds fewer. The search for a bad
+/// record relies on this number and on [`Kept`] (`sdk/rust/src/inspect/windows.rs`).
 const FOLDED_BYTES: usize = 4 * 1024;
 
 /// Input size of one call. Larger calls would use more memory and save no time.

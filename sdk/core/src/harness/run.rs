@@ -31,6 +31,8 @@ pub struct Run {
     /// The rows of the table that each look-up in a database uses, by its name.
     #[serde(default)]
     pub tables: BTreeMap<String, Vec<serde_json::Value>>,
+    /// A file of `millrace capture` to replay instead. The result has the sinks `output`, `state` and `timers`.
+    pub capture: Option<String>,
     /// Set to check a connector instead of running an application.
     pub check: Option<Check>,
     /// The secrets of that connector.
@@ -44,6 +46,7 @@ pub struct Run {
     /// Overrides `values` of `millrace.toml`.
     pub has_exact_values: Option<bool>,
     /// The names of the sinks whose rows the test wants.
+    #[serde(default)]
     pub sinks: Vec<String>,
 }
 

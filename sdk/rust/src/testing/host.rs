@@ -152,7 +152,6 @@ impl ToyHost {
     }
 
     /// Returns the host's entries of a state, by state key.
-    #[cfg(test)]
     pub fn entries(&self, state: u32) -> BTreeMap<Vec<u8>, Vec<u8>> {
         let inner = self.inner.borrow();
         let entries = inner.states.get(&state).into_iter().flatten();

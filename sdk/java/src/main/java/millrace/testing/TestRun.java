@@ -34,6 +34,17 @@ public final class TestRun {
         return new TestRun(main).set("args", List.of(args));
     }
 
+    /**
+     * Gives an application the record in a file of {@code millrace capture}, with the state that
+     * its operator had. Returns the {@code output} as text, and the changes of {@code state} and
+     * {@code timers} as JSON.
+     *
+     * @throws IllegalStateException as long as the code fails on the record
+     */
+    public static Map<String, List<String>> replay(Application.Main main, String capture) {
+        return new TestRun(main).set("capture", capture).run(List.of());
+    }
+
     private TestRun set(String option, Object value) {
         options.put(option, value);
         return this;
