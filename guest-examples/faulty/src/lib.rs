@@ -189,6 +189,7 @@ impl operator::Guest for Faulty {
                     host::log(host::Level::Info, &format!("path: {:?}", fetch::variable("PATH")));
                 }
             }
+            "needs-a-service" => return Err(fetch::get(&URL.take().unwrap_or_default())),
             "returns-an-error" => return Err("record 17 is not to my liking".to_owned()),
             "malformed-batch" => host::emit(node, 0, b"MRB1 and then nothing that makes sense"),
             "truncated-batch" => host::emit(node, 0, &batch[..batch.len() - 1]),

@@ -33,7 +33,7 @@ impl<'a> Download<'a> {
     }
 
     /// Returns the next piece. A body that is broken off is an error.
-    async fn piece(&mut self) -> Result<Option<Bytes>, ClientError> {
+    pub(crate) async fn piece(&mut self) -> Result<Option<Bytes>, ClientError> {
         let piece = unless_silent(self.transport, self.response.chunk()).await?;
         piece.map_err(|error| ClientError::interrupted(self.transport.base(), &error))
     }

@@ -11,6 +11,7 @@ mod download;
 mod draining;
 mod error;
 mod files;
+mod inspection;
 mod names;
 mod savepoints;
 mod secrets;
@@ -23,6 +24,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 pub use error::ClientError;
+pub use inspection::StateOf;
 pub use millrace_rest_api as api;
 pub use names::file_path;
 use reqwest::{Method, StatusCode};

@@ -131,6 +131,13 @@ impl BadRecords {
         self.flush().await
     }
 
+    /// Returns the position of a row of the last poll.
+    pub fn origin(&self, row: u32) -> Option<String> {
+        let poll = self.last_poll.as_ref()?;
+        let offset = poll.clone().record_of(row).ok()??.offset;
+        Some(format!("offset {offset} of partition {} of \"{}\"", poll.of.partition, poll.of.topic))
+    }
+
     /// Returns the error for a row of the last poll at which the application has stopped.
     pub fn explain(&mut self, row: u32, reason: &str) -> Option<ConnectorError> {
         let mut poll = self.last_poll.take()?;

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use millrace_kafka::{Fetched, KafkaError, Record, TopicPartition};
 
 /// The records of the last poll.
+#[derive(Clone)]
 pub struct LastPoll {
     pub of: TopicPartition,
     records: Fetched,

@@ -249,6 +249,10 @@ impl SourceReader for KafkaReader {
         self.bad_records.end_poll(client, rejected).await
     }
 
+    fn origin(&mut self, row: u32) -> Option<String> {
+        self.bad_records.origin(row)
+    }
+
     fn explain_rejected(&mut self, row: u32, reason: &str) -> Option<ConnectorError> {
         self.bad_records.explain(row, reason)
     }

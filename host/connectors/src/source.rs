@@ -124,6 +124,14 @@ pub trait SourceReader: Send {
         Ok(())
     }
 
+    /// Asks the reader to remember where the rows of its next polls come from, if that costs anything.
+    fn keep_origins(&mut self) {}
+
+    /// Says where a row of the last poll came from, if the reader knows.
+    fn origin(&mut self, _row: u32) -> Option<String> {
+        None
+    }
+
     /// Returns an error that says where a row of the last poll came from, if the reader knows. The application has
     /// failed because it cannot decode that row.
     fn explain_rejected(&mut self, _row: u32, _reason: &str) -> Option<ConnectorError> {

@@ -87,7 +87,7 @@ fn vertex(graph: &StreamGraph, resolved: &[Resolved], chain: &Chain) -> JobVerte
 
 /// Returns the first 16 bytes of the SHA-256 of the operators' uids, each prefixed with its length. The id is the same
 /// in every run.
-fn vertex_id(nodes: &[(NodeId, StreamNode)]) -> VertexId {
+pub(crate) fn vertex_id(nodes: &[(NodeId, StreamNode)]) -> VertexId {
     let mut hash = Sha256::new();
     hash.update(b"millrace vertex 1");
     for (_, node) in nodes {

@@ -10,6 +10,7 @@ mod chaining;
 mod code;
 mod committers;
 mod context;
+mod dead_letters;
 mod describe;
 mod digest;
 mod error;
@@ -28,6 +29,7 @@ mod validate_edges;
 
 pub use bundled::GUEST_CONNECTOR;
 pub use context::{GraphContext, GraphLimits};
+pub use dead_letters::DEAD_LETTER_PORT;
 pub use error::{GraphError, NodeRef, Side};
 pub use job_graph::{JobEdge, JobGraph, JobVertex, Segment};
 pub use slot_sharing::{SlotSharing, required_slots, slot_sharing_group_id};

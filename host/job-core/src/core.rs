@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use millrace_graph::SlotSharing;
-use millrace_types::{Failure, JobStatus, Timestamp};
+use millrace_types::{AttemptId, Failure, JobStatus, Timestamp};
 
 use crate::alignment::WatermarkGroups;
 use crate::attempts::AttemptRecord;
@@ -43,6 +43,8 @@ pub struct JobCore {
     pub(crate) restore_failure: Option<Failure>,
     pub(crate) slots: SlotPool,
     pub(crate) sources: Sources,
+    /// For each vertex whose tasks begin carefully, the last attempt that has suspected a record.
+    pub(crate) suspected: BTreeMap<usize, AttemptId>,
 }
 
 impl JobCore {
@@ -88,6 +90,7 @@ impl JobCore {
         Self {
             slots: SlotPool::new(sharing.required_slots()),
             sources: Sources::of(&graph),
+            suspected: BTreeMap::new(),
             restarts,
             attempts,
             coordinator,

@@ -28,7 +28,7 @@ impl JobCore {
         match (&self.job.phase, under_way) {
             (Phase::Initializing | Phase::Waiting | Phase::Running | Phase::Restarting { .. }, None) => {
                 history.add_root(entry, max);
-                match self.restart_delay(failure, region) {
+                match self.restart_delay(failure, region, task) {
                     Some(delay_ms) => {
                         self.job.view.restarts += 1;
                         self.begin_rescale(RescaleCause::RecoverableFailover);

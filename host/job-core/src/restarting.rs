@@ -15,16 +15,21 @@ use crate::task::Task;
 
 impl JobCore {
     /// Returns the delay before the job restarts after a failure, in milliseconds; `None`: it does not restart.
-    pub(crate) fn restart_delay(&mut self, failure: &Failure, region: usize) -> Option<u64> {
+    pub(crate) fn restart_delay(&mut self, failure: &Failure, region: usize, task: Option<Task>) -> Option<u64> {
         let undone = matches!(self.job.phase, Phase::Running) && self.coordinator.undoes_upgrade();
         // The attempt number must not overflow.
         let exhausted = self.job.all_tasks().iter().any(|task| self.job.subtask(*task).attempt == u32::MAX);
         let permanent = failure.kind.is_permanent() && !undone;
         let unrecoverable = permanent || exhausted || self.coordinator.is_lost(region);
+        let suspects_record = |task: Task| self.suspected.get(&task.vertex) == Some(&self.job.attempt_id(task));
         match (unrecoverable, undone) {
             (true, _) => None,
             // The restart rolls back the upgrade, which removes the failing code.
             (false, true) => Some(0),
+            // A careful attempt suspects no record, so this cannot repeat until the job has made progress.
+            (false, false) if self.job.spec.settings.failed_records.skips && task.is_some_and(suspects_record) => {
+                Some(0)
+            }
             (false, false) => self.restarts.failed(self.job.now),
         }
     }

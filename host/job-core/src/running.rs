@@ -37,6 +37,9 @@ impl JobCore {
                 self.task_failed(task, &failure, out);
             }
             ExecutionState::Failed => {
+                if report.suspects_record {
+                    self.suspected.insert(task.vertex, report.attempt);
+                }
                 let unexplained = || Failure::new(FailureKind::Internal, "the task failed without reporting a cause");
                 self.task_failed(task, &report.failure.unwrap_or_else(unexplained), out);
             }

@@ -174,7 +174,8 @@ impl JobCore {
                 slots: self.slots.places(),
                 attempts: &attempts,
             };
-            let deployment = placement.deployment(vertex, subtask, self.restore_of(task), timestamps);
+            let mut deployment = placement.deployment(vertex, subtask, self.restore_of(task), timestamps);
+            deployment.settings.failed_records.is_suspected = self.suspected.contains_key(&vertex);
             let task_manager = placement.task_manager(vertex, subtask).clone();
             self.job.subtask_mut(task).task_manager = Some(task_manager.clone());
             out.push(Command::Deploy { task_manager, task: Box::new(deployment) });

@@ -87,6 +87,9 @@ async fn measure_storage(dispatcher: Dispatcher) {
     for round in 1u64.. {
         for tenant in dispatcher.tenants().into_keys() {
             dispatcher.as_tenant(tenant.clone()).measure_storage().await;
+            if let Err(error) = dispatcher.services.calls.failed_records.clean_up(&tenant).await {
+                tracing::warn!(%tenant, %error, "the failed records of forgotten jobs could not be deleted");
+            }
             if round.is_multiple_of(MEASUREMENTS_PER_CLEAN_UP)
                 && let Err(error) = dispatcher.services.calls.streams.clean_up(&tenant).await
             {

@@ -3,6 +3,8 @@
 pub(crate) mod archive;
 pub(crate) mod autoscaling;
 pub(crate) mod declaration_store;
+pub(crate) mod failed_record_options;
+pub(crate) mod failed_record_store;
 pub(crate) mod job_spec;
 pub(crate) mod operations;
 pub(crate) mod registry;

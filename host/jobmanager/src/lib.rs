@@ -20,6 +20,7 @@ mod error;
 #[doc(hidden)]
 pub mod fuzzing;
 mod housekeeping;
+mod inspection;
 mod job;
 mod job_master;
 mod leadership;
@@ -47,6 +48,7 @@ pub use dispatcher::savepoints::SavepointRequest;
 pub use dispatcher::upgrades::UpgradeRequest;
 pub use dispatcher::{Dispatcher, Overview, TenantDispatcher};
 pub use error::DispatcherError;
+pub use inspection::Inspection;
 pub use job::operations::Outcome;
 pub use job::results::{ResultRows, ResultsError};
 pub use job::run_settings::{

@@ -3,6 +3,7 @@
 mod access;
 mod apply;
 mod cluster;
+mod debugging;
 mod drain;
 mod hidden;
 mod hosted;
@@ -10,6 +11,7 @@ mod manual;
 mod project;
 mod run;
 mod top;
+mod upgrade;
 mod yarn;
 
 use std::collections::BTreeMap;
@@ -23,6 +25,7 @@ use crate::paths::make_absolute;
 pub(crate) use access::{Certs, Grant, Login, Logout, NamedTenant, Tenant, TenantAction, Token, TokenAction};
 pub(crate) use apply::Apply;
 pub(crate) use cluster::{Cluster, ClusterAction, MemberArgs};
+pub(crate) use debugging::{Capture, Failed, Replay, State};
 pub(crate) use drain::Drain;
 pub(crate) use hidden::parse;
 pub(crate) use hosted::{Files, FilesAction, Savepoints, SavepointsAction, Secret, SecretAction};
@@ -30,6 +33,7 @@ pub(crate) use manual::{Completions, Man};
 pub(crate) use project::{Build, Dev, Language, New, UpdateSdk};
 pub(crate) use run::Run;
 pub(crate) use top::Top;
+pub(crate) use upgrade::Upgrade;
 pub(crate) use yarn::{Yarn, YarnAction, YarnCluster, YarnStart};
 
 /// A stream processor with the architecture of Apache Flink whose user code is WebAssembly.
@@ -84,6 +88,14 @@ pub(crate) enum Command {
     Checkpoints(Checkpoints),
     /// Print the logs of a job's tasks.
     Logs(Logs),
+    /// List the records on which a job's code has failed.
+    Failed(Failed),
+    /// Save a failed record, the state of its key and the code in one file.
+    Capture(Capture),
+    /// Run a captured record on this machine, with the same code or with repaired code.
+    Replay(Replay),
+    /// Show the state and the timers of a job or a savepoint.
+    State(State),
     /// Watch the cluster, its jobs and their tasks.
     Top(Top),
     /// Copy, list and remove the tenant's files on the cluster.
@@ -419,35 +431,6 @@ pub(crate) struct Stop {
     pub(crate) drain: bool,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
-}
-
-#[derive(Debug, Args)]
-#[command(after_help = "Example:\n  millrace upgrade 5d1c0c3b target/bundles/wordcount.mrb
-
-The code is replaced at a barrier, without a restart, if the new graph differs in code and names alone; else the job is
-stopped with a savepoint and the new bundle resumes from it. Code whose operators or Rust types do not fit the state is
-refused, and the job continues. Other languages check a value only when they read it: take a savepoint first, to return to.
-Arguments and options of the running job are reused, unless they are overridden.")]
-pub(crate) struct Upgrade {
-    /// The job's id, or its first characters if these are unique.
-    pub(crate) job: String,
-    /// The new bundle, or a single Wasm component.
-    pub(crate) bundle: PathBuf,
-    /// New parallelism of operators that do not set their own.
-    #[arg(short = 'p', long)]
-    pub(crate) parallelism: Option<u32>,
-    /// If a restart is necessary: the directory for the savepoint's folder; by default
-    /// execution.checkpointing.savepoint-dir.
-    #[arg(long, value_name = "DIR")]
-    pub(crate) savepoint_path: Option<String>,
-    /// If a restart is necessary: skip state of operators that the new application does not have.
-    #[arg(short = 'n', long)]
-    pub(crate) allow_non_restored_state: bool,
-    #[command(flatten)]
-    pub(crate) cluster: ClusterArgs,
-    /// New arguments of the application, after `--`.
-    #[arg(last = true)]
-    pub(crate) args: Vec<String>,
 }
 
 #[derive(Debug, Args)]

@@ -9,7 +9,7 @@ use millrace_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::TaskRestore;
+use crate::{FailedRecordSettings, TaskRestore};
 
 /// A component of the job's bundle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,6 +161,8 @@ pub struct TaskSettings {
     /// Where checkpoints and savepoints are written.
     pub checkpoints: CheckpointSettings,
     pub tenant: TenantSettings,
+    #[serde(default)]
+    pub failed_records: FailedRecordSettings,
 }
 
 impl Default for TaskSettings {
@@ -172,6 +174,7 @@ impl Default for TaskSettings {
             state_backend: StateBackendKind::default(),
             checkpoints: CheckpointSettings::default(),
             tenant: TenantSettings::default(),
+            failed_records: FailedRecordSettings::default(),
         }
     }
 }

@@ -114,6 +114,8 @@ numbers! {
         CacheMisses,
         /// Records that a source could not read and skipped.
         RecordsInErrors,
+        /// Records on which the operator's code failed, and which were skipped.
+        RecordsFailed,
     }
 }
 

@@ -88,6 +88,9 @@ pub struct TaskReport {
     pub figures: TaskFigures,
     /// The operators' accumulators, if the task has ended. A running task sends them only on request.
     pub accumulators: TaskAccumulators,
+    /// Whether user code has failed, and a careful attempt may find the record that is to blame.
+    #[serde(default)]
+    pub suspects_record: bool,
 }
 
 /// Requests work for a source reader.

@@ -1,10 +1,12 @@
-//! What connectors ask of the leader, which alone writes streams, decrypts secrets and counts a tenant's files.
+//! What tasks ask of the leader, which alone writes streams and failed records, decrypts secrets and counts a tenant's files.
 //!
 //! Invariant: every call may be repeated, also with another leader.
 
 use bytes::Bytes;
-use millrace_types::{Failure, JobId, StreamId, StreamName, TenantId, Timestamp, VertexId};
+use millrace_types::{AttemptId, CheckpointId, Failure, JobId, StreamId, StreamName, TenantId, Timestamp, VertexId};
 use serde::{Deserialize, Serialize};
+
+use crate::FailedRecordReport;
 
 /// A call on behalf of a tenant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +41,10 @@ pub enum LeaderCall {
     DropEarlier { stream: StreamId, writer: StreamWriter, parallelism: u32 },
     /// Asks which records a stream has. Answers [`LeaderAnswer::Stream`].
     Bounds { stream: StreamId },
+    /// Stores a failed record, unless the job has reached a limit on them.
+    AddFailedRecord(Box<FailedRecordReport>),
+    /// Deletes the records that earlier attempts of a vertex have skipped after the checkpoint that this one restores.
+    RewindFailedRecords { attempt: AttemptId, restored: CheckpointId },
 }
 
 /// An attempt of a subtask of a sink.

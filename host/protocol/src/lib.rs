@@ -9,6 +9,7 @@
 
 mod checkpoint;
 mod deployment;
+mod failed_records;
 mod figures;
 mod files;
 mod job_manager;
@@ -25,6 +26,9 @@ pub use checkpoint::{
 pub use deployment::{
     ChannelId, CheckpointSettings, ComponentRef, InputChannel, InputGate, OutputChannel, OutputEdge, OwnFolder,
     TaskDeployment, TaskSettings, TenantSettings,
+};
+pub use failed_records::{
+    FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, too_many_failed,
 };
 pub use figures::{
     Answer, Counts, FlameKind, FlameRequest, FlameSamples, FlameStack, OperatorCounter, OperatorDetail, PendingRecords,

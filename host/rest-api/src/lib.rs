@@ -11,6 +11,7 @@ mod bundles;
 mod checkpoints;
 mod cluster;
 mod declarations;
+mod failed_records;
 mod files;
 mod group;
 mod job_details;
@@ -21,6 +22,7 @@ mod plan;
 mod processes;
 mod rescaling;
 mod savepoints;
+mod state;
 mod streams;
 mod upgrades;
 mod usage;
@@ -50,6 +52,7 @@ pub use cluster::{
     TaskManagerDetails, TaskManagerFigures, TaskManagerInfo, TaskManagerList,
 };
 pub use declarations::{DeclarationPlan, DeclarationRequest, DeclaredJob, DeclaredJobs, DeclaredVersion};
+pub use failed_records::{FailedRecord, FailedRecords, RecordContent};
 pub use files::{FileInfo, FileList, SavepointInfo, SavepointList, SecretInfo, SecretList};
 pub use group::{GroupInfo, MemberInfo, NewAddresses, NewMember};
 pub use job_details::{
@@ -75,6 +78,7 @@ pub use savepoints::{
     CheckpointOutcome, CheckpointTriggerRequest, DisposalOutcome, DisposalRequest, FailureCause, OperationState,
     OperationStatus, SavepointOutcome, SavepointTriggerRequest, StopRequest, TriggerResponse,
 };
+pub use state::{JsonText, KeySize, StateReport, StatefulOperator};
 pub use streams::{Appended, StreamInfo, StreamList, StreamSettings};
 pub use upgrades::{UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
 pub use usage::{ClusterUsage, JobUsage, MonthUsage, QuotaList, QuotaUse, TenantUsage, UsedAmounts};

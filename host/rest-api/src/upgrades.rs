@@ -1,5 +1,7 @@
 //! Upgrades of running jobs: a Millrace extension, with operations like those of savepoints.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +28,12 @@ pub struct UpgradeRequest {
     /// If a restart is necessary: the directory in which to create the savepoint's folder.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub target_directory: Option<String>,
+    /// For a job that keeps failing: ends it, and starts a new job from its last checkpoint.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub from_checkpoint: Option<bool>,
+    /// With `fromCheckpoint`: options of the new job that differ from those of the old one.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub flink_configuration: Option<BTreeMap<String, String>>,
     /// The id to query the result with; generated if absent.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub trigger_id: Option<String>,
@@ -51,7 +59,7 @@ pub struct UpgradeOutcome {
     /// Why a restart is necessary.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub reason: Option<String>,
-    /// After a restart: the savepoint that the old job was stopped with.
+    /// After a restart: the savepoint or checkpoint that the new job starts from; empty if there was none.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub location: Option<String>,
     /// After a restart: the new job's id.

@@ -13,7 +13,8 @@ use aide::openapi::{Operation, Response as Described};
 use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use futures::StreamExt;
+use bytes::Bytes;
+use futures::{Stream, StreamExt};
 use schemars::json_schema;
 use tokio::io::AsyncReadExt;
 use tokio_util::io::ReaderStream;
@@ -47,18 +48,28 @@ impl Download {
             let _held = &share;
         }));
         let headers = [
-            (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
-            (header::CONTENT_DISPOSITION, format!("attachment; filename*=UTF-8''{}", escaped(name))),
-            (header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned()),
-            (header::CACHE_CONTROL, "no-store".to_owned()),
             (header::ACCEPT_RANGES, "bytes".to_owned()),
             (header::CONTENT_LENGTH, (end - start).to_string()),
             (header::ETAG, tag),
         ];
         let status = if part.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK };
         let sent = part.map(|_| [(header::CONTENT_RANGE, format!("bytes {start}-{}/{length}", end - 1))]);
-        Ok(Self((status, headers, sent, body).into_response()))
+        Ok(Self((status, as_attachment(name), headers, sent, body).into_response()))
     }
+
+    /// Sends a file while it is made. An error breaks the response off, so that the client does not take it for whole.
+    pub(crate) fn streamed(chunks: impl Stream<Item = io::Result<Bytes>> + Send + 'static, name: &str) -> Self {
+        Self((as_attachment(name), Body::from_stream(chunks)).into_response())
+    }
+}
+
+fn as_attachment(name: &str) -> [(header::HeaderName, String); 4] {
+    [
+        (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename*=UTF-8''{}", escaped(name))),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned()),
+        (header::CACHE_CONTROL, "no-store".to_owned()),
+    ]
 }
 
 /// Returns the bytes that a `Range` header names. `None` if it is to be ignored, as one with several ranges may be.

@@ -34,6 +34,10 @@ pub(crate) struct Limits {
     pub(crate) archives: Limit,
     /// Each reads the metadata of all savepoints.
     pub(crate) savepoint_lists: Limit,
+    /// Each takes a thread, and memory for a subtask's newest changes.
+    pub(crate) inspections: Limit,
+    /// Each holds a page of records or a component in memory.
+    pub(crate) failed_records: Limit,
 }
 
 impl Default for Limits {
@@ -46,6 +50,8 @@ impl Default for Limits {
             file_transfers: Limit::new("files are being transferred", 32, 512),
             archives: Limit::new("savepoints are being transferred", 2, 16),
             savepoint_lists: Limit::new("lists of savepoints are being made", 1, 16),
+            inspections: Limit::new("requests are reading state", 2, 8),
+            failed_records: Limit::new("requests are reading failed records", 4, 32),
         }
     }
 }

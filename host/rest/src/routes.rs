@@ -17,9 +17,9 @@ use crate::options::RestOptions;
 use crate::state::RestState;
 use crate::tenant::authenticate;
 use crate::{
-    access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, events, files,
-    flame_graphs, formalities, group, jobs, metrics, peek, processes, prometheus, rescaling, results, savepoints,
-    secrets, stored_savepoints, streams, upgrades, usage, vertices,
+    access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, events, failed_records,
+    files, flame_graphs, formalities, group, jobs, metrics, operator_state, peek, processes, prometheus, rescaling,
+    results, savepoints, secrets, stored_savepoints, streams, upgrades, usage, vertices,
 };
 
 pub(crate) fn router(state: RestState) -> Router {
@@ -59,6 +59,8 @@ pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
         .merge(checkpoints::routes())
         .merge(vertices::routes())
         .merge(peek::routes())
+        .merge(failed_records::routes())
+        .merge(operator_state::routes())
         .merge(backpressure::routes())
         .merge(flame_graphs::routes())
         .merge(applications::routes())

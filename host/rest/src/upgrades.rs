@@ -10,6 +10,7 @@ use millrace_types::{JobId, TriggerId};
 
 use crate::body::Body;
 use crate::bundles::bundle_id;
+use crate::error::RestError;
 use crate::openapi::{get, post};
 use crate::path::{Path, path_parameter};
 use crate::savepoints::{Answer, Triggered, accepted, cause_of, trigger_of};
@@ -26,7 +27,12 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 /// `POST /jobs/:id/upgrade`.
 async fn trigger(Tenant(tenant): Tenant, Path(id): Path<String>, Body(request): Body<UpgradeRequest>) -> Triggered {
     let job: JobId = path_parameter("jobid", &id)?;
+    let is_rescue = request.from_checkpoint.unwrap_or(false);
+    if !is_rescue && request.flink_configuration.is_some() {
+        return Err(RestError::bad_request("An upgrade can change options only with fromCheckpoint."));
+    }
     let request = Request {
+        from_checkpoint: is_rescue.then(|| request.flink_configuration.unwrap_or_default()),
         bundle: bundle_id(&request.jar_id)?,
         args: request.program_args_list,
         // The planner rejects an invalid parallelism, so that the error message is the same everywhere.

@@ -300,6 +300,13 @@ impl<H: OperatorHost> OperatorInstance<H> {
         self.guest.is_alive()
     }
 
+    /// Returns whether something outside the instance has failed it since it was opened: a service has not served a
+    /// request, or the tenant or the machine had no memory left.
+    pub fn has_met_outage(&self) -> bool {
+        let data = self.guest.store.data();
+        data.outgoing.has_unserved() || data.limiter.was_crowded_out
+    }
+
     /// Returns the processor time used by the guest and the functions that it called.
     pub fn cpu_time(&self) -> Duration {
         self.guest.store.data().meter.total()

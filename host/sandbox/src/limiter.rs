@@ -70,6 +70,8 @@ pub(crate) struct Limiter {
     table_elements: u64,
     table_elements_max: u64,
     refusal: Option<Refusal>,
+    /// Whether it was ever refused memory that its own limit allows.
+    pub(crate) was_crowded_out: bool,
 }
 
 impl Limiter {
@@ -83,6 +85,7 @@ impl Limiter {
             table_elements: 0,
             table_elements_max: u64::from(limits.table_elements_max),
             refusal: None,
+            was_crowded_out: false,
         }
     }
 
@@ -121,6 +124,7 @@ impl ResourceLimiter for Limiter {
         let of_tenant = self.tenant_bytes.fetch_add(growth, Ordering::Relaxed).saturating_add(growth);
         if of_tenant > self.tenant_bytes_max {
             self.tenant_bytes.fetch_sub(growth, Ordering::Relaxed);
+            self.was_crowded_out = true;
             self.refusal = Some(Refusal::TenantMemory { asked_bytes: of_tenant, limit_bytes: self.tenant_bytes_max });
             return Ok(false);
         }
@@ -132,6 +136,7 @@ impl ResourceLimiter for Limiter {
     fn memory_grow_failed(&mut self, error: wasmtime::Error) -> wasmtime::Result<()> {
         // The limit allowed the growth, but the machine has no memory left.
         tracing::warn!(error = %error, "a linear memory could not grow though its limit allows it");
+        self.was_crowded_out = true;
         let growth = std::mem::take(&mut self.last_growth_bytes);
         self.memory_bytes = self.memory_bytes.saturating_sub(growth);
         self.tenant_bytes.fetch_sub(growth, Ordering::Relaxed);

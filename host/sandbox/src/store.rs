@@ -15,7 +15,7 @@ use wasmtime::{AsContext, Engine, Store, UpdateDeadline, WasmBacktrace};
 use wasmtime_wasi::{WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::WasiHttpCtx;
 
-use crate::capability::outgoing::Outgoing;
+use crate::capability::outgoing::{Outgoing, Unserved};
 use crate::connector_host::ConnectorHost;
 use crate::error::Stop;
 use crate::files::Files;
@@ -109,7 +109,7 @@ impl StoreData {
     pub(crate) fn begin_operating(&mut self, wasi: WasiCtx) {
         self.phase = Phase::Operate;
         self.wasi = wasi;
-        self.outgoing = Outgoing::Operators(Arc::clone(&self.grants));
+        self.outgoing = Outgoing::Operators(Arc::clone(&self.grants), Unserved::default());
     }
 
     /// Writes finished lines to the task's log.
@@ -152,7 +152,7 @@ pub(crate) fn new_store(
         wasi,
         http: WasiHttpCtx::new(),
         // A builder may not send requests.
-        outgoing: Outgoing::Operators(Arc::default()),
+        outgoing: Outgoing::Operators(Arc::default(), Unserved::default()),
         connector: None,
         connections: 0,
         grants: Arc::new(limits.grants.clone()),

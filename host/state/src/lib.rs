@@ -33,6 +33,7 @@ mod disk;
 mod error;
 mod expiry;
 mod fingerprint;
+mod journal;
 mod key;
 mod limits;
 mod merge;
@@ -42,6 +43,7 @@ mod registry;
 mod sealed;
 mod search;
 mod segment;
+mod snapshot_reader;
 mod store;
 mod timer;
 
@@ -50,6 +52,7 @@ pub use backend::{BackendOptions, KeyedBackend, KeyedRestore};
 pub use disk::{DiskHost, DiskOptions, DiskStore, Producer, SealedFiles};
 pub use error::{Refusal, StateError};
 pub use fingerprint::fingerprint_accepts;
+pub use journal::{EntryKeys, Journal, one_change};
 pub use limits::StateLimits;
 pub use merge::{MERGE_SEGMENTS_MAX, MergeOptions, merge};
 pub use operator_state::{OperatorState, OperatorStateError, SubtaskState};
@@ -59,4 +62,5 @@ pub use segment::{
     FileSource, SEGMENT_CHUNK_BYTES, SEQUENTIAL_READ_BYTES, SegmentError, SegmentFault, SegmentInput, SegmentSink,
     SegmentSource, SegmentSummary,
 };
+pub use snapshot_reader::{SnapshotReader, StoredEntry};
 pub use timer::TimerKey;

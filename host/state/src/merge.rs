@@ -40,11 +40,17 @@ pub(crate) fn states_of(segments: &[Segment]) -> Vec<SegmentState> {
 
 /// Returns all entries of a state, by address.
 pub(crate) fn entries_of<'a>(segments: &'a [Segment], name: &str) -> Result<Merger<'a>, SegmentError> {
+    entries_from(segments, name, &[])
+}
+
+/// Like [`entries_of`], but what comes before an address may be missing or out of date.
+pub(crate) fn entries_from<'a>(segments: &'a [Segment], name: &str, from: &[u8]) -> Result<Merger<'a>, SegmentError> {
     let mut cursors: Vec<AnyCursor<'_>> = Vec::new();
     for segment in segments.iter().rev() {
         let Some(state) = segment.state(name) else { continue };
         let KeyGroupRange { start, end } = segment.key_groups;
-        let seek = Seek { from: &start.to_be_bytes(), last_group: end, only: None };
+        let first = start.to_be_bytes();
+        let seek = Seek { from: from.max(&first), last_group: end, only: None };
         cursors.push(match segment.footer.roots[state] {
             Some(root) => Box::new(TreeCursor::new(segment, root, None, seek)?),
             None => blocks::of_state(segment, state)?,

@@ -6,6 +6,8 @@ mod chain;
 mod checkpoints;
 mod collect;
 mod disk;
+mod effects;
+mod failed_records;
 mod generators;
 mod guest;
 mod host;

@@ -342,7 +342,7 @@ impl TaskManager {
         let EndedTask { end, allocation, figures, accumulators, used } = ended;
         self.usage.add(end.attempt.job, used);
         let report = task_report(end.attempt, end.state, end.failure, figures);
-        let report = TaskReport { accumulators, ..report };
+        let report = TaskReport { accumulators, suspects_record: end.suspects_record, ..report };
         self.outbox.push_back(ToJobManager::TaskReport(report));
         self.free_if_unused(allocation);
     }

@@ -43,6 +43,8 @@ pub enum FailureKind {
     Storage,
     /// The tenant has reached a quota.
     Quota,
+    /// More records have failed than the job may skip.
+    FailedRecords,
 }
 
 impl FailureKind {
@@ -66,13 +68,14 @@ impl FailureKind {
             Self::Internal => "MR-INTERNAL",
             Self::Storage => "MR-STORAGE",
             Self::Quota => "MR-QUOTA",
+            Self::FailedRecords => "MR-FAILED-RECORDS",
         }
     }
 
     /// Returns whether the application itself is wrong, so that a restart would fail again. Such failures bypass the
     /// restart strategy. Other failures may have an outside cause, or depend on the current records.
     pub const fn is_permanent(self) -> bool {
-        matches!(self, Self::InvalidApplication | Self::NonDeterministicGraph | Self::Compile)
+        matches!(self, Self::InvalidApplication | Self::NonDeterministicGraph | Self::Compile | Self::FailedRecords)
     }
 }
 

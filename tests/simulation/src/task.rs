@@ -374,6 +374,7 @@ pub(crate) fn report(
     at: Timestamp,
 ) -> ToJobManager {
     ToJobManager::TaskReport(TaskReport {
+        suspects_record: false,
         attempt,
         state,
         at,

@@ -226,6 +226,13 @@ async fn a_job_that_was_rescaled_keeps_its_parallelism_through_an_upgrade_by_res
     let narrow = |details: &JobDetails| details.state == JobStatus::Running && parallelism(details) == [1, 1];
     cluster.wait_for(&job.id, narrow).await?;
     cluster.wait_running(&job.id).await?;
+    // The parallelism that the job was submitted with is a change now, so a barrier will not do.
+    let jar_id = cluster.client.upload(&repository::bundle("tally")?).await?;
+    let request = serde_json::from_value(json!({ "jarId": jar_id, "parallelism": 2 }))?;
+    let trigger = cluster.client.upgrade(&job.id, &request).await?.request_id;
+    let outcome = async || Ok(cluster.client.upgrade_status(&job.id, &trigger).await?.operation);
+    let outcome = millrace_tests::wait::until("the answer", outcome).await?;
+    ensure!(outcome.reason.as_ref().is_some_and(|reason| reason.contains("rescaled")), "{outcome:?}");
     let replaced = answer(&job.upgrade(&cluster, 3)?)?;
     ensure!(replaced["way"] == "savepoint-and-restart", "{replaced}");
     job.id = replaced["jobid"].as_str().context("no job")?.to_owned();

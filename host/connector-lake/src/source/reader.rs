@@ -25,6 +25,7 @@ pub struct Reader {
     /// Taken out while it is read, so that an abandoned or failed poll leaves no partial state behind.
     current: Option<Open>,
     errors: u64,
+    last_split: Vec<u8>,
 }
 
 struct Opener {
@@ -112,7 +113,13 @@ impl Open {
 impl Reader {
     pub fn new(options: Arc<FileSourceOptions>, format: Arc<dyn InputFormat>, context: SourceContext) -> Self {
         let systems = FileSystems::new(&context.reach, options.s3.as_ref());
-        Self { opener: Arc::new(Opener { options, format, systems }), log: context.log, current: None, errors: 0 }
+        Self {
+            opener: Arc::new(Opener { options, format, systems }),
+            log: context.log,
+            current: None,
+            errors: 0,
+            last_split: Vec::new(),
+        }
     }
 }
 
@@ -122,6 +129,10 @@ impl SourceReader for Reader {
         std::mem::take(&mut self.errors)
     }
 
+    fn origin(&mut self, _: u32) -> Option<String> {
+        Some(format!("\"{}\"", decode::<Split>(&self.last_split).ok()?.file.path))
+    }
+
     async fn poll(
         &mut self,
         split: &[u8],
@@ -129,6 +140,7 @@ impl SourceReader for Reader {
         out: &mut BatchBuilder,
         max_bytes: usize,
     ) -> Result<Polled, ConnectorError> {
+        split.clone_into(&mut self.last_split);
         let limit = out.byte_len().saturating_add(max_bytes);
         let mut current = self.current.take().filter(|open| open.split == split && open.offset == offset);
         // Waking a thread costs as much as assembling a batch of decoded rows.

@@ -70,8 +70,10 @@ impl Coordinator {
         let cause = job.view.exceptions.entries.first().map(|entry| entry.failure.kind);
         // One missing file must not cost all the others: its owner may be able to put it back.
         let blames_storage = matches!(cause, Some(FailureKind::StateUnreadable | FailureKind::Checkpoint));
+        // A limit on failed records is there to save the input, and overrides the restart strategy.
+        let can_go_on = blames_storage || cause == Some(FailureKind::FailedRecords);
         let kept = match job.spec.checkpoints.retention {
-            Retention::NoExternalized => status == JobStatus::Failed && blames_storage && !self.retained.is_empty(),
+            Retention::NoExternalized => status == JobStatus::Failed && can_go_on && !self.retained.is_empty(),
             Retention::DeleteOnCancellation => status == JobStatus::Failed,
             Retention::RetainOnCancellation => status != JobStatus::Finished,
         };

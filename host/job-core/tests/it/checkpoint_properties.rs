@@ -95,6 +95,7 @@ fn options() -> impl Strategy<Value = CheckpointOptions> {
 fn report(attempt: AttemptId, state: ExecutionState, failure: Option<Failure>) -> Input {
     let figures = TaskFigures::default();
     Input::TaskReported(TaskReport {
+        suspects_record: false,
         attempt,
         state,
         at: millrace_types::Timestamp(0),

@@ -152,6 +152,7 @@ impl Cluster {
         let failure = None;
         let figures = TaskFigures::default();
         self.send_to_job(Input::TaskReported(TaskReport {
+            suspects_record: false,
             attempt,
             state,
             at: self.now,
@@ -166,6 +167,7 @@ impl Cluster {
         let state = ExecutionState::Failed;
         let figures = TaskFigures::default();
         let report = TaskReport {
+            suspects_record: false,
             attempt,
             state,
             at: self.now,
@@ -278,6 +280,7 @@ impl Cluster {
                 let state = ExecutionState::Canceled;
                 let figures = TaskFigures::default();
                 let report = TaskReport {
+                    suspects_record: false,
                     attempt,
                     state,
                     at: self.now,

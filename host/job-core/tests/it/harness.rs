@@ -130,6 +130,7 @@ impl Harness {
     pub fn report_with(&mut self, attempt: AttemptId, state: ExecutionState, failure: Option<Failure>) -> Vec<Command> {
         let figures = TaskFigures::default();
         self.step(Input::TaskReported(TaskReport {
+            suspects_record: false,
             attempt,
             state,
             at: self.now,

@@ -145,7 +145,15 @@ fn input(world: &World, event: &Event) -> Input {
     let report = |attempt, state, failure| {
         let at = Timestamp(0);
         let figures = TaskFigures::default();
-        Input::TaskReported(TaskReport { attempt, state, at, failure, figures, accumulators: Default::default() })
+        Input::TaskReported(TaskReport {
+            suspects_record: false,
+            attempt,
+            state,
+            at,
+            failure,
+            figures,
+            accumulators: Default::default(),
+        })
     };
     // Each slot has its own allocation, except in the last offer, which contradicts the first.
     let offers = [("a", 0, 1), ("a", 1, 2), ("b", 0, 3), ("b", 1, 4), ("c", 0, 5), ("a", 1, 1)];

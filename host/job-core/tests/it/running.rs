@@ -109,6 +109,7 @@ fn what_operators_have_counted_stays_with_the_attempt_that_has_ended() {
     assert_eq!(accumulators.add("late", Accumulated::LongCounter(3)), Ok(()));
     let accumulators = BTreeMap::from([(NodeId(0), accumulators)]);
     harness.step(Input::TaskReported(TaskReport {
+        suspects_record: false,
         attempt: harness.attempt(0, 1),
         state: ExecutionState::Finished,
         at: harness.now,

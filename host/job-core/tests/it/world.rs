@@ -91,6 +91,7 @@ impl World {
         let failure = None;
         let figures = TaskFigures::default();
         self.step(Input::TaskReported(TaskReport {
+            suspects_record: false,
             attempt,
             state,
             at: Timestamp(0),

@@ -129,7 +129,15 @@ impl TenantDispatcher {
             services.planner.check_offers(&plan.stream_graph, (name, &component), &request.args, parallelism).await
         }))
         .await?;
-        let job_graph = settings.resize(plan.job_graph)?;
+        let mut job_graph = plan.job_graph;
+        let is_checkpointed = settings.checkpoint_options(&services.options)?.interval_ms.is_some();
+        if let Some(sink) =
+            settings.failed_records.sink(&job_graph, is_checkpointed).map_err(DispatcherError::Invalid)?
+        {
+            services.planner.check_sink(reach, &sink).await.map_err(|failure| failure.in_operator("failed records"))?;
+            job_graph.add_dead_letter_sink(sink).map_err(DispatcherError::Invalid)?;
+        }
+        let job_graph = settings.resize(job_graph)?;
         let widest = job_graph.vertices.iter().map(|vertex| vertex.parallelism).max();
         check_parallelism(&services.records.state(), &self.tenant, widest.unwrap_or_default())?;
         Ok((Plan { job_graph, ..plan }, parallelism))

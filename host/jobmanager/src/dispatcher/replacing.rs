@@ -45,16 +45,14 @@ impl TenantDispatcher {
         &self,
         job: JobId,
         trigger: Option<TriggerId>,
-        order: PendingUpgrade,
-        replacement: Replacement,
+        replacing: impl Future<Output = Result<Outcome, Failure>> + Send + 'static,
     ) -> Result<TriggerId, DispatcherError> {
         let trigger = trigger.unwrap_or_else(|| TriggerId::from_bytes(rand::random()));
         let key = OperationKey { tenant: self.tenant.clone(), job: Some(job), trigger };
         if self.services.operations.begin_detached(key.clone(), Kind::Upgrade)? {
             let dispatcher = self.clone();
             self.services.runtime.spawn(async move {
-                let outcome = dispatcher.replaced(job, order, replacement).await;
-                let outcome = outcome.unwrap_or_else(|failure| Outcome::Failed(Box::new(failure)));
+                let outcome = replacing.await.unwrap_or_else(|failure| Outcome::Failed(Box::new(failure)));
                 dispatcher.services.operations.end(&key, |_| outcome);
             });
         }
@@ -79,7 +77,12 @@ impl TenantDispatcher {
         self.ended(job, asked, Kind::Upgrade).await
     }
 
-    async fn replaced(&self, job: JobId, order: PendingUpgrade, replacement: Replacement) -> Result<Outcome, Failure> {
+    pub(super) async fn replaced(
+        &self,
+        job: JobId,
+        order: PendingUpgrade,
+        replacement: Replacement,
+    ) -> Result<Outcome, Failure> {
         let Replacement { bundle, run, target, allow_non_restored_state } = replacement;
         let reason = match self.check_replacement(job, order, allow_non_restored_state).await? {
             Outcome::RestartNeeded { reason } => reason,
@@ -103,7 +106,7 @@ impl TenantDispatcher {
     }
 
     /// Checks that the sources of a graph can continue from the job's newest checkpoint.
-    async fn check_sources(&self, job: JobId, new: &millrace_job_core::JobCode) -> Result<(), Failure> {
+    pub(super) async fn check_sources(&self, job: JobId, new: &millrace_job_core::JobCode) -> Result<(), Failure> {
         let services = &self.services;
         let record = self.job(job).map_err(failure_of)?.record;
         let Some(pointer) = record.checkpoints.iter().max_by_key(|pointer| pointer.id) else { return Ok(()) };
@@ -150,7 +153,12 @@ impl TenantDispatcher {
     }
 
     /// Submits the job that continues from the savepoint.
-    async fn submitted(&self, replaced: JobId, bundle: &BundleId, run: RunRequest) -> Result<JobId, DispatcherError> {
+    pub(super) async fn submitted(
+        &self,
+        replaced: JobId,
+        bundle: &BundleId,
+        run: RunRequest,
+    ) -> Result<JobId, DispatcherError> {
         let mut submissions = 1;
         loop {
             match self.run(bundle, run.clone()).await.map(|submitted| submitted.job) {

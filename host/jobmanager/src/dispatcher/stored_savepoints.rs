@@ -5,8 +5,9 @@ use std::fs::File;
 
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt};
+use millrace_job_core::CompletedCheckpoint;
 use millrace_protocol::StateBlob;
-use millrace_storage::{ArchiveError, SavepointArchive, check_scratch_room, pack_savepoint};
+use millrace_storage::{ArchiveError, SavepointArchive, StorageLocation, check_scratch_room, pack_savepoint};
 use millrace_types::{FailureKind, Quota, format_bytes, stored_bytes};
 use tokio::io::AsyncWriteExt;
 
@@ -28,6 +29,17 @@ impl TenantDispatcher {
             let id: String = id.chars().take(200).collect();
             DispatcherError::NotFound(format!("there is no savepoint \"{id}\": `millrace savepoints list` lists them"))
         })
+    }
+
+    /// Reads a savepoint or checkpoint, given its path or a savepoint's id.
+    pub(super) async fn read_state(
+        &self,
+        from: &str,
+    ) -> Result<(StorageLocation, CompletedCheckpoint), DispatcherError> {
+        let stored = if from.contains('/') { None } else { Some(self.find_savepoint(from).await?.location) };
+        let path = stored.map_or_else(|| from.to_owned(), |location| location.to_string());
+        let (folder, description) = start::named(&self.services.options, &self.tenant, &path).await?;
+        Ok((folder, description.checkpoint))
     }
 
     /// Returns the tenant's savepoints and left checkpoints, the newest first.

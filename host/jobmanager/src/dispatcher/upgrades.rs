@@ -37,6 +37,8 @@ pub struct UpgradeRequest {
     pub may_restart: bool,
     /// Parent folder of that savepoint; by default the run's or the cluster's folder of savepoints.
     pub target: Option<String>,
+    /// Set to end the job and go on from its last checkpoint, with these changes of its options.
+    pub from_checkpoint: Option<BTreeMap<String, String>>,
     /// The trigger id with which the client polls the outcome; random by default.
     pub trigger: Option<TriggerId>,
 }
@@ -46,9 +48,11 @@ impl TenantDispatcher {
     /// from a savepoint. If the request forbids that restart, this only checks whether the job's state fits the new
     /// code. A repeated request with the same id does nothing.
     pub async fn upgrade(&self, job: JobId, request: UpgradeRequest) -> Result<TriggerId, DispatcherError> {
-        let info = self.running(job)?;
+        let is_rescue = request.from_checkpoint.is_some();
+        let info = if is_rescue { self.job(job)? } else { self.running(job)? };
         let submission = &info.record.submission;
-        let options = submission.settings.clone();
+        let mut options = submission.settings.clone();
+        options.extend(request.from_checkpoint.into_iter().flatten());
         let run = RunRequest {
             args: request.args.clone().unwrap_or_else(|| submission.args.clone()),
             parallelism: Some(request.parallelism.unwrap_or(submission.default_parallelism)),
@@ -56,9 +60,13 @@ impl TenantDispatcher {
             options: if request.parallelism.is_some() { with_overrides(options, None) } else { options },
             ..RunRequest::default()
         };
-        let order = self.order(&info.record, &request.bundle, &run).await?;
+        let mut order = self.order(&info.record, &request.bundle, &run).await?;
+        let mut required = info.record.requirements.iter().zip(&order.code.graph.vertices);
+        if request.parallelism.is_some() && required.any(|((_, upper), vertex)| *upper != vertex.parallelism) {
+            order.restart_because.get_or_insert_with(|| "the job was rescaled to another parallelism".to_owned());
+        }
         let allow_non_restored_state = request.allow_non_restored_state;
-        if order.restart_because.is_none() || !request.may_restart {
+        if !is_rescue && (order.restart_because.is_none() || !request.may_restart) {
             let input = order.asked(allow_non_restored_state);
             return self.ask(job, Kind::Upgrade, request.trigger, input).await;
         }
@@ -70,7 +78,9 @@ impl TenantDispatcher {
         }
         // Fails early if the savepoint or the new job would be refused.
         self.check_state().await?;
-        self.savepoint_folder(&info, request.target.as_deref()).await?;
+        if !is_rescue {
+            self.savepoint_folder(&info, request.target.as_deref()).await?;
+        }
         let run = match required_parallelism(&info, &order.code.graph) {
             Some(required) if request.parallelism.is_none() => {
                 RunRequest { options: with_overrides(run.options, Some(&required)), ..run }
@@ -78,7 +88,19 @@ impl TenantDispatcher {
             _ => run,
         };
         let replacement = Replacement { bundle: request.bundle, run, target: request.target, allow_non_restored_state };
-        self.replace(job, request.trigger, order, replacement)
+        let dispatcher = self.clone();
+        if !is_rescue {
+            return self.replace(
+                job,
+                request.trigger,
+                async move { dispatcher.replaced(job, order, replacement).await },
+            );
+        }
+        if let Some(repeated) = request.trigger.filter(|trigger| self.upgrade_outcome(job, *trigger).is_ok()) {
+            return Ok(repeated);
+        }
+        self.check_rescue(job, &order.code, &replacement).await?;
+        self.replace(job, request.trigger, async move { dispatcher.rescued(job, replacement).await })
     }
 
     /// Plans the new code, and opens its operators in a trial to learn their states.

@@ -50,6 +50,7 @@ pub(crate) fn job_spec(
     let is_new = submission.submitted_in == records.epoch;
     let next_attempt = record.highest_attempt.checked_add(u32::from(!is_new));
     let adoption = options.adoption_timeout_ms.filter(|_| !is_new);
+    let failed_records = settings.failed_records.settings(&graph, checkpoints.interval_ms.is_some());
     Ok(JobSpec {
         job: submission.id,
         tenant: tenant.clone(),
@@ -68,6 +69,7 @@ pub(crate) fn job_spec(
         takeovers: record.takeovers.clone(),
         settings: TaskSettings {
             tenant: folders::settings(options, &records.state(), tenant),
+            failed_records,
             ..settings.task_settings(options, &checkpoints, &folder)
         },
         checkpoints,

@@ -8,19 +8,20 @@ use millrace_job_core::{
     AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, JobOptions, RESTART_OPTIONS, RestartOptions,
     SCHEDULER_OPTIONS, SchedulerOptions, counted,
 };
-use millrace_protocol::{CheckpointSettings, TaskSettings};
+use millrace_protocol::{CheckpointSettings, FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, TaskSettings};
 use millrace_storage::StorageLocation;
 use millrace_types::{
     SAVEPOINT_FOLDER_BYTES_MAX, StateBackendKind, VertexId, parse_bytes, parse_duration_ms, suggestion,
 };
 
 use crate::error::DispatcherError;
+use crate::job::failed_record_options::{self as failed, FailedRecordOptions};
 use crate::options::JobManagerOptions;
 
 const NAME: &str = "pipeline.name";
 /// The option that marks the jobs of a declaration.
 pub(crate) const DECLARATION: &str = "pipeline.declaration";
-const RETENTION: &str = "execution.checkpointing.externalized-checkpoint-retention";
+pub(crate) const RETENTION: &str = "execution.checkpointing.externalized-checkpoint-retention";
 const PARALLELISM: &str = "parallelism.default";
 const PARALLELISM_OVERRIDES: &str = "pipeline.jobvertex-parallelism-overrides";
 const BUFFER_TIMEOUT: &str = "execution.buffer-timeout.interval";
@@ -65,6 +66,13 @@ pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (RECOVERY_PATH, "savepoint or retained checkpoint to restore from"),
     (RECOVERY_CLAIM, "claim mode of the restored snapshot: NO_CLAIM (never deleted) or CLAIM (the job deletes it)"),
     (RECOVERY_SKIP, "whether to skip restored state that matches no operator of the application"),
+    (failed::MODE, "what a record does on which user code fails: fail (the default), or skip"),
+    (FAILED_COUNT_OPTION, "how many records the job may skip before it fails; 10000 by default"),
+    (FAILED_PERCENT_OPTION, "the share of its last 1,000 records that a task may skip; 10 by default"),
+    (failed::STREAM, "a stream that gets the skipped records"),
+    (failed::TOPIC, "a Kafka topic that gets the skipped records"),
+    (failed::BROKERS, "the brokers of that topic; by default it has the properties of the job's first Kafka connector"),
+    (failed::CAREFUL_TIME, "how long after a failure a task can skip records without a restart; 5 min, or always"),
     (DISCARD_SEED, "for tests: seed for discarding instances after random calls"),
 ];
 
@@ -90,6 +98,7 @@ pub struct RunSettings {
     local_backup: Option<bool>,
     from_local: Option<bool>,
     recovery: StateRecovery,
+    pub(crate) failed_records: FailedRecordOptions,
 }
 
 /// Who owns the savepoint that a job started from: Flink's claim mode.
@@ -241,7 +250,13 @@ impl RunSettings {
                     settings.checkpoints.insert(key.to_owned(), value.clone());
                 }
                 key if RUN_OPTIONS.iter().any(|(known, _)| *known == key) => {
-                    settings.set_state(key, value).map_err(|what| wrong(&what))?;
+                    let is_of_records = key.starts_with(failed::MODE);
+                    let set = if is_of_records {
+                        settings.failed_records.set(key, value)
+                    } else {
+                        settings.set_state(key, value)
+                    };
+                    set.map_err(|what| wrong(&what))?;
                 }
                 _ => return Err(no_such_option(key)),
             }
@@ -370,7 +385,7 @@ impl RunSettings {
             buffer_timeout_ms: self.buffer_timeout_ms.unwrap_or(options.buffer_timeout_ms),
             auto_watermark_interval_ms: self.auto_watermark_interval_ms.unwrap_or(options.auto_watermark_interval_ms),
             discard_instances_seed: self.discard_instances_seed,
-            tenant: millrace_protocol::TenantSettings::default(),
+            ..TaskSettings::default()
         }
     }
 }

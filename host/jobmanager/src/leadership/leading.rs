@@ -24,6 +24,7 @@ use crate::checkpoints::users::FolderUsers;
 use crate::dispatcher::Dispatcher;
 use crate::error::DispatcherError;
 use crate::housekeeping;
+use crate::job::failed_record_store::FailedRecordStore;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
@@ -203,6 +204,7 @@ async fn services(
         registry: registry.clone(),
         streams: Streams::new(options.clone(), records.clone(), gateways.clone()),
         files: FileMeter::new(options.clone(), records.clone()),
+        failed_records: FailedRecordStore::new(options.clone(), records.clone(), registry.clone()),
         runtime: runtime.clone(),
     };
     let folders = FolderUsers::new(options.clone(), records.clone());

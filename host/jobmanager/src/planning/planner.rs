@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_catalog::{operator, sink, source};
 use millrace_connectors::{ConnectorError, Reach};
-use millrace_graph::{GraphContext, GraphLimits, JobGraph, NodeKind, StreamEdge, StreamGraph, StreamNode};
+use millrace_graph::{
+    GraphContext, GraphLimits, JobGraph, NativeConnector, NodeKind, StreamEdge, StreamGraph, StreamNode,
+};
 use millrace_protocol::ComponentRef;
 use millrace_sandbox::{CompiledComponent, Sandbox};
 use millrace_storage::{Bundle, Manifest};
@@ -152,6 +154,13 @@ impl Planner {
                 .with_remedy("set application.entry, or define the graph under [graph], in millrace.toml")
         })?;
         self.sandbox.build_graph(builder, args, parallelism).await.map_err(Failure::from)
+    }
+
+    /// Checks a sink that is not part of the application.
+    pub(crate) async fn check_sink(&self, reach: &Reach, connector: &NativeConnector) -> Result<(), Failure> {
+        let sink = sink(connector)?;
+        sink.check(reach).await?;
+        Ok(sink.probe(reach).await?)
     }
 
     /// Checks the options and stream formats of native connectors.

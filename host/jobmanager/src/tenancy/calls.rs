@@ -15,6 +15,7 @@ use tokio::runtime::Handle;
 use super::file_meter::FileMeter;
 use super::folders;
 use crate::error::DispatcherError;
+use crate::job::failed_record_store::FailedRecordStore;
 use crate::job::registry::JobRegistry;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
@@ -29,6 +30,7 @@ pub(crate) struct Calls {
     pub(crate) registry: JobRegistry,
     pub(crate) streams: Streams,
     pub(crate) files: FileMeter,
+    pub(crate) failed_records: FailedRecordStore,
     pub(crate) runtime: Handle,
 }
 
@@ -67,6 +69,10 @@ impl Calls {
             }
             LeaderCall::Stage { stream, writer, number, lines } => {
                 return open(stream).await?.stage(writer, number, lines).await.map(LeaderAnswer::Staged);
+            }
+            LeaderCall::AddFailedRecord(report) => self.failed_records.add(&tenant, *report).await?,
+            LeaderCall::RewindFailedRecords { attempt, restored } => {
+                self.failed_records.rewind(&tenant, attempt, restored).await?
             }
             LeaderCall::ReserveFileBytes { bytes } => self.files.reserve(&tenant, bytes, bytes).await?,
             LeaderCall::Append { stream, key, lines } => drop(open(stream).await?.append(Some(key), lines).await?),
@@ -126,6 +132,9 @@ impl Leader for Calls {
                     CallError::Unavailable(reason)
                 }
                 DispatcherError::OverQuota(text) => refused(FailureKind::Quota, text),
+                DispatcherError::Application(limit) if limit.kind == FailureKind::FailedRecords => {
+                    CallError::Refused(limit)
+                }
                 other => refused(FailureKind::Connector, other.to_string()),
             },
         )

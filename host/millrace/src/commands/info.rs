@@ -1,30 +1,23 @@
 //! `millrace info`: shows a bundle's manifest and plan, without a cluster.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use millrace_client::api::PlanResponse;
 use millrace_connectors::Reach;
 use millrace_graph::{JobGraph, NodeKind, SlotSharing};
 use millrace_jobmanager::{InstanceQuotas, PlanInput, Planner};
 use millrace_protocol::OwnFolder;
 use millrace_rest::plan_of;
-use millrace_sandbox::{CompilerCommand, Sandbox, SandboxOptions};
-use millrace_storage::{Bundle, BundleLimits, read_bundle};
+use millrace_storage::Bundle;
 use millrace_types::{JobId, SandboxLimits, TenantId, format_bytes};
 
 use crate::cli::Info;
-use crate::commands::print_json;
+use crate::commands::{offline, print_json};
 use crate::paths::absolute_arguments;
 use crate::progress::{plural, println_stdout};
 
 pub(crate) async fn run(options: Info) -> Result<()> {
-    let path = &options.bundle;
-    let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let file_name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    let bundle = read_bundle(bytes.into(), &file_name, &BundleLimits::default())?;
-    let cache = tempfile::tempdir().context("cannot create a temporary folder")?;
-    let program = std::env::current_exe().context("cannot determine the path of this program")?;
-    let compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
-    let sandbox = Sandbox::new(SandboxOptions::new(cache.path(), compiler))?;
+    let bundle = offline::bundle(&options.bundle)?;
+    let (_cache, sandbox) = offline::sandbox()?;
     let planner = Planner::new(sandbox.clone(), SandboxLimits::default()).offline();
     let args = absolute_arguments(&options.args, &std::env::current_dir()?);
     let tenant = TenantId::default_tenant();

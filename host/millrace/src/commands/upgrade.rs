@@ -9,6 +9,7 @@ use serde_json::json;
 
 use crate::cli::Upgrade;
 use crate::commands::{absolute_folder, client, outcome, print_json, resolve_job, upload};
+use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
 use crate::progress::{Progress, println_stdout};
 
@@ -24,8 +25,13 @@ pub(crate) async fn run(options: Upgrade) -> Result<()> {
     let outcome = outcome?;
     match (outcome.mode.as_deref(), &outcome.failure_cause) {
         (Some(UPGRADED_AT_A_BARRIER), _) => upgraded(&job, outcome.checkpoint_id.unwrap_or_default(), json),
-        (Some(UPGRADE_BY_RESTART), _) => replaced(&job, &outcome, json),
-        (_, Some(cause)) => bail!("job {job} was not upgraded: {}", cause.stack_trace),
+        (Some(UPGRADE_BY_RESTART), _) => replaced(&job, &outcome, &options),
+        (_, Some(cause)) => {
+            let has_failed = !options.from_checkpoint
+                && client.exceptions(&job).await.is_ok_and(|it| !it.exception_history.entries.is_empty());
+            let hint = if has_failed { "\nIf the job keeps failing, add --from-checkpoint." } else { "" };
+            bail!("job {job} was not upgraded: {}{hint}", cause.stack_trace)
+        }
         (mode, None) => bail!("the cluster returned no result for the upgrade of job {job}: {mode:?}"),
     }
 }
@@ -59,15 +65,20 @@ fn upgraded(job: &str, checkpoint: u64, json: bool) -> Result<()> {
     Ok(())
 }
 
-fn replaced(job: &str, outcome: &UpgradeOutcome, json: bool) -> Result<()> {
+fn replaced(job: &str, outcome: &UpgradeOutcome, options: &Upgrade) -> Result<()> {
     let UpgradeOutcome { job_id: Some(successor), location: Some(location), reason, .. } = outcome else {
         bail!("the cluster did not name the job that replaces job {job}: see `millrace list`");
     };
     let reason = reason.as_deref().unwrap_or_default();
-    if json {
+    if options.cluster.json {
         return print_json(&json!({
             "jobid": successor, "replaces": job, "location": location, "way": UPGRADE_BY_RESTART, "reason": reason
         }));
+    }
+    if options.from_checkpoint {
+        let from = if location.is_empty() { "the beginning, since there is no checkpoint" } else { location };
+        println_stdout(&format!("Job {job} has ended, and job {successor} runs the new code from {from}."));
+        return Ok(());
     }
     println_stdout(&format!("The code could not be replaced at a barrier: {reason}."));
     println_stdout(&format!("Job {job} was stopped with the savepoint {location},"));
@@ -86,6 +97,8 @@ fn request_of(bundle: String, options: &Upgrade) -> Result<UpgradeRequest> {
         allow_non_restored_state: options.allow_non_restored_state.then_some(true),
         may_restart: Some(true),
         target_directory: absolute_folder(options.savepoint_path.as_deref())?,
+        from_checkpoint: options.from_checkpoint.then_some(true),
+        flink_configuration: Some(parse_definitions(&options.define)?).filter(|given| !given.is_empty()),
         trigger_id: None,
     })
 }

@@ -208,6 +208,9 @@ impl Subject<'_> {
         if is_source {
             put(metrics, "numRecordsInErrors", Value::count(reported.counts.total(OperatorCounter::RecordsInErrors)));
         }
+        if let failed @ 1.. = reported.counts.total(OperatorCounter::RecordsFailed) {
+            put(metrics, "numRecordsFailed", Value::count(failed));
+        }
         if let Some(pending) = reported.pending {
             let records = pending_records(pending, self.splits.get(&id), self.of_vertex().parallelism);
             put(metrics, "pendingRecords", Value::count(records));

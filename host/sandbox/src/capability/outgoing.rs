@@ -6,6 +6,7 @@
 //!   network are excluded unless the grant allows them.
 //! - No request goes through a proxy, which would resolve the name again.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -24,21 +25,48 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
+/// Counts an instance's requests that have failed or wait for their answer, or that a server has refused for reasons
+/// other than their content.
+#[derive(Clone, Default)]
+pub(crate) struct Unserved(Arc<AtomicUsize>);
+
+impl Unserved {
+    fn add(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn answered(&self, status: http::StatusCode) {
+        if !matches!(status.as_u16(), 401 | 403 | 407 | 408 | 429 | 500..) {
+            self.0.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
 /// Sends the requests of an instance.
 #[derive(Clone)]
 pub(crate) enum Outgoing {
     /// Of operators, which have the grants that their bundle requests.
-    Operators(Arc<Grants>),
+    Operators(Arc<Grants>, Unserved),
     Connector(Arc<dyn ConnectorHost>),
 }
 
 impl Outgoing {
+    fn unserved(&self) -> Unserved {
+        if let Self::Operators(_, unserved) = self { unserved.clone() } else { Unserved::default() }
+    }
+
+    pub(crate) fn has_unserved(&self) -> bool {
+        self.unserved().0.load(Ordering::Relaxed) > 0
+    }
+
     /// Returns the client that may send a request to this URL, if a grant allows it.
     fn judge(&self, url: &Url) -> Result<&'static reqwest::Client, Error> {
         let host = url.host_str().ok_or(Error::HttpRequestUriInvalid)?;
         let port = url.port_or_known_default().ok_or(Error::HttpRequestUriInvalid)?;
         let may_be_private = match self {
-            Self::Operators(grants) => Grant::find(&grants.endpoints, url.scheme(), host, port).map(|it| it.is_private),
+            Self::Operators(grants, _) => {
+                Grant::find(&grants.endpoints, url.scheme(), host, port).map(|it| it.is_private)
+            }
             Self::Connector(rules) => rules.allows_http(url.scheme(), host, port).map(|it| it == Network::Any),
         };
         let may_be_private = may_be_private.ok_or(Error::HttpRequestDenied)?;
@@ -60,9 +88,17 @@ impl WasiHttpHooks for Outgoing {
         Box::new(async move {
             // Uses the HTTP client's own URL parser. Another parser might find a different host in the same URL.
             let url = Url::parse(&request.uri().to_string()).map_err(|_| Error::HttpRequestUriInvalid)?;
+            let unserved = outgoing.unserved();
+            unserved.add();
             let client = outgoing.judge(&url)?;
             let timeout = options.and_then(|options| options.first_byte_timeout).unwrap_or(REQUEST_TIMEOUT);
             let answer = send(client, url, request, timeout.min(REQUEST_TIMEOUT)).await?;
+            unserved.answered(answer.status());
+            let broken_off = move |error| {
+                unserved.add();
+                error
+            };
+            let answer = answer.map(|body| body.map_err(broken_off).boxed_unsync());
             let done: Box<dyn Future<Output = Result<(), Error>> + Send> = Box::new(async { Ok(()) });
             Ok((answer, done))
         })
@@ -136,7 +172,7 @@ mod tests {
     fn requests_go_where_they_may() {
         let origins = ["https://a.example", "http://2130706433", "http://0x7f.1"];
         let endpoints = origins.iter().map(|origin| origin.parse().unwrap()).collect();
-        let outgoing = Outgoing::Operators(Arc::new(Grants { endpoints, ..Grants::default() }));
+        let outgoing = Outgoing::Operators(Arc::new(Grants { endpoints, ..Grants::default() }), Unserved::default());
         let judged = |url: &str| outgoing.judge(&Url::parse(url).unwrap()).map(drop);
         judged("https://A.example/path?x").unwrap();
         let others = ["http://a.example/", "https://a.example:444/", "https://b.example/", "https://127.0.0.1/"];

@@ -148,20 +148,15 @@ pub fn changes_batch<'a>(changes: impl IntoIterator<Item = (&'a [u8], Change<'a>
     builder.finish_view()
 }
 
+pub fn rows_batch(rows: &[Row]) -> BatchView {
+    changes_batch(rows.iter().map(|(key, tag, bytes)| {
+        let changes = [Change::Delete, Change::Set(bytes), Change::Append(bytes), Change::DeletePrefix];
+        (key.as_slice(), changes[usize::from(*tag)])
+    }))
+}
+
 pub fn put(backend: &mut KeyedBackend, id: StateId, rows: &[Row]) {
-    let change = |(_, tag, bytes): &'_ Row| match tag {
-        0 => (0, Vec::new()),
-        3 => (3, Vec::new()),
-        tag => (*tag, bytes.clone()),
-    };
-    let rows: Vec<_> = rows.iter().map(|row| (&row.0, change(row))).collect();
-    let changes = rows.iter().map(|(key, (tag, bytes))| {
-        (
-            key.as_slice(),
-            [Change::Delete, Change::Set(bytes), Change::Append(bytes), Change::DeletePrefix][usize::from(*tag)],
-        )
-    });
-    backend.put(id, &changes_batch(changes)).unwrap();
+    backend.put(id, &rows_batch(rows)).unwrap();
 }
 
 /// Returns all entries of a state.

@@ -7,6 +7,7 @@ mod disk_job;
 mod disk_model;
 mod disk_rules;
 mod expiry;
+mod journal;
 mod model;
 mod operator_state;
 mod refusals;

@@ -111,7 +111,15 @@ fn reports(tracker: &mut PresenceTracker, state: ExecutionState, at: u64) {
 fn reports_of(tracker: &mut PresenceTracker, attempt: AttemptId, state: ExecutionState, at: u64) {
     let failure = (state == ExecutionState::Failed).then(|| Failure::new(FailureKind::Trap, "boom"));
     let figures = TaskFigures { records_in: at, ..TaskFigures::default() };
-    let report = TaskReport { attempt, state, at: Timestamp(at), failure, figures, accumulators: Default::default() };
+    let report = TaskReport {
+        suspects_record: false,
+        attempt,
+        state,
+        at: Timestamp(at),
+        failure,
+        figures,
+        accumulators: Default::default(),
+    };
     tracker.record_sent(&ToJobManager::TaskReport(report));
 }
 

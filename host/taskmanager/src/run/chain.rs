@@ -251,6 +251,7 @@ impl Chain {
             match segment {
                 Segment::Guest(guest) => {
                     guest.flush().await?;
+                    guest.passed(barrier.checkpoint);
                     guest.host().outlet.push_barrier(barrier)?;
                     parts.append(&mut guest.host().seal().await?);
                 }
@@ -320,7 +321,8 @@ impl Chain {
             match segment {
                 Segment::Sink(sink) => sink.commit(completed, crash_points).await?,
                 Segment::Source(source) => source.checkpointed(completed),
-                Segment::Guest(_) | Segment::Async(_) => {}
+                Segment::Guest(guest) => guest.relax(),
+                Segment::Async(_) => {}
             }
         }
         Ok(())

@@ -1,9 +1,20 @@
 //! One guest segment: operators of a component, run in an instance that may be dropped and replaced.
 
+mod call;
+mod capturing;
+mod careful;
+mod trial;
+mod windows;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
+use millrace_connectors::SourceReader;
+use millrace_graph::{Format, StreamEdge};
 use millrace_protocol::{ComponentRef, OperatorCounter, SplitId, TaskCode};
-use millrace_sandbox::{CompiledComponent, GuestError, OpenSpec, OperatorInstance, Polled, Sandbox};
-use millrace_types::{EventTime, NodeId, Timer, TimerClock};
+use millrace_sandbox::{CompiledComponent, GuestError, GuestErrorKind, OpenSpec, OperatorInstance, Polled, Sandbox};
+use millrace_types::{CheckpointId, EventTime, FailureKind, NodeId, Timer, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -11,9 +22,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
+use crate::run::failed_records::Reporter;
 use crate::run::host::SegmentHost;
 use crate::run::poll_size::within_output_limit;
 use crate::run::shared::{TaskError, TaskShared};
+use call::Call;
 
 /// When `GuestPlan::discard` is set, the instance is discarded after one in this many calls, on average.
 const DISCARD_ONE_IN: u32 = 3;
@@ -22,31 +35,85 @@ const DISCARD_ONE_IN: u32 = 3;
 pub(crate) struct GuestPlan {
     pub sandbox: Sandbox,
     pub component: CompiledComponent,
+    /// The component's name in its bundle.
+    pub component_name: String,
     pub spec: OpenSpec,
+    /// The edges between the segment's operators.
+    pub edges: Vec<StreamEdge>,
+    /// The format of each input port, by node.
+    pub formats: BTreeMap<(NodeId, u32), Format>,
+    /// Whether the job takes periodic checkpoints.
+    pub is_checkpointed: bool,
     /// Chooses the calls after which the instance is discarded; `None` to never discard it.
     pub discard: Option<StdRng>,
 }
+
+impl GuestPlan {
+    fn nodes(&self) -> Vec<NodeId> {
+        self.spec.operators.iter().map(|operator| operator.node).collect()
+    }
+
+    /// Returns a node and all that come after it in the segment, in topological order.
+    fn downstream_from(&self, node: NodeId) -> Vec<NodeId> {
+        let mut found = vec![node];
+        for later in self.nodes() {
+            if self.edges.iter().any(|edge| edge.target == later && found.contains(&edge.source)) {
+                found.push(later);
+            }
+        }
+        found
+    }
+
+    /// Returns whether the component is built on `sdk/core`, as those of all SDKs but Rust's are.
+    fn has_core(&self) -> bool {
+        self.component.info().imports.iter().any(|name| name.starts_with("millrace:app/files@"))
+    }
+}
+
+/// The reader whose last poll has returned a batch, if the batch comes straight from one.
+pub(crate) type Source<'a> = Option<&'a mut Box<dyn SourceReader>>;
 
 /// A guest segment at run time.
 pub(crate) struct GuestSegment {
     plan: GuestPlan,
     /// `None` only while the instance is being replaced.
     instance: Option<OperatorInstance<SegmentHost>>,
+    /// The operators of the instance: all, except during a careful call. Empty once that has undone a call.
+    opened: Vec<NodeId>,
+    /// When user code last failed; `None` unless calls are made carefully.
+    careful_since: Option<Instant>,
+    reporter: Reporter,
     /// CPU time of the instance at the last count.
     cpu_counted: Duration,
     shared: Arc<TaskShared>,
 }
 
 impl GuestSegment {
-    pub(crate) async fn open(plan: GuestPlan, host: SegmentHost, shared: Arc<TaskShared>) -> Result<Self, TaskError> {
-        let mut segment = Self { plan, instance: None, cpu_counted: Duration::ZERO, shared };
+    pub(crate) async fn open(
+        plan: GuestPlan,
+        host: SegmentHost,
+        reporter: Reporter,
+        shared: Arc<TaskShared>,
+    ) -> Result<Self, TaskError> {
+        let careful_since = reporter.settings.begins_carefully().then(Instant::now);
+        let mut segment = Self {
+            opened: plan.nodes(),
+            plan,
+            careful_since,
+            reporter,
+            instance: None,
+            cpu_counted: Duration::ZERO,
+            shared,
+        };
         segment.instantiate(Box::new(host)).await?;
         Ok(segment)
     }
 
     async fn instantiate(&mut self, host: Box<SegmentHost>) -> Result<(), TaskError> {
         let began = Instant::now();
-        let opening = self.plan.sandbox.open(&self.plan.component, self.plan.spec.clone(), host);
+        let mut spec = self.plan.spec.clone();
+        spec.operators.retain(|operator| self.opened.contains(&operator.node));
+        let opening = self.plan.sandbox.open(&self.plan.component, spec, host);
         let instance = Box::pin(opening).await.map_err(|error| self.failed(error))?;
         let states = instance.states().to_vec();
         self.instance = Some(instance);
@@ -83,6 +150,27 @@ impl GuestSegment {
         self.shared.guest_failed(error.into())
     }
 
+    /// Like [`Self::failed`], and also returns whether user code has failed, as opposed to the host or the SDK.
+    fn failed_in(&self, error: GuestError) -> (TaskError, bool) {
+        use GuestErrorKind::{Blocked, Deadline, Memory, OutputLimit, Panic, Returned, Stack, Trap};
+        let is_own = matches!(error.kind, Trap | Panic | Returned | Stack | Deadline | Blocked | Memory | OutputLimit);
+        let error = self.failed(error);
+        // The host ends a call that reports an undecodable row.
+        let is_rejection = matches!(&error, TaskError::Failed(failure) if failure.kind == FailureKind::GuestError);
+        (error, is_own || is_rejection)
+    }
+
+    /// Notes that a snapshot covers all calls so far.
+    pub(crate) fn passed(&mut self, barrier: CheckpointId) {
+        self.reporter.last_barrier = barrier;
+    }
+
+    /// Ceases to be careful if failures have stopped. Call it when a restart would not undo all that was done since.
+    pub(crate) fn relax(&mut self) {
+        let Some(quiet) = self.reporter.settings.careful_ms.map(Duration::from_millis) else { return };
+        self.careful_since.take_if(|since| since.elapsed() >= quiet);
+    }
+
     /// Returns the first operator. The metrics charge it with the costs of the whole instance.
     fn first(&self) -> Option<NodeId> {
         self.plan.spec.operators.iter().map(|operator| operator.node).min()
@@ -103,14 +191,37 @@ impl GuestSegment {
         }
     }
 
-    /// Finishes every call: converts its error, and may replace the instance.
-    async fn ended<T>(&mut self, node: NodeId, result: Result<T, GuestError>) -> Result<T, TaskError> {
-        self.count(Some(node));
-        let value = result.map_err(|error| self.failed(error))?;
+    /// Makes a call in which user code may run. Returns the result of a poll.
+    async fn call(&mut self, node: NodeId, call: Call, source: Source<'_>) -> Result<Option<Polled>, TaskError> {
+        let polled = if self.careful_since.is_some() {
+            Box::pin(self.call_carefully(node, call, source)).await?
+        } else {
+            let result = call.make(self.instance(), node).await;
+            self.count(Some(node));
+            self.note_watermark(node, &call);
+            result.map_err(|error| {
+                let (error, is_in_user_code) = self.failed_in(error);
+                self.shared.suspects_record.store(is_in_user_code, Ordering::Relaxed);
+                error
+            })?
+        };
+        self.discard_at_random().await.map(|()| polled)
+    }
+
+    /// Lets the next instance start with the watermark of a call.
+    fn note_watermark(&mut self, node: NodeId, call: &Call) {
+        if let Call::Watermark(timestamp) = call
+            && let Some(operator) = self.plan.spec.operators.iter_mut().find(|operator| operator.node == node)
+        {
+            operator.watermark = *timestamp;
+        }
+    }
+
+    async fn discard_at_random(&mut self) -> Result<(), TaskError> {
         if self.plan.discard.as_mut().is_some_and(|rng| rng.random_ratio(1, DISCARD_ONE_IN)) {
             Box::pin(self.replace_instance()).await?;
         }
-        Ok(value)
+        Ok(())
     }
 
     /// Announces a flush, so that the operators can emit buffered output first.
@@ -139,7 +250,9 @@ impl GuestSegment {
     pub(crate) async fn turn(&mut self, node: NodeId, split: SplitId, watermark: EventTime) -> Result<(), TaskError> {
         self.host().outlet.turn(node, split, watermark);
         let result = self.instance().turn(node, split.0, watermark).await;
-        self.ended(node, result).await
+        self.count(Some(node));
+        result.map_err(|error| self.failed(error))?;
+        self.discard_at_random().await
     }
 
     /// Replaces the instance with one that runs new code. The old instance must have flushed.
@@ -173,16 +286,23 @@ impl GuestSegment {
     /// Opens an instance that continues where the last one stopped.
     async fn replace(&mut self, host: Box<SegmentHost>) -> Result<(), TaskError> {
         self.instantiate(host).await?;
-        for (node, split, watermark) in self.host().outlet.turns() {
+        let mut turns = self.host().outlet.turns();
+        turns.retain(|(node, ..)| self.opened.contains(node));
+        for (node, split, watermark) in turns {
             let result = self.instance().turn(node, split.0, watermark).await;
             result.map_err(|error| self.failed(error))?;
         }
         Ok(())
     }
 
-    pub(crate) async fn process(&mut self, node: NodeId, port: u32, batch: &BatchView) -> Result<(), TaskError> {
-        let result = self.instance().process(node, port, batch.as_bytes()).await;
-        self.ended(node, result).await
+    pub(crate) async fn process(
+        &mut self,
+        node: NodeId,
+        port: u32,
+        batch: &BatchView,
+        source: Source<'_>,
+    ) -> Result<(), TaskError> {
+        self.call(node, Call::Process { port, batch: batch.clone() }, source).await.map(drop)
     }
 
     pub(crate) async fn poll(
@@ -193,17 +313,13 @@ impl GuestSegment {
         max_bytes: u32,
     ) -> Result<Polled, TaskError> {
         let max_bytes = within_output_limit(max_bytes, self.plan.spec.limits.output_bytes_per_call_max);
-        let result = self.instance().poll(node, split, offset, max_bytes).await;
-        self.ended(node, result).await
+        let polled =
+            self.call(node, Call::Poll { split: split.clone(), offset: offset.clone(), max_bytes }, None).await?;
+        Ok(polled.unwrap_or_else(|| unreachable!("a poll is never skipped")))
     }
 
     pub(crate) async fn watermark(&mut self, node: NodeId, timestamp: i64) -> Result<(), TaskError> {
-        let result = self.instance().watermark(node, timestamp).await;
-        // The next instance starts with this watermark.
-        if let Some(operator) = self.plan.spec.operators.iter_mut().find(|operator| operator.node == node) {
-            operator.watermark = timestamp;
-        }
-        self.ended(node, result).await
+        self.call(node, Call::Watermark(timestamp), None).await.map(drop)
     }
 
     /// Fires timers of a node, whose watermark is now `watermark`. A call without timers asks the node for its periodic
@@ -219,14 +335,11 @@ impl GuestSegment {
         for timer in due {
             batch.push(Some(timer.timestamp()), Some(timer.key()), timer.namespace());
         }
-        let batch = batch.finish();
-        let result = self.instance().timers(node, clock, watermark, &batch).await;
-        self.ended(node, result).await
+        self.call(node, Call::Timers { clock, watermark, due: batch.finish_view() }, None).await.map(drop)
     }
 
     pub(crate) async fn finish(&mut self, node: NodeId) -> Result<(), TaskError> {
-        let result = self.instance().finish(node).await;
-        self.ended(node, result).await?;
+        self.call(node, Call::Finish, None).await?;
         self.host().state.lock().close_timers(node);
         Ok(())
     }

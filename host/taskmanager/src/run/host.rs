@@ -9,12 +9,13 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_protocol::{DeclaredStates, OperatorCounter, TaskGauge};
 use millrace_sandbox::{HostError, LogLevel, LogSource, OperatorHost};
-use millrace_state::{SegmentStates, StateDescriptor, StateError, TimerKey};
+use millrace_state::{EntryKeys, Journal, SegmentStates, StateDescriptor, StateError, StateId, TimerKey};
 use millrace_types::{Accumulated, EventTime, Failure, FailureKind, NodeId, RECORD_BYTES_MAX, Timer, TimerClock};
 use millrace_wire::{BatchError, BatchView, Change, read_changes, read_timer_changes};
 
 use crate::allowance::StateSize;
 use crate::log::Level;
+use crate::run::effects::{Effect, HeldEffects};
 use crate::run::outlet::Outlet;
 use crate::run::rejected::{REJECTED_PORT, Rejected};
 use crate::run::shared::{TaskError, TaskShared, wall_clock_ms};
@@ -26,6 +27,10 @@ pub(crate) struct SegmentHost {
     pub outlet: Outlet,
     pub state: StateAccess,
     pub rejected: Rejected,
+    /// Set during a careful call.
+    held: Option<HeldEffects>,
+    /// The states of all operators, also while an instance runs only some of them.
+    pub declared: BTreeMap<StateId, millrace_sandbox::StateDescriptor>,
     states: SegmentStates,
     /// The operator that owns each state, indexed by the guest's state number.
     state_owners: Vec<NodeId>,
@@ -74,7 +79,19 @@ impl SegmentHost {
         let (rejected, charge) =
             (Rejected::default(), StateCharge { size: StateSize::default(), shared: shared.clone() });
         let state = StateAccess::new(state, Arc::clone(&shared));
-        Self { outlet, state, rejected, states, state_owners, operators, label, charge, shared }
+        Self {
+            outlet,
+            state,
+            rejected,
+            held: None,
+            declared: BTreeMap::new(),
+            states,
+            state_owners,
+            operators,
+            label,
+            charge,
+            shared,
+        }
     }
 
     /// Makes room for the state and timers, and counts them for the tenant. Fails if they have grown beyond a quota.
@@ -133,7 +150,45 @@ impl SegmentHost {
         });
         self.states = opened.await?;
         self.state_owners = states.iter().map(|state| state.node).collect();
+        self.declared.extend((0..).map_while(|number| self.states.resolve(number).ok()).zip(states.iter().cloned()));
         Ok(())
+    }
+
+    /// Begins a call whose effects [`Self::release`] or [`Self::undo`] decides about.
+    pub(crate) fn hold(&mut self, notes_reads: bool) {
+        self.held = Some(HeldEffects::default());
+        self.state.lock().journal = Some(Journal::new(notes_reads));
+    }
+
+    /// Lets the call take effect. Returns its output, which the caller has to pass on: node, port and rows.
+    pub(crate) async fn release(&mut self) -> Result<Vec<(NodeId, u32, BatchView)>, TaskError> {
+        self.state.lock().journal = None;
+        let mut output = Vec::new();
+        for (node, effect) in self.held.take().unwrap_or_default().in_order {
+            let done = match effect {
+                Effect::Rows { port, batch } => {
+                    output.push((node, port, batch));
+                    Ok(())
+                }
+                Effect::Watermark(timestamp) => self.emit_watermark(node, timestamp),
+                Effect::Timers { clock, changes } => self.set_timers(node, clock, changes.into_bytes()).await,
+                Effect::Accumulated { name, added } => self.accumulate(node, &name, added),
+            };
+            done.map_err(|error| self.shared.guest_failed(Failure::new(FailureKind::Contract, error.to_string())))?;
+        }
+        Ok(output)
+    }
+
+    /// Undoes the call, and returns what it has read. `None` if it has changed too much for that: the task has to fail.
+    pub(crate) async fn undo(&mut self) -> Result<Option<EntryKeys>, Failure> {
+        self.held = None;
+        self.state
+            .call(Effort::Much, |state| Ok(state.journal.take().unwrap_or_default().undo(&mut state.backend)?))
+            .await
+    }
+
+    fn hold_back(&mut self, node: NodeId, effect: Effect) -> Result<(), HostError> {
+        self.held.get_or_insert_default().push(node, effect).map_err(|failure| self.refuse(Some(node), failure))
     }
 
     /// Returns the state of the segment's operators at a barrier, by uid. The guest must have flushed.
@@ -209,6 +264,9 @@ impl OperatorHost for SegmentHost {
         if port == REJECTED_PORT {
             return self.rejected.add(&batch).map_err(|failure| self.refuse(Some(node), failure));
         }
+        if self.held.is_some() {
+            return self.hold_back(node, Effect::Rows { port, batch });
+        }
         match self.outlet.emit(node, port, batch).await {
             Ok(()) => Ok(()),
             Err(error) => Err(self.fail(Some(node), error)),
@@ -220,6 +278,9 @@ impl OperatorHost for SegmentHost {
             let message = format!("emitted a watermark of node {node}, which does not run in this instance");
             return Err(self.refuse(None, Failure::new(FailureKind::Contract, message)));
         }
+        if self.held.is_some() {
+            return self.hold_back(node, Effect::Watermark(timestamp));
+        }
         self.outlet.emit_watermark(node, timestamp);
         Ok(())
     }
@@ -228,8 +289,7 @@ impl OperatorHost for SegmentHost {
         let keys = self.parse(None, "get", keys)?;
         self.count(state, OperatorCounter::StateReads, keys.len());
         let id = self.states.resolve(state);
-        let answer =
-            self.state.call(Effort::of_keys(keys.len()), move |state| Ok(state.backend.get(id?, &keys)?)).await;
+        let answer = self.state.call(Effort::of_keys(keys.len()), move |state| Ok(state.get(id?, &keys)?)).await;
         answer.map(Vec::from).map_err(|error| self.refuse(None, error))
     }
 
@@ -242,10 +302,8 @@ impl OperatorHost for SegmentHost {
     ) -> Result<Vec<u8>, HostError> {
         let (id, prefix, after) = (self.states.resolve(state), prefix.to_vec(), after.map(<[u8]>::to_vec));
         let effort = if prefix.is_empty() { Effort::Much } else { Effort::Little };
-        let answer = self
-            .state
-            .call(effort, move |state| Ok(state.backend.scan(id?, &prefix, after.as_deref(), max_bytes)?))
-            .await;
+        let answer =
+            self.state.call(effort, move |state| Ok(state.scan(id?, &prefix, after.as_deref(), max_bytes)?)).await;
         answer.map(Vec::from).map_err(|error| self.refuse(None, error))
     }
 
@@ -257,7 +315,7 @@ impl OperatorHost for SegmentHost {
                 .is_ok_and(|rows| rows.flatten().all(|(_, change)| !matches!(change, Change::DeletePrefix)));
         let id = self.states.resolve(state);
         let put = self.state.call(if is_short { Effort::Little } else { Effort::Much }, move |state| {
-            state.backend.put(id?, &changes)?;
+            state.put(id?, &changes)?;
             state.backend.sweep(wall_clock_ms(), changes.len());
             Ok(())
         });
@@ -271,6 +329,9 @@ impl OperatorHost for SegmentHost {
             return Err(self.refuse(None, Failure::new(FailureKind::Contract, message)));
         }
         let changes = self.parse(Some(node), "set-timers", changes)?;
+        if self.held.is_some() {
+            return self.hold_back(node, Effect::Timers { clock, changes });
+        }
         let set = self.state.call(Effort::of_keys(changes.len()), move |state| {
             let malformed = |error| bad_batch("set-timers", &error);
             for change in read_timer_changes(&changes).map_err(malformed)? {
@@ -286,6 +347,9 @@ impl OperatorHost for SegmentHost {
     }
 
     fn accumulate(&mut self, node: NodeId, name: &str, added: Accumulated) -> Result<(), HostError> {
+        if self.held.is_some() {
+            return self.hold_back(node, Effect::Accumulated { name: name.to_owned(), added });
+        }
         let Some(operator) = self.shared.metrics.operator(node).filter(|_| self.operators.contains_key(&node)) else {
             let message = format!("added to an accumulator of node {node}, which does not run in this instance");
             return Err(self.refuse(None, Failure::new(FailureKind::Contract, message)));

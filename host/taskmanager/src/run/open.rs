@@ -1,5 +1,7 @@
 //! Turns a deployment into a chain that is ready to run.
 
+mod guests;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,14 +11,11 @@ use millrace_connectors::{AsyncRequests, Reach, RestoredSink, SinkContext, Sourc
 use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
 use millrace_protocol::{OperatorCounter, OutputChannel, OutputEdge, Rerouting, TaskDeployment, ToJobManager};
-use millrace_sandbox::{OpenSpec, OperatorSpec, Sandbox};
-use millrace_state::{BackendOptions, DiskOptions, StateLimits};
+use millrace_sandbox::Sandbox;
+use millrace_state::{DiskOptions, StateLimits};
 use millrace_storage::{LocalCopies, StorageAccess};
 use millrace_task_core::TimerLimits;
-use millrace_types::{
-    BATCH_BYTES, CrashPoints, Failure, FailureKind, KeyGroupRange, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX,
-    STATE_CACHE_BYTES, StateBackendKind, TaskManagerId,
-};
+use millrace_types::{CrashPoints, Failure, FailureKind, NodeId, TaskManagerId};
 use millrace_wire::BatchBuilder;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -30,13 +29,10 @@ use crate::run::asynchronous::{AsyncSegment, restored_rows};
 use crate::run::chain::Chain;
 use crate::run::collect::CollectLink;
 use crate::run::disk::{CacheSpace, TaskDisk};
-use crate::run::guest::{GuestPlan, GuestSegment};
-use crate::run::host::SegmentHost;
 use crate::run::outlet::{ChainTarget, OpenEdge, Outlet, Reader, Route};
 use crate::run::restore;
 use crate::run::segment::{NativeSink, NativeSource, Segment, SourceProgress};
 use crate::run::shared::{TaskError, TaskShared};
-use crate::run::state::GuestState;
 use crate::run::stop::Stop;
 use crate::run::uploads::{Chains, TaskCopies};
 
@@ -300,6 +296,9 @@ impl Opener<'_> {
                     let chained = self.task.vertex.chained_edges.iter().map(|edge| (edge.source, edge.format));
                     let outputs = chained.chain(self.task.outputs.iter().map(|output| (output.source, output.format)));
                     outputs.filter(|(source, _)| *source == id).for_each(|(_, format)| reader.emit_as(format));
+                    if self.task.settings.failed_records.begins_carefully() {
+                        reader.keep_origins();
+                    }
                     Segment::Source(Box::new(NativeSource {
                         node: id,
                         name: node.name.clone(),
@@ -394,75 +393,5 @@ impl Opener<'_> {
         let name = node.name.clone();
         let to_committer = to_committer.map(|outlet| Box::new((id, outlet)));
         Ok(Segment::Sink(NativeSink { uid, name, sink, closed: false, prepared: BTreeMap::new(), to_committer }))
-    }
-
-    async fn open_guest(
-        &self,
-        component: &str,
-        segment: &SegmentPlan,
-        outlet: Outlet,
-        restored: &mut Chains,
-    ) -> Result<Segment, TaskError> {
-        let (Some(described), Some((_, compiled))) =
-            (self.task.components.get(component), self.components.get(component))
-        else {
-            return Err(broken(format!("the component \"{component}\" was not fetched")).into());
-        };
-        let mut operators = Vec::with_capacity(segment.nodes.len());
-        let mut names = BTreeMap::new();
-        for id in &segment.nodes {
-            let node = self.node(*id)?;
-            let code = node.kind.guest_code().cloned();
-            let code = code.ok_or_else(|| broken(format!("node {id} is native and its segment names a component")))?;
-            names.insert(*id, (node.uid.clone(), node.name.clone()));
-            let uid = node.uid.clone();
-            let name = node.name.clone();
-            operators.push(OperatorSpec { node: *id, uid, name, code, watermark: MIN_EVENT_TIME });
-        }
-        let attempt = self.task.attempt;
-        let vertex = &self.task.vertex;
-        let spec = OpenSpec {
-            args: self.task.args.clone(),
-            default_parallelism: self.task.default_parallelism,
-            graph_digest: described.has_builder.then_some(self.task.graph_digest),
-            operators,
-            subtask: attempt.subtask,
-            parallelism: vertex.parallelism,
-            max_parallelism: vertex.max_parallelism,
-            batch_bytes: u32::try_from(self.environment.exchange.budget().batch_bytes()).unwrap_or(BATCH_BYTES),
-            record_bytes_max: RECORD_BYTES_MAX,
-            state_cache_bytes: STATE_CACHE_BYTES,
-            limits: described.limits.clone(),
-        };
-        let first = segment.nodes.first().map_or(0, |node| node.0);
-        let discard = self.task.settings.discard_instances_seed.map(|seed| attempt_rng(self.task, seed, first));
-        let plan = GuestPlan { sandbox: self.environment.sandbox.clone(), component: compiled.clone(), spec, discard };
-        let (state, mut chains) = self.restored_state(&names).await?;
-        restored.append(&mut chains);
-        let mut host = SegmentHost::new(outlet, state, names, Arc::clone(self.shared));
-        host.account_for_state().await?;
-        Ok(Segment::Guest(Box::new(GuestSegment::open(plan, host, Arc::clone(self.shared)).await?)))
-    }
-
-    /// Returns the initial state and timers of a guest segment's operators, and the segments that were loaded.
-    async fn restored_state(
-        &self,
-        names: &BTreeMap<NodeId, (String, String)>,
-    ) -> Result<(GuestState, Chains), TaskError> {
-        let settings = &self.task.settings;
-        let subtask = self.task.attempt.subtask;
-        let vertex = &self.task.vertex;
-        let mut limits = self.environment.state_limits.clone();
-        if settings.state_backend == StateBackendKind::Hashmap {
-            limits.total_bytes_max = limits.total_bytes_max.min(self.shared.allowance.restored_bytes_max());
-        }
-        let key_groups = KeyGroupRange::of_subtask(subtask, vertex.parallelism, vertex.max_parallelism);
-        let options = BackendOptions { key_groups, max_parallelism: vertex.max_parallelism, limits };
-        let uids = names.iter().map(|(node, (uid, _))| (*node, uid.clone())).collect();
-        let disk = (settings.state_backend == StateBackendKind::Redb).then(|| Arc::clone(self.disk));
-        let mut state = GuestState::new(options, &self.environment.timer_limits, uids, disk);
-        state.backend.set_tracking(settings.checkpoints.periodic);
-        state.timers.set_tracking(settings.checkpoints.periodic);
-        Ok(restore::restore(self.task, &self.environment.checkpoint_storage, &self.copies, state).await?)
     }
 }

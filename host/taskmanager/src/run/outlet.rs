@@ -105,6 +105,11 @@ impl Outlet {
         }
     }
 
+    /// Returns whether a port's rows leave the segment.
+    pub(crate) fn has_route(&self, node: NodeId, port: u32) -> bool {
+        self.routes.contains_key(&(node, port))
+    }
+
     /// Sends a batch from an operator's port to its destinations.
     pub(crate) async fn emit(&mut self, node: NodeId, port: u32, batch: BatchView) -> Result<(), TaskError> {
         let Some(route) = self.routes.get(&(node, port)) else {

@@ -26,6 +26,15 @@ impl Rejected {
         self.skippable = Some(rows);
     }
 
+    pub(crate) fn is_allowed(&self) -> bool {
+        self.skippable.is_some()
+    }
+
+    /// Adds what the guest has rejected in a part of the batch, which begins at a row.
+    pub(crate) fn add_part(&mut self, first_row: u32, reasons: BTreeMap<u32, String>) {
+        self.reasons.extend(reasons.into_iter().map(|(row, reason)| (first_row + row, reason)));
+    }
+
     /// Returns the rows that the guest has rejected since [`Self::allow`], and allows no further ones.
     pub(crate) fn take(&mut self) -> BTreeMap<u32, String> {
         std::mem::take(self).reasons
@@ -54,6 +63,12 @@ pub(crate) fn stopped_at(failure: &Failure) -> Option<(u32, &str)> {
     let (before, reason) = failure.message.split_once(OF_A_BATCH)?;
     let (_, row) = before.rsplit_once("record ")?;
     row.parse().ok().filter(|_| failure.kind == FailureKind::GuestError).map(|row| (row, reason))
+}
+
+/// Leaves the position out of the failure of a guest that has stopped at the only row of a batch.
+pub(crate) fn without_position(mut failure: Failure) -> Failure {
+    failure.message = failure.message.replacen(&format!("record 0{OF_A_BATCH}"), "the record cannot be decoded: ", 1);
+    failure
 }
 
 #[cfg(test)]

@@ -96,7 +96,7 @@ impl Segment {
 
     pub(crate) async fn process(&mut self, node: NodeId, port: u32, batch: &BatchView) -> Result<(), TaskError> {
         match self {
-            Self::Guest(guest) => guest.process(node, port, batch).await,
+            Self::Guest(guest) => guest.process(node, port, batch, None).await,
             Self::Sink(sink) => sink.sink.write(batch).await.map_err(|error| connector_failed(&sink.name, error)),
             Self::Async(operator) => {
                 operator.process(batch);

@@ -1,5 +1,6 @@
 //! State that all parts of one running task share.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -76,6 +77,8 @@ pub(crate) struct TaskShared {
     pause_logged_at: Mutex<Option<Instant>>,
     /// The full error of a host function that failed a guest's call.
     cause: Mutex<Option<TaskError>>,
+    /// Set when user code fails in a call that was not made carefully.
+    pub suspects_record: AtomicBool,
     /// Lets a connector fail the task from its own background work.
     pub stopper: Stopper,
     pub failed: StopSignal,
@@ -83,9 +86,20 @@ pub(crate) struct TaskShared {
 
 impl TaskShared {
     pub(crate) fn new(attempt: AttemptId, metrics: Arc<TaskMetrics>, log: TaskLog) -> Self {
-        let (allowance, pause_logged_at, cause) = Default::default();
+        let (allowance, pause_logged_at, cause, suspects_record) = Default::default();
         let (stopper, failed) = stop_signal();
-        Self { attempt, name: String::new(), metrics, log, allowance, pause_logged_at, cause, stopper, failed }
+        Self {
+            attempt,
+            name: String::new(),
+            metrics,
+            log,
+            allowance,
+            pause_logged_at,
+            cause,
+            suspects_record,
+            stopper,
+            failed,
+        }
     }
 
     pub(crate) fn with_name(self, name: String) -> Self {

@@ -61,6 +61,7 @@ pub(crate) struct TaskEnd {
     pub attempt: AttemptId,
     pub state: ExecutionState,
     pub failure: Option<Failure>,
+    pub suspects_record: bool,
 }
 
 enum Outcome {
@@ -107,7 +108,7 @@ pub(crate) async fn run_task(
         let operator = failure.operator.as_deref().unwrap_or_default();
         shared.line(Level::Error, operator, &failure.to_string());
     }
-    TaskEnd { attempt, state, failure }
+    TaskEnd { attempt, state, failure, suspects_record: shared.suspects_record.load(Ordering::Relaxed) }
 }
 
 /// Runs a task's work, and charges it for the processor time of each poll and of the blocking work that it starts.
@@ -314,5 +315,13 @@ pub(crate) fn task_report(
     failure: Option<Failure>,
     figures: TaskFigures,
 ) -> TaskReport {
-    TaskReport { attempt, state, at: steady_clock(), failure, figures, accumulators: BTreeMap::new() }
+    TaskReport {
+        attempt,
+        state,
+        at: steady_clock(),
+        failure,
+        figures,
+        accumulators: BTreeMap::new(),
+        suspects_record: false,
+    }
 }

@@ -5,6 +5,7 @@
 //! - Whenever the reader gives up on records, it writes why to the task's log and counts an error.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -39,6 +40,8 @@ pub struct FileReader {
     is_ending: bool,
     errors: u64,
     unread: Arc<Unread>,
+    /// The file of the last poll and the positions of its rows, if they are kept.
+    origins: Option<(PathBuf, Vec<u64>)>,
 }
 
 struct Current {
@@ -51,7 +54,7 @@ impl FileReader {
     pub fn new(reading: Reading, log: Arc<dyn TaskLog>) -> Self {
         let is_ending = reading.options.monitor_interval.is_none();
         let (waiting, woken, unread) = Default::default();
-        Self { reading, log, current: None, waiting, woken, is_ending, errors: 0, unread }
+        Self { reading, log, current: None, waiting, woken, is_ending, errors: 0, unread, origins: None }
     }
 
     /// Looks whether a split still has to wait. Returns `None` if it does not wait.
@@ -98,7 +101,9 @@ impl FileReader {
             Some(current) if current.split == split && current.offset == *offset => current.reader,
             _ => self.open(split, offset).await?,
         };
+        reader.row_positions = self.origins.is_some().then(Vec::new);
         let stopped = reader.read(out, max_bytes).await;
+        self.origins = reader.row_positions.take().map(|positions| (reader.opened().found.path.clone(), positions));
         if let Some(mark) = reader.mark() {
             *offset = encode_offset(&mark);
         }
@@ -179,6 +184,15 @@ impl SourceReader for FileReader {
 
     fn take_errors(&mut self) -> u64 {
         std::mem::take(&mut self.errors)
+    }
+
+    fn keep_origins(&mut self) {
+        self.origins.get_or_insert_default();
+    }
+
+    fn origin(&mut self, row: u32) -> Option<String> {
+        let (path, positions) = self.origins.as_ref()?;
+        Some(format!("byte {} of \"{}\"", positions.get(row as usize)?, path.display()))
     }
 
     fn drain(&mut self) {

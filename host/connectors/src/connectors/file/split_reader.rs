@@ -31,6 +31,8 @@ pub struct SplitReader {
     timeout: Option<Duration>,
     /// Whether the split begins with the rest of a line that may have counted as complete before.
     pub begins_late: bool,
+    /// If set, gets the position of each row in the batch.
+    pub row_positions: Option<Vec<u64>>,
 }
 
 /// Why reading stopped.
@@ -73,7 +75,8 @@ impl SplitReader {
             }
         };
         let Opened { range, begins_truncated, .. } = lines.opened.clone();
-        let mut reader = Self { position: 0, lines, records, end: range.end, timeout, begins_late: false };
+        let mut reader =
+            Self { position: 0, lines, records, end: range.end, timeout, begins_late: false, row_positions: None };
         match resumed {
             _ if reader.records.is_none() => {}
             Some(mark) => {
@@ -160,7 +163,12 @@ impl SplitReader {
                 }
             }
             match self.lines.next()? {
-                Next::Line(line) => records.take(&path, line, out)?,
+                Next::Line(line) => {
+                    records.take(&path, line, out)?;
+                    if let Some(positions) = &mut self.row_positions {
+                        positions.resize(out.rows(), self.position);
+                    }
+                }
                 Next::NeedMore => return Ok(None),
                 Next::Unfinished => {
                     if !self.lines.opened.is_plain || !records.is_decided(self.lines.rest()) {

@@ -173,6 +173,10 @@ impl SourceReader for StreamReader {
         Ok(())
     }
 
+    fn origin(&mut self, row: u32) -> Option<String> {
+        Some(format!("record {} of the stream \"{}\"", self.polled.get(row as usize)?, self.name))
+    }
+
     fn explain_rejected(&mut self, row: u32, reason: &str) -> Option<ConnectorError> {
         Some(self.undecodable(*self.polled.get(row as usize)?, reason))
     }

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use millrace_job_core::declared::{Action, Declaration, Plan, Version};
 use millrace_job_core::{CompletedCheckpoint, fit_graph};
-use millrace_storage::StorageLocation;
 use millrace_types::SnapshotKind;
 
-use crate::checkpoints::{checkpoint_folders, start};
+use crate::checkpoints::checkpoint_folders;
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
@@ -58,14 +57,6 @@ impl TenantDispatcher {
             }
             None => Ok(()),
         }
-    }
-
-    /// Reads a savepoint or checkpoint, given its path or a savepoint's id.
-    async fn read_state(&self, from: &str) -> Result<(StorageLocation, CompletedCheckpoint), DispatcherError> {
-        let stored = if from.contains('/') { None } else { Some(self.find_savepoint(from).await?.location) };
-        let path = stored.map_or_else(|| from.to_owned(), |location| location.to_string());
-        let (folder, description) = start::named(&self.services.options, &self.tenant, &path).await?;
-        Ok((folder, description.checkpoint))
     }
 
     /// Reads the state with which a declared job has ended, and checks that the job can go on from it.

@@ -22,16 +22,18 @@ impl Chain {
         let mut rejected = BTreeMap::new();
         for (target, batch) in deliveries {
             self.metrics.operator_in(target.node, batch.len(), batch.byte_len());
-            let segment = &mut self.segments[target.segment];
-            if is_skipping && let Segment::Guest(guest) = segment {
-                guest.host().rejected.allow(batch.len());
-            }
-            if let Err(error) = segment.process(target.node, target.port, &batch).await {
-                return Err(self.with_origin(node, error));
-            }
-            if let Segment::Guest(guest) = segment {
-                rejected.append(&mut guest.host().rejected.take());
-            }
+            // A source is the head of its chain.
+            let processed = match self.segments.get_disjoint_mut([0, target.segment]) {
+                Ok([Segment::Source(source), Segment::Guest(guest)]) => {
+                    if is_skipping {
+                        guest.host().rejected.allow(batch.len());
+                    }
+                    let processed = guest.process(target.node, target.port, &batch, Some(&mut source.reader)).await;
+                    processed.map(|()| rejected.append(&mut guest.host().rejected.take()))
+                }
+                _ => self.segments[target.segment].process(target.node, target.port, &batch).await,
+            };
+            processed.map_err(|error| self.with_origin(node, error))?;
             self.settle().await?;
         }
         if let Segment::Source(source) = self.segment(node)? {

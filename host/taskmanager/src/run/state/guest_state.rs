@@ -5,9 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_state::{BackendOptions, KeyedBackend, SealedOperator, TimerKey};
+use bytes::Bytes;
+use millrace_state::{BackendOptions, Journal, KeyedBackend, SealedOperator, StateError, StateId, TimerKey};
 use millrace_task_core::{TimerLimits, TimerService};
 use millrace_types::{EventTime, Failure, NodeId, STATE_HEAP_OPTION, TIMERS_OPTION, Timer, TimerClock, format_bytes};
+use millrace_wire::BatchView;
 
 use crate::allowance::StateSize;
 use crate::run::disk::TaskDisk;
@@ -23,6 +25,8 @@ pub(crate) struct GuestState {
     pub backend: KeyedBackend,
     pub timers: TimerService,
     pub uids: BTreeMap<NodeId, String>,
+    /// Set during a careful call.
+    pub journal: Option<Journal>,
     /// `None` with the backend `hashmap`.
     pub disk: Option<Arc<TaskDisk>>,
     /// The memory for state and for timers, in bytes; `None` after their overflow.
@@ -40,7 +44,37 @@ impl GuestState {
         let room = Some((memory.min(options.limits.total_bytes_max), memory.min(limits.bytes_max)));
         let timers =
             TimerService::new(if disk.is_some() { TimerLimits { bytes_max: u64::MAX } } else { limits.clone() });
-        Self { backend: KeyedBackend::open(options), timers, uids, disk, room }
+        Self { backend: KeyedBackend::open(options), timers, uids, journal: None, disk, room }
+    }
+
+    pub fn get(&mut self, state: StateId, keys: &BatchView) -> Result<Bytes, StateError> {
+        if let Some(journal) = &mut self.journal {
+            journal.note_read(state, keys);
+        }
+        self.backend.get(state, keys)
+    }
+
+    pub fn scan(
+        &mut self,
+        state: StateId,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        bytes_max: u32,
+    ) -> Result<Bytes, StateError> {
+        let found = self.backend.scan(state, prefix, after, bytes_max)?;
+        if let Some(journal) = &mut self.journal
+            && let Ok(rows) = BatchView::parse(found.clone())
+        {
+            journal.note_read(state, &rows);
+        }
+        Ok(found)
+    }
+
+    pub fn put(&mut self, state: StateId, changes: &BatchView) -> Result<(), StateError> {
+        if let Some(journal) = &mut self.journal {
+            journal.before_put(&mut self.backend, state, changes)?;
+        }
+        self.backend.put(state, changes)
     }
 
     pub fn size(&mut self) -> StateSize {

@@ -1,0 +1,105 @@
+//! The Dispatcher's failed records, and their captures.
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use millrace::inspect::Capture;
+use millrace_rest_api::FailedRecords;
+use millrace_types::JobId;
+
+use crate::dispatcher::TenantDispatcher;
+use crate::error::DispatcherError;
+use crate::job::failed_record_store::{JobFolder, Name};
+
+/// Maximum size of the records in one answer, in bytes.
+const PAGE_BYTES_MAX: u64 = 8 * 1024 * 1024;
+
+const READS_AT_ONCE: usize = 8;
+
+/// How often a folder is listed while its files are replaced, as in a job that keeps failing.
+const LISTINGS_MAX: usize = 3;
+
+fn unreadable(error: impl std::fmt::Display) -> DispatcherError {
+    DispatcherError::Internal(format!("a stored failed record cannot be read: {error}"))
+}
+
+fn changing() -> DispatcherError {
+    DispatcherError::Unavailable(
+        "the job is restarting, and its failed records have just changed: ask again".to_owned(),
+    )
+}
+
+impl TenantDispatcher {
+    async fn failed_folder(&self, job: JobId) -> Result<Option<JobFolder>, DispatcherError> {
+        self.services.calls.failed_records.list(&self.tenant, &self.job(job)?.record).await
+    }
+
+    /// Returns a job's failed records from a position on, the oldest first.
+    pub async fn failed_records(
+        &self,
+        job: JobId,
+        from: usize,
+        limit: usize,
+    ) -> Result<FailedRecords, DispatcherError> {
+        for _ in 0..LISTINGS_MAX {
+            let Some(folder) = self.failed_folder(job).await? else { return Ok(FailedRecords::default()) };
+            let all: Vec<_> = folder.files.iter().filter(|(name, _)| !name.is_capture).collect();
+            let page = all.iter().skip(from).take(limit).scan(0, |sum, (name, bytes)| {
+                *sum += **bytes;
+                (*sum <= PAGE_BYTES_MAX).then_some(**name)
+            });
+            let page: Vec<Name> = page.collect();
+            let files: Vec<_> =
+                stream::iter(page).map(|name| folder.read(name)).buffered(READS_AT_ONCE).try_collect().await?;
+            if let Some(files) = files.into_iter().collect::<Option<Vec<_>>>() {
+                let records = files.iter().map(|json| serde_json::from_slice(json).map_err(unreadable));
+                return Ok(FailedRecords { records: records.collect::<Result<_, _>>()?, total: all.len() as u64 });
+            }
+        }
+        Err(changing())
+    }
+
+    /// Returns the parts of the file of `millrace capture`, for the newest record whose id begins with a prefix.
+    pub async fn capture(&self, job: JobId, prefix: &str, has_component: bool) -> Result<Vec<Bytes>, DispatcherError> {
+        let json = self.captured_call(job, prefix).await?;
+        let digest = Capture::read(&json).map_err(unreadable)?.0.digest.parse().map_err(unreadable)?;
+        let mut parts = vec![json, Bytes::from_static(b"\n")];
+        if has_component {
+            parts.push(self.services.bundles.component(&self.tenant, digest).await.map_err(|failure| {
+                let why = failure.message;
+                DispatcherError::Gone(format!(
+                    "{why}: upload the job's bundle again, or capture the record without its component"
+                ))
+            })?);
+        }
+        Ok(parts)
+    }
+
+    async fn captured_call(&self, job: JobId, prefix: &str) -> Result<Bytes, DispatcherError> {
+        let missing = || {
+            DispatcherError::NotFound(match prefix {
+                "" => format!(
+                    "no record is known to have failed job {job}. A job finds one when it restarts after a failure, or \
+                     at once with -D execution.failed-records.careful-time=always"
+                ),
+                _ => format!("job {job} has no failed record \"{prefix:.40}\": `millrace failed` lists them"),
+            })
+        };
+        for _ in 0..LISTINGS_MAX {
+            let folder = self.failed_folder(job).await?.ok_or_else(missing)?;
+            let is_meant = |name: &&Name| !name.is_capture && format!("{:016x}", name.id).starts_with(prefix);
+            let mut name = *folder.files.keys().rfind(is_meant).ok_or_else(missing)?;
+            name.is_capture = true;
+            if !folder.files.contains_key(&name) {
+                return Err(DispatcherError::Gone(format!(
+                    "the record {:016x} has no capture: it is too large with the state that it has read, or newer captures \
+                     have taken its room. Choose another record, or look at its key with `millrace state`",
+                    name.id
+                )));
+            }
+            if let Some(json) = folder.read(name).await? {
+                return Ok(json);
+            }
+        }
+        Err(changing())
+    }
+}

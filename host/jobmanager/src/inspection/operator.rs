@@ -1,0 +1,140 @@
+//! The files and the types of one operator's state.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use millrace::Clock;
+use millrace::inspect::{KeyType, ShownEntry, StateType, show_timer};
+use millrace_job_core::OperatorState;
+use millrace_protocol::StateBlob;
+use millrace_services::values::plain;
+use millrace_state::{SegmentError, SegmentInput, SegmentSource, SnapshotReader, TimerKey};
+use millrace_storage::CheckpointStore;
+use millrace_types::{TimerClock, Timestamp};
+use tokio::runtime::Handle;
+
+use super::files::StoredFile;
+use crate::error::DispatcherError;
+
+/// Maximum number of files that are kept open. Further ones are opened for each read.
+const OPEN_FILES_MAX: usize = 256;
+
+/// Maximum number of a subtask's segments. Each may take some megabytes while it is read.
+const SEGMENTS_MAX: usize = 256;
+
+/// Maximum length of the fingerprints that are parsed, in bytes. Further states are shown as bytes.
+const FINGERPRINTS_BYTES_MAX: usize = 1024 * 1024;
+
+pub(super) struct StoredOperator {
+    /// The segments of each subtask.
+    keyed: Vec<Vec<SegmentInput>>,
+    max_parallelism: u32,
+    /// The other states, by subtask.
+    pub unkeyed: BTreeMap<u32, Arc<dyn SegmentSource>>,
+    pub key: KeyType,
+    types: BTreeMap<String, StateType>,
+    unknown: StateType,
+    taken_at_ms: i64,
+}
+
+/// Returns the fingerprints of an operator's states, by name. The host keeps notes of its own among them.
+pub(super) fn fingerprints(state: &OperatorState) -> BTreeMap<&String, &String> {
+    let all = state.subtasks.values().flat_map(|snapshot| &snapshot.fingerprints);
+    all.filter(|(name, of)| !matches!(name.as_str(), "#origin" | "lineage") || of.ends_with(['>', ')'])).collect()
+}
+
+impl From<SegmentError> for DispatcherError {
+    fn from(error: SegmentError) -> Self {
+        Self::Conflict(format!("{error}; if a newer checkpoint has replaced it, ask again or read a savepoint"))
+    }
+}
+
+pub(super) fn timer_json(timer: TimerKey<'_>) -> String {
+    let clock = if timer.clock == TimerClock::EventTime { Clock::EventTime } else { Clock::ProcessingTime };
+    show_timer(clock, timer.timestamp, timer.namespace)
+}
+
+impl StoredOperator {
+    /// Blocks.
+    pub fn open(store: &CheckpointStore, state: OperatorState, taken_at: Timestamp) -> Result<Self, DispatcherError> {
+        let mut bytes = 0;
+        let parsed = fingerprints(&state).into_iter().take_while(|(_, of)| {
+            bytes += of.len();
+            bytes <= FINGERPRINTS_BYTES_MAX
+        });
+        let types: BTreeMap<_, _> = parsed.map(|(name, of)| (name.clone(), StateType::new(name, of))).collect();
+        let mut opened = 0;
+        let mut source = |blob: StateBlob| -> Result<Arc<dyn SegmentSource>, DispatcherError> {
+            match blob {
+                StateBlob::Inline(bytes) => Ok(Arc::new(bytes)),
+                StateBlob::File { path, bytes, .. } => {
+                    opened += 1;
+                    let open = if opened <= OPEN_FILES_MAX { store.open_in_place(&path, bytes)? } else { None };
+                    Ok(Arc::new(StoredFile { store: store.clone(), path, bytes, open, runtime: Handle::current() }))
+                }
+            }
+        };
+        let mut keyed = Vec::new();
+        let mut unkeyed = BTreeMap::new();
+        for (subtask, snapshot) in state.subtasks {
+            if snapshot.keyed.len() > SEGMENTS_MAX {
+                let text =
+                    format!("subtask {subtask} has more than {SEGMENTS_MAX} files: take a savepoint, and read that");
+                return Err(DispatcherError::Conflict(text));
+            }
+            let inputs = snapshot
+                .keyed
+                .into_iter()
+                .map(|it| Ok(SegmentInput { source: source(it.blob)?, key_groups: it.key_groups }));
+            keyed.push(inputs.collect::<Result<_, DispatcherError>>()?);
+            unkeyed.extend(snapshot.operator_state.map(&mut source).transpose()?.map(|source| (subtask, source)));
+        }
+        Ok(Self {
+            keyed,
+            max_parallelism: state.max_parallelism,
+            unkeyed,
+            key: types
+                .values()
+                .filter_map(|state| state.key.clone())
+                .min_by_key(|key| key.is_json)
+                .unwrap_or_else(KeyType::unknown),
+            types,
+            unknown: StateType::new("", ""),
+            taken_at_ms: taken_at.0.cast_signed(),
+        })
+    }
+
+    /// Reads each subtask, for one key or for all. Returns false as soon as `read` does.
+    pub fn each_subtask(
+        &self,
+        key: Option<&[u8]>,
+        mut read: impl FnMut(&SnapshotReader) -> Result<bool, SegmentError>,
+    ) -> Result<bool, SegmentError> {
+        for inputs in &self.keyed {
+            if !read(&SnapshotReader::open(inputs.clone(), self.max_parallelism, key)?)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    pub fn type_of(&self, state: &str) -> &StateType {
+        self.types.get(state).unwrap_or(&self.unknown)
+    }
+
+    pub fn has_expired(&self, state: &str, value: &[u8]) -> bool {
+        self.type_of(state).split_expiry(value).0.is_some_and(|at| at <= self.taken_at_ms)
+    }
+
+    /// Returns `None` for an entry that user code would not have seen.
+    pub fn show(&self, state: &str, sub_key: &[u8], value: &[u8]) -> Option<ShownEntry> {
+        if self.has_expired(state, value) {
+            return None;
+        }
+        let mut entry = self.type_of(state).show(sub_key, value)?;
+        if let Ok(untagged) = plain(&entry.value) {
+            entry.value = untagged.into_owned();
+        }
+        Some(entry)
+    }
+}

@@ -1,0 +1,72 @@
+//! `millrace failed` and `millrace capture`: the records on which a job's code has failed.
+
+use anyhow::Result;
+use millrace_client::api::{FailedRecord, FailedRecords};
+use serde_json::json;
+
+use crate::cli::{Capture, Failed};
+use crate::commands::{client, print_done, print_json, resolve_job};
+use crate::progress::{ago, plural, println_stdout};
+
+const SHOWN_BY_DEFAULT: u64 = 20;
+
+/// Maximum length of a line, in characters.
+const LINE_CHARS_MAX: usize = 500;
+
+pub(crate) async fn list(options: Failed) -> Result<()> {
+    let client = client(&options.cluster)?;
+    let job = resolve_job(&client, &options.job).await?;
+    let total = client.failed_records(&job, 0, 0).await?.total;
+    let limit = options.limit.unwrap_or(if options.cluster.json { total } else { SHOWN_BY_DEFAULT });
+    let mut from = total.saturating_sub(limit);
+    let mut records = Vec::new();
+    while from < total {
+        let page = client.failed_records(&job, from, total - from).await?.records;
+        from = if page.is_empty() { total } else { from + page.len() as u64 };
+        records.extend(page);
+    }
+    if options.cluster.json {
+        return print_json(&FailedRecords { records, total });
+    }
+    records.iter().for_each(show);
+    println_stdout(&match total {
+        0 => format!("Job {job} has no failed records."),
+        _ => format!(
+            "{} of {}. --json has their stacks, and `millrace capture {job:.8} --record ID` saves one for a test.",
+            records.len(),
+            plural(total, "failed record", "failed records")
+        ),
+    });
+    Ok(())
+}
+
+fn show(record: &FailedRecord) {
+    let FailedRecord { id, operator, uid, code, error, .. } = record;
+    let outcome = if record.skipped { "skipped by" } else { "has failed" };
+    println_stdout(&format!("{id}  {}  {outcome} \"{operator}\" (uid {uid})", ago(record.failed_at)));
+    let parts = [
+        ("record", Some(record.content.readable())),
+        ("key", record.key.clone()),
+        ("made from", record.input.as_ref().map(|input| input.readable())),
+        ("read from", record.origin.clone()),
+        ("error", Some(format!("{code}: {error}"))),
+    ];
+    for (mut label, text) in parts {
+        for line in text.iter().flat_map(|text| text.lines()) {
+            let cut = if line.chars().nth(LINE_CHARS_MAX).is_some() { "…" } else { "" };
+            println_stdout(&format!("  {:<10} {line:.LINE_CHARS_MAX$}{cut}", std::mem::take(&mut label)));
+        }
+    }
+    println_stdout("");
+}
+
+pub(crate) async fn capture(options: Capture) -> Result<()> {
+    let client = client(&options.cluster)?;
+    let job = resolve_job(&client, &options.job).await?;
+    let file = options.output.unwrap_or_else(|| format!("{job:.8}.capture").into());
+    client.download_capture(&job, &options.record.unwrap_or_default(), !options.no_component, &file).await?;
+    let file = file.to_string_lossy();
+    let sentence =
+        format!("The record and its state were saved as {file}. `millrace replay` and the SDK's test tool run it.");
+    print_done(&options.cluster, &json!({ "jobid": job, "file": file }), &sentence)
+}

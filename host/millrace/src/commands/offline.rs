@@ -1,0 +1,23 @@
+//! Reads bundles and runs their code without a cluster.
+
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use millrace_sandbox::{CompilerCommand, Sandbox, SandboxOptions};
+use millrace_storage::{Bundle, BundleLimits, read_bundle};
+use tempfile::TempDir;
+
+pub(super) fn bundle(path: &Path) -> Result<Bundle> {
+    let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let file_name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    Ok(read_bundle(bytes.into(), &file_name, &BundleLimits::default())?)
+}
+
+/// Returns a sandbox, after the folder of its compiled code.
+pub(super) fn sandbox() -> Result<(TempDir, Sandbox)> {
+    let cache = tempfile::tempdir().context("cannot create a temporary folder")?;
+    let program = std::env::current_exe().context("cannot determine the path of this program")?;
+    let compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
+    let sandbox = Sandbox::new(SandboxOptions::new(cache.path(), compiler))?;
+    Ok((cache, sandbox))
+}

@@ -1,0 +1,158 @@
+//! Reports the failed records of a guest segment to the leader, and limits their share.
+//!
+//! Invariant: the leader has stored a record before the task goes on without it, and so before a checkpoint covers it.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use millrace_connectors::{ConnectorError, LeaderLink};
+use millrace_protocol::{
+    FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, LeaderCall, TaskDeployment, too_many_failed,
+};
+use millrace_rest_api::FailedRecord;
+use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, Timestamp};
+
+/// The number of consecutive records whose share of failed ones is limited.
+const WINDOW_RECORDS: u64 = 1_000;
+
+/// Maximum length of a record's JSON, in bytes: less than Kafka accepts by default.
+const JSON_BYTES_MAX: usize = 900_000;
+
+/// Maximum length of a record in an error, in characters.
+const SHOWN_CHARS_MAX: usize = 1_000;
+
+/// How long a task that fails waits for the leader to store the record.
+const FAILING_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(crate) struct Reporter {
+    pub settings: FailedRecordSettings,
+    pub last_barrier: CheckpointId,
+    /// Number of records that careful calls have processed or skipped.
+    pub seen: u64,
+    /// That number at each skipped record within the window.
+    skipped_at: VecDeque<u64>,
+    leader: LeaderLink,
+    attempt: AttemptId,
+}
+
+impl Reporter {
+    /// Makes the leader forget the records that this attempt will meet again.
+    pub async fn open(task: &TaskDeployment, leader: LeaderLink) -> Result<Self, Failure> {
+        let settings = task.settings.failed_records;
+        let attempt = task.attempt;
+        let restored = task.restore.as_ref().map_or(CheckpointId(0), |restore| restore.checkpoint);
+        if settings.skips && attempt.attempt > 0 {
+            leader.call(LeaderCall::RewindFailedRecords { attempt, restored }).await?;
+        }
+        Ok(Self { settings, last_barrier: restored, seen: 0, skipped_at: VecDeque::new(), leader, attempt })
+    }
+
+    /// Returns the record's JSON if the task may go on without it, and otherwise the task's failure.
+    pub async fn report(
+        &mut self,
+        mut record: FailedRecord,
+        failure: &Failure,
+        capture: Option<Bytes>,
+    ) -> Result<Bytes, Failure> {
+        let failure = showing(failure, &record);
+        let refusal = match self.admit() {
+            Ok(()) => match self.send(&mut record, true, capture.clone()).await {
+                Err(ConnectorError::Refused(limit)) if limit.kind == FailureKind::FailedRecords => Some(*limit),
+                sent => return Ok(sent?),
+            },
+            Err(refusal) => refusal,
+        };
+        // The failure shows the record even if the leader cannot store it.
+        let _ = tokio::time::timeout(FAILING_TIMEOUT, self.send(&mut record, false, capture)).await;
+        Err(match refusal {
+            Some(limit) => {
+                let message = format!("{}. The last error: {}", limit.message, failure.message);
+                Failure { kind: limit.kind, remedy: limit.remedy, message, ..failure }
+            }
+            None => failure,
+        })
+    }
+
+    /// Counts a record as skipped. The error has the limit that forbids this, if the job skips records at all.
+    fn admit(&mut self) -> Result<(), Option<Failure>> {
+        let FailedRecordSettings { skips, percent_max, .. } = self.settings;
+        if !skips {
+            return Err(None);
+        }
+        self.seen += 1;
+        self.skipped_at.retain(|at| at + WINDOW_RECORDS > self.seen);
+        self.skipped_at.push_back(self.seen);
+        let failed = self.skipped_at.len() as u64;
+        if failed * 100 <= u64::from(percent_max) * WINDOW_RECORDS {
+            return Ok(());
+        }
+        let of = self.seen.min(WINDOW_RECORDS);
+        let reason = format!(
+            "{failed} of the task's last {of} records have failed, and {FAILED_PERCENT_OPTION} is {percent_max}"
+        );
+        Err(Some(too_many_failed(&reason)))
+    }
+
+    async fn send(
+        &self,
+        record: &mut FailedRecord,
+        is_skipped: bool,
+        capture: Option<Bytes>,
+    ) -> Result<Bytes, ConnectorError> {
+        let id = rand::random();
+        record.id = format!("{id:016x}");
+        record.skipped = is_skipped;
+        let json = Bytes::from(encoded(record));
+        let report = FailedRecordReport {
+            id,
+            at: Timestamp(record.failed_at),
+            attempt: self.attempt,
+            after: self.last_barrier,
+            is_skipped,
+            count_max: self.settings.count_max,
+            json: json.clone(),
+            capture,
+        };
+        self.leader.call(LeaderCall::AddFailedRecord(Box::new(report))).await.map(|_| json)
+    }
+}
+
+/// Returns a record's JSON. Cuts its longest texts until that fits.
+fn encoded(record: &mut FailedRecord) -> Vec<u8> {
+    let mut bytes_max = JSON_BYTES_MAX;
+    loop {
+        let json = serde_json::to_vec(record).unwrap_or_default();
+        if json.len() <= JSON_BYTES_MAX || bytes_max == 0 {
+            return json;
+        }
+        bytes_max /= 2;
+        record.truncated = true;
+        let contents = [&mut record.content].into_iter().chain(&mut record.input);
+        let texts = contents.flat_map(|content| [&mut content.record].into_iter().chain(&mut content.printable));
+        for text in texts.chain(&mut record.key).chain(&mut record.stack) {
+            text.truncate(text.floor_char_boundary(bytes_max));
+        }
+    }
+}
+
+/// Adds a record to its failure. The text is the same in every attempt, so that the job's history has it once.
+fn showing(failure: &Failure, record: &FailedRecord) -> Failure {
+    let mut failure = failure.clone();
+    let parts = [
+        ("The record", Some(record.content.readable())),
+        ("Its key", record.key.clone()),
+        ("Made from", record.input.as_ref().map(|input| input.readable())),
+        ("Read from", record.origin.clone()),
+    ];
+    for (label, text) in parts.iter().filter_map(|(label, text)| Some((label, text.as_ref()?))) {
+        let cut = if text.chars().nth(SHOWN_CHARS_MAX).is_some() { "…" } else { "" };
+        failure.message = format!("{}\n{label}: {text:.SHOWN_CHARS_MAX$}{cut}", failure.message.trim_end());
+    }
+    let own = failure.remedy.take().map(|remedy| remedy + ". ").unwrap_or_default();
+    failure.with_remedy(format!(
+        "{own}`millrace capture {}` saves the record and its state for a test; with -D execution.failed-records=skip a \
+         job goes on without such records",
+        record.job
+    ))
+}

@@ -1,0 +1,71 @@
+//! Makes a call on trial: it takes effect only if the caller says so.
+//!
+//! Invariant: before a trial, the host has all state, so the instance can be given up.
+
+use millrace_sandbox::Polled;
+use millrace_state::EntryKeys;
+use millrace_types::{Failure, NodeId};
+use tokio::time::Instant;
+
+use super::GuestSegment;
+use super::call::Call;
+use crate::run::shared::TaskError;
+
+/// A call that has failed in user code, and was undone.
+pub(super) struct Undone {
+    pub failure: Failure,
+    /// Whether the instance had lacked a service or memory, so that its input may be innocent.
+    pub has_met_outage: bool,
+    /// The state that the call has read, if that was noted.
+    pub read: EntryKeys,
+}
+
+impl GuestSegment {
+    /// Makes sure that a usable instance runs just these operators.
+    pub(super) async fn run_only(&mut self, nodes: Vec<NodeId>) -> Result<(), TaskError> {
+        if self.opened == nodes {
+            return Ok(());
+        }
+        self.opened = nodes;
+        let host = self.take_host();
+        Box::pin(self.replace(host)).await
+    }
+
+    /// Like [`Self::run_only`], and the instance is new: no earlier call has left anything in its memory.
+    pub(super) async fn run_anew(&mut self, nodes: Vec<NodeId>) -> Result<(), TaskError> {
+        self.opened.clear();
+        self.run_only(nodes).await
+    }
+
+    /// Makes a call while the host holds its effects back. If it succeeds, the caller has to release or undo them.
+    pub(super) async fn try_call(
+        &mut self,
+        node: NodeId,
+        call: &Call,
+    ) -> Result<Result<Option<Polled>, Undone>, TaskError> {
+        let result = match call.make(self.instance(), node).await {
+            // An operator may have put off some of the work.
+            Ok(polled) => self.instance().pre_barrier().await.map(|()| polled),
+            failed => failed,
+        };
+        self.count(Some(node));
+        let failure = match result.map_err(|error| self.failed_in(error)) {
+            Ok(polled) => return Ok(Ok(polled)),
+            Err((TaskError::Failed(failure), true)) => failure,
+            Err((error, _)) => return Err(error),
+        };
+        self.careful_since = Some(Instant::now());
+        let has_met_outage = self.instance().has_met_outage();
+        let read = self.undo(&failure).await?;
+        Ok(Err(Undone { failure, has_met_outage, read }))
+    }
+
+    /// Undoes a call. If that is impossible, the task fails as `failure` says.
+    pub(super) async fn undo(&mut self, failure: &Failure) -> Result<EntryKeys, TaskError> {
+        self.opened.clear();
+        let remedy = "repair the code: the call has changed too much state to be undone, so no record can be skipped";
+        let read = self.host().undo().await?.ok_or_else(|| failure.clone().with_remedy(remedy))?;
+        self.shared.take_turns().await;
+        Ok(read)
+    }
+}

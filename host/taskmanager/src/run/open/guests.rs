@@ -1,0 +1,109 @@
+//! Opens the guest segments of a task, with their state.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use millrace_graph::Segment as SegmentPlan;
+use millrace_sandbox::{OpenSpec, OperatorSpec};
+use millrace_state::BackendOptions;
+use millrace_types::{
+    BATCH_BYTES, KeyGroupRange, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, StateBackendKind,
+};
+
+use super::{Opener, attempt_rng, broken};
+use crate::run::failed_records::Reporter;
+use crate::run::guest::{GuestPlan, GuestSegment};
+use crate::run::host::SegmentHost;
+use crate::run::outlet::Outlet;
+use crate::run::restore;
+use crate::run::segment::Segment;
+use crate::run::shared::TaskError;
+use crate::run::state::GuestState;
+use crate::run::uploads::Chains;
+
+impl Opener<'_> {
+    pub(super) async fn open_guest(
+        &self,
+        component: &str,
+        segment: &SegmentPlan,
+        outlet: Outlet,
+        restored: &mut Chains,
+    ) -> Result<Segment, TaskError> {
+        let (Some(described), Some((_, compiled))) =
+            (self.task.components.get(component), self.components.get(component))
+        else {
+            return Err(broken(format!("the component \"{component}\" was not fetched")).into());
+        };
+        let mut operators = Vec::with_capacity(segment.nodes.len());
+        let mut names = BTreeMap::new();
+        for id in &segment.nodes {
+            let node = self.node(*id)?;
+            let code = node.kind.guest_code().cloned();
+            let code = code.ok_or_else(|| broken(format!("node {id} is native and its segment names a component")))?;
+            names.insert(*id, (node.uid.clone(), node.name.clone()));
+            let uid = node.uid.clone();
+            let name = node.name.clone();
+            operators.push(OperatorSpec { node: *id, uid, name, code, watermark: MIN_EVENT_TIME });
+        }
+        let attempt = self.task.attempt;
+        let vertex = &self.task.vertex;
+        let spec = OpenSpec {
+            args: self.task.args.clone(),
+            default_parallelism: self.task.default_parallelism,
+            graph_digest: described.has_builder.then_some(self.task.graph_digest),
+            operators,
+            subtask: attempt.subtask,
+            parallelism: vertex.parallelism,
+            max_parallelism: vertex.max_parallelism,
+            batch_bytes: u32::try_from(self.environment.exchange.budget().batch_bytes()).unwrap_or(BATCH_BYTES),
+            record_bytes_max: RECORD_BYTES_MAX,
+            state_cache_bytes: STATE_CACHE_BYTES,
+            limits: described.limits.clone(),
+        };
+        let first = segment.nodes.first().map_or(0, |node| node.0);
+        let discard = self.task.settings.discard_instances_seed.map(|seed| attempt_rng(self.task, seed, first));
+        let mut edges = vertex.chained_edges.clone();
+        let chained = edges.iter().map(|edge| ((edge.target, edge.target_port), edge.format));
+        let formats =
+            chained.chain(self.task.inputs.iter().map(|gate| ((gate.target, gate.target_port), gate.format))).collect();
+        edges.retain(|edge| segment.nodes.contains(&edge.source) && segment.nodes.contains(&edge.target));
+        let plan = GuestPlan {
+            sandbox: self.environment.sandbox.clone(),
+            component: compiled.clone(),
+            component_name: component.to_owned(),
+            spec,
+            edges,
+            formats,
+            is_checkpointed: self.task.settings.checkpoints.periodic,
+            discard,
+        };
+        let reporter = Reporter::open(self.task, self.reach().leader).await?;
+        let (state, mut chains) = self.restored_state(&names).await?;
+        restored.append(&mut chains);
+        let mut host = SegmentHost::new(outlet, state, names, Arc::clone(self.shared));
+        host.account_for_state().await?;
+        Ok(Segment::Guest(Box::new(GuestSegment::open(plan, host, reporter, Arc::clone(self.shared)).await?)))
+    }
+
+    /// Returns the initial state and timers of a guest segment's operators, and the segments that were loaded.
+    async fn restored_state(
+        &self,
+        names: &BTreeMap<NodeId, (String, String)>,
+    ) -> Result<(GuestState, Chains), TaskError> {
+        let settings = &self.task.settings;
+        let subtask = self.task.attempt.subtask;
+        let vertex = &self.task.vertex;
+        let mut limits = self.environment.state_limits.clone();
+        if settings.state_backend == StateBackendKind::Hashmap {
+            limits.total_bytes_max = limits.total_bytes_max.min(self.shared.allowance.restored_bytes_max());
+        }
+        let key_groups = KeyGroupRange::of_subtask(subtask, vertex.parallelism, vertex.max_parallelism);
+        let options = BackendOptions { key_groups, max_parallelism: vertex.max_parallelism, limits };
+        let uids = names.iter().map(|(node, (uid, _))| (*node, uid.clone())).collect();
+        let disk = (settings.state_backend == StateBackendKind::Redb).then(|| Arc::clone(self.disk));
+        let mut state = GuestState::new(options, &self.environment.timer_limits, uids, disk);
+        state.backend.set_tracking(settings.checkpoints.periodic);
+        state.timers.set_tracking(settings.checkpoints.periodic);
+        Ok(restore::restore(self.task, &self.environment.checkpoint_storage, &self.copies, state).await?)
+    }
+}
