@@ -314,3 +314,24 @@ test("a cluster that is gone is told", async () => {
     await lost.stop();
   }
 });
+
+withPage("a skipped record leads to its capture and to the state of its key", async (page) => {
+  const options = { ...OPTIONS, "execution.failed-records": "skip" };
+  const job = await cluster.run(await cluster.example("poison"), { options });
+  const bad = "2,<b>a?&b</b>,1,99,total!trap";
+  await fetch(new URL("/streams/in", cluster.url), { method: "POST", body: `1,<b>a?&b</b>,9007199254740993,99,\n${bad}` });
+  await visit(page, job);
+  await page.getByRole("tab", { name: "Failed records" }).click();
+  await page.getByText(bad, { exact: true }).waitFor();
+  await screenshot(page, "job-failed-records");
+  const capture = await fetch(await page.getByRole("link", { name: "Download a capture" }).evaluate((link) => link.href));
+  assert.ok((await capture.text()).includes(bad));
+  await cluster.waitUntilRunning(job);
+  await page.getByRole("link", { name: "State of the key" }).click();
+  await page.getByText('"total": 9007199254740993').waitFor();
+  await screenshot(page, "job-state");
+  await page.getByRole("link", { name: "All operators" }).click();
+  await page.getByRole("link", { name: "window", exact: true }).click();
+  await page.getByRole("link", { name: '"<b>a?&b</b>"' }).click();
+  await page.getByText("9007199254740994").waitFor();
+});

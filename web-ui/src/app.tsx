@@ -15,6 +15,7 @@ const SubmitPage = lazy(() => import("./pages/submit/SubmitPage"));
 const StreamsPage = lazy(() => import("./pages/streams/StreamsPage"));
 const StreamPage = lazy(() => import("./pages/streams/StreamPage"));
 const FilesPage = lazy(() => import("./pages/files/FilesPage"));
+const SavepointStatePage = lazy(() => import("./pages/state/SavepointStatePage"));
 const SavepointsPage = lazy(() => import("./pages/savepoints/SavepointsPage"));
 const AccountPage = lazy(() => import("./pages/account/AccountPage"));
 const TenantsPage = lazy(() => import("./pages/tenants/TenantsPage"));
@@ -85,7 +86,7 @@ function pageOf(route: Route) {
     case "files":
       return <FilesPage key={route.path.join("/")} folder={route.path.slice(1)} />;
     case "savepoints":
-      return <SavepointsPage />;
+      return id === undefined ? <SavepointsPage /> : <SavepointStatePage id={id} route={route} />;
     case "account":
       return <AccountPage route={route} />;
     case "tenants":

@@ -18,13 +18,14 @@ const CHANGE_MS_MAX = 5 * 60_000;
 type Change = "POST" | "PUT" | "PATCH" | "DELETE";
 
 /** Returns the response if it reports success. */
-export async function request(method: "GET" | Change, path: string, body?: BodyInit, headers?: Record<string, string>): Promise<Response> {
+export async function request(method: "GET" | Change, path: string, body?: BodyInit, headers?: Record<string, string>,
+  timeoutMs = method === "GET" ? ANSWER_MS_MAX : CHANGE_MS_MAX): Promise<Response> {
   const url = requestUrl(path);
   let response: Response;
   try {
     response = await fetch(url, {
       method,
-      signal: AbortSignal.timeout(method === "GET" ? ANSWER_MS_MAX : CHANGE_MS_MAX),
+      signal: AbortSignal.timeout(timeoutMs),
       headers: { ...tenantHeaders(), ...headers },
       ...(body === undefined ? {} : { body }),
     });
@@ -44,8 +45,8 @@ export async function getJson<T>(path: string): Promise<T> {
   return (await (await request("GET", path)).json()) as T;
 }
 
-export async function getText(path: string): Promise<string> {
-  return await (await request("GET", path)).text();
+export async function getText(path: string, timeoutMs?: number): Promise<string> {
+  return await (await request("GET", path, undefined, undefined, timeoutMs)).text();
 }
 
 export async function sendJson<T>(method: Change, path: string, body?: unknown): Promise<T> {

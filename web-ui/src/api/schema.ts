@@ -152,6 +152,10 @@ export type components = {
             "keep-checkpoints"?: boolean;
             mode?: string | null;
         };
+        CaptureQuery: {
+            component?: boolean | null;
+            record?: string | null;
+        };
         CheckpointConfig: {
             aligned_checkpoint_timeout: number;
             changelog_periodic_materialization_interval: number;
@@ -367,9 +371,36 @@ export type components = {
             status: components["schemas"]["OperationState"];
         };
         ExecutionState: "CREATED" | "SCHEDULED" | "DEPLOYING" | "INITIALIZING" | "RUNNING" | "FINISHED" | "CANCELING" | "CANCELED" | "FAILED" | "RECONCILING";
+        ExportQuery: {
+            operator?: string;
+        };
         Externalization: {
             delete_on_cancellation: boolean;
             enabled: boolean;
+        };
+        FailedRecord: {
+            code: string;
+            error: string;
+            failedAt: number;
+            format: string;
+            id: string;
+            input?: components["schemas"]["RecordContent"] | null;
+            job: string;
+            key?: string | null;
+            operator: string;
+            origin?: string | null;
+            printable?: string | null;
+            record: string;
+            skipped: boolean;
+            stack: string[];
+            subtask: number;
+            timestamp?: number | null;
+            truncated: boolean;
+            uid: string;
+        };
+        FailedRecords: {
+            records: components["schemas"]["FailedRecord"][];
+            total: number;
         };
         FailureCause: {
             class: string;
@@ -532,10 +563,16 @@ export type components = {
             name: string;
             used: components["schemas"]["UsedAmounts"];
         };
+        JsonText: unknown;
         JvmInfo: {
             arch: string;
             options: string[];
             version: string;
+        };
+        KeySize: {
+            bytes: number;
+            entries: number;
+            key: components["schemas"]["JsonText"];
         };
         LatestCheckpoints: {
             completed?: components["schemas"]["CheckpointEntry"] | null;
@@ -552,6 +589,10 @@ export type components = {
             after?: string;
             hidden?: boolean;
             recursive?: boolean;
+        };
+        ListQuery2: {
+            from?: number | null;
+            limit?: number | null;
         };
         LogInfo: {
             mtime: number;
@@ -751,6 +792,11 @@ export type components = {
             from?: number | null;
             limit?: number | null;
         };
+        RecordContent: {
+            format: string;
+            printable?: string | null;
+            record: string;
+        };
         RemovedTenant: {
             name: string;
             purged: boolean;
@@ -938,6 +984,29 @@ export type components = {
             p95: components["schemas"]["Quantile"];
             p99: components["schemas"]["Quantile"];
             p999: components["schemas"]["Quantile"];
+        };
+        StatefulOperator: {
+            bytes: number;
+            states: string[];
+            uid: string;
+        };
+        StateQuery: {
+            key?: string | null;
+            limit?: number | null;
+            operator?: string | null;
+        };
+        StateReport: {
+            checkpoint: number;
+            key?: components["schemas"]["JsonText"] | null;
+            keyCount?: number | null;
+            keys?: components["schemas"]["KeySize"][] | null;
+            operators?: components["schemas"]["StatefulOperator"][] | null;
+            states?: {
+                [key: string]: components["schemas"]["JsonText"];
+            } | null;
+            takenAt: number;
+            timers?: components["schemas"]["JsonText"][] | null;
+            truncated: boolean;
         };
         StopRequest: {
             drain?: boolean | null;
@@ -1193,6 +1262,10 @@ export type components = {
         };
         UpgradeRequest: {
             allowNonRestoredState?: boolean | null;
+            flinkConfiguration?: {
+                [key: string]: string;
+            } | null;
+            fromCheckpoint?: boolean | null;
             jarId: string;
             mayRestart?: boolean | null;
             parallelism?: number | null;
@@ -1354,6 +1427,7 @@ export type BundleList = components['schemas']['BundleList'];
 export type BundleManifest = components['schemas']['BundleManifest'];
 export type BundleUploaded = components['schemas']['BundleUploaded'];
 export type CancelQuery = components['schemas']['CancelQuery'];
+export type CaptureQuery = components['schemas']['CaptureQuery'];
 export type CheckpointConfig = components['schemas']['CheckpointConfig'];
 export type CheckpointCounts = components['schemas']['CheckpointCounts'];
 export type CheckpointEntry = components['schemas']['CheckpointEntry'];
@@ -1390,7 +1464,10 @@ export type ExceptionsQuery = components['schemas']['ExceptionsQuery'];
 export type ExecutionConfig = components['schemas']['ExecutionConfig'];
 export type ExecutionResult = components['schemas']['ExecutionResult'];
 export type ExecutionState = components['schemas']['ExecutionState'];
+export type ExportQuery = components['schemas']['ExportQuery'];
 export type Externalization = components['schemas']['Externalization'];
+export type FailedRecord = components['schemas']['FailedRecord'];
+export type FailedRecords = components['schemas']['FailedRecords'];
 export type FailureCause = components['schemas']['FailureCause'];
 export type Features = components['schemas']['Features'];
 export type FileInfo = components['schemas']['FileInfo'];
@@ -1416,10 +1493,13 @@ export type JobStatus = components['schemas']['JobStatus'];
 export type JobStatusInfo = components['schemas']['JobStatusInfo'];
 export type JobSummary = components['schemas']['JobSummary'];
 export type JobUsage = components['schemas']['JobUsage'];
+export type JsonText = components['schemas']['JsonText'];
 export type JvmInfo = components['schemas']['JvmInfo'];
+export type KeySize = components['schemas']['KeySize'];
 export type LatestCheckpoints = components['schemas']['LatestCheckpoints'];
 export type LatestRescales = components['schemas']['LatestRescales'];
 export type ListQuery = components['schemas']['ListQuery'];
+export type ListQuery2 = components['schemas']['ListQuery2'];
 export type LogInfo = components['schemas']['LogInfo'];
 export type LogList = components['schemas']['LogList'];
 export type LogQuery = components['schemas']['LogQuery'];
@@ -1460,6 +1540,7 @@ export type Quantile = components['schemas']['Quantile'];
 export type QuotaList = components['schemas']['QuotaList'];
 export type QuotaUse = components['schemas']['QuotaUse'];
 export type ReadQuery = components['schemas']['ReadQuery'];
+export type RecordContent = components['schemas']['RecordContent'];
 export type RemovedTenant = components['schemas']['RemovedTenant'];
 export type RemoveQuery = components['schemas']['RemoveQuery'];
 export type RemoveQuery2 = components['schemas']['RemoveQuery2'];
@@ -1488,6 +1569,9 @@ export type SecretList = components['schemas']['SecretList'];
 export type SessionInfo = components['schemas']['SessionInfo'];
 export type SignIn = components['schemas']['SignIn'];
 export type Spread = components['schemas']['Spread'];
+export type StatefulOperator = components['schemas']['StatefulOperator'];
+export type StateQuery = components['schemas']['StateQuery'];
+export type StateReport = components['schemas']['StateReport'];
 export type StopRequest = components['schemas']['StopRequest'];
 export type StreamInfo = components['schemas']['StreamInfo'];
 export type StreamList = components['schemas']['StreamList'];

@@ -4,6 +4,7 @@ import { useState } from "react";
 import { keys } from "../../api/keys";
 import { useCheckpoints, useExceptions, useJob } from "../../api/queries";
 import type { JobDetails } from "../../api/types";
+import { pathOf } from "../../api/urls";
 import type { FiguresHistory } from "../../live/figures";
 import { isTerminal } from "../../live/jobs";
 import { POLL_MS, useDerivedFigures, useJobStream } from "../../live/useStreams";
@@ -11,9 +12,11 @@ import { href, Link, navigate, type Route } from "../../router";
 import { RouteTabs, type Tab, tabOf } from "../../ui/RouteTabs";
 import { Shown } from "../../ui/states";
 import { usePageTitle } from "../../ui/usePageTitle";
+import { StateBrowser } from "../state/StateBrowser";
 import { CheckpointsTab } from "./checkpoints/CheckpointsTab";
 import { ConfigTab } from "./ConfigTab";
 import { ExceptionsTab } from "./ExceptionsTab";
+import { FailedRecordsTab } from "./FailedRecordsTab";
 import { GraphTab } from "./GraphTab";
 import { JobHeader } from "./JobHeader";
 import { LogTab } from "./LogTab";
@@ -55,6 +58,8 @@ function Found({ job, route, pollMs }: FoundProps) {
     { value: "results", label: "Results" },
     { value: "checkpoints", label: "Checkpoints" },
     { value: "exceptions", label: failures.length === 0 ? "Exceptions" : <>Exceptions <span className="count">{failures.length}</span></> },
+    { value: "failed-records", label: "Failed records" },
+    { value: "state", label: "State" },
     { value: "log", label: "Log" },
     { value: "configuration", label: "Configuration" },
     { value: "timeline", label: "Timeline" },
@@ -68,6 +73,8 @@ function Found({ job, route, pollMs }: FoundProps) {
         {tab === "results" && <ResultsTab job={job} />}
         {tab === "checkpoints" && <CheckpointsTab job={job} statistics={checkpoints} />}
         {tab === "exceptions" && <ExceptionsTab exceptions={exceptions} />}
+        {tab === "failed-records" && <FailedRecordsTab job={job.jid} />}
+        {tab === "state" && <StateBrowser of={pathOf("jobs", job.jid)} route={route} />}
         {tab === "log" && <LogTab job={job} route={route} />}
         {tab === "configuration" && <ConfigTab job={job} />}
         {tab === "timeline" && <TimelineTab job={job} />}

@@ -38,6 +38,7 @@ export default function SavepointsPage() {
   const actions = (savepoint: SavepointInfo) => (
     <>
       <Link to={["submit"]} query={{ savepoint: savepoint.location }} aria-label={`Start a job from ${savepoint.id}`}>Start a job</Link>
+      <Link to={["savepoints", savepoint.id]} aria-label={`State of ${savepoint.id}`}>State</Link>
       {!savepoint["is-checkpoint"] && <a href={linkUrl(pathOf("savepoints", savepoint.id))} download={`${savepoint.id}.zip`} aria-label={`Download ${savepoint.id}`}>Download</a>}
       <RowButton label="Delete" of={savepoint.id} onClick={() => setDoomed(savepoint)} />
     </>
