@@ -9,7 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use millrace_simulation::{Doubt, Milestone, Takeover, run};
 
 /// Default number of seeds.
-const SEEDS: u64 = 10_000;
+const SEEDS: u64 = 2_500;
+
+/// With this many seeds, as in `just acceptance simulation`, each of the rare cases has to occur.
+const COVERING_SEEDS: u64 = 10_000;
 
 /// Takeover outcomes that must each occur in some seed. The loss of a slot during a takeover is too rare for that.
 const HAPPENS: [Takeover; 13] = [
@@ -94,7 +97,7 @@ fn whatever_breaks_no_record_is_lost_or_doubled_and_the_job_ends() {
     let milestones = milestones.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
     println!("seeds that came to: {milestones:?}");
     assert_eq!(failed, 0, "run one of them alone with MILLRACE_SEED");
-    if seeds >= SEEDS {
+    if seeds >= COVERING_SEEDS {
         let never: Vec<_> = HAPPENS.iter().filter(|how| !takeovers.contains_key(how)).collect();
         assert!(never.is_empty(), "{never:?} happens in none of the seeds");
         let never: Vec<_> = Milestone::ALL.iter().filter(|what| !milestones.contains_key(what)).collect();
