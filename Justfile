@@ -4,7 +4,7 @@
 set shell := ["bash", "-euo", "pipefail", "-c"]
 
 millrace := "target/release/millrace"
-rust_examples := "wordcount flights faulty nexmark tally wordcount-js"
+rust_examples := "wordcount flights faulty nexmark poison tally wordcount-js"
 other_examples := "flights-c flights-go flights-java flights-py flights-ts polyglot redis-sink-py"
 
 test_threads := shell("echo $(($1 * 3 / 2))", num_cpus())
@@ -155,7 +155,7 @@ _lint-others:
     web-ui/node_modules/.bin/oxlint --deny-warnings --ignore-pattern "**/assemblyscript" web-ui sdk/javascript guest-examples tests
     web-ui/node_modules/.bin/tsc --project sdk/javascript
     scripts/python -m ruff check -q . scripts/steps scripts/docs && scripts/python -m ruff format -q --check . scripts/steps scripts/docs
-    cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py ../../scripts/steps && ../../scripts/python -m mypy --strict ../../scripts/docs
+    cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py ../../tests/bench/languages/skipping.py ../../scripts/steps && ../../scripts/python -m mypy --strict ../../scripts/docs
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp ./millracenet
     java -XX:TieredStopAtLevel=1 -jar "${XDG_CACHE_HOME:-$HOME/.cache}/millrace/google-java-format-1.24.0-all-deps.jar" --aosp --dry-run --set-exit-if-changed $(git ls-files '*.java' ':!tests')
     cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet

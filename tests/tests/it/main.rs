@@ -23,6 +23,7 @@ mod draining;
 mod events;
 mod exactly_once;
 mod examples;
+mod failed_records;
 mod figures;
 mod files;
 mod flink_clients;

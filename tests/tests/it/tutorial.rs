@@ -1,4 +1,5 @@
-//! Follows `docs/tutorial.md`: saves its files, runs its commands in one shell, and compares what they print.
+//! Follows the pages of the manual that walk through a task: saves their files, runs their commands in one shell, and
+//! compares what these print.
 
 use std::fmt::Write as _;
 use std::process::Command;
@@ -11,9 +12,9 @@ use millrace_tests::repository;
 /// Ends a tutorial that waits for a result in vain. It may compile CPython or a Rust project's dependencies.
 const TIMEOUT: &str = "8m";
 
-/// Returns the tutorial as a script, and the output that it promises.
-fn script(language: &str) -> Result<(String, Vec<String>)> {
-    let page = std::fs::read_to_string(repository::root().join("docs/tutorial.md"))?;
+/// Returns a page as a script, and the output that it promises.
+fn script(page: &str, language: &str) -> Result<(String, Vec<String>)> {
+    let page = std::fs::read_to_string(repository::root().join("docs").join(page))?;
     let mut script = "set -eo pipefail\ntrap 'kill -9 $(jobs -p) 2>/dev/null || true' EXIT\n".to_owned();
     let (mut promised, mut is_followed) = (Vec::new(), true);
     let parts: Vec<_> = page.split("```").collect();
@@ -35,15 +36,20 @@ fn script(language: &str) -> Result<(String, Vec<String>)> {
 }
 
 async fn follow(language: &str) -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let broker = KafkaBroker::shared().await?;
     let (orders, revenue) = (broker.topic("orders"), broker.topic("revenue"));
     broker.python(&format!("create({orders:?}); create({revenue:?})"))?;
-    let (script, promised) = script(language)?;
+    let (script, promised) = script("tutorial.md", language)?;
     let script = script
         .replace("localhost:9092 IN=orders OUT=revenue", &format!("{} IN={orders} OUT={revenue}", broker.address()))
         // With the examples' versions, the dependencies are on this machine and compiled once.
         .replace("cargo add", &format!("cp '{}/guest-examples/Cargo.lock' .\ncargo add", repository::root().display()));
+    assert_eq!(promised.len(), 3);
+    run(script, &promised).await
+}
+
+async fn run(script: String, promised: &[String]) -> Result<()> {
+    let folder = tempfile::tempdir()?;
     let port = free_port()?;
     let mut shell = Command::new("timeout");
     shell
@@ -57,7 +63,6 @@ async fn follow(language: &str) -> Result<()> {
     let output = tokio::task::spawn_blocking(move || shell.output()).await??;
     let (printed, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     ensure!(output.status.success(), "{}\n{printed}\n{errors}", output.status);
-    assert_eq!(promised.len(), 3);
     promised.iter().try_fold(&*printed, |rest, text| {
         Ok::<_, anyhow::Error>(rest.split_once(text).with_context(|| format!("{text:?} is missing in {printed}"))?.1)
     })?;
@@ -74,4 +79,12 @@ async fn the_tutorial_works_in_python() -> Result<()> {
 #[ignore = "installs packages and builds twice: `just acceptance docs`"]
 async fn the_tutorial_works_in_rust() -> Result<()> {
     follow("Rust").await
+}
+
+#[tokio::test]
+#[ignore = "installs packages and builds twice: `just acceptance docs`"]
+async fn a_restarting_job_is_captured_tested_repaired_and_upgraded() -> Result<()> {
+    let (script, promised) = script("repairing-a-job.md", "Python")?;
+    assert_eq!(promised.len(), 5);
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised).await
 }
