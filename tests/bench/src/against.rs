@@ -20,12 +20,16 @@ const STATEFUL: [(&str, u64); 4] = [("wc", 900_000), ("q5", 7_500_000), ("q7", 1
 /// A job that ends as soon as the bundle is compiled.
 const WARM_UP: Workload = Workload { query: "wc", records: 10, parallelism: 1, checkpoints: false };
 
-const CHECKPOINTS: [(&str, &str); 1] = [("execution.checkpointing.interval", "1 s")];
+const CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 
 const HEADER: &str = "query  p  checkpoints  this ns/record  other ns/record  this ÷ other";
 
 /// Runs all workloads on this build and on another `millrace` binary with its nexmark bundle, and prints a table.
-pub async fn measure(binary: &Path, bundle: &Path) -> Result<()> {
+/// Only this build's jobs get the options, each as `KEY=VALUE`.
+pub async fn measure(binary: &Path, bundle: &Path, options: &[String]) -> Result<()> {
+    let options =
+        options.iter().map(|option| option.split_once('=').with_context(|| format!("{option} is not KEY=VALUE")));
+    let options = options.collect::<Result<Vec<_>>>()?;
     for file in [binary, bundle] {
         ensure!(file.is_file(), "{} is not a file", file.display());
     }
@@ -39,7 +43,8 @@ pub async fn measure(binary: &Path, bundle: &Path) -> Result<()> {
     other.cluster.pin(processor)?;
     println!("{HEADER}");
     for workload in workloads() {
-        let (this_ns, other_ns) = try_join(this.ns_per_record(&workload), other.ns_per_record(&workload)).await?;
+        let (this_ns, other_ns) =
+            try_join(this.ns_per_record(&workload, &options), other.ns_per_record(&workload, &[])).await?;
         println!(
             "{:<5} {:>2} {:>12} {this_ns:>15.1} {other_ns:>16.1} {:>13.3}",
             workload.query,
@@ -80,17 +85,17 @@ impl Build {
     async fn warm_up(cluster: Standalone, bundle: &Path) -> Result<Self> {
         let bundle = cluster.client.upload(bundle).await?;
         let build = Self { cluster, bundle };
-        build.ns_per_record(&WARM_UP).await?;
+        build.ns_per_record(&WARM_UP, &[]).await?;
         Ok(build)
     }
 
     /// Runs a job to its end and returns the processor time per record.
-    async fn ns_per_record(&self, workload: &Workload) -> Result<f64> {
+    async fn ns_per_record(&self, workload: &Workload, options: &[(&str, &str)]) -> Result<f64> {
         // No `--aligned`, because older bundles lack it.
         let arguments = ["--query", workload.query, "--events", &workload.records.to_string()].map(str::to_owned);
-        let options: &[(&str, &str)] = if workload.checkpoints { &CHECKPOINTS } else { &[] };
+        let options: Vec<_> = options.iter().copied().chain(workload.checkpoints.then_some(CHECKPOINTS)).collect();
         let before = self.cluster.cpu_seconds()?;
-        let job = self.cluster.run_with(&self.bundle, arguments.to_vec(), workload.parallelism, options).await?;
+        let job = self.cluster.run_with(&self.bundle, arguments.to_vec(), workload.parallelism, &options).await?;
         self.cluster.wait_finished(&job).await?;
         Ok((self.cluster.cpu_seconds()? - before) * 1e9 / workload.records as f64)
     }

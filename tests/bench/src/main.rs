@@ -48,14 +48,14 @@ fn main() -> Result<()> {
         .collect();
     let names = Vec::from_iter(known.iter().copied()).join("|");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    if let [command, binary, bundle] = wanted.as_slice()
+    if let [command, binary, bundle, options @ ..] = wanted.as_slice()
         && command == AGAINST
     {
-        return runtime.block_on(Box::pin(against::measure(Path::new(binary), Path::new(bundle))));
+        return runtime.block_on(Box::pin(against::measure(Path::new(binary), Path::new(bundle), options)));
     }
     ensure!(
         wanted.iter().all(|name| known.contains(name.as_str())),
-        "usage: millrace-bench [{names}]...\n       millrace-bench {AGAINST} BINARY BUNDLE"
+        "usage: millrace-bench [{names}]...\n       millrace-bench {AGAINST} BINARY BUNDLE [KEY=VALUE]..."
     );
     runtime.block_on(measure(&wanted))
 }
