@@ -133,6 +133,10 @@ impl SourceReader for GuestReader {
         self.undecodable.must_be_json |= format == Format::Json;
     }
 
+    fn pass_undecodable(&mut self) {
+        self.undecodable.must_be_json &= self.skips_rejected();
+    }
+
     fn skips_rejected(&self) -> bool {
         self.undecodable.are_skipped
     }

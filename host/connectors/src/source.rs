@@ -79,6 +79,9 @@ pub trait SourceReader: Send {
     /// Tells the reader the format that the graph declares for its rows, before the first poll.
     fn emit_as(&mut self, _format: Format) {}
 
+    /// Tells the reader to emit a row that is not of that format, where it would fail: the task will set it aside.
+    fn pass_undecodable(&mut self) {}
+
     /// Returns the reader's notifier, if it has one. The notifier wakes the task early when an idle split gets input.
     fn arrived(&self) -> Option<Arrived> {
         None

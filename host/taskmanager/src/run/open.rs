@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_catalog::{JobComponents, operator, sink_with_code, source_with_code};
-use millrace_connectors::{AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, TaskLog};
+use millrace_connectors::{AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, SourceReader, TaskLog};
 use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
 use millrace_protocol::{OperatorCounter, OutputChannel, OutputEdge, Rerouting, TaskDeployment, ToJobManager};
@@ -293,12 +293,7 @@ impl Opener<'_> {
                 };
                 let source = source_with_code(connector, &self.code()).await;
                 source.and_then(|source| source.reader(context)).map(|mut reader| {
-                    let chained = self.task.vertex.chained_edges.iter().map(|edge| (edge.source, edge.format));
-                    let outputs = chained.chain(self.task.outputs.iter().map(|output| (output.source, output.format)));
-                    outputs.filter(|(source, _)| *source == id).for_each(|(_, format)| reader.emit_as(format));
-                    if self.task.settings.failed_records.begins_carefully() {
-                        reader.keep_origins();
-                    }
+                    prepare_reader(self.task, id, &mut *reader);
                     Segment::Source(Box::new(NativeSource {
                         node: id,
                         name: node.name.clone(),
@@ -393,5 +388,23 @@ impl Opener<'_> {
         let name = node.name.clone();
         let to_committer = to_committer.map(|outlet| Box::new((id, outlet)));
         Ok(Segment::Sink(NativeSink { uid, name, sink, closed: false, prepared: BTreeMap::new(), to_committer }))
+    }
+}
+
+/// Tells the reader of a source what becomes of its rows.
+fn prepare_reader(task: &TaskDeployment, source: NodeId, reader: &mut dyn SourceReader) {
+    let chained = || task.vertex.chained_edges.iter().filter(|edge| edge.source == source);
+    let sent = || task.outputs.iter().filter(|output| output.source == source);
+    chained()
+        .map(|edge| edge.format)
+        .chain(sent().map(|output| output.format))
+        .for_each(|format| reader.emit_as(format));
+    let is_guest =
+        |target| task.vertex.nodes.iter().any(|(id, node)| *id == target && node.kind.guest_code().is_some());
+    if task.settings.failed_records.skips && sent().next().is_none() && chained().all(|edge| is_guest(edge.target)) {
+        reader.pass_undecodable();
+    }
+    if task.settings.failed_records.begins_carefully() {
+        reader.keep_origins();
     }
 }

@@ -38,6 +38,7 @@ pub struct StreamReader {
     context: SourceContext,
     skips: bool,
     is_json: bool,
+    passes_undecodable: bool,
     arrived: Arrived,
     fetch: Option<Fetch>,
     /// Fetched records that no poll has returned.
@@ -65,7 +66,21 @@ async fn ends(leader: LeaderLink, streams: Vec<StreamId>) -> BTreeMap<StreamId, 
 impl StreamReader {
     pub fn new(name: StreamName, skips: bool, context: SourceContext) -> Self {
         let (is_json, arrived, fetch, buffered, polled, skipped, counted, lag) = Default::default();
-        Self { name, context, skips, is_json, arrived, fetch, buffered, polled, skipped, counted, lag, ends: None }
+        Self {
+            name,
+            context,
+            skips,
+            is_json,
+            passes_undecodable: false,
+            arrived,
+            fetch,
+            buffered,
+            polled,
+            skipped,
+            counted,
+            lag,
+            ends: None,
+        }
     }
 
     fn begin_fetch(&mut self, stream: &StreamId, from: u64) {
@@ -128,7 +143,7 @@ impl StreamReader {
         records.first += 1;
         match self.is_json.then(|| serde_json::from_slice::<IgnoredAny>(record)) {
             Some(Err(_)) if record.trim_ascii().is_empty() => {}
-            Some(Err(error)) => self.skip(number, &format!("it is not JSON: {error}"))?,
+            Some(Err(error)) if !self.passes_undecodable => self.skip(number, &format!("it is not JSON: {error}"))?,
             _ => {
                 out.push(Some(i64::try_from(records.appended_at.0).unwrap_or(i64::MAX)), None, record);
                 self.polled.push(number);
@@ -146,6 +161,10 @@ impl SourceReader for StreamReader {
 
     fn emit_as(&mut self, format: Format) {
         self.is_json |= format == Format::Json;
+    }
+
+    fn pass_undecodable(&mut self) {
+        self.passes_undecodable = !self.skips;
     }
 
     fn arrived(&self) -> Option<Arrived> {

@@ -98,6 +98,10 @@ impl GuestSegment {
             // A trial folds early, so the same error may come as another kind of failure.
             let all = Vec::from_iter(0..windows.records.len());
             windows.failure = self.try_with(&windows, &all).await?.ok_or_else(unexplained)?;
+            // The other trials lend its timestamp to waiting records, so that must not be what is wrong.
+            if self.same_failure(&windows, &all[all.len() - 1..]).await?.is_some() {
+                return Ok(false);
+            }
         }
         let suspect = self.first_to_fail(&windows).await?.ok_or_else(unexplained)?;
         let (index, failure) = self.culprit_near(&windows, suspect).await?.ok_or_else(unexplained)?;
@@ -159,7 +163,11 @@ impl GuestSegment {
         else {
             return Ok(None);
         };
-        let read = undone.read.clone();
+        let mut read = undone.read.clone();
+        // A new instance also looks at other keys.
+        if let Some((_, row)) = call.row(0) {
+            read.retain(|(_, entry)| split_state_key(entry).map(|(key, _)| key) == row.key);
+        }
         let reading = self.host().state.call(Effort::Much, move |all| {
             let mut entries = Vec::new();
             for (_, key) in read.into_iter().filter(|(of, _)| *of == state) {

@@ -1,0 +1,27 @@
+"""Windows whose bad records are hard to tell from the others. The key of a line is its first letter."""
+
+from datetime import timedelta
+
+from millrace import application, native, windows
+
+FUNCTIONS = {
+    "each": lambda lines: not any("!" in line for line in lines),
+    "compares": lambda lines: len({"!" in line for line in lines}) == 1,
+    "timed": lambda _: True,
+    "few": lambda lines: len(lines) < 4,
+}
+NO_TIMESTAMP = -(2**63)
+
+
+@application
+def joined(env, args):
+    function = args.get("function")
+
+    def join(_key, lines, *_):
+        if not FUNCTIONS[function](lines):
+            raise ValueError("a bad window")
+        yield " ".join(lines)
+
+    lines = env.read(native("stream", "json", name="in")).timestamps(lambda line: NO_TIMESTAMP if "!" in line else ord(line[0]))
+    kind = windows.tumbling(timedelta(milliseconds=1)) if function == "timed" else windows.count(4)
+    lines.key_by(lambda line: line[0]).window(kind).process(join).write(native("stream", "text", name="out"))
