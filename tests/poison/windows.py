@@ -2,11 +2,12 @@
 
 from datetime import timedelta
 
-from millrace import application, native, windows
+from millrace import application, files, native, windows
 
 FUNCTIONS = {
     "each": lambda lines: not any("!" in line for line in lines),
     "compares": lambda lines: len({"!" in line for line in lines}) == 1,
+    "several": lambda lines: len(lines) > 1 and FUNCTIONS["each"](lines),
     "timed": lambda _: True,
     "few": lambda lines: len(lines) < 4,
 }
@@ -22,6 +23,7 @@ def joined(env, args):
             raise ValueError("a bad window")
         yield " ".join(lines)
 
-    lines = env.read(native("stream", "json", name="in")).timestamps(lambda line: NO_TIMESTAMP if "!" in line else ord(line[0]))
+    source = files.json("files://in") if function == "timed" else native("stream", "json", name="in")
+    lines = env.read(source).timestamps(lambda line: NO_TIMESTAMP if "!" in line else ord(line[0]))
     kind = windows.tumbling(timedelta(milliseconds=1)) if function == "timed" else windows.count(4)
     lines.key_by(lambda line: line[0]).window(kind).process(join).write(native("stream", "text", name="out"))

@@ -99,6 +99,16 @@ pub fn describe(env: &Environment, check: Check) {
         })
         .uid("window")
         .sink_to(out(), "sums");
+    lines
+        .filter(|line| field(line, 1) == "pairs")
+        .key_by(|_| 0u8)
+        .window(GlobalWindows::create())
+        .trigger(PurgingTrigger::of(CountTrigger::of(2)))
+        .process(move |_, _, pair: Vec<String>, ctx: &mut WindowContext<'_, String>| {
+            ctx.collect(pair.join(" "));
+            pair.iter().try_for_each(|line| check("pair", line))
+        })
+        .sink_to(out(), "pairs");
 }
 
 /// Reads the stream `in`, and writes the stream `out`.

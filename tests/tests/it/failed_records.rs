@@ -14,6 +14,7 @@ use millrace_tests::cluster::Run;
 use millrace_tests::hosted::Hosted;
 use millrace_tests::user::User;
 use millrace_tests::wait;
+use millrace_types::JobStatus;
 use serde_json::Value;
 
 const SKIP: (&str, &str) = ("execution.failed-records", "skip");
@@ -37,7 +38,7 @@ async fn records(user: &User, stream: &str) -> Result<Vec<String>> {
 /// Waits until the job has written this line, and returns all that it has written.
 async fn output_with(user: &User, job: &str, line: &str) -> Result<Vec<String>> {
     let output = async || {
-        anyhow::ensure!(!user.client.job(job).await?.state.is_terminal(), "{}", user.failure(job).await?);
+        anyhow::ensure!(user.client.job(job).await?.state != JobStatus::Failed, "the job has failed");
         Ok(Some(records(user, "out").await?).filter(|lines| lines.iter().any(|it| it == line)))
     };
     match wait::until(line, output).await {

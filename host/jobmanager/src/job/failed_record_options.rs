@@ -89,7 +89,11 @@ impl FailedRecordOptions {
         let (connector, options) = match (&self.stream, &self.topic) {
             (_, None) if self.brokers.is_some() => return Err(format!("{BROKERS} needs {TOPIC}")),
             (None, None) => return Ok(None),
-            _ if !self.settings.skips => return Err(format!("a stream or topic for failed records needs {MODE}=skip")),
+            _ if !self.settings.skips => {
+                return Err(format!(
+                    "a stream or topic for failed records needs {MODE}=skip: set that, or leave its name empty"
+                ));
+            }
             (Some(_), Some(_)) => return Err(format!("set either {STREAM} or {TOPIC}")),
             (Some(name), None) => ("stream", json!({ "name": name })),
             (None, Some(topic)) => ("kafka", self.kafka_options(topic, graph, is_checkpointed)?),

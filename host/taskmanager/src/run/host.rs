@@ -31,6 +31,8 @@ pub(crate) struct SegmentHost {
     held: Option<HeldEffects>,
     /// The states of all operators, also while an instance runs only some of them.
     pub declared: BTreeMap<StateId, millrace_sandbox::StateDescriptor>,
+    /// The time that the guest sees instead of the wall clock.
+    pub frozen_ms: Option<i64>,
     states: SegmentStates,
     /// The operator that owns each state, indexed by the guest's state number.
     state_owners: Vec<NodeId>,
@@ -85,6 +87,7 @@ impl SegmentHost {
             rejected,
             held: None,
             declared: BTreeMap::new(),
+            frozen_ms: None,
             states,
             state_owners,
             operators,
@@ -377,7 +380,7 @@ impl OperatorHost for SegmentHost {
     }
 
     fn now_ms(&mut self) -> i64 {
-        wall_clock_ms()
+        self.frozen_ms.unwrap_or_else(wall_clock_ms)
     }
 
     fn log(&mut self, level: LogLevel, line: &str, from: LogSource) {

@@ -401,7 +401,10 @@ fn prepare_reader(task: &TaskDeployment, source: NodeId, reader: &mut dyn Source
         .for_each(|format| reader.emit_as(format));
     let is_guest =
         |target| task.vertex.nodes.iter().any(|(id, node)| *id == target && node.kind.guest_code().is_some());
-    if task.settings.failed_records.skips && sent().next().is_none() && chained().all(|edge| is_guest(edge.target)) {
+    if task.settings.failed_records.skips
+        && sent().next().is_none()
+        && chained().all(|edge| edge.format == Format::Json && is_guest(edge.target))
+    {
         reader.pass_undecodable();
     }
     if task.settings.failed_records.begins_carefully() {

@@ -32,7 +32,7 @@ async fn a_job_skips_only_what_it_may() -> Result<()> {
     side_by_side!(
         &hosted,
         a_broken_release_fails_its_job,
-        timers_and_outages_stay_failures,
+        timers_window_functions_and_outages_stay_failures,
         a_second_failure_shows_the_record_and_an_upgrade_gets_past_it,
         a_job_without_checkpoints_repeats_no_output,
         only_developers_of_the_tenant_see_state,
@@ -52,17 +52,20 @@ async fn a_broken_release_fails_its_job(hosted: &Hosted) -> Result<()> {
     Ok(())
 }
 
-async fn timers_and_outages_stay_failures(hosted: &Hosted) -> Result<()> {
+async fn timers_window_functions_and_outages_stay_failures(hosted: &Hosted) -> Result<()> {
     let options = [SKIP, CHECKPOINTS, NO_RESTARTS];
     let (user, timer) = run(hosted, "timer", &options, "1,timer!error,1,2,\n9,ada,1,99,\n").await?;
+    let (other, window) = run(hosted, "window", &options, "1,pairs,1,9,pair!error\n2,pairs,1,9,\n").await?;
     // The tenant has no grant, so the request is never sent.
     let args = vec!["needs-a-service", "http://127.0.0.1:1/"];
     let outage =
         user.run(&repository::bundle("faulty")?, Run { args, options: options.into(), ..Run::default() }).await?;
-    for (job, words) in [(timer, "a bad record"), (outage, "HttpRequestDenied")] {
+    for (user, job, words) in
+        [(&user, timer, "a bad record"), (&other, window, "a bad record"), (&user, outage, "HttpRequestDenied")]
+    {
         let failure = user.wait_failed(&job).await?;
         assert!(failure.contains(words), "{failure}");
-        assert_eq!(failed(&user, &job).await?.len(), 0);
+        assert_eq!(failed(user, &job).await?.len(), 0);
     }
     Ok(())
 }

@@ -42,6 +42,7 @@ pub struct FileReader {
     unread: Arc<Unread>,
     /// The file of the last poll and the positions of its rows, if they are kept.
     origins: Option<(PathBuf, Vec<u64>)>,
+    passes_undecodable: bool,
 }
 
 struct Current {
@@ -54,7 +55,18 @@ impl FileReader {
     pub fn new(reading: Reading, log: Arc<dyn TaskLog>) -> Self {
         let is_ending = reading.options.monitor_interval.is_none();
         let (waiting, woken, unread) = Default::default();
-        Self { reading, log, current: None, waiting, woken, is_ending, errors: 0, unread, origins: None }
+        Self {
+            reading,
+            log,
+            current: None,
+            waiting,
+            woken,
+            is_ending,
+            errors: 0,
+            unread,
+            origins: None,
+            passes_undecodable: false,
+        }
     }
 
     /// Looks whether a split still has to wait. Returns `None` if it does not wait.
@@ -102,6 +114,7 @@ impl FileReader {
             _ => self.open(split, offset).await?,
         };
         reader.row_positions = self.origins.is_some().then(Vec::new);
+        reader.passes_undecodable = self.passes_undecodable;
         let stopped = reader.read(out, max_bytes).await;
         self.origins = reader.row_positions.take().map(|positions| (reader.opened().found.path.clone(), positions));
         if let Some(mark) = reader.mark() {
@@ -184,6 +197,10 @@ impl SourceReader for FileReader {
 
     fn take_errors(&mut self) -> u64 {
         std::mem::take(&mut self.errors)
+    }
+
+    fn pass_undecodable(&mut self) {
+        self.passes_undecodable = true;
     }
 
     fn keep_origins(&mut self) {

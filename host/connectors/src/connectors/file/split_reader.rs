@@ -33,6 +33,8 @@ pub struct SplitReader {
     pub begins_late: bool,
     /// If set, gets the position of each row in the batch.
     pub row_positions: Option<Vec<u64>>,
+    /// Whether a line of JSON lines is emitted even if it is not JSON.
+    pub passes_undecodable: bool,
 }
 
 /// Why reading stopped.
@@ -75,8 +77,16 @@ impl SplitReader {
             }
         };
         let Opened { range, begins_truncated, .. } = lines.opened.clone();
-        let mut reader =
-            Self { position: 0, lines, records, end: range.end, timeout, begins_late: false, row_positions: None };
+        let mut reader = Self {
+            position: 0,
+            lines,
+            records,
+            end: range.end,
+            timeout,
+            begins_late: false,
+            row_positions: None,
+            passes_undecodable: false,
+        };
         match resumed {
             _ if reader.records.is_none() => {}
             Some(mark) => {
@@ -164,7 +174,12 @@ impl SplitReader {
             }
             match self.lines.next()? {
                 Next::Line(line) => {
-                    records.take(&path, line, out)?;
+                    match records.take(&path, line, out) {
+                        Err(_) if self.passes_undecodable && matches!(records, Records::Json) => {
+                            out.push(None, None, line.content)
+                        }
+                        taken => taken?,
+                    }
                     if let Some(positions) = &mut self.row_positions {
                         positions.resize(out.rows(), self.position);
                     }

@@ -20,12 +20,15 @@ use super::capturing::Culprit;
 use super::trial::Undone;
 use super::{GuestSegment, Source};
 use crate::run::rejected::Rejected;
-use crate::run::shared::TaskError;
+use crate::run::shared::{TaskError, wall_clock_ms};
 
 /// A failure costs a new instance, and perhaps the whole deadline. So a batch is divided into as many parts as could
 /// have been tried in that time, at about this cost each.
 const PART_COST: Duration = Duration::from_micros(200);
 const PARTS_MIN: usize = 16;
+
+/// Part of the error of the SDKs for a row that is too long to emit.
+const RECORD_TOO_LONG: &str = " bytes is longer than the limit of ";
 
 /// A call that is still to be made.
 struct Step {
@@ -104,7 +107,10 @@ impl GuestSegment {
                     continue;
                 }
             }
+            // A window of processing time must not change between the trials.
+            self.host().frozen_ms = Some(wall_clock_ms());
             Box::pin(self.isolate(step, &mut search)).await?;
+            self.host().frozen_ms = None;
         }
         if !self.reporter.settings.skips {
             search.failure.map_or(Ok(()), Err)?;
@@ -125,7 +131,8 @@ impl GuestSegment {
             return Err(undone.failure.into());
         }
         // Rows between fused operators have no limit. Here they pass the host.
-        let is_too_much = |failure: &Failure| failure.kind == FailureKind::OutputLimit;
+        let is_too_much =
+            |failure: &Failure| failure.kind == FailureKind::OutputLimit || failure.message.contains(RECORD_TOO_LONG);
         if let Some(failure) = search.failure.take_if(|fused| !is_too_much(fused) && is_too_much(&undone.failure)) {
             return Err(failure.into());
         }

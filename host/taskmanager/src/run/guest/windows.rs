@@ -21,6 +21,12 @@ use crate::run::state::Effort;
 /// The name of the operator to which the core's windows hand their contents. Users cannot rename it.
 const WINDOW_FUNCTION: &str = "Window Function";
 
+/// Parts of the fingerprints of Rust's windows and window joins that keep all their records.
+const COLLECTED: [&str; 4] = ["panes<list(", "panes<tuple<list(", "<>,list(", "<>,tuple<list("];
+
+/// How many suspects one search may clear before it gives up.
+const SUSPECTS_MAX: usize = 16;
+
 /// A failed call, and the windows of the keys that it has read.
 struct Windows<'a> {
     node: NodeId,
@@ -87,7 +93,7 @@ impl GuestSegment {
         passed: &mut usize,
     ) -> Result<bool, TaskError> {
         if self.plan.with_window_function(node).len() == 1 {
-            return Ok(false);
+            return self.check_collected(node, call, undone).await.map(|()| false);
         }
         let unexplained = || undone.failure.clone();
         // A window join keeps its records in another form. Any of them may be the bad one.
@@ -98,13 +104,8 @@ impl GuestSegment {
             // A trial folds early, so the same error may come as another kind of failure.
             let all = Vec::from_iter(0..windows.records.len());
             windows.failure = self.try_with(&windows, &all).await?.ok_or_else(unexplained)?;
-            // The other trials lend its timestamp to waiting records, so that must not be what is wrong.
-            if self.same_failure(&windows, &all[all.len() - 1..]).await?.is_some() {
-                return Ok(false);
-            }
         }
-        let suspect = self.first_to_fail(&windows).await?.ok_or_else(unexplained)?;
-        let (index, failure) = self.culprit_near(&windows, suspect).await?.ok_or_else(unexplained)?;
+        let (index, failure) = self.find_culprit(&windows).await?.ok_or_else(unexplained)?;
         let (Some(entry), record) = windows.records[index].clone() else { return Ok(false) };
         let state_key = &windows.entries[entry].0;
         let key = split_state_key(state_key).map(|(key, _)| key);
@@ -119,9 +120,50 @@ impl GuestSegment {
         self.change(windows.state, windows.keeping(true, |other| other != index)).await.map(|()| true)
     }
 
-    /// Returns the record with which the failure first appears; `None` if it needs no record.
-    async fn first_to_fail(&mut self, windows: &Windows<'_>) -> Result<Option<usize>, TaskError> {
-        let mut fewest = windows.call.rows()..windows.records.len();
+    /// A record may fire a Rust window, whose function then fails on an earlier one. The host cannot read these, so
+    /// this fails unless the record also fails without them.
+    async fn check_collected(&mut self, node: NodeId, call: &Call, undone: &Undone) -> Result<(), TaskError> {
+        let mut states = self.host().declared.iter().filter(|(_, it)| it.node == node && it.name == "window-contents");
+        let collects = |of: &str| COLLECTED.iter().any(|part| of.contains(part));
+        let Some((&state, _)) = states.find(|(_, it)| call.rows() > 0 && collects(&it.fingerprint)) else {
+            return Ok(());
+        };
+        let emptied = undone.read.iter().filter(|(of, _)| *of == state).map(|(_, key)| one_change(key, None));
+        let alone = self.try_changed(node, call, (state, emptied.collect()), &undone.failure).await?;
+        alone.map(drop).ok_or_else(|| undone.failure.clone().into())
+    }
+
+    async fn find_culprit(&mut self, windows: &Windows<'_>) -> Result<Option<(usize, Failure)>, TaskError> {
+        let last = windows.records.len() - 1;
+        let mut from = 0;
+        'suspects: for _ in 0..SUSPECTS_MAX {
+            let Some(suspect) = self.first_to_fail(windows, from).await? else { break };
+            let Some(failure) = self.same_failure(windows, &[suspect]).await? else {
+                return self.culprit_of_pair(windows, suspect).await;
+            };
+            // It may fail only because it is alone, or because the trial has taken it out of its own window.
+            for later in (suspect + 1..=last).take(2) {
+                if self.try_with(windows, &[suspect, later]).await?.is_none() {
+                    from = suspect + 1;
+                    continue 'suspects;
+                }
+            }
+            // Trials lend the timestamp of the call's own record to others. If that is wrong, all of them fail.
+            if suspect == 0
+                && windows.call.rows() > 0
+                && let Some(own) = self.same_failure(windows, &[last]).await?
+                && self.same_failure(windows, &[last - 1, last]).await?.is_some()
+            {
+                return Ok(Some((last, own)));
+            }
+            return Ok(Some((suspect, failure)));
+        }
+        Ok(None)
+    }
+
+    /// Returns the record with which the failure first appears, among those from an index on; `None` if it needs none.
+    async fn first_to_fail(&mut self, windows: &Windows<'_>, from: usize) -> Result<Option<usize>, TaskError> {
+        let mut fewest = from + windows.call.rows().max(usize::from(from > 0))..windows.records.len();
         while !fewest.is_empty() {
             let middle = fewest.start.midpoint(fewest.end);
             match self.same_failure(windows, &Vec::from_iter(0..middle)).await? {
@@ -133,14 +175,12 @@ impl GuestSegment {
     }
 
     /// A function that reduces or compares needs two records to fail. A third one tells which of them is bad.
-    async fn culprit_near(
+    /// Without one, the later is blamed, as it would be by a function that gets them one at a time.
+    async fn culprit_of_pair(
         &mut self,
         windows: &Windows<'_>,
         suspect: usize,
     ) -> Result<Option<(usize, Failure)>, TaskError> {
-        if let Some(failure) = self.same_failure(windows, &[suspect]).await? {
-            return Ok(Some((suspect, failure)));
-        }
         let (Some(before), after) = (suspect.checked_sub(1), suspect + 1) else { return Ok(None) };
         let Some(failure) = self.same_failure(windows, &[before, suspect]).await? else { return Ok(None) };
         let is_bad = after == windows.records.len()
@@ -202,11 +242,21 @@ impl GuestSegment {
     /// Returns how the call fails with only these records. Leaves everything as it was.
     async fn try_with(&mut self, windows: &Windows<'_>, records: &[usize]) -> Result<Option<Failure>, TaskError> {
         let (call, changes) = windows.trial(records);
-        self.run_anew(self.plan.with_window_function(windows.node)).await?;
+        self.try_changed(windows.node, &call, (windows.state, changes), &windows.failure).await
+    }
+
+    async fn try_changed(
+        &mut self,
+        node: NodeId,
+        call: &Call,
+        (state, changes): (StateId, Vec<BatchView>),
+        first: &Failure,
+    ) -> Result<Option<Failure>, TaskError> {
+        self.run_anew(self.plan.with_window_function(node)).await?;
         self.host().hold(false);
-        self.change(windows.state, changes).await?;
-        match self.try_call(windows.node, &call).await? {
-            Ok(_) => self.undo(&windows.failure).await.map(|_| None),
+        self.change(state, changes).await?;
+        match self.try_call(node, call).await? {
+            Ok(_) => self.undo(first).await.map(|_| None),
             Err(undone) if undone.has_met_outage => Err(undone.failure.into()),
             Err(undone) => Ok(Some(undone.failure)),
         }
