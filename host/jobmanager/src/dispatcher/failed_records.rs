@@ -91,8 +91,9 @@ impl TenantDispatcher {
             name.is_capture = true;
             if !folder.files.contains_key(&name) {
                 return Err(DispatcherError::Gone(format!(
-                    "the record {:016x} has no capture: it is too large with the state that it has read, or newer captures \
-                     have taken its room. Choose another record, or look at its key with `millrace state`",
+                    "the record {:016x} has no capture: it is too large with the state that it has read, they contain the \
+                     value of an environment variable, or newer captures have taken its room. \
+                     Choose another record, or look at its key with `millrace state`",
                     name.id
                 )));
             }

@@ -83,7 +83,7 @@ fn show(report: &StateReport) {
     }
     for size in report.keys.iter().flatten() {
         let entries = plural(size.entries, "entry", "entries");
-        println_stdout(&format!("{:>10} {entries:>16}  {}", format_bytes(size.bytes), size.key.0.get()));
+        println_stdout(&format!("{:>10} {entries:>16}  {}", format_bytes(size.bytes), text::json(size.key.0.get())));
     }
     let all = match report.key_count {
         Some(count) => plural(count, "key", "keys"),

@@ -176,7 +176,7 @@ impl SplitReader {
                 Next::Line(line) => {
                     match records.take(&path, line, out) {
                         Err(_) if self.passes_undecodable && matches!(records, Records::Json) => {
-                            out.push(None, None, line.content)
+                            out.push(None, None, line.content);
                         }
                         taken => taken?,
                     }
@@ -186,7 +186,11 @@ impl SplitReader {
                 }
                 Next::NeedMore => return Ok(None),
                 Next::Unfinished => {
-                    if !self.lines.opened.is_plain || !records.is_decided(self.lines.rest()) {
+                    let rest = self.lines.rest();
+                    // A wrong line is passed on as a whole, or its end would become a record.
+                    let is_decided = records.is_decided(rest)
+                        && !(self.passes_undecodable && crate::formats::json::checked(rest).is_err());
+                    if !self.lines.opened.is_plain || !is_decided {
                         break;
                     }
                     self.lines.waits = false;

@@ -96,12 +96,22 @@ impl GuestPlan {
         found.unwrap_or_else(|| unreachable!("a segment is called only for its own operators"))
     }
 
-    /// Takes the values of the guest's environment variables out of an error, which often quotes a URL or a header.
+    /// Returns the names and values of the guest's environment variables, which may be secrets.
+    fn secrets(&self) -> impl Iterator<Item = (&String, String)> {
+        let all = self
+            .spec
+            .limits
+            .grants
+            .env
+            .iter()
+            .filter_map(|name| Some((name, std::env::var(name).ok()?.trim().to_owned())));
+        all.filter(|(_, value)| value.len() >= SECRET_BYTES_MIN)
+    }
+
+    /// An error often quotes a URL or a header.
     fn without_secrets(&self, mut failure: Failure) -> Failure {
-        for name in &self.spec.limits.grants.env {
-            if let Some(value) = std::env::var(name).ok().filter(|value| value.len() >= SECRET_BYTES_MIN) {
-                failure.message = failure.message.replace(&value, &format!("${{{name}}}"));
-            }
+        for (name, value) in self.secrets() {
+            failure.message = failure.message.replace(&value, &format!("${{{name}}}"));
         }
         failure
     }
@@ -157,7 +167,7 @@ impl GuestSegment {
         self.host().outlet.emit(head, DEAD_LETTER_PORT, letter.finish_view()).await
     }
 
-    /// Returns the JSON of a call's capture, unless it is too large.
+    /// Returns the JSON of a call's capture, unless it is too large or has a secret.
     async fn capture(
         &mut self,
         node: NodeId,
@@ -233,6 +243,10 @@ impl GuestSegment {
             states: states.collect(),
             is_partial,
         };
-        Ok(serde_json::to_vec(&capture).ok().filter(|json| json.len() <= JSON_BYTES_MAX).map(Bytes::from))
+        let json = serde_json::to_string(&capture).ok().filter(|json| json.len() <= JSON_BYTES_MAX);
+        // Code may have put a secret into the record or its state, which are in hexadecimal.
+        let mut secrets =
+            self.plan.secrets().filter_map(|(_, value)| serde_json::to_string(&Hex(value.into_bytes())).ok());
+        Ok(json.filter(|json| !secrets.any(|secret| json.contains(secret.trim_matches('"')))).map(Bytes::from))
     }
 }

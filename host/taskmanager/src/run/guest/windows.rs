@@ -5,6 +5,8 @@
 //! the same failure first appears. It is blamed only if it also fails alone or with one other record: a window that
 //! is too large has no bad record.
 
+use std::ops::Range;
+
 use millrace::inspect::{WindowContents, padded_to_fold};
 use millrace_rest_api::RecordContent;
 use millrace_state::{StateId, one_change, split_state_key};
@@ -26,6 +28,9 @@ const COLLECTED: [&str; 4] = ["panes<list(", "panes<tuple<list(", "<>,list(", "<
 
 /// How many suspects one search may clear before it gives up.
 const SUSPECTS_MAX: usize = 16;
+
+/// How many other records are tried with each of two suspects.
+const WITNESSES_MAX: usize = 8;
 
 /// A failed call, and the windows of the keys that it has read.
 struct Windows<'a> {
@@ -77,7 +82,11 @@ impl GuestPlan {
 
 /// With fewer records, a function may fail for another reason, such as a division by their number less one.
 fn is_same(one: &Failure, other: &Failure) -> bool {
-    let words = |failure: &Failure| failure.message.replace(|sign: char| sign.is_ascii_hexdigit(), "");
+    let words = |failure: &Failure| {
+        // The SDKs quote the record at hand, which is the last one if they check the state only after a batch.
+        let error = failure.message.split("The record: ").next().unwrap_or_default();
+        error.replace(|sign: char| sign.is_ascii_hexdigit(), "")
+    };
     let has_own_text = matches!(one.kind, FailureKind::Trap | FailureKind::GuestError);
     one.kind == other.kind && (!has_own_text || words(one) == words(other))
 }
@@ -135,14 +144,22 @@ impl GuestSegment {
 
     async fn find_culprit(&mut self, windows: &Windows<'_>) -> Result<Option<(usize, Failure)>, TaskError> {
         let last = windows.records.len() - 1;
-        let mut from = 0;
+        // A function may fail on a part of a sound window, so the key is found first, with whole windows.
+        let is_first_of_key =
+            |at: &usize| windows.call.rows() == 0 && windows.records[at - 1].0 != windows.records[*at].0;
+        let bounds: Vec<_> = [0].into_iter().chain((1..=last).filter(is_first_of_key)).chain([last + 1]).collect();
+        let key = self.first_to_fail(windows, &bounds[1..]).await?;
+        let (mut from, end) = (bounds[key], bounds[key + 1]);
+        if windows.call.rows() == 0 && self.same_failure(windows, &[]).await?.is_some() {
+            return Ok(None);
+        }
         'suspects: for _ in 0..SUSPECTS_MAX {
-            let Some(suspect) = self.first_to_fail(windows, from).await? else { break };
-            let Some(failure) = self.same_failure(windows, &[suspect]).await? else {
-                return self.culprit_of_pair(windows, suspect).await;
+            let suspect = from + self.first_to_fail(windows, &Vec::from_iter(from + 1..=end)).await?;
+            let Some(failure) = self.own_failure(windows, &[suspect]).await? else {
+                return self.culprit_of_pair(windows, suspect, bounds[key]..end).await;
             };
             // It may fail only because it is alone, or because the trial has taken it out of its own window.
-            for later in (suspect + 1..=last).take(2) {
+            for later in (suspect + 1..end).take(2) {
                 if self.try_with(windows, &[suspect, later]).await?.is_none() {
                     from = suspect + 1;
                     continue 'suspects;
@@ -161,35 +178,49 @@ impl GuestSegment {
         Ok(None)
     }
 
-    /// Returns the record with which the failure first appears, among those from an index on; `None` if it needs none.
-    async fn first_to_fail(&mut self, windows: &Windows<'_>, from: usize) -> Result<Option<usize>, TaskError> {
-        let mut fewest = from + windows.call.rows().max(usize::from(from > 0))..windows.records.len();
-        while !fewest.is_empty() {
-            let middle = fewest.start.midpoint(fewest.end);
-            match self.same_failure(windows, &Vec::from_iter(0..middle)).await? {
-                Some(_) => fewest.end = middle,
-                None => fewest.start = middle + 1,
+    /// Tries the first so many records, for ascending counts. Returns the index of the first count with the failure,
+    /// which the last one is known to have.
+    async fn first_to_fail(&mut self, windows: &Windows<'_>, counts: &[usize]) -> Result<usize, TaskError> {
+        let mut open = 0..counts.len() - 1;
+        while !open.is_empty() {
+            let middle = open.start.midpoint(open.end);
+            match self.same_failure(windows, &Vec::from_iter(0..counts[middle])).await? {
+                Some(_) => open.end = middle,
+                None => open.start = middle + 1,
             }
         }
-        Ok(fewest.end.checked_sub(1))
+        Ok(open.end)
     }
 
-    /// A function that reduces or compares needs two records to fail. A third one tells which of them is bad.
-    /// Without one, the later is blamed, as it would be by a function that gets them one at a time.
+    /// Returns the failure of a few records. Its text may differ, as in the type of a sum, if those before them pass.
+    async fn own_failure(&mut self, windows: &Windows<'_>, records: &[usize]) -> Result<Option<Failure>, TaskError> {
+        let Some(failure) = self.try_with(windows, records).await? else { return Ok(None) };
+        let earlier: Vec<_> = records.iter().filter_map(|index| index.checked_sub(1)).collect();
+        let is_own = is_same(&failure, &windows.failure)
+            || (records[0] > 0 && self.try_with(windows, &earlier).await?.is_none());
+        Ok(is_own.then_some(failure))
+    }
+
+    /// A function that reduces or compares needs two records to fail. The bad one fails with more of the key's others.
+    /// In a tie it is the later, as for a function that gets them one at a time.
     async fn culprit_of_pair(
         &mut self,
         windows: &Windows<'_>,
         suspect: usize,
+        of_key: Range<usize>,
     ) -> Result<Option<(usize, Failure)>, TaskError> {
-        let (Some(before), after) = (suspect.checked_sub(1), suspect + 1) else { return Ok(None) };
-        let Some(failure) = self.same_failure(windows, &[before, suspect]).await? else { return Ok(None) };
-        let is_bad = after == windows.records.len()
-            || self.try_with(windows, &[before, after]).await?.is_none()
-            || (before > 0 && self.same_failure(windows, &[before - 1, suspect]).await?.is_some());
-        if is_bad {
-            return Ok(Some((suspect, failure)));
+        let Some(before) = (of_key.start..suspect).next_back() else { return Ok(None) };
+        let Some(failure) = self.own_failure(windows, &[before, suspect]).await? else { return Ok(None) };
+        let mut failures = [0usize; 2];
+        for other in (of_key.start..before).rev().chain(suspect + 1..of_key.end).take(WITNESSES_MAX) {
+            for (one, count) in [before, suspect].into_iter().zip(&mut failures) {
+                *count += usize::from(self.try_with(windows, &[one.min(other), one.max(other)]).await?.is_some());
+            }
+            if failures[1] > failures[0] + 1 {
+                break;
+            }
         }
-        Ok(self.try_with(windows, &[suspect, after]).await?.is_none().then_some((before, failure)))
+        Ok(Some((if failures[0] > failures[1] { before } else { suspect }, failure)))
     }
 
     async fn read_windows<'a>(
