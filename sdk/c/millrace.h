@@ -182,7 +182,7 @@ const char *mr_output_folder(const mr_args *args);
 
 typedef enum { MR_TEXT, MR_JSON, MR_CSV, MR_MSGPACK, MR_BYTES } mr_records;
 
-/* A source or sink of the host. docs/connectors.md lists the options, which are an object and may be left out. */
+/* A source or sink of the host. docs/connect/connectors.md lists the options, which are an object and may be left out. */
 typedef struct {
   const char *name;
   mr_records records;
@@ -216,7 +216,7 @@ typedef struct {
   const char *topic;
   /* MR_TEXT, MR_JSON or MR_BYTES. */
   mr_records value;
-  /* A format of docs/kafka-formats.md, such as "avro-confluent". It replaces `value`: functions see JSON. */
+  /* A format of docs/connect/kafka-formats.md, such as "avro-confluent". It replaces `value`: functions see JSON. */
   const char *format;
   /* Whether a record is not just the value, but an object with `key`, `value`, `headers`, `topic`, `partition`, `offset`
      and `timestamp`. Headers are a list of [name, bytes or null]. A sink needs only `value`. */

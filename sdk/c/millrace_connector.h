@@ -1,4 +1,4 @@
-/* Sources and sinks whose code is the application's own. docs/writing-connectors.md has the semantics.
+/* Sources and sinks whose code is the application's own. docs/connect/writing-connectors.md has the semantics.
 
    A connector has an instance of its own for each attempt of a subtask. Its functions are called one at a time. It keeps
    its object and its connections until the attempt ends, which may happen before or after any call, without a notice.
@@ -111,7 +111,7 @@ typedef struct mr_connection mr_connection;
 /* Connects to a host and port that are granted to the tenant. Returns NULL after a failure. */
 mr_connection *mr_dial(const char *host, int port);
 /* Switches to TLS, and checks that the server's certificate names the host. `options` is null, or an object like the
-   option `tls` in docs/connectors.md. It is not available in a test's process. Returns false after a failure. */
+   option `tls` in docs/connect/connectors.md. It is not available in a test's process. Returns false after a failure. */
 bool mr_start_tls(mr_connection *connection, mr_value options);
 /* Sends all bytes. Returns false after a failure. */
 bool mr_send(mr_connection *connection, const void *bytes, size_t size);

@@ -70,7 +70,7 @@ type Sink[T any] struct {
 	custom func(Stream[T]) function
 }
 
-// NativeSource returns a source of the host by its name. docs/connectors.md lists the options.
+// NativeSource returns a source of the host by its name. docs/connect/connectors.md lists the options.
 func NativeSource[T any](name string, records Records, options map[string]any) Source[T] {
 	if t := reflect.TypeFor[T](); records == Bytes && formatOf(t) != Bytes {
 		refuse("records of the format Bytes are []byte, not %v", t)
@@ -78,7 +78,7 @@ func NativeSource[T any](name string, records Records, options map[string]any) S
 	return Source[T]{connector: connector{name: name, records: records, options: options}}
 }
 
-// NativeSink returns a sink of the host by its name. docs/connectors.md lists the options.
+// NativeSink returns a sink of the host by its name. docs/connect/connectors.md lists the options.
 func NativeSink[T any](name string, records Records, options map[string]any) Sink[T] {
 	return Sink[T]{connector: connector{name: name, records: records, options: options}}
 }
@@ -125,7 +125,7 @@ type Answer[T any] struct {
 }
 
 // Lookup looks up each record in an HTTP service, many at a time: Flink's AsyncDataStream. In the URL, {} stands for a
-// record that is a string, and {name} for a field of any other. docs/connectors.md lists the options of http-lookup.
+// record that is a string, and {name} for a field of any other. docs/connect/connectors.md lists the options of http-lookup.
 func Lookup[T any](s Stream[T], url string, options map[string]any) Stream[Answer[T]] {
 	all, records := map[string]any{"url": url}, JSON
 	maps.Copy(all, options)

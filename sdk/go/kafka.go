@@ -32,7 +32,7 @@ type Kafka struct {
 	Registry string
 	// Properties are further settings of the client, by Kafka's names.
 	Properties map[string]any
-	// Options are further options of the connector kafka, which docs/connectors.md lists.
+	// Options are further options of the connector kafka, which docs/connect/connectors.md lists.
 	Options map[string]any
 }
 

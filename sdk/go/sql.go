@@ -1,4 +1,4 @@
-// Answers the calls of SQL: see docs/sql-user-functions.md. The SQL runtime checks the results against the declared type.
+// Answers the calls of SQL: see docs/sql/user-functions.md. The SQL runtime checks the results against the declared type.
 
 package millrace
 

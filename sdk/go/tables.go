@@ -12,7 +12,7 @@ type Found[T, R any] struct {
 }
 
 // LookupPostgres looks up each record in a table of PostgreSQL, many at a time. key names the columns to search by, and
-// the record's JSON has fields of the same names. Each row is read as an R from a JSON object. docs/connectors.md lists
+// the record's JSON has fields of the same names. Each row is read as an R from a JSON object. docs/connect/connectors.md lists
 // the options of postgres-lookup.
 func LookupPostgres[R, T any](s Stream[T], url, table string, key []string, options map[string]any) Stream[Found[T, R]] {
 	if len(key) == 0 {

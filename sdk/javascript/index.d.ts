@@ -130,7 +130,7 @@ export const files: {
   writeCsv(folder: string): Sink<(string | number | boolean | null)[]>;
 };
 
-/** Returns a source or sink of the host by its name. `docs/connectors.md` lists the options. */
+/** Returns a source or sink of the host by its name. `docs/connect/connectors.md` lists the options. */
 export function native(
   connector: string,
   options?: Record<string, Json>,
@@ -140,7 +140,7 @@ export function native(
 /**
  * Returns a source whose code is the application's own. `open` runs in an instance of its own for each attempt of a subtask,
  * and to list the splits; never in the builder. The reader keeps its variables and connections until the attempt ends, which
- * may happen before or after any call, without a notice. `docs/writing-connectors.md` has the rules.
+ * may happen before or after any call, without a notice. `docs/connect/writing-connectors.md` has the rules.
  */
 export function customSource<T>(open: Open<SourceReader<T>>, options?: CustomSourceOptions): Source<T>;
 
@@ -234,7 +234,7 @@ export interface ConnectorContext {
 export interface Connection {
   /**
    * Switches to TLS, and checks that the server's certificate names the host. The options are those of `tls` in
-   * `docs/connectors.md`. Tests have no TLS.
+   * `docs/connect/connectors.md`. Tests have no TLS.
    */
   startTls(options?: Record<string, Json>): Promise<void>;
   /** Sends all bytes, or a string as UTF-8. */

@@ -135,7 +135,7 @@ def rows_of(table):
 
 
 def typed(of, found):
-    """Returns a value as docs/typed-rows.md has it in JSON."""
+    """Returns a value as docs/connect/typed-rows.md has it in JSON."""
     types = pa.types
     if found is None:
         return None

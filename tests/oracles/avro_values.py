@@ -1,4 +1,4 @@
-"""Random Avro schemas and values, encoded by fastavro, with the JSON that docs/kafka-formats.md promises for them."""
+"""Random Avro schemas and values, encoded by fastavro, with the JSON that docs/connect/kafka-formats.md promises for them."""
 
 import io
 import json

@@ -1,4 +1,4 @@
-"""The suite `kubernetes`: follows docs/kubernetes.md, and disturbs a job whose output has to be exact. `run` starts it."""
+"""The suite `kubernetes`: follows docs/operate/kubernetes.md, and disturbs a job whose output must be exact. `run` starts it."""
 
 import base64
 import contextlib
@@ -31,7 +31,7 @@ VALUES = {
 
 
 def follow(heading: str, **variables: str) -> str:
-    return suite.follow("kubernetes.md", heading, **variables)
+    return suite.follow("operate/kubernetes.md", heading, **variables)
 
 
 def kubectl(arguments: str) -> str:

@@ -1,4 +1,4 @@
-"""The suite `yarn`: follows docs/yarn.md, and disturbs a job whose output has to be exact. `run` starts it."""
+"""The suite `yarn`: follows docs/operate/yarn.md, and disturbs a job whose output has to be exact. `run` starts it."""
 
 import json
 import os
@@ -23,7 +23,7 @@ OPTIONS = {
 
 
 def follow(heading: str, **variables: str) -> str:
-    return suite.follow("yarn.md", heading, **variables)
+    return suite.follow("operate/yarn.md", heading, **variables)
 
 
 def status() -> Any:

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/sql-tutorial.md, and compares the tables that they print with those on the page."""
+"""Runs the commands of docs/sql/tutorial.md, and compares the tables that they print with those on the page."""
 
 import functools
 import re
@@ -13,7 +13,7 @@ def cells(text: str) -> list[list[str]]:
 
 def test_tutorial(sql: Sql, kafka: Kafka, postgres: Postgres) -> None:
     page = (
-        (ROOT / "docs/sql-tutorial.md").read_text().replace("5432", str(postgres.port)).replace("localhost:9092", kafka.address)
+        (ROOT / "docs/sql/tutorial.md").read_text().replace("5432", str(postgres.port)).replace("localhost:9092", kafka.address)
     )
     exports = re.findall(r"^export .*", page, re.MULTILINE)
     prelude = [f"cd '{sql.folder}'", f"""millrace() {{ '{BINARY}' "$@" -m {sql.address}; }}""", *exports]

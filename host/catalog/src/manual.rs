@@ -79,7 +79,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
-    const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/connectors.md");
+    const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/connect/connectors.md");
 
     /// If set, the test writes the page instead of comparing it.
     const WRITE: &str = "MILLRACE_WRITE_DOCS";
@@ -94,7 +94,7 @@ mod tests {
         let written = std::fs::read_to_string(PAGE).unwrap_or_default();
         assert!(
             written == page,
-            "docs/connectors.md is out of date: `{WRITE}=1 cargo test -p millrace-catalog manual` writes it"
+            "docs/connect/connectors.md is out of date: `{WRITE}=1 cargo test -p millrace-catalog manual` writes it"
         );
     }
 }

@@ -56,7 +56,7 @@ impl ServerError {
             "28P01" => "check the user in \"url\", and the secret that \"password\" names",
             "28000" => "check the user in \"url\", and that pg_hba.conf admits this machine with or without TLS",
             "3D000" => "correct the database in \"url\"",
-            "42501" => "give the user the rights that docs/postgres.md lists",
+            "42501" => "give the user the rights that docs/connect/postgres.md lists",
             "42704" if self.message.contains("publication") => {
                 "the publication has to be older than the changes in the slot: drop the slot, and run the job without its savepoint"
             }

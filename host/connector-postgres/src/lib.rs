@@ -1,4 +1,4 @@
-//! The connectors for PostgreSQL 15 and newer (`docs/postgres.md`, `docs/decisions/073-postgres.md`).
+//! The connectors for PostgreSQL 15 and newer (`docs/connect/postgres.md`, `docs/decisions/073-postgres.md`).
 //!
 //! Invariants:
 //! - Names reach the server as quoted identifiers, and values as parameters.

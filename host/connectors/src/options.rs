@@ -1,7 +1,7 @@
 //! Parses the options of connectors.
 //!
 //! Each connector has one type for its options. That type's fields, defaults and doc comments drive the parser, the
-//! suggestions in errors, and the text of `docs/connectors.md` (`manual.rs`).
+//! suggestions in errors, and the text of `docs/connect/connectors.md` (`manual.rs`).
 
 use std::time::Duration;
 

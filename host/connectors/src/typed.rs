@@ -1,4 +1,4 @@
-//! Typed rows: the schemas and values that formats and connectors share. `docs/typed-rows.md` describes them.
+//! Typed rows: the schemas and values that formats and connectors share. `docs/connect/typed-rows.md` describes them.
 //!
 //! On an edge, a typed row is a JSON object. A [`Row`] holds its values after they were checked against a [`RowType`].
 //!

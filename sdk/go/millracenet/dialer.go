@@ -81,7 +81,7 @@ func (c *conn) connect(ctx context.Context, network string) error {
 }
 
 // StartTLS switches a connection of a [Dialer] to TLS, and checks that the server's certificate names the host. The
-// options may be nil, or are like the option tls in docs/connectors.md. The host does the work, so keys never enter the
+// options may be nil, or are like the option tls in docs/connect/connectors.md. The host does the work, so keys never enter the
 // component. It is not available in a test's process.
 func StartTLS(connection net.Conn, options map[string]any) error {
 	c, ok := connection.(*conn)

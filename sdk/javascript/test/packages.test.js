@@ -1,5 +1,5 @@
-// Installs popular packages, and compares a use of each in the built component with Node.js. docs/packages-javascript.md has
-// the results. Runs only with MILLRACE_ACCEPTANCE set.
+// Installs popular packages, and compares a use of each in the built component with Node.js. docs/write/packages-javascript.md
+// has the results. Runs only with MILLRACE_ACCEPTANCE set.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";

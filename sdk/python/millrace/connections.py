@@ -36,7 +36,7 @@ class Connection:
         return self._handle
 
     def start_tls(self, **options: str | bool | Mapping[str, str]) -> None:
-        """Switches to TLS. The arguments are those of the option ``tls`` in ``docs/connectors.md``; write ``_`` for ``-``."""
+        """Switches to TLS. The arguments are as in the option ``tls`` in ``docs/connect/connectors.md``, with ``_`` for ``-``."""
         _ask("startTls", [self._open_handle(), named(options)])
 
     def send(self, data: bytes | bytearray | memoryview) -> None:

@@ -38,7 +38,7 @@ class Native(Source[Any], Sink[Any]):
 def native(connector: str, records: Records = "text", **options: Any) -> Native:
     """Returns a source or sink of the host by its name.
 
-    ``docs/connectors.md`` lists the options; write ``_`` for ``-``.
+    ``docs/connect/connectors.md`` lists the options; write ``_`` for ``-``.
     """
     return Native(connector, one_of(records, get_args(Records)), named(options))
 

@@ -1,4 +1,4 @@
-"""Sources and sinks that the application writes itself. ``docs/writing-connectors.md`` has their semantics.
+"""Sources and sinks that the application writes itself. ``docs/connect/writing-connectors.md`` has their semantics.
 
 A connector has an instance of its own, so it keeps its variables and connections until its attempt ends. That may
 happen before or after any call, without a notice. An exception fails the attempt.

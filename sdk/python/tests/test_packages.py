@@ -21,7 +21,7 @@ NAMES = [line.partition("==")[0] for line in (PROJECT / "requirements.txt").read
 
 
 def test_the_manual_lists_the_packages():
-    page = Path(__file__).parents[3].joinpath("docs/packages-python.md").read_text(encoding="utf-8")
+    page = Path(__file__).parents[3].joinpath("docs/write/packages-python.md").read_text(encoding="utf-8")
     assert [name for name in NAMES if f"| {name} |" not in page] == []
 
 

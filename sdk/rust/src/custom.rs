@@ -1,7 +1,8 @@
 //! Sources and sinks that an application implements, with connections to the outside.
 //!
 //! A connector runs in an instance of its own, which lasts as long as its subtask's attempt and may end at any time.
-//! `docs/writing-connectors.md` explains the guarantees, and `testing::check_sink` and `testing::check_source` test them.
+//! `docs/connect/writing-connectors.md` explains the guarantees, and `testing::check_sink` and
+//! `testing::check_source` test them.
 //!
 //! ```
 //! use millrace::custom::{CustomSink, SinkWriter};

@@ -1,5 +1,6 @@
 //! Functions that SQL calls. Each is an offered operator that answers `[context, calls, types]` with
-//! `[context, results]`; see `docs/sql-user-functions.md`. The SQL runtime checks the results against the declared type.
+//! `[context, results]`; see `docs/sql/user-functions.md`. The SQL runtime checks the results against the declared
+//! type.
 
 use std::cell::RefCell;
 use std::io::BufRead;

@@ -1,4 +1,5 @@
-//! Checks the table of features in `docs/languages.md`, and runs the features that need a real broker or an upgrade.
+//! Checks the table of features in `docs/write/languages.md`, and runs the features that need a real broker or an
+//! upgrade.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -18,7 +19,7 @@ const TESTS: [&str; 6] =
 
 #[test]
 fn the_tests_of_each_language_use_what_the_table_of_features_names() -> Result<()> {
-    let page = std::fs::read_to_string(repository::root().join("docs/languages.md"))?;
+    let page = std::fs::read_to_string(repository::root().join("docs/write/languages.md"))?;
     let table = page.split_once("| feature | Rust | Python | JavaScript | Go | Java | C |\n").context("the table")?.1;
     let mut unused = Vec::new();
     for row in table.lines().take_while(|line| !line.is_empty()) {

@@ -39,7 +39,7 @@ async fn follow(language: &str) -> Result<()> {
     let broker = KafkaBroker::shared().await?;
     let (orders, revenue) = (broker.topic("orders"), broker.topic("revenue"));
     broker.python(&format!("create({orders:?}); create({revenue:?})"))?;
-    let (script, promised) = script("tutorial.md", language)?;
+    let (script, promised) = script("start/tutorial.md", language)?;
     let script = script
         .replace("localhost:9092 IN=orders OUT=revenue", &format!("{} IN={orders} OUT={revenue}", broker.address()))
         // With the examples' versions, the dependencies are on this machine and compiled once.
@@ -84,7 +84,7 @@ async fn the_tutorial_works_in_rust() -> Result<()> {
 #[tokio::test]
 #[ignore = "installs packages and builds twice: `just acceptance docs`"]
 async fn a_restarting_job_is_captured_tested_repaired_and_upgraded() -> Result<()> {
-    let (script, promised) = script("repairing-a-job.md", "Python")?;
+    let (script, promised) = script("write/repairing-a-job.md", "Python")?;
     assert_eq!(promised.len(), 5);
     run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised).await
 }

@@ -11,8 +11,9 @@ use crate::catalog::TableName;
 use crate::error::{Error, Result};
 
 /// What to do when changes are missing.
-pub const START_ANEW: &str = "take a new snapshot of the affected tables, as docs/postgres.md describes. For all tables, empty \
-                              what the job has written, and run it without its savepoint or with a higher generation";
+pub const START_ANEW: &str = "take a new snapshot of the affected tables, as docs/connect/postgres.md describes. \
+                              For all tables, empty what the job has written, and run it without its savepoint or with \
+                              a higher generation";
 
 const UNREADABLE: ConnectorError = ConnectorError::BadSplit { connector: "postgres" };
 

@@ -78,7 +78,7 @@ pub async fn selections(connection: &mut Connection, name: &str, tables: &[Table
             let or_parts = if table.kind == 'p' { ", or that lacks publish_via_partition_root = true" } else { "" };
             let message = format!("the table {} is not in a publication \"{name}\"{or_parts}", table.name);
             let remedy = "create or alter the publication. If the job has read the table before, changes are missing, and the \
-                          table needs a new snapshot (docs/postgres.md)";
+                          table needs a new snapshot (docs/connect/postgres.md)";
             return Err(Error::unusable(message, remedy));
         };
         let columns =

@@ -1,4 +1,4 @@
-//! Converts between Avro and JSON. `docs/kafka-formats.md` has the JSON form of each type.
+//! Converts between Avro and JSON. `docs/connect/kafka-formats.md` has the JSON form of each type.
 //!
 //! Invariant: writing the JSON that was read gives the same value, in the same branch of each union.
 

@@ -1,7 +1,7 @@
 //! Converts between Protobuf and JSON by Protobuf's own mapping, but with the field names of the schema.
 //!
 //! 64-bit integers are JSON numbers, and fields without a value get their default, so that a program finds all fields
-//! that it declares. `docs/kafka-formats.md` has the JSON form of each type.
+//! that it declares. `docs/connect/kafka-formats.md` has the JSON form of each type.
 
 mod built_in;
 mod parse;

@@ -1,5 +1,5 @@
-//! The gRPC codec, which encodes messages with their field names. docs/decisions/010 explains why it does not use
-//! protobuf.
+//! The gRPC codec, which encodes messages with their field names. `docs/decisions/010-control-rpc.md` explains why it
+//! does not use protobuf.
 
 use std::marker::PhantomData;
 

@@ -34,7 +34,7 @@ impl Capability for Outside {
 impl StoreData {
     fn connector_host(&self) -> Result<Arc<dyn ConnectorHost>, String> {
         let refusal = "only the sources and sinks that an application implements have connections and secrets";
-        self.connector.clone().ok_or_else(|| format!("{refusal} (docs/writing-connectors.md)"))
+        self.connector.clone().ok_or_else(|| format!("{refusal} (docs/connect/writing-connectors.md)"))
     }
 
     async fn connect(&mut self, host: String, port: u16) -> Result<Connection, String> {

@@ -20,7 +20,7 @@ pub fn send(request: &Request) -> Result<Response> {
     let failed = |code| match code {
         ErrorCode::HttpRequestDenied | ErrorCode::DestinationIpProhibited => Error::msg(format_args!(
             "the job may not send requests to {origin}: have it granted, and for a function list the host under \
-             `[capabilities] http` in millrace.toml (docs/languages.md). A builder may send none"
+             `[capabilities] http` in millrace.toml (docs/write/languages.md). A builder may send none"
         )),
         ErrorCode::ConnectionReadTimeout | ErrorCode::ConnectionWriteTimeout => {
             Error::msg(format_args!("the request to {origin} timed out"))

@@ -37,7 +37,7 @@ pub struct Dialect {
 }
 
 impl Dialect {
-    /// The host's typed rows (`docs/typed-rows.md`).
+    /// The host's typed rows (`docs/connect/typed-rows.md`).
     pub const TYPED: Self = Self {
         times: Times::Iso,
         decimals: Decimals::Quoted,

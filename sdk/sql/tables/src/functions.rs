@@ -1,4 +1,4 @@
-//! Calls users' functions in other components. `docs/sql-user-functions.md` has the protocol.
+//! Calls users' functions in other components. `docs/sql/user-functions.md` has the protocol.
 //!
 //! The records are JSON, but their edges are raw: on an edge of JSON, JavaScript's SDK may round long integers.
 

@@ -99,7 +99,7 @@ impl<'a> Options<'a> {
         self.table.options.iter().filter_map(|(key, _)| Some((key.strip_prefix(prefix)?, self.text(key)?))).collect()
     }
 
-    /// Accepts options that have no effect here. `docs/sql-tables.md` lists them.
+    /// Accepts options that have no effect here. `docs/sql/tables.md` lists them.
     pub fn ignore(&self, keys: &[&str]) {
         self.asked.borrow_mut().extend(keys.iter().map(|key| (*key).to_owned()));
     }
@@ -121,7 +121,7 @@ impl<'a> Options<'a> {
         let with_prefix = asked.iter().map(String::as_str).find(|known| known.ends_with(&suffix));
         let hint = match with_prefix.or_else(|| suggestion(key, asked.iter().map(String::as_str))) {
             Some(known) => format!("did you mean '{known}'?"),
-            None => "docs/sql-tables.md lists the options".to_owned(),
+            None => "docs/sql/tables.md lists the options".to_owned(),
         };
         Err(TableError::at(key, format!("this '{connector}' table has no option {}; {hint}", shown(key))))
     }

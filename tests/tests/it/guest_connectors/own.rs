@@ -27,7 +27,7 @@ fn redis(broker: &Broker, command: &[&str]) -> Result<Vec<String>> {
 fn the_manual_shows_the_sink_of_the_example() -> Result<()> {
     let example = fs::read_to_string(repository::root().join("guest-examples/redis-sink-py/app.py"))?;
     let class = example.split("\n\n\n").find(|part| part.starts_with("class ")).unwrap();
-    assert!(fs::read_to_string(repository::root().join("docs/writing-connectors.md"))?.contains(class));
+    assert!(fs::read_to_string(repository::root().join("docs/connect/writing-connectors.md"))?.contains(class));
     assert!(class.lines().count() <= 30);
     Ok(())
 }

@@ -63,7 +63,10 @@ public final class Connection implements Closeable {
         startTls(Map.of());
     }
 
-    /** Switches to TLS, with settings like the option {@code tls} of {@code docs/connectors.md}. */
+    /**
+     * Switches to TLS, with settings like the option {@code tls} of {@code
+     * docs/connect/connectors.md}.
+     */
     public void startTls(Map<String, ?> options) throws IOException {
         checkOpen();
         // Anyone on the way could have written these, and later reads would pass them as protected.

@@ -22,7 +22,7 @@ public final class HttpLookup {
         return new HttpLookup("json", url);
     }
 
-    /** Sets an option of {@code docs/connectors.md}. */
+    /** Sets an option of {@code docs/connect/connectors.md}. */
     public HttpLookup option(String name, Object value) {
         options.put(name, value);
         return this;

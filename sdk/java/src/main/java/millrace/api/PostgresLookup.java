@@ -29,7 +29,7 @@ public final class PostgresLookup {
         return option("password", Map.of("secret", name));
     }
 
-    /** Sets an option of {@code docs/connectors.md}. */
+    /** Sets an option of {@code docs/connect/connectors.md}. */
     public PostgresLookup option(String name, Object value) {
         options.put(name, value);
         return this;

@@ -14,12 +14,12 @@ public class Sink<T> {
         this.options = options;
     }
 
-    /** Returns any sink of {@code docs/connectors.md}, by its name. */
+    /** Returns any sink of {@code docs/connect/connectors.md}, by its name. */
     public static <T> Sink<T> of(String connector, Format<T> format) {
         return new Sink<>(connector, format, Plan.fields());
     }
 
-    /** Sets an option of {@code docs/connectors.md}. A table is a Map. */
+    /** Sets an option of {@code docs/connect/connectors.md}. A table is a Map. */
     public final Sink<T> option(String name, Object value) {
         options.put(name, value);
         return this;

@@ -3,8 +3,8 @@ package millrace.api;
 import java.util.List;
 
 /**
- * A sink of the application's own ({@code docs/writing-connectors.md}). With {@link #write} alone
- * it delivers at least once. It may be killed before or after any call, without a notice.
+ * A sink of the application's own ({@code docs/connect/writing-connectors.md}). With {@link #write}
+ * alone it delivers at least once. It may be killed before or after any call, without a notice.
  */
 public interface SinkWriter<T> {
     /**

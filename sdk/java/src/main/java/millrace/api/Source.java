@@ -14,12 +14,12 @@ public class Source<T> {
         this.options = options;
     }
 
-    /** Returns any source of {@code docs/connectors.md}, by its name. */
+    /** Returns any source of {@code docs/connect/connectors.md}, by its name. */
     public static <T> Source<T> of(String connector, Format<T> format) {
         return new Source<>(connector, format, Plan.fields());
     }
 
-    /** Sets an option of {@code docs/connectors.md}. A table is a Map. */
+    /** Sets an option of {@code docs/connect/connectors.md}. A table is a Map. */
     public final Source<T> option(String name, Object value) {
         options.put(name, value);
         return this;

@@ -4,8 +4,8 @@ import java.util.List;
 import java.util.OptionalLong;
 
 /**
- * A source of the application's own ({@code docs/writing-connectors.md}). It may be killed before
- * or after any call, without a notice.
+ * A source of the application's own ({@code docs/connect/writing-connectors.md}). It may be killed
+ * before or after any call, without a notice.
  */
 public interface SourceReader<T> {
     /** Returns the names of all splits that there are now. One subtask reads each. */
