@@ -111,7 +111,7 @@ pub struct FileSourceOptions {
     /// Interval between searches for new files and lines; no searches unless set.
     pub monitor_interval: Option<Span>,
     /// With `monitor-interval`: time without writes after which a last line without a line end is read. Unless set,
-    /// a drain reads it; in compressed files, UTF-16 and CSV with `multiline`, the time is 5 s.
+    /// a stop with `--drain` reads it; in compressed files, UTF-16 and CSV with `multiline`, the time is 5 s.
     pub last_line_timeout: Option<Span>,
     /// What to do if a file is removed or rewritten before the job has read it. Unless set: `skip` with
     /// `monitor-interval`, otherwise `fail`.
