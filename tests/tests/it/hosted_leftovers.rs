@@ -92,12 +92,16 @@ async fn a_restarting_job_of_a_suspended_tenant_ends_and_leaves_its_checkpoint(h
         let all: ClusterJobs = hosted.admin.get("/cluster/jobs").await?.parsed()?;
         Ok(all.jobs.into_iter().find(|listed| listed.job.jid == job && listed.job.state == state))
     };
-    wait::until("the job to restart", async || reaches(JobStatus::Restarting).await).await?;
-    wait::until("advice on how to keep the state", async || {
-        let refusal = user.stop(&job).await.err().context("a failing job was stopped")?;
-        Ok(refusal.to_string().contains("--keep-checkpoints").then_some(()))
+    // The first failure restarts the job at once, and it can be stopped until its source fails again. Only the second
+    // failure makes it wait for the delay.
+    wait::until("the job to fail twice", async || {
+        let failures = user.client.exceptions(&job).await?.exception_history.entries;
+        Ok((failures.len() >= 2).then_some(()))
     })
     .await?;
+    wait::until("the job to restart", async || reaches(JobStatus::Restarting).await).await?;
+    let refusal = user.stop(&job).await.err().context("a failing job was stopped")?;
+    ensure!(refusal.to_string().contains("--keep-checkpoints"), "{refusal}");
 
     let suspend = async |is: bool| hosted.admin.json(Method::PATCH, "/tenants/stuck", json!({ "suspended": is })).await;
     suspend(true).await?.ok()?;
