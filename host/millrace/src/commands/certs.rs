@@ -20,6 +20,12 @@ use rcgen::{
 use crate::cli::Certs;
 use crate::progress::println_stdout;
 
+/// Only its owner can read a private key.
+const KEY_MODE: u32 = 0o600;
+
+/// Certificates are public, and the clients of other users need the authority's.
+const CERTIFICATE_MODE: u32 = 0o666;
+
 /// How long a certificate authority is valid.
 const AUTHORITY_DAYS: u32 = 3650;
 
@@ -81,8 +87,8 @@ fn issue(options: &Certs, usage: &str, names: &[String], purposes: Vec<ExtendedK
         KeyPair::from_pem(&pem).with_context(|| format!("{} has no private key", key_path.display()))?
     } else {
         let key = KeyPair::generate()?;
-        write(&certificate_path, &authority.self_signed(&key)?.pem())?;
-        write(&key_path, &key.serialize_pem())?;
+        write(&certificate_path, &authority.self_signed(&key)?.pem(), CERTIFICATE_MODE)?;
+        write(&key_path, &key.serialize_pem(), KEY_MODE)?;
         key
     };
     let issuer = Issuer::new(authority, key);
@@ -92,11 +98,12 @@ fn issue(options: &Certs, usage: &str, names: &[String], purposes: Vec<ExtendedK
     let key = KeyPair::generate()?;
     let signed = certificate.signed_by(&key, &issuer)?;
     // Write the key first. A process that reads between the two writes sees a mismatch and reads both files again.
-    write(&folder.join("tls.key"), &key.serialize_pem())?;
-    write(&folder.join("tls.crt"), &signed.pem())?;
-    std::fs::copy(&certificate_path, folder.join("ca.crt"))
-        .with_context(|| format!("cannot copy {}", certificate_path.display()))?;
-    Ok(())
+    write(&folder.join("tls.key"), &key.serialize_pem(), KEY_MODE)?;
+    write(&folder.join("tls.crt"), &signed.pem(), CERTIFICATE_MODE)?;
+    // A copy would keep the mode of the authority's file, which earlier releases made private.
+    let trusted = std::fs::read_to_string(&certificate_path)
+        .with_context(|| format!("cannot read {}", certificate_path.display()))?;
+    write(&folder.join("ca.crt"), &trusted, CERTIFICATE_MODE)
 }
 
 fn params(names: &[String], name: &str, days: u32) -> Result<CertificateParams> {
@@ -108,11 +115,11 @@ fn params(names: &[String], name: &str, days: u32) -> Result<CertificateParams> 
     Ok(params)
 }
 
-/// Atomically writes a file that only its owner can read.
-fn write(path: &Path, text: &str) -> Result<()> {
+/// Atomically writes a file with this mode, less the umask.
+fn write(path: &Path, text: &str, mode: u32) -> Result<()> {
     let new = path.with_extension(format!("{}.new", std::process::id()));
     let write = || {
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&new)?;
         file.write_all(text.as_bytes())?;
         std::fs::rename(&new, path)
     };
@@ -122,9 +129,21 @@ fn write(path: &Path, text: &str) -> Result<()> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::os::unix::fs::PermissionsExt;
+
     use millrace_tls::{CertificateFiles, PeerTls, RestTls};
 
     use super::*;
+
+    #[test]
+    fn keys_are_private_and_certificates_have_the_permissions_of_any_new_file() {
+        let folder = tempfile::tempdir().unwrap();
+        run(&Certs { folder: folder.path().into(), host: vec!["jm.example".to_owned()], days: 30 }).unwrap();
+        std::fs::write(folder.path().join("usual"), "").unwrap();
+        let mode = |file: &str| std::fs::metadata(folder.path().join(file)).unwrap().permissions().mode() & 0o777;
+        assert_eq!(["rest/tls.key", "authorities/rest.key"].map(mode), [0o600; 2]);
+        assert_eq!(["rest/tls.crt", "rest/ca.crt", "authorities/rest.crt"].map(mode), [mode("usual"); 3]);
+    }
 
     #[test]
     fn certificates_are_renewed_under_the_same_authorities() {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -68,7 +69,8 @@ pub(super) fn is_wasm(content: &[u8]) -> bool {
 pub(super) fn write(target: &Path, bytes: &[u8]) -> Result<()> {
     let folder = target.parent().context("it has no folder")?;
     fs::create_dir_all(folder)?;
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
+    // By default only its owner can read a temporary file. The umask applies to this mode, as for any new file.
+    let mut file = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o666)).tempfile_in(folder)?;
     file.write_all(bytes)?;
     file.persist(target)?;
     Ok(())
@@ -78,6 +80,15 @@ pub(super) fn write(target: &Path, bytes: &[u8]) -> Result<()> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
+
+    #[test]
+    fn a_bundle_has_the_permissions_of_any_new_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let (bundle, usual) = (folder.path().join("app.mrb"), folder.path().join("usual"));
+        write(&bundle, b"").unwrap();
+        fs::write(&usual, b"").unwrap();
+        assert_eq!(fs::metadata(bundle).unwrap().permissions(), fs::metadata(usual).unwrap().permissions());
+    }
 
     #[test]
     fn files_are_found_by_their_paths_except_for_native_code_and_bytecode() {
