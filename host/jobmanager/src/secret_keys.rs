@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_types::TenantId;
+use millrace_types::{Digest, TenantId};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce};
 use ring::hkdf::{HKDF_SHA256, Salt};
 
 const VERSION: u8 = 1;
 
-/// The keys that the operator has given. The first encrypts, and all decrypt.
+/// The keys of a JobManager. The first encrypts, and all decrypt.
 #[derive(Clone, Default)]
 pub struct SecretKeys(Arc<[LessSafeKey]>);
 
@@ -41,6 +41,11 @@ impl SecretKeys {
             material.expand(&[&[VERSION]], &AES_256_GCM).ok().map(|key| LessSafeKey::new(key.into()))
         };
         Self(texts.into_iter().filter_map(derive).collect())
+    }
+
+    /// Returns the text of a new key: 256 random bits as hexadecimal digits.
+    pub fn generate() -> String {
+        Digest::from_bytes(rand::random()).to_string()
     }
 
     pub(crate) fn count(&self) -> usize {

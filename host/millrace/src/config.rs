@@ -28,7 +28,7 @@ pub(crate) use lists::{origins, parse_definitions, split_folders, split_roots};
 pub(crate) use native::{DRIVER, KUBERNETES_DRIVER, PROCESS_DIR, PROCESS_DRIVER, PROCESS_ENDS, REPLACES, YARN_DRIVER};
 // A glob import, so that a new option needs no line here.
 pub(crate) use options::*;
-pub(crate) use security::is_loopback;
+pub(crate) use security::{CHOSEN_LENGTH_MIN, is_loopback};
 
 /// The effective options.
 #[derive(Debug, Clone)]

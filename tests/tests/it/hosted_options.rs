@@ -4,6 +4,7 @@ use std::net::TcpListener;
 
 use anyhow::Result;
 use millrace_tests::cluster::Cluster;
+use millrace_tests::process::{Process, run_to_end};
 use millrace_tests::user::User;
 use millrace_tests::wait;
 use reqwest::Method;
@@ -40,6 +41,51 @@ async fn secrets_get_a_new_key_and_then_need_only_that() -> Result<()> {
     drop(cluster);
     let (user, _cluster) = start(&new)?;
     read(&user).await?.ok().map(drop)
+}
+
+#[tokio::test]
+async fn secrets_without_a_configured_key_outlast_a_kill_and_a_mislaid_key_file() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let receiver = TcpListener::bind("127.0.0.1:0")?;
+    let origin = format!("http://{}", receiver.local_addr()?);
+    let start = |options: &[&str]| {
+        let cluster = Cluster::start(folder.path(), &[&["--http-origin", origin.as_str()][..], options].concat())?;
+        anyhow::Ok((User::new(&cluster.address(), "unused")?, cluster))
+    };
+    let read = async |user: &User, name: &str| {
+        user.json(Method::PUT, "/alerts/webhook", json!({ "url": origin, "secret": name })).await
+    };
+    let (data, backup) = (folder.path().join("data"), folder.path().join("backup"));
+
+    let (user, cluster) = start(&[])?;
+    user.put("/secrets/before", "value").await?.ok()?;
+    let (_, printed) = run_to_end(&["cluster", "backup", &backup.to_string_lossy(), "-m", &cluster.address()])?;
+    assert!(printed.contains("standalone-secrets.key"), "{printed}");
+    drop(cluster);
+    let (user, cluster) = start(&[])?;
+    read(&user, "before").await?.ok()?;
+    drop(cluster);
+
+    let file = data.join("standalone-secrets.key");
+    let mislaid = format!("security.secrets.key={}", std::fs::read_to_string(&file)?.trim());
+    std::fs::remove_file(file)?;
+    let (user, cluster) = start(&[])?;
+    read(&user, "before").await?.refused(400, "security.secrets.key")?;
+    user.put("/secrets/meanwhile", "value").await?.ok()?;
+    drop(cluster);
+    let (user, cluster) = start(&["-D", &mislaid])?;
+    read(&user, "before").await?.ok()?;
+    read(&user, "meanwhile").await?.ok()?;
+    drop(cluster);
+
+    // A JobManager may get other members, which would not have the folder's key.
+    let own = ["jobmanager", "--listen", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--data-dir", &data.to_string_lossy()]
+        .map(str::to_owned);
+    let process = Process::start(folder.path(), "jobmanager", &own)?;
+    let user = User::new(&process.announced("http://")?, "unused")?;
+    let listed = wait::until("a leader", async || Ok(user.get("/secrets").await?.ok().ok())).await?;
+    assert_eq!(listed["enabled"], false);
+    user.put("/secrets/after", "value").await?.refused(409, "security.secrets.key")
 }
 
 #[tokio::test]

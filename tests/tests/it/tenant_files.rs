@@ -159,7 +159,7 @@ async fn a_secret_reaches_only_the_jobs_of_its_tenant(hosted: &Hosted) -> Result
 }
 
 #[tokio::test]
-async fn a_cluster_without_options_has_folders_for_its_tenants_but_takes_no_secrets() -> Result<()> {
+async fn a_cluster_without_options_has_folders_for_its_tenants_and_takes_secrets() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let admin = format!("security.authentication.admin-token={}", ADMIN);
     let cluster = Cluster::start(folder.path(), &["-D", &admin, "-D", "security.authentication.enabled=true"])?;
@@ -171,6 +171,6 @@ async fn a_cluster_without_options_has_folders_for_its_tenants_but_takes_no_secr
     let parts = listed(&user, "/files/out").await?;
     assert_eq!(parts.len(), 1, "{parts:?}");
     assert_eq!(user.get(&format!("/files/{}", parts[0])).await?.lines()?, ["a", "b"]);
-    assert_eq!(user.get("/secrets").await?.ok()?["enabled"], false);
-    user.put("/secrets/password", "x").await?.refused(409, "security.secrets.key")
+    assert_eq!(user.get("/secrets").await?.ok()?["enabled"], true);
+    user.put("/secrets/password", "x").await?.ok().map(drop)
 }

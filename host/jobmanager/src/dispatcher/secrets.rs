@@ -65,7 +65,8 @@ impl Dispatcher {
         if unreadable > 0 {
             tracing::error!(
                 secrets = unreadable,
-                "no key in security.secrets.key decrypts these secrets: add the earlier one"
+                "no key decrypts these secrets: set them again, or add the earlier key to security.secrets.key. If none \
+                 was configured, it is the text of the file standalone-secrets.key in the earlier data folder"
             );
         } else if keys.count() > 1 {
             tracing::info!("all secrets have the first key of security.secrets.key, so the others can go");

@@ -4,7 +4,7 @@ use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use millrace_jobmanager::{AdminToken, SecretKeys};
+use millrace_jobmanager::AdminToken;
 use millrace_rest::{AuditLog, Oidc, OidcClient, OidcOptions};
 use millrace_types::Role;
 
@@ -26,7 +26,7 @@ const OIDC_ROLE: &str = "security.oidc.role-claim";
 const OIDC_ROLES: &str = "security.oidc.roles";
 
 /// Minimum length of a token or key that a user chooses: shorter ones can be guessed.
-const CHOSEN_LENGTH_MIN: usize = 32;
+pub(crate) const CHOSEN_LENGTH_MIN: usize = 32;
 
 /// Maximum number of older audit logs.
 const AUDIT_FILES_MAX: u32 = 1_000;
@@ -56,7 +56,8 @@ pub(super) const OPTIONS: [OptionSpec; 14] = [
         SECRETS_KEY,
         Kind::Secret,
         "",
-        "key that encrypts tenants' secrets, and after commas earlier keys; each has 32 or more characters",
+        "key that encrypts tenants' secrets, and after commas earlier keys; each has 32 or more characters; unless set, \
+         `millrace standalone` keeps one in its data folder",
     ),
     option(
         OIDC_ISSUER,
@@ -157,14 +158,14 @@ impl Configuration {
         Ok((!path.is_empty()).then(|| AuditLog::new(PathBuf::from(path), bytes, files)))
     }
 
-    /// Returns the keys that encrypt the secrets of tenants.
-    pub(crate) fn secret_keys(&self) -> Result<SecretKeys> {
+    /// Returns the configured keys for the secrets of tenants.
+    pub(crate) fn secret_keys(&self) -> Result<Vec<String>> {
         let keys = self.text(SECRETS_KEY).split(',').map(str::trim).filter(|key| !key.is_empty());
         ensure!(
             keys.clone().all(|key| key.len() >= CHOSEN_LENGTH_MIN),
             "a key in {SECRETS_KEY} needs {CHOSEN_LENGTH_MIN} or more characters: `openssl rand -hex 32` generates one"
         );
-        Ok(SecretKeys::new(keys))
+        Ok(keys.map(str::to_owned).collect())
     }
 }
 

@@ -17,7 +17,7 @@ use millrace_types::{CrashPoint, CrashPoints};
 use crate::cli::{self, JobManagerArgs};
 use crate::config::{self, Configuration};
 use crate::progress::println_stdout;
-use crate::roles::{block_on, folder, machine, members, native, setup, stop_signal, tokens};
+use crate::roles::{block_on, folder, machine, members, native, own_key, setup, stop_signal, tokens};
 
 pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
     let plan = Plan::with(&options.common, |configuration| join_group(configuration, options))?;
@@ -26,7 +26,8 @@ pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
         let stop = stop_signal()?;
         setup::announce_crash(options.crash_at);
         let supervisor = native::supervisor(&plan.configuration, &plan.data_dir)?;
-        let start = Start { adopts: true, crash_points, driver: plan.driver.clone(), supervisor: supervisor.clone() };
+        let driver = plan.driver.clone();
+        let start = Start { adopts: true, is_standalone: false, crash_points, driver, supervisor: supervisor.clone() };
         let core = Core::start(&plan.configuration, &plan.data_dir, plan.reach.clone(), start).await?;
         let control = plan.listen(&core)?;
         let server = bind_rest(setup::rest_options(&plan.configuration)?, &core.job_manager).await?;
@@ -110,6 +111,8 @@ const NEVER_MS: u64 = 1 << 50;
 pub(crate) struct Start {
     /// Whether the JobManager adopts tasks that survived its predecessor. Requires separate TaskManager processes.
     pub(crate) adopts: bool,
+    /// Whether this is the cluster's only process, so that a key for secrets can lie in its data folder.
+    pub(crate) is_standalone: bool,
     pub(crate) crash_points: CrashPoints,
     /// Starts and stops TaskManagers.
     pub(crate) driver: Option<Arc<native::Driver>>,
@@ -146,6 +149,7 @@ impl Core {
         let blobs = setup::blobs(configuration, data_dir, &storage).await?;
         let sandbox = setup::sandbox(configuration, data_dir)?;
         let mut options = setup::job_manager_options(configuration, data_dir, storage, reach)?;
+        options.secret_keys = own_key::secret_keys(configuration, data_dir, start.is_standalone)?;
         options.restore_marker = Some(millrace_metadata::restore_marker(&of_metadata.path));
         options.crash_points = start.crash_points;
         native::install(&mut options, start.driver.as_ref());

@@ -8,6 +8,7 @@ use millrace_rest::AuditLog;
 use millrace_storage::StorageLocation;
 
 use crate::config::{self, Configuration};
+use crate::roles::own_key::{KEY_FILE, NEW_KEY_FILE};
 
 /// The folder with what tenants store. No tenant can have this name.
 pub(crate) const TENANTS: &str = "_tenants";
@@ -16,6 +17,8 @@ pub(crate) const TENANTS: &str = "_tenants";
 const IN_DATA_DIR: Contents = Contents::Named(&[
     "metadata.redb",
     "metadata.redb.new",
+    KEY_FILE,
+    NEW_KEY_FILE,
     TENANTS,
     "blobs",
     "compiled",
@@ -111,6 +114,7 @@ mod tests {
         check(&same, "blob", &[], &["blob", "blob/acme"]);
         check(&["data.dir=@/data"], "data", &[], &["data", "data/metadata.redb", "data/new"]);
         check(&["data.dir=@"], "default", &["in.txt"], &["metadata.redb", "compiled/a", "taskmanager-2/state"]);
+        check(&["data.dir=@"], "default", &[], &[KEY_FILE, NEW_KEY_FILE]);
         check(&["execution.checkpointing.dir=@/state"], "default", &["out"], &["state", "state/acme"]);
         check(&["execution.checkpointing.dir=@"], "acme", &["acme/out"], &[&format!("acme/{job}/shared")]);
         check(&["execution.checkpointing.savepoint-dir=@/saved"], "saved", &[], &["saved/acme"]);

@@ -194,7 +194,7 @@ fn tenants_dir(shared: Option<&StorageLocation>, data_dir: &Path) -> Result<Stor
     Ok(shared)
 }
 
-/// Returns the options of a JobManager whose data is below `data_dir`.
+/// Returns the options of a JobManager whose data is below `data_dir`, without its keys for secrets.
 pub(crate) fn job_manager_options(
     configuration: &Configuration,
     data_dir: &Path,
@@ -205,7 +205,6 @@ pub(crate) fn job_manager_options(
     let mut options = JobManagerOptions {
         admin_token: configuration.admin_token()?,
         has_credentials: configuration.has_credentials()?,
-        secret_keys: configuration.secret_keys()?,
         tenants_dir: tenants_dir(shared.as_ref(), data_dir)?,
         tls: configuration.peer_tls()?,
         default_parallelism: configuration.count(config::PARALLELISM)?,

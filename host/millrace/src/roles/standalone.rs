@@ -36,7 +36,8 @@ pub(crate) fn run(options: &Standalone) -> Result<()> {
     let mut task_manager = setup::task_manager_options(&configuration, id, data_dir.clone(), reach.clone())?;
     block_on(async move {
         let mut stop = Box::pin(stop_signal()?);
-        let core = Core::start(&configuration, &data_dir, reach, Start::default()).await?;
+        let start = Start { is_standalone: true, ..Start::default() };
+        let core = Core::start(&configuration, &data_dir, reach, start).await?;
         task_manager.reach = task_manager.reach.with_leader(core.job_manager.leader());
         let slots = task_manager.slots;
         // The TaskManager registers only once, so there must be a leader.

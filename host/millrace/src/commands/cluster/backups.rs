@@ -7,10 +7,12 @@ use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use millrace_metadata::{Backup, MemberAddresses, MemberId};
+use millrace_types::TenantId;
 
 use crate::cli::ClusterArgs;
 use crate::commands::{client, print_done};
 use crate::progress::{plural, println_stdout};
+use crate::roles::KEY_FILE;
 
 /// A member's file in its data folder.
 const METADATA_FILE: &str = "metadata.redb";
@@ -24,7 +26,22 @@ pub(super) async fn back_up(file: &Path, cluster: &ClusterArgs) -> Result<()> {
     let jobs = backup.state.unfinished_jobs().count() as u64;
     let done = serde_json::json!({ "file": file.to_string_lossy(), "bytes": bytes.len(), "unfinished-jobs": jobs });
     let jobs = plural(jobs, "unfinished job", "unfinished jobs");
-    print_done(cluster, &done, &format!("The backup is in {}, with {jobs}.", file.display()))
+    let note = note_on_secrets(&backup);
+    print_done(cluster, &done, &format!("The backup is in {}, with {jobs}.{note}", file.display()))
+}
+
+/// Returns a sentence to append if a backup has secrets, since it does not have their key.
+fn note_on_secrets(backup: &Backup) -> String {
+    let state = &backup.state;
+    let default = TenantId::default_tenant();
+    let mut records = state.tenants().chain([&default]).filter_map(|tenant| state.tenant(tenant));
+    if records.all(|record| record.secrets.is_empty()) {
+        return String::new();
+    }
+    format!(
+        " Its secrets need their key, which is not part of it: security.secrets.key, or else the file {KEY_FILE} in the \
+         data folder of `millrace standalone`."
+    )
 }
 
 /// Replaces a file only once the new one is on the disk. Only its owner can read it.
@@ -65,8 +82,9 @@ fn begin_group(backup: &Backup, data_dir: &Path, id: MemberId) -> Result<()> {
     }
     println_stdout(&format!(
         "Member {id} in {} is now the only member of a new group. Start it with the cluster's storage, and the other \
-         members on empty data folders.",
-        data_dir.display()
+         members on empty data folders.{}",
+        data_dir.display(),
+        note_on_secrets(backup)
     ));
     Ok(())
 }
