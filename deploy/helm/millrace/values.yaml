@@ -34,8 +34,8 @@ taskManager:
   # How long a pod that is deleted or evicted may take to hand over its tasks. For half of that time its jobs run on
   # while they wait for other slots. Its grace period is 5 s longer.
   drainSeconds: 120
-  # The node's disk, for compiled code and for the state of the backend redb. Keep it above
-  # state.backend.redb.cache-size, which is 16 gb by default.
+  # The node's disk, for compiled code and for the state of the disk backend. Keep it above
+  # state.backend.disk.cache-size, which is 16 gb by default.
   diskLimit: 20Gi
   resources:
     requests: {cpu: 200m, memory: 512Mi}

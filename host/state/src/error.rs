@@ -201,7 +201,7 @@ impl StateError {
             Refusal::DiskTooLarge { .. } => (
                 FailureKind::Quota,
                 "Delete state that is not needed any more, or give it a time to live. Or raise the parallelism, or \
-                 state.backend.redb.disk-per-task of the TaskManagers.",
+                 state.backend.disk.disk-per-task of the TaskManagers.",
             ),
             Refusal::ForeignKey { .. } => (
                 FailureKind::Contract,
@@ -217,7 +217,7 @@ impl StateError {
                 FailureKind::Memory,
                 "Delete state that is not needed any more, or give it a time to live. Or raise the parallelism, or \
                  state.backend.hashmap.memory-per-task of the TaskManagers, or keep keyed state on disk \
-                 (state.backend.type: redb).",
+                 (state.backend.type: disk).",
             ),
         }
     }

@@ -49,7 +49,7 @@ impl From<TimerError> for Failure {
     fn from(error: TimerError) -> Self {
         Self::new(FailureKind::Memory, error.to_string()).with_remedy(
             "Set fewer timers: one for each key and rounded time is often enough. Or raise the parallelism, or \
-             state.timers.memory-per-task of the TaskManagers, or keep timers on disk (state.backend.type: redb).",
+             state.timers.memory-per-task of the TaskManagers, or keep timers on disk (state.backend.type: disk).",
         )
     }
 }

@@ -106,7 +106,7 @@ impl Allowance {
         let Some((limit, tenant, sandbox)) = &self.memory else { return Ok(()) };
         let used = in_memory + sandbox.memory_of(tenant);
         if used > *limit {
-            let remedy = "keep state on disk with -D state.backend.type=redb, ";
+            let remedy = "keep state on disk with -D state.backend.type=disk, ";
             return exceeded(Quota::Memory, *limit, used, "guests, state and timers", remedy);
         }
         Ok(())

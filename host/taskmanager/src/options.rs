@@ -38,7 +38,7 @@ pub struct TaskManagerOptions {
     pub state_heap_bytes_max: u64,
     /// Maximum size of a chain's timers in memory, in bytes.
     pub timer_bytes_max: u64,
-    /// Memory for a chain's state that is kept on disk (`state.backend.type: redb`), in bytes.
+    /// Memory for a chain's state that is kept on disk (`state.backend.type: disk`), in bytes.
     pub state_memory_bytes: u64,
     /// Maximum size of a chain's state on disk, in bytes.
     pub state_disk_bytes_max: u64,
@@ -64,13 +64,13 @@ impl TaskManagerOptions {
         Setting {
             key: STATE_HEAP_OPTION,
             default: "2 gb",
-            description: "memory for a task's whole state (hashmap) or its non-keyed state (redb)",
+            description: "memory for a task's whole state (hashmap) or its non-keyed state (disk)",
             setter: Setter::Memory(|options, bytes| options.state_heap_bytes_max = bytes),
         },
         Setting {
-            key: "state.backend.redb.memory-per-task",
+            key: "state.backend.disk.memory-per-task",
             default: "64 mb",
-            description: "memory for a task's keyed state with redb",
+            description: "memory for a task's keyed state with the disk backend",
             setter: Setter::Memory(|options, bytes| options.state_memory_bytes = bytes),
         },
         Setting {
@@ -80,7 +80,7 @@ impl TaskManagerOptions {
             setter: Setter::Memory(|options, bytes| options.state_disk_bytes_max = bytes),
         },
         Setting {
-            key: "state.backend.redb.cache-size",
+            key: "state.backend.disk.cache-size",
             default: "16 gb",
             description: "local disk for the copies of state in S3, of all tasks together",
             setter: Setter::Memory(|options, bytes| options.state_cache_bytes = bytes),
@@ -88,7 +88,7 @@ impl TaskManagerOptions {
         Setting {
             key: TIMERS_OPTION,
             default: "1 gb",
-            description: "memory for a task's timers; with redb, more go to disk",
+            description: "memory for a task's timers; with the disk backend, more go to disk",
             setter: Setter::Memory(|options, bytes| options.timer_bytes_max = bytes),
         },
     ];

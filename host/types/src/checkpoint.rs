@@ -85,8 +85,9 @@ pub enum StateBackendKind {
     /// In memory.
     #[default]
     Hashmap,
-    /// On the TaskManager's disk, so that state can exceed its memory.
-    Redb,
+    /// On the TaskManager's disk, so that state can exceed its memory. Messages keep the name that release 0.3 knows.
+    #[serde(rename = "redb")]
+    Disk,
 }
 
 /// The owner of a state, and how it is redistributed when the parallelism changes.

@@ -23,7 +23,7 @@ pub const STATE_CACHE_BYTES: u32 = 32 * 1024 * 1024;
 pub const STATE_HEAP_OPTION: &str = "state.backend.hashmap.memory-per-task";
 
 /// The option for the size of a task's state on disk.
-pub const STATE_DISK_OPTION: &str = "state.backend.redb.disk-per-task";
+pub const STATE_DISK_OPTION: &str = "state.backend.disk.disk-per-task";
 
 /// The option for the memory of a task's timers.
 pub const TIMERS_OPTION: &str = "state.timers.memory-per-task";

@@ -24,9 +24,9 @@ pub struct Stateful {
 /// The queries, in the order of the table.
 pub const STATEFUL: [Stateful; 6] = [
     Stateful { name: "wc", backend: "hashmap", records: 12_000_000 },
-    Stateful { name: "wc", backend: "redb", records: 12_000_000 },
+    Stateful { name: "wc", backend: "disk", records: 12_000_000 },
     Stateful { name: "q5", backend: "hashmap", records: 48_000_000 },
-    Stateful { name: "q5", backend: "redb", records: 48_000_000 },
+    Stateful { name: "q5", backend: "disk", records: 48_000_000 },
     Stateful { name: "q7", backend: "hashmap", records: 160_000_000 },
     Stateful { name: "q8", backend: "hashmap", records: 160_000_000 },
 ];

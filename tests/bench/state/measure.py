@@ -115,7 +115,7 @@ def main() -> None:
     for name, choices in {
         "--storage": ["folder", "s3"],
         "--order": ["ascending", "random", "zipf"],
-        "--backend": ["hashmap", "redb"],
+        "--backend": ["hashmap", "disk"],
         "--flink": ["rocksdb", "forst"],
         "--measure": ["cost", "recovery"],
     }.items():
@@ -138,7 +138,7 @@ def main() -> None:
                         row |= recovery(cluster, query, keys) if "recovery" in wanted.measure else {}
             print(json.dumps(row), flush=True)
     if wanted.timers:
-        with Standalone(wanted.binary, wanted.bundle, COMMON | {"state.backend.type": "redb"}) as cluster:
+        with Standalone(wanted.binary, wanted.bundle, COMMON | {"state.backend.type": "disk"}) as cluster:
             print(json.dumps({"timers": wanted.timers} | cost(cluster, "--query timers", wanted.timers)))
 
 

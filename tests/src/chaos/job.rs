@@ -22,7 +22,7 @@ use crate::repository;
 /// memory that it uses its files.
 const CLUSTER: [&str; 6] = [
     "-D",
-    "state.backend.redb.memory-per-task=256 kb",
+    "state.backend.disk.memory-per-task=256 kb",
     "-D",
     "heartbeat.interval=200 ms",
     "-D",

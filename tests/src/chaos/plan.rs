@@ -53,7 +53,7 @@ pub struct JobPlan {
     pub rate: u64,
     /// Parallelism at the start.
     pub parallelism: u32,
-    /// `hashmap` or `redb`.
+    /// `hashmap` or `disk`.
     pub backend: &'static str,
     /// Time that barriers wait before they overtake records; `None`: they never overtake.
     pub unaligned_after_ms: Option<u64>,
@@ -160,7 +160,7 @@ impl JobPlan {
             query,
             rate,
             parallelism: random.random_range(2..=4),
-            backend: if random.random_ratio(1, 2) { "redb" } else { "hashmap" },
+            backend: if random.random_ratio(1, 2) { "disk" } else { "hashmap" },
             unaligned_after_ms: random.random_ratio(1, 2).then(|| [0, 20, 100][random.random_range(0..3)]),
             interval_ms,
             tolerated: if random.random_ratio(1, 2) { 0 } else { 10 },
@@ -321,7 +321,7 @@ mod tests {
         assert_eq!(Plan::new(7, Size::Full, 3).to_string(), Plan::new(7, Size::Full, 3).to_string());
         let plans: Vec<String> = (0..200).map(|seed| Plan::new(seed, Size::Full, 1).to_string()).collect();
         let seen = |text: &str| plans.iter().any(|plan| plan.contains(text));
-        for text in ["wc", "q1", "q5", "q7", "q8", "redb", "hashmap", " aligned", "unaligned", "no checkpoints"] {
+        for text in ["wc", "q1", "q5", "q7", "q8", "disk", "hashmap", " aligned", "unaligned", "no checkpoints"] {
             assert!(seen(text), "{text}");
         }
         for text in

@@ -15,7 +15,7 @@ const NEVER: &str = "1 h";
 const VALUES: [(&str, &[&str]); 7] = [
     (INTERVAL, &["100 ms", "300 ms", NEVER]),
     (SCHEDULER, &["default", "adaptive"]),
-    ("state.backend.type", &["hashmap", "redb"]),
+    ("state.backend.type", &["hashmap", "disk"]),
     ("execution.checkpointing.data-inline-threshold", &["0 b", "20 kb"]),
     ("execution.checkpointing.num-retained", &["1", "3"]),
     ("execution.checkpointing.unaligned.enabled", &["false", "true"]),

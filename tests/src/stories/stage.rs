@@ -25,7 +25,7 @@ use crate::{repository, wait};
 /// The disk backend gets so little memory that it uses its files.
 const CLUSTER: [&str; 10] = [
     "-D",
-    "state.backend.redb.memory-per-task=4 kb",
+    "state.backend.disk.memory-per-task=4 kb",
     "-D",
     "jobmanager.adaptive-scheduler.submission.resource-stabilization-timeout=100 ms",
     "-D",

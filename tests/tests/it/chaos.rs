@@ -27,7 +27,7 @@ const COVERED: [&str; 15] = [
     "rescale to 4",
     "rescale to 1",
     "while a checkpoint is under way",
-    "on redb",
+    "on disk",
     "on hashmap",
     ", aligned",
     ", unaligned",

@@ -106,13 +106,20 @@ async fn wrong_requests_are_refused_by_name() -> Result<()> {
 async fn the_settings_of_a_run_are_shown() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let options = ["--slots", "1", "-D", "execution.checkpointing.timeout=1 min"];
-    let cluster = Cluster::start(folder.path(), &options)?;
+    let former = vec![("MILLRACE_STATE_BACKEND_REDB_CACHE_SIZE".to_owned(), "7 gb".to_owned())];
+    let cluster = Cluster::start_in(folder.path(), &options, former)?;
     let bundle = repository::bundle("faulty")?;
-    let options = vec![("execution.checkpointing.mode", "AT_LEAST_ONCE"), ("state.backend.type", "redb")];
+    let options = vec![("execution.checkpointing.mode", "AT_LEAST_ONCE"), ("state.backend.type", "disk")];
     let job = cluster.run(&bundle, Run { args: vec!["unbounded"], options, ..Run::default() }).await?;
     let config = cluster.client.checkpoint_config(&job).await?;
     assert_eq!((config.mode.as_str(), config.timeout, config.interval), ("at_least_once", 60_000, i64::MAX));
     assert_eq!(config.state_backend, "RedbStateBackend");
+    // The run is stored with the backend's former name, which a leader of release 0.3 can read.
+    let (_, shown) = cluster.client.raw(Method::GET, &format!("/jobs/{job}/jobmanager/config"), None).await?;
+    let shown: Vec<Value> = serde_json::from_str(&shown)?;
+    for (key, value) in [("state.backend.type", "redb"), ("state.backend.disk.cache-size", "7 gb")] {
+        assert!(shown.contains(&json!({ "key": key, "value": value })), "{key}: {shown:?}");
+    }
     let statistics = cluster.client.checkpoints(&job).await?;
     assert_eq!((statistics.counts, statistics.history.len()), (api::CheckpointCounts::default(), 0));
     cluster.client.cancel(&job).await?;

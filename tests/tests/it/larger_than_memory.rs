@@ -56,9 +56,9 @@ async fn state_in_s3_that_exceeds_memory_and_disk_outlasts_a_kill_and_an_outage(
         "--file-root",
         "/",
         "-D",
-        "state.backend.redb.memory-per-task=1 mb",
+        "state.backend.disk.memory-per-task=1 mb",
         "-D",
-        "state.backend.redb.cache-size=4 mb",
+        "state.backend.disk.cache-size=4 mb",
     ];
     arguments.extend(stored.iter().map(String::as_str));
     let mut cluster = Processes::start(folder.path(), 1, 2, &arguments).await?;
@@ -116,7 +116,7 @@ async fn timers_beyond_their_memory_fire_once_and_hashmap_warns_before_it_fails(
 
     let job = cluster.run(&bundle, Run { args: vec!["--query", "timers"], ..Run::default() }).await?;
     ensure!(cluster.wait_failed(&job).await?.contains("state.timers.memory-per-task"));
-    until_logged(&cluster, &job, "-D state.backend.type=redb").await
+    until_logged(&cluster, &job, "-D state.backend.type=disk").await
 }
 
 /// The values have 300 MB, and an instance may have 256 MiB.

@@ -17,7 +17,7 @@ use millrace_types::JobId;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
-use crate::job::run_settings::DECLARATION;
+use crate::job::run_settings::{DECLARATION, portable_options};
 
 /// Maximum number of a tenant's declarations, including those of jobs that have ended.
 const DECLARATIONS_MAX: usize = 1_000;
@@ -98,7 +98,8 @@ impl TenantDispatcher {
     pub async fn preview(&self, owner: &str, name: &str, to: Option<&Version>) -> Result<Plan, DispatcherError> {
         let name = DeclaredName::new(owner, name)?;
         let (_, declaration) = self.read_declaration(&name).await?;
-        self.checked_plan(&name, &declaration, to).await
+        let to = to.cloned().map(portable);
+        self.checked_plan(&name, &declaration, to.as_ref()).await
     }
 
     /// Accepts a version, or stops the job. Returns the id of the change; `None` if nothing has to change. The leader
@@ -110,6 +111,7 @@ impl TenantDispatcher {
         to: Option<Version>,
     ) -> Result<Option<JobId>, DispatcherError> {
         let name = DeclaredName::new(owner, name)?;
+        let to = to.map(portable);
         let mut tries = 1;
         loop {
             match self.accept(&name, to.clone()).await {
@@ -165,4 +167,10 @@ impl TenantDispatcher {
         tracing::info!(tenant = %self.tenant, %name, change = %id, "a change of a declared job was accepted");
         Ok(Some(id))
     }
+}
+
+/// Returns a version as it is stored and compared. So a file that comes to say `disk` for `redb` restarts no job.
+fn portable(mut version: Version) -> Version {
+    version.options = portable_options(version.options);
+    version
 }

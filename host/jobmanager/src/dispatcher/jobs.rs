@@ -25,7 +25,7 @@ use crate::error::DispatcherError;
 use crate::job::archive;
 use crate::job::job_spec::{JobInputs, job_spec};
 use crate::job::results::{ResultRows, ResultsError, collects};
-use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max};
+use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max, portable_options};
 use crate::job::views::{note_earlier, view_of_record};
 use crate::job_master::inbox::MasterInput;
 use crate::planning::planner::Plan;
@@ -129,7 +129,7 @@ impl TenantDispatcher {
             bundle: id.clone(),
             args: request.args,
             default_parallelism: parallelism,
-            settings: request.options,
+            settings: portable_options(request.options),
             graph_digest: plan.graph_digest,
             stream_graph: Bytes::from(postcard::to_stdvec(&plan.stream_graph).map_err(encode)?),
             job_graph: Bytes::from(postcard::to_stdvec(&plan.job_graph).map_err(encode)?),

@@ -60,7 +60,7 @@ pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (CHECKPOINT_DIR, "where the job's checkpoints are written, within file.roots"),
     (SAVEPOINT_DIR, "where the job's savepoints are written, within file.roots"),
     (INLINE_MAX, "state up to this size is stored inline in the checkpoint's metadata"),
-    (STATE_BACKEND, "backend of keyed state: hashmap (memory), or redb, rocksdb or forst (disk)"),
+    (STATE_BACKEND, "backend of keyed state: hashmap (in memory) or disk; redb, rocksdb and forst also mean disk"),
     (LOCAL_BACKUP, "whether TaskManagers keep local copies of checkpointed state"),
     (FROM_LOCAL, "whether restarted tasks restore their state from local copies"),
     (RECOVERY_PATH, "savepoint or retained checkpoint to restore from"),
@@ -430,11 +430,25 @@ fn flag(value: &str) -> Result<bool, String> {
     value.trim().to_ascii_lowercase().parse().map_err(|_| "write true or false".to_owned())
 }
 
+/// Returns an option's value as it is stored or given to another process. During a rolling upgrade that process may be
+/// of release 0.3, which refuses the backend `disk` and knows it as `redb`.
+pub fn portable_value<'a>(key: &str, value: &'a str) -> &'a str {
+    if key == STATE_BACKEND && value.trim().eq_ignore_ascii_case("disk") { "redb" } else { value }
+}
+
+/// Returns the options of a run as they are stored: see [`portable_value`].
+pub(crate) fn portable_options(mut options: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    if let Some(value) = options.get_mut(STATE_BACKEND) {
+        *value = portable_value(STATE_BACKEND, value).to_owned();
+    }
+    options
+}
+
 pub fn state_backend(value: &str) -> Result<StateBackendKind, String> {
     match value.trim().to_ascii_lowercase().as_str() {
         "hashmap" => Ok(StateBackendKind::Hashmap),
-        "redb" | "rocksdb" | "forst" => Ok(StateBackendKind::Redb),
-        _ => Err("write hashmap for state in memory, or redb, rocksdb or forst for state on disk".to_owned()),
+        "disk" | "redb" | "rocksdb" | "forst" => Ok(StateBackendKind::Disk),
+        _ => Err("write hashmap for state in memory, or disk for state on disk".to_owned()),
     }
 }
 

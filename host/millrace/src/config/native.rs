@@ -3,8 +3,9 @@
 use std::sync::LazyLock;
 
 use anyhow::{Result, anyhow};
-use millrace_jobmanager::{WORKER_OPTIONS, WorkerOption, WorkerOptions};
+use millrace_jobmanager::{WORKER_OPTIONS, WorkerOption, WorkerOptions, portable_value};
 
+use super::renamed::former_name;
 use super::{Configuration, Kind, OptionSpec, environment_name, option, platforms};
 
 pub(crate) const DRIVER: &str = "resourcemanager.driver";
@@ -72,20 +73,24 @@ impl Configuration {
         Ok(options)
     }
 
+    /// Returns the options that are set, in words that a process of the previous release knows too.
+    fn portable(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        self.values.iter().map(|(&key, (value, _))| (former_name(key).unwrap_or(key), portable_value(key, value)))
+    }
+
     /// Returns all options that are set as TOML, except the keys in `without`.
     pub(crate) fn to_toml(&self, without: &[&str]) -> String {
-        let set = self.values.iter().filter(|(key, _)| !without.contains(key));
+        let set = self.portable().filter(|(key, _)| !without.contains(key));
         let table: toml::Table =
-            set.map(|(key, (value, _))| ((*key).to_owned(), toml::Value::String(value.clone()))).collect();
+            set.map(|(key, value)| (key.to_owned(), toml::Value::String(value.to_owned()))).collect();
         table.to_string()
     }
 
     /// Returns the options that are set as environment variables, except secrets and keys that begin as in `without`.
     pub(crate) fn to_public_variables(&self, without: &[&str]) -> Vec<(String, String)> {
         let is_secret = |key: &str| super::OPTIONS.iter().any(|spec| spec.key == key && spec.kind == Kind::Secret);
-        let set =
-            self.values.iter().filter(|(key, _)| !is_secret(key) && !without.iter().any(|it| key.starts_with(it)));
-        set.map(|(key, (value, _))| (environment_name(key), value.clone())).collect()
+        let set = self.portable().filter(|(key, _)| !is_secret(key) && !without.iter().any(|it| key.starts_with(it)));
+        set.map(|(key, value)| (environment_name(key), value.to_owned())).collect()
     }
 }
 

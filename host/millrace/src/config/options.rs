@@ -252,7 +252,7 @@ const STATE_OPTIONS: &[OptionSpec] = &[
         STATE_BACKEND,
         Kind::Backend,
         "hashmap",
-        "backend of keyed state: hashmap (memory), or redb, rocksdb or forst (disk)",
+        "backend of keyed state: hashmap (in memory) or disk; redb, rocksdb and forst also mean disk",
     ),
 ];
 

@@ -48,7 +48,7 @@ async fn follows_the_model(hosted: &mut Hosted, bundle: &Path, seed: u64) -> Res
         ("execution.failed-records.stream", "failed"),
         // With the short time, tasks become careful again and again.
         ("execution.failed-records.careful-time", ["1 ms", "5 min", "always"][seed as usize % 3]),
-        ("state.backend.type", ["hashmap", "redb"][seed as usize / 2 % 2]),
+        ("state.backend.type", ["hashmap", "disk"][seed as usize / 2 % 2]),
     ];
     let job = user.run(bundle, Run { options, parallelism: 1 + seed as u32 % 2, ..Run::default() }).await?;
     let mut faults: Vec<_> = PLACES.iter().flat_map(|place| WAYS.map(|way| format!("{place}!{way}"))).collect();

@@ -64,7 +64,7 @@ pub(crate) async fn memory(hosted: &Hosted) -> Result<()> {
 
 pub(crate) async fn state_bytes(hosted: &Hosted) -> Result<()> {
     let user = hosted.limited("state", json!({ "state-bytes": 2 * MIB })).await?;
-    for backend in ["hashmap", "redb"] {
+    for backend in ["hashmap", "disk"] {
         for fault in ["floods-the-state", "floods-the-timers"] {
             let options = vec![("state.backend.type", backend)];
             fails_for(&user, Run { options, ..faulty(fault) }, "state-bytes").await?;

@@ -37,7 +37,7 @@ fn a_run_states_its_checkpoints_over_the_clusters() {
     let options = [
         ("execution.checkpointing.timeout", "7 s"),
         (INLINE_MAX, "1 kb"),
-        (STATE_BACKEND, "redb"),
+        (STATE_BACKEND, "disk"),
         (RECOVERY_PATH, "/s"),
         (RECOVERY_CLAIM, "claim"),
     ];
@@ -46,7 +46,7 @@ fn a_run_states_its_checkpoints_over_the_clusters() {
     let checkpoints = settings.checkpoint_options(&cluster).unwrap();
     assert_eq!((checkpoints.interval_ms, checkpoints.timeout_ms), (Some(60_000), 7_000));
     let tasks = settings.task_settings(&cluster, &checkpoints, &StorageLocation::Local("/c/j".into()));
-    assert_eq!(tasks.state_backend, StateBackendKind::Redb);
+    assert_eq!(tasks.state_backend, StateBackendKind::Disk);
     let expected = CheckpointSettings {
         folder: "/c/j".to_owned(),
         inline_bytes_max: 1024,
@@ -110,4 +110,14 @@ fn a_run_states_its_restart_strategy_over_the_clusters() {
         ("restart-strategy.exponential-delay.initial-backoff", "5 min"),
     ];
     assert!(strategy(&contradiction).is_err_and(|error| error.contains("max-backoff")));
+}
+
+#[test]
+fn the_disk_backend_is_stored_under_the_name_that_earlier_releases_know() {
+    for (stated, stored) in [("disk", "redb"), (" Disk", "redb"), ("redb", "redb"), ("rocksdb", "rocksdb")] {
+        let options = [(STATE_BACKEND, stated), (NAME, "disk")].map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let options = portable_options(options.into());
+        assert_eq!((options[STATE_BACKEND].as_str(), options[NAME].as_str()), (stored, "disk"));
+        assert_eq!([stated, stored].map(state_backend), [Ok(StateBackendKind::Disk), Ok(StateBackendKind::Disk)]);
+    }
 }

@@ -100,7 +100,7 @@ impl Opener<'_> {
         let key_groups = KeyGroupRange::of_subtask(subtask, vertex.parallelism, vertex.max_parallelism);
         let options = BackendOptions { key_groups, max_parallelism: vertex.max_parallelism, limits };
         let uids = names.iter().map(|(node, (uid, _))| (*node, uid.clone())).collect();
-        let disk = (settings.state_backend == StateBackendKind::Redb).then(|| Arc::clone(self.disk));
+        let disk = (settings.state_backend == StateBackendKind::Disk).then(|| Arc::clone(self.disk));
         let mut state = GuestState::new(options, &self.environment.timer_limits, uids, disk);
         state.backend.set_tracking(settings.checkpoints.periodic);
         state.timers.set_tracking(settings.checkpoints.periodic);

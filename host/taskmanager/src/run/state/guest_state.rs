@@ -97,7 +97,7 @@ impl GuestState {
         self.room = None;
         let warning = format!(
             "the task's {what} taken half of the {} at which the job fails: take a savepoint and run the job with \
-             -D state.backend.type=redb, which keeps state and timers on disk, or raise {option}",
+             -D state.backend.type=disk, which keeps state and timers on disk, or raise {option}",
             format_bytes(bytes)
         );
         Some(if self.disk.is_some() { Overflow::Spill } else { Overflow::Warn(warning) })
