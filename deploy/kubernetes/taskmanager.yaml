@@ -97,7 +97,7 @@ spec:
             timeoutSeconds: 5
             # The port is closed between losing a registration and registering again.
             failureThreshold: 30
-          image: "millrace:0.1.0"
+          image: "millrace:0.4.0"
           imagePullPolicy: IfNotPresent
           resources:
             limits:

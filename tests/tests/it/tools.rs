@@ -122,6 +122,12 @@ fn info_shows_the_plan_without_a_cluster() -> Result<()> {
 }
 
 #[test]
+fn the_binary_names_the_version_of_the_release() -> Result<()> {
+    assert_eq!(succeeds(Path::new("."), &["--version"])?.trim(), concat!("millrace ", env!("CARGO_PKG_VERSION")));
+    Ok(())
+}
+
+#[test]
 fn texts_of_several_lines_are_printed_as_such() -> Result<()> {
     let folder = tempfile::tempdir()?;
     for (command, line) in [("connectors", "## The source `file`"), ("config", "rest.address = \"127.0.0.1\"")] {

@@ -40,7 +40,7 @@ export function Header({ current }: { current: string }) {
   );
 }
 
-/** Returns Millrace's version. The server sends it as `flink-revision`: "millrace 0.1.0". */
+/** Returns Millrace's version. The server sends it as `flink-revision`: "millrace 0.4.0". */
 function versionOf(config: ClusterConfig | undefined): string {
   return /^millrace (\S+)$/.exec(config?.["flink-revision"] ?? "")?.[1] ?? "";
 }
