@@ -2,6 +2,7 @@
 //! their savepoints and from a killed cluster, and every row exists exactly once.
 
 use std::fs::{self, File};
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -10,9 +11,11 @@ use millrace_tests::expected::{Expected, committed_rows};
 use millrace_tests::jobs::{Jobs, Run};
 use millrace_tests::process::Process;
 use millrace_tests::project::Project;
+use millrace_tests::user::User;
 use millrace_tests::{repository, rows, wait};
 use reqwest::Method;
 use rustix::fs::{FlockOperation, flock};
+use serde_json::json;
 
 /// Folder in which the releases ran: the output paths of their jobs contain it.
 const PLACE: &str = "/tmp/millrace-released";
@@ -25,12 +28,23 @@ struct Release {
     queries: [(&'static str, u64); 2],
     /// Whether it left a tenant, and savepoints of the programs in `tests/released/programs`.
     has_tenant_and_programs: bool,
+    /// Whether it left a savepoint of `app.sql`, a stream, a file and a secret.
+    has_sql_and_hosted_data: bool,
 }
 
-const RELEASES: [Release; 2] = [
-    Release { name: "23854bc", queries: [("q5", 2_000_000), ("q7", 6_000_000)], has_tenant_and_programs: false },
-    Release { name: "96b15036", queries: [("q5", 6_000_000), ("q7", 6_000_000)], has_tenant_and_programs: true },
-];
+const RELEASE_0_1: Release = Release {
+    name: "23854bc",
+    queries: [("q5", 2_000_000), ("q7", 6_000_000)],
+    has_tenant_and_programs: false,
+    has_sql_and_hosted_data: false,
+};
+const RELEASE_0_2: Release = Release {
+    name: "96b15036",
+    queries: [("q5", 6_000_000), ("q7", 6_000_000)],
+    has_tenant_and_programs: true,
+    has_sql_and_hosted_data: false,
+};
+const RELEASE_0_3: Release = Release { name: "f6bced36", has_sql_and_hosted_data: true, ..RELEASE_0_2 };
 
 const EVENTS_PER_SECOND: u64 = 10_000;
 
@@ -58,7 +72,10 @@ fn all_are_tallied(output: &str, count: u64) -> Result<()> {
 struct Later {
     jobs: Jobs,
     release: PathBuf,
+    /// The origin of a webhook that may be set.
+    origin: String,
     _process: Process,
+    _receiver: TcpListener,
 }
 
 impl Later {
@@ -71,9 +88,15 @@ impl Later {
         unpack(release, &[])?;
         let data = format!("{PLACE}/cluster");
         let arguments = ["standalone", "--slots", "4", "--listen", "127.0.0.1:0", "--data-dir", &data];
-        let process = Process::start(place, "later", &arguments.map(str::to_owned))?;
+        let receiver = TcpListener::bind("127.0.0.1:0")?;
+        let origin = format!("http://{}", receiver.local_addr()?);
+        // The key with which the releases have stored secrets.
+        let key = format!("security.secrets.key={}", "7".repeat(64));
+        let mut arguments = arguments.map(str::to_owned).to_vec();
+        arguments.extend(["--http-origin", &origin, "-D", &key].map(str::to_owned));
+        let process = Process::start(place, "later", &arguments)?;
         let jobs = Jobs::at(&process.announced("http://")?)?;
-        Ok(Self { jobs, release: release.to_owned(), _process: process })
+        Ok(Self { jobs, release: release.to_owned(), origin, _process: process, _receiver: receiver })
     }
 
     async fn runs(&self, bundle: &str, run: Run<'_>) -> Result<()> {
@@ -96,6 +119,7 @@ impl Later {
         let numbers = TALLIED.to_string();
         let output = format!("{PLACE}/out/tally");
         let from = savepoint("tally")?;
+        // The name that the users of these releases have in their scripts.
         let options = vec![("state.backend.type", "redb")];
         let args = vec!["--rows", &numbers, "--output", &output];
         self.runs("tally", Run { args, options, from: Some(&from), ..Run::default() }).await?;
@@ -120,11 +144,12 @@ impl Later {
         Ok(())
     }
 
-    /// Restores the savepoints of the programs with their old bundles, and with bundles of the current SDKs. The old
-    /// bundle of Python is too large for the repository.
+    /// Restores the savepoints of the programs with their old bundles, and with bundles of the current SDKs. Old
+    /// bundles above 1 MB are not in the repository: those of Python, and from 0.3 on those of JavaScript.
     async fn resumes_programs(&self) -> Result<()> {
         let folder = tempfile::tempdir()?;
         let mut bundles = vec![("js", self.release.join("js.mrb"))];
+        bundles.retain(|(_, bundle)| bundle.exists());
         for (language, source) in PROGRAMS {
             let project = Project::new(folder.path(), language, language)?;
             fs::copy(repository::root().join("tests/released/programs").join(source), project.folder.join(source))?;
@@ -141,6 +166,34 @@ impl Later {
             all_are_tallied(&output, TALLIED)?;
         }
         Ok(())
+    }
+
+    /// Restores the savepoint of a query with each kind of state, with a bundle of the current SQL runtime.
+    async fn resumes_sql(&self) -> Result<()> {
+        let (folder, programs) = (tempfile::tempdir()?, repository::root().join("tests/released/programs"));
+        let project = Project::new(folder.path(), "sql", "app")?;
+        fs::copy(programs.join("app.sql"), project.folder.join("query.sql"))?;
+        let (output, from) = (format!("{PLACE}/out/sql"), savepoint("sql")?);
+        let run = Run { args: vec!["--output", &output], from: Some(&from), ..Run::default() };
+        let job = self.jobs.run(&project.build()?, run).await?;
+        self.jobs.wait_finished(&job).await?;
+        let expected = fs::read_to_string(self.release.join("sql.rows"))?;
+        let mut expected: Vec<&str> = expected.lines().collect();
+        expected.sort_unstable();
+        let found = rows::sorted_output(&programs.join("final.py"), &[Path::new(&output)])?;
+        ensure!(found == expected, "the query gave other rows");
+        Ok(())
+    }
+
+    async fn has_the_stream_the_file_and_the_secret(&self) -> Result<()> {
+        let user = User::new(&self.jobs.address(), "unused")?;
+        let numbers: Vec<String> = (1..=1_000).map(|number: u32| number.to_string()).collect();
+        ensure!(user.get("/files/in/numbers.txt").await?.lines()? == numbers, "the file has other lines");
+        // The records expire a week after the release wrote them, but their numbers are never used again.
+        ensure!(user.stream("numbers").await?.context("the stream is gone")?.next == 1_000);
+        // Setting a webhook decrypts its secret.
+        let webhook = json!({ "url": self.origin, "secret": "password" });
+        user.json(Method::PUT, "/alerts/webhook", webhook).await?.ok().map(drop)
     }
 
     async fn runs_bundles(&self) -> Result<()> {
@@ -176,24 +229,48 @@ fn savepoint(name: &str) -> Result<String> {
     Ok(entry.path().to_string_lossy().into_owned())
 }
 
-#[tokio::test]
-async fn what_a_release_left_goes_on() -> Result<()> {
-    // All test runs on this machine share the folder.
+async fn goes_on(release: Release) -> Result<()> {
+    // All tests on this machine share the folder.
     let lock = File::create(format!("{PLACE}.lock"))?;
     flock(&lock, FlockOperation::LockExclusive)?;
-    let folder = repository::root().join("tests/released");
-    let disks = fs::read_dir(&folder)?.flatten().filter(|entry| entry.path().join("disk.tar.gz").exists());
-    ensure!(disks.count() == RELEASES.len(), "RELEASES has to list each release in {}", folder.display());
-    for Release { name, queries, has_tenant_and_programs } in RELEASES {
-        let later = Later::start(&folder.join(name)).context(name)?;
-        later.ends_what_was_killed().await.context(name)?;
-        later.resumes_from_savepoints(queries).await.context(name)?;
-        later.runs_bundles().await.context(name)?;
-        if has_tenant_and_programs {
-            later.knows_the_tenant().await.context(name)?;
-            later.resumes_programs().await.context(name)?;
-        }
+    let later = Later::start(&repository::root().join("tests/released").join(release.name))?;
+    later.ends_what_was_killed().await?;
+    later.resumes_from_savepoints(release.queries).await?;
+    later.runs_bundles().await?;
+    if release.has_tenant_and_programs {
+        later.knows_the_tenant().await?;
+        later.resumes_programs().await?;
     }
-    fs::remove_dir_all(PLACE)?;
+    if release.has_sql_and_hosted_data {
+        later.resumes_sql().await?;
+        later.has_the_stream_the_file_and_the_secret().await?;
+    }
+    drop(later);
+    Ok(fs::remove_dir_all(PLACE)?)
+}
+
+#[tokio::test]
+async fn what_release_0_1_left_goes_on() -> Result<()> {
+    goes_on(RELEASE_0_1).await
+}
+
+#[tokio::test]
+async fn what_release_0_2_left_goes_on() -> Result<()> {
+    goes_on(RELEASE_0_2).await
+}
+
+#[tokio::test]
+async fn what_release_0_3_left_goes_on() -> Result<()> {
+    goes_on(RELEASE_0_3).await
+}
+
+#[test]
+fn each_release_has_a_test() -> Result<()> {
+    let tested = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3].map(|release| release.name);
+    for entry in fs::read_dir(repository::root().join("tests/released"))? {
+        let folder = entry?.path();
+        let is_tested = tested.iter().any(|name| folder.ends_with(name));
+        ensure!(is_tested || !folder.join("disk.tar.gz").exists(), "{} needs a test", folder.display());
+    }
     Ok(())
 }
