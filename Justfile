@@ -148,8 +148,7 @@ _lint-wasm:
         exit
     fi
     lint() { cargo clippy --quiet --locked --target wasm32-unknown-unknown "$@" -- --deny warnings; }
-    lint --target-dir target/core --package millrace --package millrace-core
-    lint --target-dir target/core --package millrace-services --features component
+    lint --target-dir target/core --package millrace-modules --examples --features wasm
     lint --manifest-path sdk/sql/Cargo.toml --package millrace-sql
     cd guest-examples && lint --workspace
 

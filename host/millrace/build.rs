@@ -1,6 +1,5 @@
 //! Makes cargo embed the SDKs again when a file is added, because the embedding macro detects only changed files. Also
-//! compiles `sdk/core` and `sdk/services`, which are composed with applications in languages other than Rust,
-//! `sdk/connectors` and `sdk/sql`.
+//! compiles the Wasm modules that the binary embeds: `sdk/modules` and `sdk/sql`.
 
 #[path = "src/commands/toolchain.rs"]
 mod toolchain;
@@ -27,17 +26,35 @@ const PROFILE: [(&str, &str); 4] = [
     ("CARGO_PROFILE_RELEASE_STRIP", "debuginfo"),
 ];
 
-/// The folders of `sdk` that are compiled, with their arguments for cargo.
-const MODULES: [(&str, &[&str]); 4] = [
-    ("connectors", &[]),
-    ("core", &[]),
-    ("services", &["--features", "component"]),
-    ("sql", &["--package", "millrace-sql"]),
+/// A project in `sdk` that one run of cargo compiles.
+struct Project {
+    folder: &'static str,
+    arguments: &'static [&'static str],
+    /// The name of each module in the binary, and its file among cargo's output.
+    modules: &'static [(&'static str, &'static str)],
+}
+
+const PROJECTS: [Project; 2] = [
+    Project {
+        folder: "modules",
+        arguments: &["build", "--examples", "--features", "wasm"],
+        modules: &[
+            ("connectors.wasm", "examples/connectors_module.wasm"),
+            ("core.wasm", "examples/core_module.wasm"),
+            ("services.wasm", "examples/services_module.wasm"),
+        ],
+    },
+    // The crate type is set here, because cargo skips link-time optimisation for a crate that is also an ordinary library.
+    Project {
+        folder: "sql",
+        arguments: &["rustc", "--package", "millrace-sql", "--lib", "--crate-type", "cdylib"],
+        modules: &[("sql.wasm", "millrace_sql.wasm")],
+    },
 ];
 
 fn main() -> Result<()> {
     // Watch only parts of the SDKs whose tools write to other folders in them.
-    let whole = ["c", "connectors", "core", "go", "javascript", "rust", "rust-macros", "services", "wit"];
+    let whole = ["c", "connectors", "core", "go", "javascript", "modules", "rust", "rust-macros", "services", "wit"];
     for part in
         whole.into_iter().chain(["java/src", "python/millrace", "python/runtime", "python/build", "python/wheels"])
     {
@@ -51,23 +68,26 @@ fn main() -> Result<()> {
     }
     let folder = PathBuf::from(std::env::var("OUT_DIR").context("cargo names no folder")?);
     println!("cargo::rerun-if-env-changed={WITHOUT_CORE}");
-    for (name, arguments) in MODULES {
-        let module = folder.join(format!("{name}.wasm"));
-        match std::env::var_os(WITHOUT_CORE).is_none().then(|| build(name, arguments)).transpose() {
-            Ok(None) => std::fs::write(&module, [])?,
-            Ok(Some(built)) => drop(std::fs::copy(built, &module)?),
-            // Everything else works without the core, and `millrace build` reports that it is missing.
-            Err(error) => {
-                println!("cargo::warning=this binary lacks sdk/{name}: {error:#}");
-                std::fs::write(&module, [])?;
+    for project in PROJECTS {
+        let built = std::env::var_os(WITHOUT_CORE).is_none().then(|| build(&project)).transpose();
+        // Everything else works without these modules, and what needs one reports that it is missing.
+        let built = built.unwrap_or_else(|error| {
+            println!("cargo::warning=this binary lacks sdk/{}: {error:#}", project.folder);
+            None
+        });
+        for (name, file) in project.modules {
+            match &built {
+                Some(output) => drop(std::fs::copy(output.join(file), folder.join(name))?),
+                None => std::fs::write(folder.join(name), [])?,
             }
         }
     }
     Ok(())
 }
 
-fn build(name: &str, arguments: &[&str]) -> Result<PathBuf> {
-    let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../sdk").join(name);
+/// Returns the folder of cargo's output.
+fn build(Project { folder, arguments, .. }: &Project) -> Result<PathBuf> {
+    let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../sdk").join(folder);
     let workspace = Workspace::of(&project)?;
     let toolchain = Toolchain::find(&workspace)?;
     // The outer cargo has locked its target folder, so the core needs its own. All profiles of this binary share it.
@@ -76,15 +96,12 @@ fn build(name: &str, arguments: &[&str]) -> Result<PathBuf> {
     for name in INHERITED {
         command.env_remove(name);
     }
-    command.current_dir(&project).args(["rustc", "--release", "--locked", "--lib"]).args(arguments);
-    // The crate type is set here, because cargo skips link-time optimisation for a crate that is also an ordinary library.
-    command.args(["--crate-type", "cdylib"]);
+    command.current_dir(&project).args(*arguments).args(["--release", "--locked"]);
     command.args(&toolchain.arguments).envs(PROFILE).env("CARGO_TARGET_DIR", &target);
     command.envs(toolchain.environment.iter().map(|(name, value)| (name, value)));
     let output = command.output().context("cannot run cargo")?;
     if !output.status.success() {
         bail!("{}", String::from_utf8_lossy(&output.stderr).trim_end());
     }
-    let library = if name == "connectors" { "included_connectors" } else { name };
-    Ok(target.join(TARGET).join(format!("release/millrace_{library}.wasm")))
+    Ok(target.join(TARGET).join("release"))
 }

@@ -1,4 +1,4 @@
-// Sends requests through the services (sdk/services/src/http.rs).
+// Sends requests through the services (sdk/modules/src/services/http.rs).
 
 package millracehttp
 

@@ -1,14 +1,16 @@
 //! The services as a Wasm component, which exports `millrace:functions/services`.
 #![expect(unsafe_code, reason = "calls of the component ABI")]
 
+mod http;
+mod platform;
+
 use std::cell::RefCell;
 
 use millrace::glue::bindings::millrace::app::host;
 use millrace::glue::bindings::millrace::connector::outside;
 use millrace::{Error, Result};
-
-use crate::connections::Connections;
-use crate::{platform, states};
+use millrace_services::connections::Connections;
+use millrace_services::states;
 
 struct Host;
 
