@@ -2,15 +2,17 @@
 # `scripts/setup --tests` installs everything.
 
 set shell := ["bash", "-euo", "pipefail", "-c"]
+set positional-arguments
 
 millrace := "target/release/millrace"
-rust_examples := "wordcount flights faulty nexmark poison tally wordcount-js"
-other_examples := "flights-c flights-go flights-java flights-py flights-ts polyglot redis-sink-py"
+# The slowest come first.
+examples := "flights-java polyglot flights-py flights-go flights-ts flights-c redis-sink-py wordcount-js nexmark poison flights tally faulty wordcount"
 
-test_threads := shell("echo $(($1 * 3 / 2))", num_cpus())
-
-# Clippy lints our crates while it compiles them, so that lints and tests share one build.
+# Clippy lints our crates while it compiles them, so that the demo, the lints and the tests share one build.
 linted := "RUSTC_WORKSPACE_WRAPPER=clippy-driver"
+
+# Most tests wait for processes much of the time.
+export NEXTEST_TEST_THREADS := env("NEXTEST_TEST_THREADS", shell("echo $(($1 * 2))", num_cpus()))
 
 # Selecting the binary's package gives dependencies the same features as in `just build`, so they are not compiled again.
 beside_binary := "--release --locked --package millrace-cli"
@@ -19,7 +21,7 @@ beside_binary := "--release --locked --package millrace-cli"
 harness := "MILLRACE_HARNESS='" + justfile_directory() + "/target/debug/millrace test-harness' " + compile_once
 
 # Tests of built components share compiled code with the other tests.
-compile_once := "MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER='" + justfile_directory() + "/tests/compile-once'"
+compile_once := "MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER='" + justfile_directory() + "/tests/support/compile-once'"
 
 # Compilers that `scripts/setup --tests` installs as Python packages.
 packages := 'packages=$(scripts/python --packages); PYTHONPATH=$packages PATH=$packages/bin:$PATH'
@@ -39,105 +41,133 @@ build:
     cargo build --release --locked --package millrace-cli
 
 # Start a cluster, upload an application through REST, run it on real text and show the result. Uses an unoptimised build.
-demo:
-    MILLRACE_WITHOUT_CORE=1 cargo build --locked --package millrace-cli --no-default-features
-    target/debug/millrace build guest-examples/wordcount --output target/bundles
+demo: (_demo "" "wordcount")
     scripts/demo
 
 # Start a Kafka broker with real text and a cluster, and count words from topic to topic until Ctrl-C.
-demo-kafka:
-    scripts/setup --kafka
-    MILLRACE_WITHOUT_CORE=1 cargo build --locked --package millrace-cli --no-default-features --features kafka
-    target/debug/millrace build guest-examples/wordcount --output target/bundles
+demo-kafka: (_setup "--kafka") (_demo "millrace-cli/kafka" "wordcount")
     scripts/demo-kafka
 
 # Start PostgreSQL, a cluster and a job that sums up one table in another, and open psql.
-demo-postgres *ARGS:
-    scripts/setup --postgres
-    MILLRACE_WITHOUT_CORE=1 cargo build --locked --package millrace-cli --no-default-features --features postgres
-    target/debug/millrace build guest-examples/orders --output target/bundles
-    scripts/demo-postgres {{ARGS}}
+demo-postgres *ARGS: (_setup "--postgres") (_demo "millrace-cli/postgres" "orders")
+    scripts/demo-postgres "$@"
+
+_setup FLAG:
+    scripts/setup {{FLAG}}
+
+# With `--workspace`, dependencies get the features that they have in tests.
+_demo FEATURES EXAMPLE:
+    MILLRACE_WITHOUT_CORE=1 {{linted}} cargo build --locked --workspace --bin millrace --no-default-features --features '{{FEATURES}}'
+    target/debug/millrace build guest-examples/{{EXAMPLE}} --output target/bundles
 
 # Run a cluster with its REST API in this terminal until Ctrl-C.
 up *ARGS: build
     {{millrace}} standalone --data-dir target/standalone {{ARGS}}
 
-# Build the example applications into target/bundles.
-guests: build (_bundles millrace rust_examples + " " + other_examples)
+# Build the example applications into target/bundles with the optimised binary.
+guests: build (_bundles millrace)
 
-# Compile and lint everything that the tests need.
+# Compile everything that the tests need.
 compile:
-    @scripts/steps _compile
+    {{linted}} cargo build --locked --workspace --all-targets
 
-# Run all tests, with real servers. Most of them wait for processes much of the time, so two lanes run side by side.
-test: compile
-    @scripts/steps _bundles-of-rust _bundles-of-others
-    @scripts/steps test-rust test-examples,test-sql,test-sdks,test-dashboard
+# Build the example applications into target/bundles.
+bundles: compile (_bundles "target/debug/millrace")
+
+_bundles BINARY:
+    printf '%s\n' {{examples}} | { {{packages}} xargs --max-procs={{num_cpus()}} -I% {{BINARY}} build guest-examples/% --output target/bundles; }
+
+# Run all tests, with real servers, or those that nextest's arguments select: `just test kafka::`.
+test *ARGS: bundles
+    @just retest "$@"
+
+# Like `test`, with the bundles as they are.
+retest *ARGS: compile
+    {{linted}} cargo nextest run --locked --workspace "$@"
+
+# Lint and test what the changes since a commit can affect, uncommitted ones too.
+check SINCE="HEAD~":
+    @scripts/check "$1"
 
 # Check formatting, lints, types, dependencies and the API's documentation.
-verify: compile
-    @scripts/steps _lint-rust,_lint-wasm,_fuzz-targets _lint-others,_lint-peers,_dependencies _rustdoc
+verify: compile _lints
+
+[parallel]
+_lints: _lint-rust _lint-wasm _lint-peers _lint-javascript _lint-python _lint-go _lint-java _lint-chart _dependencies
 
 # Run the long suites, or the named ones. `just acceptance --help` lists them.
 acceptance *SUITES:
-    @scripts/acceptance {{SUITES}}
+    @scripts/acceptance "$@"
 
-# Run the tests of the Rust workspace, or those whose names contain FILTER. `just test` builds the bundles that they need.
-test-rust *FILTER:
-    {{linted}} cargo test --locked --workspace --no-fail-fast -- --test-threads={{test_threads}} {{FILTER}}
+# The recipes of this group are tests of `just test`: see tests/e2e/suites.rs.
 
-# Run the examples' own tests.
-test-examples:
+# Run the tests of the Rust examples, and the examples in the API's documentation.
+[group("suites")]
+test-rust-examples:
     cd guest-examples && {{linted}} cargo test --locked --workspace
-    node --test guest-examples/wordcount-js/test/*.test.js
-    {{harness}} npm --prefix guest-examples/flights-ts test --silent
-    {{harness}} make --silent --directory guest-examples/flights-c test
-    cd guest-examples/flights-go && {{harness}} go test
-    cd guest-examples/flights-java && {{harness}} mvn --batch-mode --quiet test
-    cd guest-examples/flights-py && {{harness}} PYTHONPATH=../../sdk/python python3 -m unittest --quiet
+    {{linted}} cargo test --quiet --locked --workspace --doc
 
 # Run the tests of SQL's planner, operators and functions.
+[group("suites")]
 test-sql *FILTER:
-    cd sdk/sql && {{linted}} cargo test --locked --workspace --no-fail-fast -- {{FILTER}}
-    cd sdk/sql && {{linted}} cargo build --locked --workspace --all-targets
-    scripts/python tests/sql/compare.py
+    cd sdk/sql && {{linted}} cargo test --locked --workspace --no-fail-fast -- "$@"
+    scripts/python tests/oracles/sql/compare.py
 
-# Run the tests of the SDKs for JavaScript, C, Go, Java and Python.
-test-sdks:
-    cd sdk/javascript/test && {{harness}} node --test --test-concurrency=1 *.test.js
+# Run SQL's tables against real servers, and its tutorial.
+[group("suites")]
+test-sql-tables *ARGS:
+    scripts/python -m pytest -q -p no:cacheprovider tests/e2e/sql/tables "$@"
+
+# Run the tests of the C SDK and its example.
+[group("suites")]
+test-c:
     {{packages}} {{harness}} make --silent --directory sdk/c/test
+    {{harness}} make --silent --directory guest-examples/flights-c test
+
+# Run the tests of the Go SDK and its example.
+[group("suites")]
+test-go:
     cd sdk/go && {{harness}} go test -count=1 ./...
+    cd guest-examples/flights-go && {{harness}} go test
+
+# Run the tests of the Java SDK and its example.
+[group("suites")]
+test-java:
     cd sdk/java/test && {{harness}} mvn --batch-mode --quiet test
-    @just _test-python
+    cd guest-examples/flights-java && {{harness}} mvn --batch-mode --quiet test
 
-_test-python *FILES:
-    cd sdk/python && PATH=$(../../scripts/python --packages)/bin:$PATH {{harness}} ../../scripts/python -m pytest -q {{FILES}}
+# Run the tests of the JavaScript SDK and its examples.
+[group("suites")]
+test-javascript:
+    cd sdk/javascript/test && {{harness}} node --test --test-concurrency=1 *.test.js
+    node --test guest-examples/wordcount-js/test/*.test.js
+    {{harness}} npm --prefix guest-examples/flights-ts test --silent
 
-# Run the dashboard's tests, also those in a browser.
+# Run the tests of the Python SDK, or those in FILES, and of its example.
+[group("suites")]
+test-python *FILES:
+    cd sdk/python && PATH=$(../../scripts/python --packages)/bin:$PATH {{harness}} ../../scripts/python -m pytest -q "$@"
+    cd guest-examples/flights-py && {{harness}} PYTHONPATH=../../sdk/python python3 -m unittest --quiet
+
+# Run the tests of the dashboard's pure functions.
+[group("suites")]
 test-dashboard:
     npm --prefix web-ui test --silent
-    node --test --test-concurrency=1 web-ui/e2e/*.test.js
 
-_compile:
-    {{linted}} cargo build --locked --workspace --all-targets
-
-_bundles-of-rust: (_bundles "target/debug/millrace" rust_examples)
-
-_bundles-of-others: (_bundles "target/debug/millrace" other_examples)
-
-_bundles BINARY EXAMPLES:
-    for example in {{EXAMPLES}}; do {{packages}} {{BINARY}} build "guest-examples/$example" --output target/bundles; done
+# Run a file of web-ui/e2e in a browser.
+[group("suites")]
+test-browser NAME:
+    node --test web-ui/e2e/{{NAME}}.test.js
 
 # Cargo replays the warnings of crates that are already compiled.
 _lint-rust:
     ! {{linted}} cargo build --locked --workspace --all-targets 2>&1 | grep --after-context=8 '^warning'
     cargo fmt --check
-    cd guest-examples && cargo fmt --check
-    cd guest-examples && {{linted}} cargo test --quiet --locked --workspace --no-run
-    cd guest-examples && ! {{linted}} cargo test --locked --workspace --no-run 2>&1 | grep --after-context=8 '^warning'
-    cd sdk/sql && cargo fmt --check
-    cd sdk/sql && {{linted}} cargo test --quiet --locked --workspace --no-run
-    cd sdk/sql && ! {{linted}} cargo test --locked --workspace --no-run 2>&1 | grep --after-context=8 '^warning'
+    for workspace in guest-examples sdk/sql; do ( \
+        cd $workspace && cargo fmt --check && {{linted}} cargo test --quiet --locked --workspace --no-run && \
+        ! {{linted}} cargo test --locked --workspace --no-run 2>&1 | grep --after-context=8 '^warning' \
+    ); done
+    RUSTDOC="$PWD/scripts/rustdoc-pages" {{linted}} cargo test --quiet --no-fail-fast --locked --workspace --doc
 
 # The code that only Wasm compiles.
 _lint-wasm:
@@ -152,32 +182,34 @@ _lint-wasm:
     lint --manifest-path sdk/sql/Cargo.toml --package millrace-sql
     cd guest-examples && lint --workspace
 
-_rustdoc:
-    RUSTDOC="$PWD/scripts/rustdoc-pages" {{linted}} cargo test --quiet --no-fail-fast --locked --workspace --doc
+_lint-peers:
+    cd tests/oracles/smith && cargo fmt --check
+    cd tests/bench/peers/rust && cargo fmt --check
+    cargo clippy --quiet --locked --manifest-path tests/bench/peers/rust/Cargo.toml --target-dir target/peers -- --deny warnings
 
-# Selects the same packages as `_compile`, so that no dependency is compiled again.
-_fuzz-targets:
-    {{linted}} cargo build --quiet --locked --workspace --all-targets --features millrace-fuzz/targets
-
-_lint-others:
+_lint-javascript:
     npm --prefix web-ui run check --silent
     web-ui/node_modules/.bin/oxlint --deny-warnings --ignore-pattern "**/assemblyscript" web-ui sdk/javascript guest-examples tests
     web-ui/node_modules/.bin/tsc --project sdk/javascript
-    scripts/python -m ruff check -q . scripts/steps scripts/docs && scripts/python -m ruff format -q --check . scripts/steps scripts/docs
-    cd sdk/python && ../../scripts/python -m mypy && ../../scripts/python -m mypy --strict ../../tests/bench/languages/measure.py ../../tests/bench/languages/skipping.py ../../scripts/steps && ../../scripts/python -m mypy --strict ../../scripts/docs
-    test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp ./millracenet
-    java -XX:TieredStopAtLevel=1 -jar "${XDG_CACHE_HOME:-$HOME/.cache}/millrace/google-java-format-1.24.0-all-deps.jar" --aosp --dry-run --set-exit-if-changed $(git ls-files '*.java' ':!tests')
-    cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
-    scripts/python -m mypy --strict --python-version 3.11 tests/platforms
-    scripts/python -m mypy --strict tests/bench/state
-    scripts/python -m mypy --strict --exclude udfs tests/sql tests/bench/sql
-    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/sql-tables
-    scripts/manifests --check
 
-_lint-peers:
-    cd tests/smith && cargo fmt --check
-    cd tests/bench/peers/rust && cargo fmt --check
-    cargo clippy --quiet --locked --manifest-path tests/bench/peers/rust/Cargo.toml --target-dir target/peers -- --deny warnings
+# One run of mypy cannot have two modules of the same name.
+_lint-python:
+    scripts/python -m ruff check -q . scripts/check scripts/docs && scripts/python -m ruff format -q --check . scripts/check scripts/docs
+    cd sdk/python && ../../scripts/python -m mypy
+    scripts/python -m mypy --strict --scripts-are-modules scripts/check scripts/docs tests/bench/languages/{measure,skipping}.py tests/platforms
+    scripts/python -m mypy --strict tests/bench/state
+    scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql
+    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables
+
+_lint-go:
+    test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp ./millracenet
+    cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
+
+_lint-java:
+    java -XX:TieredStopAtLevel=1 -jar "${XDG_CACHE_HOME:-$HOME/.cache}/millrace/google-java-format-1.24.0-all-deps.jar" --aosp --dry-run --set-exit-if-changed $(git ls-files '*.java' ':!tests')
+
+_lint-chart:
+    scripts/manifests --check
 
 _dependencies:
     cargo deny --log-level error --all-features check bans licenses sources
@@ -196,7 +228,8 @@ ui-bench: guests
 
 # Fuzz a parser; SECURITY.md lists the targets. Needs cargo-fuzz.
 fuzz TARGET SECONDS="60":
-    cargo fuzz run --fuzz-dir tests/fuzz --features libfuzzer --sanitizer none {{TARGET}} -- -max_total_time={{SECONDS}}
+    mkdir -p tests/fuzz/corpus/{{TARGET}}
+    MILLRACE_FUZZ_TARGET={{TARGET}} cargo fuzz run --fuzz-dir tests/fuzz --features libfuzzer --sanitizer none millrace-fuzz tests/fuzz/corpus/{{TARGET}} -- -max_total_time={{SECONDS}}
 
 # Kill, stop and starve processes while jobs run, and check the committed output. `--rounds N --seed S`.
 chaos *ARGS: guests
@@ -206,6 +239,7 @@ chaos *ARGS: guests
 # Run all benchmarks of throughput, latency and memory, or the named ones. `just bench peers` compares with Apache Flink and other engines.
 bench *ARGS: guests
     cargo build {{beside_binary}} --package millrace-bench --bin millrace-bench --package millrace-connector-lake --example parquet_rate
+    cargo build {{beside_binary}} --package millrace-test-servers --bin millrace-test-server
     target/release/millrace-bench {{ARGS}}
 
 # Measure Nexmark's 23 queries in SQL beside Apache Flink, or the named ones. `--check` compares their rows.

@@ -1,5 +1,5 @@
 //! Reads a Parquet file and writes it again, and prints the processor time of both in seconds.
-//! `tests/lake/parquet_rate.py` compares that with PyArrow.
+//! `tests/oracles/lake/parquet_rate.py` compares that with PyArrow.
 //!
 //! Arguments: the file, its schema, and a folder for the output.
 

@@ -15,7 +15,5 @@ mod hostile;
 mod lost_answers;
 #[path = "storage/manifests.rs"]
 mod manifests;
-#[path = "../../../tests/src/s3_server.rs"]
-mod s3_server;
 #[path = "storage/support.rs"]
 mod support;

@@ -15,7 +15,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from statistics import geometric_mean, median
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "sql"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "oracles/sql"))
 
 from check import check
 from engines import Flink, Millrace

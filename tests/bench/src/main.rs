@@ -198,7 +198,7 @@ async fn measure(wanted: &[String]) -> Result<()> {
     }
     if wanted.iter().any(|name| name == CONNECTORS) {
         report.postgres = Some(Box::pin(postgres::measure(folder.path())).await?);
-        let script = millrace_tests::repository::root().join("tests/lake/parquet_rate.py");
+        let script = millrace_tests::repository::root().join("tests/oracles/lake/parquet_rate.py");
         print!("{}", String::from_utf8(millrace_tests::python::run(&[&script.to_string_lossy()], b"")?)?);
     }
     if wanted.iter().any(|name| name == STATE) {

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use millrace_test_postgres::{PostgresServer, Psql};
+use millrace_test_servers::{PostgresServer, Psql};
 use millrace_tests::native_bundle::Pipe;
 use millrace_tests::repository;
 use serde::Serialize;

@@ -3,7 +3,6 @@
 import contextlib
 import json
 import os
-import socket
 import subprocess
 import tempfile
 import time
@@ -13,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 WAIT_SECONDS_MAX = 1800
+LAUNCHER = Path(__file__).resolve().parents[3] / "target/release/millrace-test-server"
 
 
 def until(condition: Callable[[], object], pause_seconds: float = 0.02) -> None:
@@ -25,56 +25,27 @@ def until(condition: Callable[[], object], pause_seconds: float = 0.02) -> None:
     raise TimeoutError(f"nothing has happened for {WAIT_SECONDS_MAX} s")
 
 
-def free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+def free_port() -> int:
+    return int(subprocess.check_output([LAUNCHER, "port"]))
 
 
 @contextlib.contextmanager
 def storage(kind: str) -> Iterator[dict[str, str]]:
     """Provides an empty folder or bucket, and yields the options with which both engines keep their checkpoints there."""
-    with tempfile.TemporaryDirectory() as folder:
-        if kind == "folder":
+    if kind == "folder":
+        with tempfile.TemporaryDirectory() as folder:
             yield {"execution.checkpointing.dir": f"file://{folder}"}
-            return
-        names = [f"{part}.port{suffix}" for part in ["master", "volume", "filer", "s3"] for suffix in ["", ".grpc"]]
-        ports = dict(zip(names, free_ports(len(names)), strict=True))
-        identity = {"name": "bench", "credentials": [{"accessKey": "bench", "secretKey": "bench"}], "actions": ["Admin"]}
-        Path(folder, "s3.json").write_text(json.dumps({"identities": [identity]}))
-        command = [
-            "weed",
-            "server",
-            "-ip=127.0.0.1",
-            "-ip.bind=127.0.0.1",
-            "-filer",
-            "-s3",
-            "-s3.iam=false",
-            "-s3.config=s3.json",
-            "-dir=.",
-        ]
-        command += [
-            "-master.telemetry=false",
-            "-s3.port.lance=0",
-            "-s3.port.iceberg=0",
-            "-volume.max=100",
-            "-volume.minFreeSpace=0",
-        ]
-        command += [f"-{name}={port}" for name, port in ports.items()]
-        with subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
-            try:
-                until(lambda: socket.create_connection(("127.0.0.1", ports["s3.port"])))
-                urllib.request.urlopen(
-                    urllib.request.Request(f"http://127.0.0.1:{ports['filer.port']}/buckets/state/", method="POST")
-                )
-                yield {
-                    "execution.checkpointing.dir": "s3://state/checkpoints",
-                    "s3.endpoint": f"http://127.0.0.1:{ports['s3.port']}",
-                    "s3.path.style.access": "true",
-                    "s3.access-key": "bench",
-                    "s3.secret-key": "bench",
-                }
-            finally:
-                server.kill()
+        return
+    command = [str(LAUNCHER), "s3", "-volume.max=100", "-master.volumeSizeLimitMB=30000"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        address = json.loads(server.stdout.readline() if server.stdout else "")
+        yield {
+            "execution.checkpointing.dir": f"s3://{address['bucket']}/checkpoints",
+            "s3.endpoint": address["endpoint"],
+            "s3.path.style.access": "true",
+            "s3.access-key": address["access_key"],
+            "s3.secret-key": address["secret_key"],
+        }
 
 
 class Standalone(contextlib.ExitStack):
@@ -82,7 +53,7 @@ class Standalone(contextlib.ExitStack):
 
     def __init__(self, binary: Path, bundle: Path, options: dict[str, str]) -> None:
         super().__init__()
-        self.address, folder = f"127.0.0.1:{free_ports(1)[0]}", self.enter_context(tempfile.TemporaryDirectory())
+        self.address, folder = f"127.0.0.1:{free_port()}", self.enter_context(tempfile.TemporaryDirectory())
         self.command = [str(binary), "standalone", "--slots", "2", "--listen", self.address, "--data-dir", folder]
         self.command += [f"-D{name}={value}" for name, value in options.items()]
         self.start()

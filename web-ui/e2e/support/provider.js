@@ -1,4 +1,4 @@
-/** An identity provider for browsers: oidc-provider, from the packages of `tests/oidc`, with a sign-in page of our own. */
+/** An identity provider for browsers: oidc-provider, from the packages of `tests/servers/oidc`, with a sign-in page of our own. */
 import { generateKeyPairSync } from "node:crypto";
 import { createServer } from "node:http";
 import { createRequire } from "node:module";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { repository } from "./cluster.js";
 
-const { default: Provider } = await import(pathToFileURL(createRequire(join(repository, "tests/oidc/")).resolve("oidc-provider")));
+const { default: Provider } = await import(pathToFileURL(createRequire(join(repository, "tests/servers/oidc/")).resolve("oidc-provider")));
 
 const CLIENT = { client_id: "dashboard", client_secret: "a-secret-of-the-test" };
 

@@ -1,21 +1,11 @@
 /** Runs Debian's nginx in front of a cluster, below a path prefix. All that is not set here is nginx's default. */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { PAGE } from "./browser.js";
-import { dyingWithUs, until } from "./cluster.js";
+import { dyingWithUs, repository, until } from "./cluster.js";
 
 const PREFIX = "millrace";
-
-/** nginx cannot choose a port and tell it. */
-async function freePort() {
-  const server = createServer();
-  await new Promise((done) => server.listen(0, "127.0.0.1", done));
-  const { port } = server.address();
-  await new Promise((done) => server.close(done));
-  return port;
-}
 
 /** Returns locations that serve `MILLRACE_PAGE`. The browser's driver cannot do that after a redirect. */
 async function pageLocations(folder, cluster) {
@@ -31,7 +21,8 @@ async function pageLocations(folder, cluster) {
 export async function startProxy(cluster) {
   const folder = join(cluster.folder, "nginx");
   mkdirSync(folder);
-  const port = await freePort();
+  // nginx cannot choose a port and tell it.
+  const port = Number(execFileSync(join(repository, "target/debug/millrace-test-server"), ["port"]));
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${kind};`).join(" ");
   writeFileSync(join(folder, "nginx.conf"), `
     daemon off; master_process off; pid nginx.pid;

@@ -1,6 +1,6 @@
 //! Compares the codecs with other implementations, on seeded random schemas and values.
 //!
-//! `tests/oracles` generates the cases, and judges what the codecs make of them. `MILLRACE_SEED=N` replays a run.
+//! `tests/oracles/formats` generates the cases, and judges what the codecs make of them. `MILLRACE_SEED=N` replays a run.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::hash::{BuildHasher, RandomState};
@@ -54,7 +54,12 @@ fn compare(language: &Language, oracle: &str) {
     let count = if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { SCHEMAS_IN_ACCEPTANCE } else { SCHEMAS };
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let mut python = Command::new(format!("{root}/scripts/python"))
-        .args([format!("{root}/tests/oracles/compare.py"), oracle.to_owned(), seed.to_string(), count.to_string()])
+        .args([
+            format!("{root}/tests/oracles/formats/compare.py"),
+            oracle.to_owned(),
+            seed.to_string(),
+            count.to_string(),
+        ])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()

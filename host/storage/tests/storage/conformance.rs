@@ -10,9 +10,8 @@ use millrace_storage::{
     CheckpointStore, CheckpointStoreError, RangedFile, S3Options, StorageAccess, StorageError, StorageLocation,
     digest_of,
 };
+use millrace_test_servers::S3Server;
 use millrace_types::{BlobKey, BlobKind, TenantId};
-
-use crate::s3_server::S3Server;
 
 /// A size that needs several parts in every store, and leaves the last part incomplete.
 const BIG: usize = 20 * 1024 * 1024 + 77;

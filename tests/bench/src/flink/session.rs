@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use millrace_test_servers::free_port;
 use millrace_tests::jobs::Jobs;
-use millrace_tests::ports::free_port;
 use millrace_tests::process::Process;
 use millrace_tests::{checkpoints, flink, repository, wait};
 

@@ -12,7 +12,7 @@ use millrace_connectors::{
     CollectSender, ConnectorError, PollStatus, Reach, RestoredSink, Sink, SinkContext, SourceConnector, SourceContext,
     SourceReader, TaskLog,
 };
-use millrace_test_postgres::{PostgresServer, Psql};
+use millrace_test_servers::{PostgresServer, Psql};
 use millrace_types::{CheckpointId, CrashPoints, JobId, NodeId, SnapshotKind, Timestamp};
 use millrace_wire::{BatchBuilder, BatchFlags};
 use serde_json::{Value, json};

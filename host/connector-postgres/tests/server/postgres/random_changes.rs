@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
-use millrace_test_postgres::{PostgresServer, Psql};
+use millrace_test_servers::{PostgresServer, Psql};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};

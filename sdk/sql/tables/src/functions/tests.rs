@@ -1,4 +1,4 @@
-//! Reads results, and sends them on as arguments. `tests/sql/user_functions.py` does so with the real SDKs.
+//! Reads results, and sends them on as arguments. `tests/oracles/sql/user_functions.py` does so with the real SDKs.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use sql_scalar::{Field, Type};

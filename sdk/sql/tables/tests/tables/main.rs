@@ -1,4 +1,4 @@
-//! Tests tables without a cluster. `tests/sql-tables` runs them against real servers.
+//! Tests tables without a cluster. `tests/e2e/sql/tables` runs them against real servers.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod changes;

@@ -1,4 +1,4 @@
-//! Modules from wasm-smith (`tests/smith`), called with random arguments. `MILLRACE_SEED=N` runs one module, and
+//! Modules from wasm-smith (`tests/oracles/smith`), called with random arguments. `MILLRACE_SEED=N` runs one module, and
 //! `MILLRACE_SEEDS` sets their number.
 
 use std::convert::Infallible;
@@ -29,7 +29,7 @@ const CALLS_PER_FUNCTION: usize = 3;
 fn generate(seeds: &Range<u64>) -> Vec<Vec<u8>> {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let mut command = Command::new(env!("CARGO"));
-    command.current_dir(root).args(["run", "--quiet", "--locked", "--manifest-path", "tests/smith/Cargo.toml"]);
+    command.current_dir(root).args(["run", "--quiet", "--locked", "--manifest-path", "tests/oracles/smith/Cargo.toml"]);
     command.args(["--target-dir", "target/smith", "--", &seeds.start.to_string(), &seeds.end.to_string()]);
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

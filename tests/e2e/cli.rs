@@ -1,0 +1,6 @@
+//! The command line, in scripts and on a terminal.
+
+pub(crate) mod commands;
+mod printed;
+pub(crate) mod terminal;
+mod top;

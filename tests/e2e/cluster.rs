@@ -1,0 +1,15 @@
+//! The processes of a cluster: how they start, talk, fail and are replaced.
+
+mod application_mode;
+mod draining;
+pub(crate) mod group;
+mod kubernetes;
+mod native;
+mod own_storage;
+mod partitions;
+mod processes;
+mod standalone;
+mod survival;
+mod systemd;
+mod takeover;
+mod tls;

@@ -1,0 +1,17 @@
+//! A cluster with many tenants: tokens, grants, quotas, files, secrets, alerts and usage.
+
+mod alerts;
+mod commands;
+pub(crate) mod customer_server;
+mod files;
+mod leftovers;
+mod names;
+mod oidc;
+mod options;
+mod outgoing;
+mod quotas;
+mod tenants;
+mod tokens;
+mod usage;
+mod waived_tokens;
+mod walk;

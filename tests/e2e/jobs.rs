@@ -1,0 +1,22 @@
+//! The life of a job: scheduling, scaling, metrics, upgrades, and code that misbehaves.
+
+mod accumulators;
+mod adaptive;
+mod apply;
+mod autoscaling;
+mod bad_bundles;
+mod bad_guests;
+mod clock;
+mod examples;
+mod leaks;
+mod lifecycle;
+mod metrics;
+mod nexmark;
+mod peek;
+mod recovery;
+mod returned_memory;
+mod slow_consumer;
+mod spans;
+mod stated_graphs;
+pub(crate) mod upgrades;
+mod warnings;

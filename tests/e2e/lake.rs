@@ -1,0 +1,12 @@
+//! S3, Parquet, Avro and Iceberg, against a real server and against PyArrow, PyIceberg, DuckDB and fastavro.
+
+mod cluster;
+mod exactly_once;
+mod formats;
+mod harness;
+mod iceberg;
+mod in_s3;
+mod job;
+mod refusals;
+mod tenants;
+mod typed_rows;

@@ -1,0 +1,170 @@
+//! The source and the sink `file` on a real S3 server.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use millrace_connectors::Saved;
+use millrace_types::SnapshotKind;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use serde_json::json;
+
+use super::exactly_once::{
+    a_job_without_checkpoints_may_start_over, a_savepoint_outlives_a_rollback, story, varied, visible,
+};
+use super::formats::read_to_file;
+use super::harness::{Lake, Log, read, read_splits, refused, seeds, source, source_context, with};
+use super::job::{Job, numbered};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn files_are_read_and_written_in_s3() -> Result<()> {
+    let lake = &mut Lake::start()?;
+    text_is_read_as_local_text_is(lake).await.context("text")?;
+    folders_and_globs_find_objects(lake).await.context("paths")?;
+    a_monitor_reads_each_version_once(lake).await.context("monitor")?;
+    large_files_go_both_ways(lake).await.context("large files")?;
+    each_row_appears_once(lake).await.context("exactly once")?;
+    an_aborted_upload_is_reported(lake).await.context("aborted upload")
+}
+
+async fn text_is_read_as_local_text_is(lake: &mut Lake) -> Result<()> {
+    for seed in seeds(2) {
+        let mut rng = StdRng::seed_from_u64(seed);
+        let mut line = |id| {
+            format!(
+                "{id},\"{}\"{}",
+                "é,".repeat(rng.random_range(0..60)),
+                ["\n", "\r\n", "\n\n"][rng.random_range(0..3)]
+            )
+        };
+        let text = format!("\u{feff}id,text\n{}7,last", (0..1_000).map(&mut line).collect::<String>());
+        let (url, path) = (lake.put("text/a.csv", &text)?, lake.folder.path().join("a.csv"));
+        std::fs::write(&path, text)?;
+        lake.oracle.call("formats.compress", json!([path]))?;
+        let compressed = lake.put("text/a.csv.gz", std::fs::read(lake.folder.path().join("a.csv.gz"))?)?;
+        for options in [json!({ "format": "lines" }), json!({ "format": "csv", "schema": "text STRING, id INT" })] {
+            let expected = read(&with(&options, &json!({ "paths": [path] })), &lake.reach, seed).await?;
+            for url in [&url, &compressed] {
+                let options = with(&options, &json!({ "paths": [url], "s3": lake.s3(), "split-size": 5_000 + seed }));
+                ensure!(expected.len() > 1_000 && read(&options, &lake.reach, seed).await? == expected, "{options}");
+            }
+        }
+    }
+    // Each byte begins a split.
+    let options = json!({ "paths": [lake.put("text/b", "a\n\nbc\r\nd\n")?], "s3": lake.s3(), "split-size": 1 });
+    ensure!(read(&options, &lake.reach, 0).await? == ["a", "", "bc", "d"]);
+    Ok(())
+}
+
+async fn folders_and_globs_find_objects(lake: &mut Lake) -> Result<()> {
+    for key in ["in/a.txt", "in/b c%20+é.log", "in/sub/d.txt", "in/_hidden/e.txt", "in/.f.txt", "input"] {
+        lake.put(key, key)?;
+    }
+    for (path, expected) in [
+        ("in", &["in/a.txt", "in/b c%20+é.log", "in/sub/d.txt"][..]),
+        ("in/*.txt", &["in/a.txt"]),
+        ("in/**/*.txt", &["in/a.txt", "in/sub/d.txt"]),
+        ("in/s*", &["in/sub/d.txt"]),
+        ("in/_h*/*", &["in/_hidden/e.txt"]),
+        ("in/.f.txt", &["in/.f.txt"]),
+    ] {
+        let found = read(&json!({ "paths": [lake.server.prefix(path)], "s3": lake.s3() }), &lake.reach, 0).await?;
+        ensure!(found == expected, "{path}: {found:?}");
+    }
+    let options = json!({ "paths": [lake.server.prefix("i")], "s3": lake.s3() });
+    refused(read(&options, &lake.reach, 0).await, "no object matches")?;
+    let wrong_key = with(&lake.s3(), &json!({ "secret-key": { "secret": "access" } }));
+    refused(read(&with(&options, &json!({ "s3": wrong_key })), &lake.reach, 0).await, "403")
+}
+
+async fn a_monitor_reads_each_version_once(lake: &mut Lake) -> Result<()> {
+    let options = json!({ "paths": [lake.server.prefix("new")], "s3": lake.s3(), "monitor-interval": "1 s" });
+    let (log, reach) = (Arc::new(Log::default()), lake.reach.clone());
+    let context = source_context(&reach, &log);
+    let mut listing = source(&options)?.splits(None, 1, &reach).await?;
+    for (key, content, expected) in [("a", "1", &["1"][..]), ("b", "2", &["2"]), ("a", "3", &["3"]), ("_c", "4", &[])] {
+        lake.put(&format!("new/{key}"), content)?;
+        listing = source(&options)?.splits(listing.seen.as_deref(), 1, &reach).await?;
+        ensure!(read_splits(&options, &listing.splits, context.clone(), 0).await? == expected);
+    }
+    let (replaced, removed) = (lake.put("new/d", "5")?, lake.put("new/e", "6")?);
+    listing = source(&options)?.splits(listing.seen.as_deref(), 1, &reach).await?;
+    lake.put("new/d", "7")?;
+    lake.oracle.call("servers.delete", json!([removed]))?;
+    ensure!(read_splits(&options, &listing.splits, context.clone(), 0).await?.is_empty());
+    ensure!(log.text().contains(&replaced) && log.text().contains(&removed), "{}", log.text());
+    let strict = with(&options, &json!({ "lost-files": "fail" }));
+    refused(read_splits(&strict, &listing.splits, context.clone(), 0).await, "it was replaced")?;
+
+    let saved =
+        Saved { splits: listing.splits.into_iter().map(|split| (split, Vec::new())).collect(), seen: listing.seen };
+    let changed = with(&options, &json!({ "paths": [lake.server.prefix("new/[ab]"), lake.put("other", "8")?] }));
+    let revision = source(&changed)?.revise(&saved, &reach).await?.context("no revision")?;
+    let splits: Vec<_> = revision.saved.splits.into_iter().map(|(split, _)| split).collect();
+    ensure!(read_splits(&changed, &splits, context, 0).await? == ["8"] && revision.notes[0].contains(&replaced));
+    Ok(())
+}
+
+/// Larger than a part of an upload, than a request that reads ahead, and than a segment of a journal.
+async fn large_files_go_both_ways(lake: &mut Lake) -> Result<()> {
+    let path = lake.folder.path().join("large.parquet");
+    lake.oracle.call("formats.write_large_parquet", json!([path, 0, 3_300]))?;
+    let url = lake.put("large.parquet", std::fs::read(&path)?)?;
+    let rows = read_to_file(
+        lake.folder.path(),
+        &json!({ "paths": [url], "format": "parquet", "s3": lake.s3() }),
+        &lake.reach,
+        1,
+    )
+    .await?;
+    lake.oracle.call("formats.check_read", json!([rows, path]))?;
+
+    let rows: Vec<_> = std::fs::read_to_string(rows)?.lines().map(str::to_owned).collect();
+    let options = json!({ "path": lake.server.prefix("large"), "s3": lake.s3(), "roll-interval": "100000 h" });
+    let mut job = Job::new(&options, &lake.reach);
+    job.start(1, None).await?;
+    job.write(0, &rows).await?;
+    let checkpoint = job.complete(SnapshotKind::Checkpoint).await?;
+    job.start(1, Some(&checkpoint)).await?;
+    job.finish().await?;
+    ensure!(read(&json!({ "paths": [options["path"]], "s3": lake.s3() }), &lake.reach, 1).await? == rows);
+    Ok(())
+}
+
+async fn each_row_appears_once(lake: &mut Lake) -> Result<()> {
+    let (reach, s3, folder) = (&lake.reach, lake.s3(), lake.server.prefix("once"));
+    let at = |name: &str, seed| with(&varied(seed), &json!({ "path": format!("{folder}/{name}"), "s3": s3 }));
+    for seed in seeds(2).map(|number| 3 * number) {
+        let options = at(&seed.to_string(), seed);
+        story(Job::new(&options, reach), seed, 24, async || visible(&options, reach).await).await?;
+    }
+    let keys = lake.oracle.call("servers.keys", json!([folder]))?.to_string();
+    ensure!(keys.contains(".parquet") && !keys.contains(".journal"), "{keys}");
+    let options = at("savepoint", 0);
+    a_savepoint_outlives_a_rollback(Job::new(&options, reach), async || visible(&options, reach).await).await?;
+    let options = at("over", 0);
+    a_job_without_checkpoints_may_start_over(Job::new(&options, reach), async || visible(&options, reach).await).await
+}
+
+async fn an_aborted_upload_is_reported(lake: &mut Lake) -> Result<()> {
+    let folder = lake.server.prefix("aborted");
+    let mut job = Job::new(&json!({ "path": folder, "s3": lake.s3() }), &lake.reach);
+    job.start(1, None).await?;
+    job.write(0, &numbered(0..1)).await?;
+    let checkpoint = job.prepare(SnapshotKind::Checkpoint).await?;
+    lake.oracle.call("servers.abort_uploads", json!([folder]))?;
+    refused(job.notify(&checkpoint, || true).await, "its pending file is missing")?;
+    job.start(1, Some(&checkpoint)).await?;
+    ensure!(job.log.text().contains("is part of the restored checkpoint and is not there"));
+
+    // With a journal it is certain that the file was never published, and the journal has to stay.
+    let mut job = Job::new(&json!({ "path": folder, "s3": lake.s3(), "roll-interval": "100000 h" }), &lake.reach);
+    job.start(1, None).await?;
+    job.write(0, &numbered(0..1)).await?;
+    let journaled = job.complete(SnapshotKind::Checkpoint).await?;
+    let savepoint = job.prepare(SnapshotKind::Savepoint { stop: false }).await?;
+    lake.oracle.call("servers.abort_uploads", json!([folder]))?;
+    refused(job.start(1, Some(&savepoint)).await, "its rows are only in")?;
+    job.start(1, Some(&journaled)).await?;
+    Ok(())
+}

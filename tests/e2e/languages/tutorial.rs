@@ -1,0 +1,87 @@
+//! Follows the pages of the manual that walk through a task: saves their files, runs their commands in one shell, and
+//! compares what these print.
+
+use std::fmt::Write as _;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use millrace_test_servers::free_port;
+use millrace_tests::kafka_broker::KafkaBroker;
+use millrace_tests::repository;
+
+/// Ends a tutorial that waits for a result in vain. It may compile CPython or a Rust project's dependencies.
+const TIMEOUT: &str = "8m";
+
+/// Returns a page as a script, and the output that it promises.
+fn script(page: &str, language: &str) -> Result<(String, Vec<String>)> {
+    let page = std::fs::read_to_string(repository::root().join("docs").join(page))?;
+    let mut script = "set -eo pipefail\ntrap 'kill -9 $(jobs -p) 2>/dev/null || true' EXIT\n".to_owned();
+    let (mut promised, mut is_followed) = (Vec::new(), true);
+    let parts: Vec<_> = page.split("```").collect();
+    for pair in parts.chunks_exact(2) {
+        if let Some(heading) = pair[0].lines().rfind(|line| line.starts_with('#')) {
+            is_followed = heading.strip_prefix("### In ").is_none_or(|named| named == language);
+        }
+        match pair[1].split_once('\n').context("a block of code")? {
+            _ if !is_followed => {}
+            ("sh", commands) => script.push_str(commands),
+            ("text", output) => promised.push(output.to_owned()),
+            (_, source) => {
+                let file = pair[0].rsplit('`').nth(1).context("the name of a file")?;
+                write!(script, "cat >{file} <<'END'\n{source}END\n")?;
+            }
+        }
+    }
+    Ok((script, promised))
+}
+
+async fn follow(language: &str) -> Result<()> {
+    let broker = KafkaBroker::shared().await?;
+    let (orders, revenue) = (broker.topic("orders"), broker.topic("revenue"));
+    broker.python(&format!("create({orders:?}); create({revenue:?})"))?;
+    let (script, promised) = script("start/tutorial.md", language)?;
+    let script = script
+        .replace("localhost:9092 IN=orders OUT=revenue", &format!("{} IN={orders} OUT={revenue}", broker.address()))
+        // With the examples' versions, the dependencies are on this machine and compiled once.
+        .replace("cargo add", &format!("cp '{}/guest-examples/Cargo.lock' .\ncargo add", repository::root().display()));
+    assert_eq!(promised.len(), 3);
+    run(script, &promised).await
+}
+
+async fn run(script: String, promised: &[String]) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let port = free_port()?;
+    let mut shell = Command::new("timeout");
+    shell
+        .args([TIMEOUT, "bash", "-c", &script])
+        .current_dir(folder.path())
+        .env("PATH", format!("{}:{}", repository::programs()?.display(), std::env::var("PATH")?))
+        .env("CARGO_TARGET_DIR", repository::root().join("target/new-project"))
+        .env("MILLRACE_REST_PORT", port.to_string())
+        .env("MILLRACE_JOBMANAGER", format!("127.0.0.1:{port}"))
+        .env("MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER", repository::root().join("tests/support/compile-once"));
+    let output = tokio::task::spawn_blocking(move || shell.output()).await??;
+    let (printed, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    ensure!(output.status.success(), "{}\n{printed}\n{errors}", output.status);
+    promised.iter().try_fold(&*printed, |rest, text| {
+        Ok::<_, anyhow::Error>(rest.split_once(text).with_context(|| format!("{text:?} is missing in {printed}"))?.1)
+    })?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_tutorial_works_in_python() -> Result<()> {
+    follow("Python").await
+}
+
+#[tokio::test]
+async fn the_tutorial_works_in_rust() -> Result<()> {
+    follow("Rust").await
+}
+
+#[tokio::test]
+async fn a_restarting_job_is_captured_tested_repaired_and_upgraded() -> Result<()> {
+    let (script, promised) = script("write/repairing-a-job.md", "Python")?;
+    assert_eq!(promised.len(), 5);
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised).await
+}

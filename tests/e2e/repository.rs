@@ -1,0 +1,5 @@
+//! The repository itself: its layers, its style and its scripts.
+
+mod build_cache;
+mod layers;
+mod style;

@@ -1,0 +1,78 @@
+"""The servers that the tests share."""
+
+import contextlib
+import os
+import re
+import subprocess
+import tempfile
+import threading
+from collections.abc import Iterator
+from http.server import ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+from clients import BINARY, PARTITIONS, Kafka, Postgres, Sql
+from services import PASSWORD, ROOT, Site, run, server
+
+# Clients of S3 must not ask the machine for a region or a role.
+os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+
+
+@pytest.fixture(scope="session")
+def site() -> Iterator[str]:
+    with ThreadingHTTPServer(("127.0.0.1", 0), Site) as web:
+        threading.Thread(target=web.serve_forever).start()
+        yield f"http://127.0.0.1:{web.server_port}"
+        web.shutdown()
+
+
+@pytest.fixture(scope="session")
+def s3() -> Iterator[dict[str, str]]:
+    with server("s3") as address:
+        yield address
+
+
+@pytest.fixture(scope="session")
+def cluster(tmp_path_factory: pytest.TempPathFactory, site: str, s3: dict[str, str]) -> Iterator[str]:
+    flags = ["--slots=8", "--listen=127.0.0.1:0", f"--file-root={tmp_path_factory.getbasetemp()}", "--data-dir=data"]
+    flags += [f"--http-origin={origin}" for origin in [site, s3["endpoint"], s3["catalog"]]]
+    flags += ["-D", f"taskmanager.sandbox.compile.wrapper={ROOT}/tests/support/compile-once"]
+    secrets = {"MILLRACE_SECRET_SHOP": PASSWORD, "MILLRACE_SECRET_LAKE": s3["secret_key"]}
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        subprocess.Popen([BINARY, "standalone", *flags], cwd=folder, stdout=subprocess.PIPE, env=os.environ | secrets) as process,
+    ):
+        try:
+            assert process.stdout
+            yield re.findall(r"http://(\S+)", process.stdout.readline().decode())[0]
+        finally:
+            process.kill()
+
+
+@pytest.fixture
+def sql(cluster: str, tmp_path: Path) -> Iterator[Sql]:
+    client = Sql(cluster, tmp_path)
+    yield client
+    for job in client.jobs():
+        # It may have ended meanwhile.
+        with contextlib.suppress(RuntimeError):
+            run(BINARY, "cancel", "-m", cluster, job)
+
+
+@pytest.fixture(scope="session")
+def kafka() -> Iterator[Kafka]:
+    with server("kafka", f"num.partitions={PARTITIONS}") as broker:
+        yield Kafka(broker["address"])
+
+
+@pytest.fixture(scope="session")
+def postgres() -> Iterator[Postgres]:
+    with tempfile.NamedTemporaryFile("w") as rules:
+        rules.write("host all test 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n")
+        rules.flush()
+        # Under root, the server runs as another user.
+        os.chmod(rules.name, 0o644)
+        with server("postgres", f"hba_file={rules.name}") as address:
+            setup = f"CREATE ROLE shop SUPERUSER LOGIN PASSWORD '{PASSWORD}'; CREATE DATABASE shop OWNER shop;"
+            run("psql", "-Xq", "-vON_ERROR_STOP=1", f"postgres://test@127.0.0.1:{address['port']}/postgres", text=setup)
+            yield Postgres(address["port"])

@@ -1,0 +1,6 @@
+//! The streams that tenants post records to and read results from.
+
+mod chaos;
+mod jobs;
+mod limits;
+mod model;

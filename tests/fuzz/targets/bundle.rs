@@ -1,4 +1,0 @@
-//! Fuzzes the bundle reader.
-#![no_main]
-
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| millrace_tests::fuzz_targets::bundle(bytes));
