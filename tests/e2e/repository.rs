@@ -1,5 +1,6 @@
 //! The repository itself: its layers, its style and its scripts.
 
 mod build_cache;
+mod check;
 mod layers;
 mod style;
