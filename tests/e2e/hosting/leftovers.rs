@@ -96,7 +96,7 @@ async fn a_restarting_job_of_a_suspended_tenant_ends_and_leaves_its_checkpoint(h
     // failure makes it wait for the delay.
     wait::until("the job to fail twice", async || {
         let failures = user.client.exceptions(&job).await?.exception_history.entries;
-        Ok((failures.len() >= 2).then_some(()))
+        Ok((failures.iter().map(|failure| failure.occurrences).sum::<u64>() >= 2).then_some(()))
     })
     .await?;
     wait::until("the job to restart", async || reaches(JobStatus::Restarting).await).await?;
