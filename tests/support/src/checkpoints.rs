@@ -10,7 +10,8 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use crate::jobs::Jobs;
-use crate::process::{PATIENCE, POLL};
+use crate::process::PATIENCE;
+use crate::wait;
 
 /// Maximum attempts to stop a job: a failed task or a new leader aborts the stop.
 const STOPS_MAX: usize = 5;
@@ -72,7 +73,7 @@ pub async fn take(jobs: &Jobs, job: &str) -> Result<u64> {
             return id.with_context(|| format!("the checkpoint that was asked for failed: {answer}"));
         }
         ensure!(Instant::now() < deadline, "the checkpoint {request} of job {job} is not complete: {answer}");
-        tokio::time::sleep(POLL).await;
+        wait::pause(deadline).await;
     }
 }
 
@@ -92,7 +93,7 @@ pub async fn wait_for(jobs: &Jobs, job: &str, condition: impl Fn(&Figures) -> bo
             );
         }
         ensure!(Instant::now() < deadline, "job {job} has these checkpoints after {PATIENCE:?}: {found:?}");
-        tokio::time::sleep(POLL).await;
+        wait::pause(deadline).await;
     }
 }
 
@@ -184,7 +185,7 @@ pub async fn ended(client: &Client, job: &str, request: &str) -> Result<Savepoin
             Savepoint::InProgress => ensure!(Instant::now() < deadline, "the savepoint {request} has no outcome"),
             outcome => return Ok(outcome),
         }
-        tokio::time::sleep(POLL).await;
+        wait::pause(deadline).await;
     }
 }
 

@@ -9,7 +9,8 @@ use millrace_client::api::{JobDetails, RunRequest};
 use millrace_client::{Client, ClientOptions};
 use millrace_types::{ExecutionState, JobStatus};
 
-use crate::process::{PATIENCE, POLL};
+use crate::process::PATIENCE;
+use crate::wait;
 
 /// A cluster, as its users see it.
 pub struct Jobs {
@@ -55,7 +56,7 @@ impl Jobs {
             if Instant::now() > deadline {
                 bail!("job {job} is {} after {PATIENCE:?}: {details:#?}", details.state);
             }
-            tokio::time::sleep(POLL).await;
+            wait::pause(deadline).await;
         }
     }
 
@@ -108,7 +109,7 @@ impl Jobs {
             if Instant::now() > deadline {
                 bail!("there should be {task_managers} TaskManagers with {free} free slots: {overview:?}");
             }
-            tokio::time::sleep(POLL).await;
+            wait::pause(deadline).await;
         }
     }
 }

@@ -6,7 +6,8 @@ use std::time::Instant;
 use anyhow::{Result, bail};
 
 use crate::jobs::Jobs;
-use crate::process::{PATIENCE, POLL};
+use crate::process::PATIENCE;
+use crate::wait;
 
 /// Compiled components in the cache.
 pub const COMPONENTS: &str = "Status.Millrace.Components";
@@ -53,6 +54,6 @@ pub async fn wait_for(
         if Instant::now() > deadline {
             bail!("{task_managers} TaskManagers should have come to something else than {all:?}");
         }
-        tokio::time::sleep(POLL).await;
+        wait::pause(deadline).await;
     }
 }
