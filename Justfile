@@ -81,9 +81,10 @@ _bundles BINARY:
 test *ARGS: bundles
     @just retest "$@"
 
-# Like `test`, with the bundles as they are.
+# Like `test`, with the bundles as they are. Clippy is named by an argument, which the tests' own builds do not inherit.
+[doc("Like `test`, with the bundles as they are.")]
 retest *ARGS: compile
-    {{linted}} cargo nextest run --locked --workspace "$@"
+    cargo nextest run --config 'build.rustc-workspace-wrapper="clippy-driver"' --locked --workspace "$@"
 
 # Lint and test what the changes since a commit can affect, uncommitted ones too.
 check SINCE="HEAD~":

@@ -31,9 +31,9 @@ pub(crate) fn fails(folder: &Path, arguments: &[&str]) -> Result<String> {
 /// the same bytes.
 #[tokio::test]
 async fn a_new_project_tests_builds_and_runs_at_once() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    succeeds(folder.path(), &["new", "word-lengths"])?;
-    let project = folder.path().join("word-lengths");
+    let folder = repository::fixed_folder("new-project")?;
+    succeeds(&folder, &["new", "word-lengths"])?;
+    let project = folder.join("word-lengths");
     // The examples' dependencies are already on this machine; a user's own project fetches the newest versions.
     std::fs::copy(repository::root().join("guest-examples/Cargo.lock"), project.join("Cargo.lock"))?;
     // A folder that outlives the test, so that the dependencies are compiled once.
@@ -50,7 +50,7 @@ async fn a_new_project_tests_builds_and_runs_at_once() -> Result<()> {
     assert!(!project.join("target/wasm32-unknown-unknown").exists(), "cargo compiled elsewhere");
     assert!(build()? == first, "the same input gave other bytes");
     std::fs::write(project.join("in.txt"), "one two two\n")?;
-    let cluster = Cluster::start(folder.path(), &[])?;
+    let cluster = Cluster::start(&folder, &[])?;
     let run = [
         "run",
         "-m",

@@ -24,6 +24,33 @@ use super::{CHECKPOINTS, SKIP, cluster, exported, failed, output_with, records};
 /// Numbers of lines that are posted together. The largest fills more than one batch.
 const POSTS: [usize; 4] = [1, 2, 40, 2_500];
 
+/// Which faults a job meets.
+#[derive(Clone, Copy)]
+enum Faults {
+    /// Every way to fail at every place.
+    All,
+    /// Each way and each place once, unless this is `just acceptance poison`.
+    Few,
+}
+
+impl Faults {
+    /// Returns the numbers of lines that are posted together, and the faults.
+    fn plan(self) -> (&'static [usize], Vec<String>) {
+        let all = PLACES.iter().flat_map(|place| WAYS.map(|way| format!("{place}!{way}")));
+        match self {
+            // The test of a capture needs `total!error`.
+            Self::Few if !is_acceptance() => {
+                (&POSTS[1..3], ["parse!loop", "total!error", "format!memory", "window!trap"].map(str::to_owned).into())
+            }
+            Self::Few | Self::All => (&POSTS, all.collect()),
+        }
+    }
+}
+
+fn is_acceptance() -> bool {
+    std::env::var_os("MILLRACE_ACCEPTANCE").is_some()
+}
+
 /// Compares two lists in any order, and shows only their difference.
 fn same<T: Ord + Debug>(what: &str, found: Vec<T>, expected: Vec<T>) -> Result<()> {
     let mut surplus = BTreeMap::<T, i32>::new();
@@ -39,7 +66,7 @@ fn uid_and_line(record: &FailedRecord) -> (String, String) {
 }
 
 /// Runs a job to its end, and returns it with its owner.
-async fn follows_the_model(hosted: &mut Hosted, bundle: &Path, seed: u64) -> Result<(User, String)> {
+async fn follows_the_model(hosted: &mut Hosted, bundle: &Path, seed: u64, faults: Faults) -> Result<(User, String)> {
     let (mut random, mut model) = (StdRng::seed_from_u64(seed), Model::default());
     let mut user = hosted.tenant(&format!("seed-{seed}")).await?;
     let options = vec![
@@ -51,10 +78,11 @@ async fn follows_the_model(hosted: &mut Hosted, bundle: &Path, seed: u64) -> Res
         ("state.backend.type", ["hashmap", "disk"][seed as usize / 2 % 2]),
     ];
     let job = user.run(bundle, Run { options, parallelism: 1 + seed as u32 % 2, ..Run::default() }).await?;
-    let mut faults: Vec<_> = PLACES.iter().flat_map(|place| WAYS.map(|way| format!("{place}!{way}"))).collect();
+    let (posts, mut faults) = faults.plan();
+    let last_round = faults.len() / 2 - 1;
     faults.shuffle(&mut random);
     for (round, faults) in faults.chunks(2).enumerate() {
-        let size = POSTS[round % POSTS.len()];
+        let size = posts[round % posts.len()];
         let mut faults = faults.to_vec();
         faults.resize(size.max(2), String::new());
         faults.shuffle(&mut random);
@@ -62,7 +90,7 @@ async fn follows_the_model(hosted: &mut Hosted, bundle: &Path, seed: u64) -> Res
             user.append("in", post.iter().map(|fault| model.line(&mut random, fault) + "\n").collect::<String>())
                 .await?;
         }
-        if round % 3 == 2 {
+        if round % 3 == last_round.min(2) {
             tokio::time::sleep(Duration::from_millis(random.random_range(0..1_500))).await;
             user = hosted.kill_and_restart(&user)?;
         }
@@ -106,11 +134,12 @@ async fn has_the_state(user: &User, job: &str, model: &Model, random: &mut StdRn
 }
 
 /// Checks a bundle, and saves a capture of `total`. Returns the captured line.
-async fn check(bundle: &Path, first_seed: u64, capture: &Path) -> Result<String> {
-    let seeds = if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 3 } else { 1 };
+async fn check(bundle: &Path, first_seed: u64, faults: Faults, capture: &Path) -> Result<String> {
+    let seeds = if is_acceptance() { 3 } else { 1 };
     let (mut hosted, mut line) = (cluster()?, String::new());
     for seed in first_seed..first_seed + seeds {
-        let (user, job) = follows_the_model(&mut hosted, bundle, seed).await.with_context(|| format!("seed {seed}"))?;
+        let (user, job) =
+            follows_the_model(&mut hosted, bundle, seed, faults).await.with_context(|| format!("seed {seed}"))?;
         let failed = failed(&user, &job).await?;
         let record = failed.iter().find(|it| it.content.record.contains("total!error")).context("no such record")?;
         assert!(record.error.contains("a bad record") && record.key.is_some(), "{record:?}");
@@ -124,7 +153,7 @@ async fn check(bundle: &Path, first_seed: u64, capture: &Path) -> Result<String>
 async fn rust_goes_on_without_bad_records_and_replays_them() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let capture = folder.path().join("bad.capture");
-    let line = check(&repository::bundle("poison")?, 3, &capture).await?;
+    let line = check(&repository::bundle("poison")?, 3, Faults::All, &capture).await?;
     let (has_passed, text) = run_to_end(&["replay", &capture.to_string_lossy()])?;
     assert!(!has_passed && text.contains("a bad record") && text.contains(&line), "{text}");
     assert!(millrace::testing::replay(poison::build, &capture).unwrap_err().to_string().contains("a bad record"));
@@ -138,7 +167,7 @@ async fn rust_goes_on_without_bad_records_and_replays_them() -> Result<()> {
 }
 
 /// `files` are the paths of the application and of its test in a new project.
-async fn check_project(language: &str, seed: u64, files: [&str; 2], test: &[&str]) -> Result<()> {
+async fn check_project(language: &str, seed: u64, faults: Faults, files: [&str; 2], test: &[&str]) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let project = Project::new(folder.path(), language, "poison")?;
     let copy = |file: &str, from: &str, to: &str| -> Result<()> {
@@ -147,7 +176,7 @@ async fn check_project(language: &str, seed: u64, files: [&str; 2], test: &[&str
         Ok(std::fs::write(project.folder.join(file), source.replace(from, to))?)
     };
     copy(files[0], "", "")?;
-    let line = check(&project.build()?, seed, &project.folder.join("bad.capture")).await?;
+    let line = check(&project.build()?, seed, faults, &project.folder.join("bad.capture")).await?;
     copy(files[1], "THE RECORD", &line)?;
     let failure = project.run(test).err().context("the test passes before the repair")?.to_string();
     assert!(failure.contains("a bad record"), "{failure}");
@@ -157,26 +186,26 @@ async fn check_project(language: &str, seed: u64, files: [&str; 2], test: &[&str
 
 #[tokio::test]
 async fn python_goes_on_without_bad_records_and_replays_them() -> Result<()> {
-    check_project("python", 4, ["app.py", "test_app.py"], &["python3", "-B", "-m", "unittest"]).await
+    check_project("python", 4, Faults::Few, ["app.py", "test_app.py"], &["python3", "-B", "-m", "unittest"]).await
 }
 
 #[tokio::test]
 async fn javascript_goes_on_without_bad_records_and_replays_them() -> Result<()> {
-    check_project("javascript", 11, ["app.js", "test/app.test.js"], &["npm", "test"]).await
+    check_project("javascript", 11, Faults::All, ["app.js", "test/app.test.js"], &["npm", "test"]).await
 }
 
 #[tokio::test]
 async fn go_goes_on_without_bad_records_and_replays_them() -> Result<()> {
-    check_project("go", 18, ["main.go", "main_test.go"], &["go", "test"]).await
+    check_project("go", 18, Faults::Few, ["main.go", "main_test.go"], &["go", "test"]).await
 }
 
 #[tokio::test]
 async fn c_goes_on_without_bad_records_and_replays_them() -> Result<()> {
-    check_project("c", 21, ["app.c", "test.c"], &["make", "--always-make", "test"]).await
+    check_project("c", 21, Faults::Few, ["app.c", "test.c"], &["make", "--always-make", "test"]).await
 }
 
 #[tokio::test]
 async fn java_goes_on_without_bad_records_and_replays_them() -> Result<()> {
     let files = ["src/main/java/app/WordCount.java", "src/test/java/app/WordCountTest.java"];
-    check_project("java", 28, files, &["mvn", "--batch-mode", "--quiet", "test"]).await
+    check_project("java", 28, Faults::Few, files, &["mvn", "--batch-mode", "--quiet", "test"]).await
 }

@@ -21,6 +21,9 @@ const FLIGHTS: usize = 20_000;
 /// Time for a TaskManager to compile all components of the examples, including CPython, and to run them.
 const COMPILED_WITHIN: Duration = Duration::from_secs(15 * 60);
 
+/// The line on which the bugs fail. Other input passes, so that a project is built and compiled only once.
+const BAD_LINE: &str = "eleven\n";
+
 /// A language, and a bug to insert into the project that `millrace new` creates for it.
 struct Language {
     name: &'static str,
@@ -37,7 +40,7 @@ const JAVASCRIPT: Language = Language {
     test: &["npm", "test"],
     module: "app.js",
     right: "line.toLowerCase()",
-    wrong: "JSON.parse(line)",
+    wrong: "(line.length === 6 ? JSON.parse(line) : line).toLowerCase()",
     error: ["SyntaxError: unexpected token", "(app.js:"],
 };
 
@@ -46,7 +49,7 @@ const TYPESCRIPT: Language = Language {
     test: &["npm", "test"],
     module: "src/app.ts",
     right: "line.toLowerCase()",
-    wrong: "JSON.parse(line)",
+    wrong: "(line.length === 6 ? JSON.parse(line) : line).toLowerCase()",
     error: ["SyntaxError: unexpected token", "(src/app.ts:"],
 };
 
@@ -55,7 +58,7 @@ const PYTHON: Language = Language {
     test: &["python3", "-m", "unittest"],
     module: "app.py",
     right: "line.lower().split()",
-    wrong: "__import__('statistics').mode(line[:0])",
+    wrong: "(__import__('statistics').mode(line[:0]) if len(line) == 6 else line).lower().split()",
     error: ["StatisticsError: no mode for empty data", "File \"app.py\", line"],
 };
 
@@ -64,7 +67,7 @@ const GO: Language = Language {
     test: &["go", "test"],
     module: "main.go",
     right: "strings.ToLower(line)",
-    wrong: "strings.ToLower(line)[len(line)+1:]",
+    wrong: "strings.ToLower(line)[9*strings.Count(line, \"v\"):]",
     error: ["slice bounds out of range", "main.go:"],
 };
 
@@ -73,37 +76,42 @@ const C: Language = Language {
     test: &["make", "test"],
     module: "app.c",
     right: "mr_as_integer(total) + 1",
-    wrong: "mr_as_integer(total) + mr_as_integer(word)",
-    error: ["expected a whole number", "\"one\""],
+    wrong: "mr_as_integer(total) + (word.length > 5 ? mr_as_integer(word) : 1)",
+    error: ["expected a whole number", "\"eleven\""],
 };
 
-/// A new project passes its own test, builds and runs. Returns it with the arguments that run it.
-fn counts_words(folder: &Path, cluster: &Cluster, language: &str, test: &[&str]) -> Result<(Project, [String; 9])> {
+/// Returns a new project, which has passed its own test.
+fn tested_project(folder: &Path, language: &str, test: &[&str]) -> Result<Project> {
     let project = Project::new(folder, language, &format!("words-{language}"))?;
     project.run(test)?;
+    Ok(project)
+}
+
+/// Builds and runs a project. Returns the arguments that run it.
+fn counts_words(project: &Project, cluster: &Cluster) -> Result<[String; 9]> {
     let bundle = project.build()?;
     std::fs::write(project.folder.join("in.txt"), "One two two\n")?;
     let address = cluster.address();
     let run = ["run", "-m", &address, &bundle.to_string_lossy(), "--", "--input", "in.txt", "--output", "out"];
     assert!(succeeds(&project.folder, &run)?.contains("finished"));
     assert_eq!(rows::sorted_rows(&project.folder.join("out"))?, ["one,1", "two,2"]);
-    Ok((project, run.map(str::to_owned)))
+    Ok(run.map(str::to_owned))
 }
 
 /// A new project counts words; with a bug, the failure shows the language's own error.
 fn works_at_once(language: &Language) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), &[])?;
-    let (project, run) = counts_words(folder.path(), &cluster, language.name, language.test)?;
-    let run = run.each_ref().map(String::as_str);
-
+    let project = tested_project(folder.path(), language.name, language.test)?;
     let module = project.folder.join(language.module);
     let application = std::fs::read_to_string(&module)?;
     let faulty = application.replace(language.right, language.wrong);
     assert_ne!(application, faulty);
     std::fs::write(module, faulty)?;
-    project.build()?;
-    let error = fails(&project.folder, &run)?;
+    let run = counts_words(&project, &cluster)?;
+
+    std::fs::write(project.folder.join("in.txt"), BAD_LINE)?;
+    let error = fails(&project.folder, &run.each_ref().map(String::as_str))?;
     assert!(language.error.iter().all(|part| error.contains(part)), "{error}");
     Ok(())
 }
@@ -128,12 +136,13 @@ fn a_new_project_in_go_works_at_once() -> Result<()> {
     works_at_once(&GO)
 }
 
-/// Building again with a bug would take long, so `sdk/java/test` checks the failure's message.
+/// `sdk/java/test` checks the failure's message.
 #[test]
 fn a_new_project_in_java_works_at_once() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), &[])?;
-    counts_words(folder.path(), &cluster, "java", &["mvn", "--batch-mode", "--quiet", "test"]).map(drop)
+    let project = tested_project(folder.path(), "java", &["mvn", "--batch-mode", "--quiet", "test"])?;
+    counts_words(&project, &cluster).map(drop)
 }
 
 #[test]

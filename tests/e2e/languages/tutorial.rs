@@ -10,7 +10,7 @@ use millrace_tests::kafka_broker::KafkaBroker;
 use millrace_tests::repository;
 
 /// Ends a tutorial that waits for a result in vain. It may compile CPython or a Rust project's dependencies.
-const TIMEOUT: &str = "8m";
+const TIMEOUT: &str = "15m";
 
 /// Returns a page as a script, and the output that it promises.
 fn script(page: &str, language: &str) -> Result<(String, Vec<String>)> {
@@ -45,16 +45,16 @@ async fn follow(language: &str) -> Result<()> {
         // With the examples' versions, the dependencies are on this machine and compiled once.
         .replace("cargo add", &format!("cp '{}/guest-examples/Cargo.lock' .\ncargo add", repository::root().display()));
     assert_eq!(promised.len(), 3);
-    run(script, &promised).await
+    run(script, &promised, language).await
 }
 
-async fn run(script: String, promised: &[String]) -> Result<()> {
-    let folder = tempfile::tempdir()?;
+async fn run(script: String, promised: &[String], name: &str) -> Result<()> {
+    let folder = repository::fixed_folder(&format!("tutorial-{name}"))?;
     let port = free_port()?;
     let mut shell = Command::new("timeout");
     shell
         .args([TIMEOUT, "bash", "-c", &script])
-        .current_dir(folder.path())
+        .current_dir(folder)
         .env("PATH", format!("{}:{}", repository::programs()?.display(), std::env::var("PATH")?))
         .env("CARGO_TARGET_DIR", repository::root().join("target/new-project"))
         .env("MILLRACE_REST_PORT", port.to_string())
@@ -83,5 +83,5 @@ async fn the_tutorial_works_in_rust() -> Result<()> {
 async fn a_restarting_job_is_captured_tested_repaired_and_upgraded() -> Result<()> {
     let (script, promised) = script("write/repairing-a-job.md", "Python")?;
     assert_eq!(promised.len(), 5);
-    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised).await
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "repair").await
 }

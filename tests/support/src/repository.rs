@@ -20,6 +20,17 @@ pub fn millrace() -> Result<PathBuf> {
     Ok(binary)
 }
 
+/// Returns an empty folder that has the same path in each run. The path of a Rust project is among its compiler's flags,
+/// so in a temporary folder all its dependencies would be compiled again.
+pub fn fixed_folder(name: &str) -> Result<PathBuf> {
+    let folder = programs()?.with_file_name("tmp").join(name);
+    if folder.exists() {
+        std::fs::remove_dir_all(&folder)?;
+    }
+    std::fs::create_dir_all(&folder)?;
+    Ok(folder)
+}
+
 /// Returns the bundle of an example.
 pub fn bundle(name: &str) -> Result<PathBuf> {
     let path = root().join("target/bundles").join(format!("{name}.mrb"));
