@@ -37,7 +37,11 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, site: str, s3: dict[str, s
     flags = ["--slots=8", "--listen=127.0.0.1:0", f"--file-root={tmp_path_factory.getbasetemp()}", "--data-dir=data"]
     flags += [f"--http-origin={origin}" for origin in [site, s3["endpoint"], s3["catalog"]]]
     flags += ["-D", f"taskmanager.sandbox.compile.wrapper={ROOT}/tests/support/compile-once"]
-    secrets = {"MILLRACE_SECRET_SHOP": PASSWORD, "MILLRACE_SECRET_LAKE": s3["secret_key"]}
+    secrets = {
+        "MILLRACE_SECRET_SHOP": PASSWORD,
+        "MILLRACE_SECRET_LAKE_ID": s3["access_key"],
+        "MILLRACE_SECRET_LAKE": s3["secret_key"],
+    }
     with (
         tempfile.TemporaryDirectory() as folder,
         subprocess.Popen([BINARY, "standalone", *flags], cwd=folder, stdout=subprocess.PIPE, env=os.environ | secrets) as process,

@@ -79,10 +79,8 @@ def test_from_parquet_through_s3_to_iceberg(sql: Sql, s3: dict[str, str]) -> Non
     rows = [{"n": 2**63 - 1, "d": Decimal("-1234567890123456789012.50"), "t": moment, "r": {"a": [0.1, None], "b": b"\xff"}}]
     pyarrow.parquet.write_table(pyarrow.Table.from_pylist(rows), sql.folder / "in.parquet")
     columns = "n BIGINT, d DECIMAL(30, 2), t TIMESTAMP(6), r ROW<a ARRAY<DOUBLE>, b BYTES>"
-    keys = f"s3.endpoint={endpoint} s3.access-key={key} s3.secret-key=${{secret:lake}}"
-    lake = (
-        f"uri={catalog} warehouse=s3://lake credential={key}:${{secret:lake}} catalog-database=shop sink.partition-by=day(t)"
-    )
+    keys = f"s3.endpoint={endpoint} s3.access-key=${{secret:lake_id}} s3.secret-key=${{secret:lake}}"
+    lake = f"uri={catalog} warehouse=s3://lake credential={key}:${{secret:lake}} catalog-database=shop sink.partition-by=day(t)"
     tables = table("a", columns, "connector=filesystem path=in.parquet format=parquet")
     tables += table("b", columns, f"connector=filesystem path=s3a://files/b format=json {keys}", "n")
     tables += table("c", columns, f"connector=iceberg {lake} {keys}")
