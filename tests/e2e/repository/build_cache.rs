@@ -24,7 +24,7 @@ fn compile(profile: &Path, unit: &str) {
     fs::create_dir_all(&fingerprint).unwrap();
     fs::write(fingerprint.join("lib.json"), "{}").unwrap();
     fs::create_dir_all(profile.join("deps")).unwrap();
-    fs::write(profile.join(format!("deps/lib{unit}.rlib")), unit).unwrap();
+    fs::write(profile.join(format!("deps/lib{unit}.rlib")), profile.to_str().unwrap()).unwrap();
 }
 
 fn run(clone: &Path, action: &str, cache: &Path) -> String {
@@ -64,4 +64,21 @@ fn another_clone_gets_the_dependencies_but_not_our_crates() {
             assert!(profile.join(".fingerprint/serde-0123456789abcdef/lib.json").exists(), "{name}");
         }
     }
+}
+
+#[test]
+fn crates_that_different_clones_compiled_are_never_mixed() {
+    let folder = tempfile::tempdir().unwrap();
+    let cache = folder.path().join("cache");
+    let [first, second, third] = ["first", "second", "third"].map(|name| clone_in(folder.path(), name, "one"));
+    for (clone, own_unit) in [(&first, "serde-1111111111111111"), (&second, "serde-2222222222222222")] {
+        compile(&clone.join("target/debug"), "serde-0123456789abcdef");
+        compile(&clone.join("target/debug"), own_unit);
+        run(clone, "save", &cache);
+    }
+
+    run(&third, "load", &cache);
+    let loaded = fs::read_dir(third.join("target/debug/deps")).unwrap();
+    let origins: Vec<_> = loaded.map(|file| PathBuf::from(fs::read_to_string(file.unwrap().path()).unwrap())).collect();
+    assert_eq!(origins, [second.join("target/debug"), second.join("target/debug")]);
 }

@@ -45,7 +45,7 @@ impl KafkaBroker {
     /// Returns a name for a topic that no other test uses, and that is not the beginning of another such name.
     pub fn topic(&self, name: &str) -> String {
         static NAMED: AtomicU32 = AtomicU32::new(0);
-        // The broker may outlive so many processes that their ids repeat.
+        // Not the process's id, which may repeat while the broker lives.
         static PROCESS: OnceLock<u32> = OnceLock::new();
         format!("t{}-{}-{name}", PROCESS.get_or_init(rand::random), NAMED.fetch_add(1, Ordering::Relaxed))
     }
