@@ -10,12 +10,12 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use toolchain::{TARGET, Toolchain, Workspace};
 
-/// Variables that cargo passes to build scripts and that would change how the core is built.
+/// Variables that cargo passes to build scripts and that would change how the modules are built.
 const INHERITED: [&str; 6] =
     ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC", "RUSTC_WRAPPER", "RUSTC_WORKSPACE_WRAPPER", "CARGO_BUILD_TARGET"];
 
-/// Set this variable to skip the core for a faster build. Only applications in languages other than Rust need the core.
-/// It also skips the connectors that run as guest code, and SQL.
+/// Set this variable to skip the modules for a faster build. The binary then lacks SQL, the connectors that run as guest
+/// code, and the languages other than Rust.
 const WITHOUT_CORE: &str = "MILLRACE_WITHOUT_CORE";
 
 /// The same profile as for the guests of `guest-examples`.
@@ -90,7 +90,7 @@ fn build(Project { folder, arguments, .. }: &Project) -> Result<PathBuf> {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../sdk").join(folder);
     let workspace = Workspace::of(&project)?;
     let toolchain = Toolchain::find(&workspace)?;
-    // The outer cargo has locked its target folder, so the core needs its own. All profiles of this binary share it.
+    // The outer cargo has locked its target folder, so the modules need their own. All profiles of this binary share it.
     let target = workspace.target.join("core");
     let mut command = Command::new("cargo");
     for name in INHERITED {

@@ -161,7 +161,7 @@ impl<S> UploadCore<S> {
             }
             // The next try follows the next snapshot: one that began now would meet the same full disk, without pause.
             Err(failure) => {
-                let warning = |uid| format!("the segments of \"{uid}\" could not be merged: {failure}");
+                let warning = |uid| format!("the state files of \"{uid}\" could not be merged: {failure}");
                 out.extend(self.files.end_compaction(None).map(warning).map(UploadCommand::Warn));
             }
         }

@@ -59,7 +59,7 @@ quotas! {
     CheckpointBytes "checkpoint-bytes" true "state in the newest checkpoints of all jobs",
     LogLines "log-lines" false "log lines of each instance per second",
     Uploads "uploads" false "bundles that are being received or compiled",
-    ProcessorPercent "processor-percent" false "processor time on each TaskManager; 100 is one core",
+    ProcessorPercent "processor-percent" false "processor time on each TaskManager; 100 is one processor",
     StateBytes "state-bytes" true "state and timers in memory and on disk, on each TaskManager",
     SavepointBytes "savepoint-bytes" true "savepoints, and checkpoints that ended jobs have left",
     FileBytes "file-bytes" true "all files",

@@ -193,7 +193,7 @@ pub fn serve(
     }));
     let rows = ran.unwrap_or_else(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-        Err(Error::msg(message.unwrap_or("the core has panicked: see its output")))
+        Err(Error::msg(message.unwrap_or("the bridge has panicked: see its output")))
     });
     conclude(&mut process.ends.borrow_mut().1, rows.map_err(|error| error.to_string()))
 }

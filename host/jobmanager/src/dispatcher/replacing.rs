@@ -1,7 +1,7 @@
 //! Upgrades that need a restart: stops the job with a savepoint, and starts another one from it.
 //!
 //! Invariants:
-//! - The job is stopped only after three checks. The new bundle was planned and opened on trial. All tasks have
+//! - The job is stopped only after three checks. The new bundle was planned and opened in a dry run. All tasks have
 //!   confirmed that their state fits the new code. The new graph can take all state of a fresh checkpoint, and its
 //!   sources can continue from there.
 //! - Once the job is stopped, every outcome names the savepoint.

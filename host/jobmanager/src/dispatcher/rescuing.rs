@@ -1,6 +1,6 @@
 //! Upgrades a job that cannot take a savepoint: ends it, and starts another from its last checkpoint.
 //!
-//! Invariant: the job is ended only after the new code was planned, opened on trial, and found to fit that checkpoint.
+//! Invariant: the job is ended only after the new code was planned, opened in a dry run, and found to fit that checkpoint.
 
 use std::collections::BTreeMap;
 

@@ -12,9 +12,9 @@ use millrace_metadata_core::{JobCode as RecordedCode, JobRecord};
 use millrace_types::{BundleId, JobId, NodeId, TriggerId, VertexId};
 
 use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::dry_run;
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::dispatcher::replacing::Replacement;
-use crate::dispatcher::trial;
 use crate::error::DispatcherError;
 use crate::job::operations::{Kind, Outcome};
 use crate::job::run_settings::{DECLARATION, RunSettings, with_overrides};
@@ -103,7 +103,7 @@ impl TenantDispatcher {
         self.replace(job, request.trigger, async move { dispatcher.rescued(job, replacement).await })
     }
 
-    /// Plans the new code, and opens its operators in a trial to learn their states.
+    /// Plans the new code, and opens its operators in a dry run to learn their states.
     pub(super) async fn order(
         &self,
         record: &JobRecord,
@@ -113,7 +113,7 @@ impl TenantDispatcher {
         let settings = RunSettings::parse(&run.options)?;
         let (plan, parallelism) = self.planned(bundle, run, &settings).await?;
         let states =
-            trial::declared_states(&self.services.bundles, &self.tenant, &plan, &run.args, parallelism).await?;
+            dry_run::declared_states(&self.services.bundles, &self.tenant, &plan, &run.args, parallelism).await?;
         let encode = |error: postcard::Error| DispatcherError::Internal(format!("a graph cannot be encoded: {error}"));
         let recorded = RecordedCode {
             bundle: bundle.clone(),

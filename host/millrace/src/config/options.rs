@@ -191,7 +191,7 @@ const PROCESS_OPTIONS: &[OptionSpec] = &[
 ];
 
 const TASK_OPTIONS: &[OptionSpec] = &[
-    option(SLOTS, Kind::Count, "0", "slots of a TaskManager; 0: one for each processor core"),
+    option(SLOTS, Kind::Count, "0", "slots of a TaskManager; 0: one for each processor"),
     option(PARALLELISM, Kind::Count, "1", "default parallelism of operators and jobs"),
     option(NETWORK_MEMORY, Kind::Memory, "64 mb", "memory for batches between tasks, per TaskManager"),
     option(HEARTBEAT_INTERVAL, Kind::Duration, "500 ms", "interval of a TaskManager's heartbeats"),

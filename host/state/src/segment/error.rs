@@ -5,7 +5,7 @@ use std::io;
 
 /// An error while reading or writing a segment, with the segment's name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the state segment {segment}: {fault}")]
+#[error("the state file {segment}: {fault}")]
 pub struct SegmentError {
     /// The segment's name, such as its path.
     pub segment: String,

@@ -105,9 +105,7 @@ fn errors_say_what_is_damaged_and_where() {
         restore(bytes.into()).unwrap_err()
     };
     let block = damaged(20);
-    assert!(
-        block.contains("operator \"op\": the state segment within the metadata: the block at offset 12 is damaged")
-    );
+    assert!(block.contains("operator \"op\": the state file within the metadata: the block at offset 12 is damaged"));
     assert!(damaged(0).contains("its header at offset 0 has the wrong magic"));
     assert!(damaged(9).contains("it has the version 259"));
     assert!(damaged(bytes.len() - 1).contains("its trailer at offset"));

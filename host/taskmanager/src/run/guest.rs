@@ -3,7 +3,7 @@
 mod call;
 mod capturing;
 mod careful;
-mod trial;
+mod tentative;
 mod windows;
 
 use std::collections::BTreeMap;

@@ -52,7 +52,7 @@ pub fn call(name: &str, mut arguments: Vec<Expr>) -> Result<Expr, String> {
         return call("AND", equalities?);
     }
     let ty = (function.typing)(&mut arguments).map_err(|reason| format!("{name}: {reason}"))?;
-    // A trial finds the faults of constant patterns and units while the planner still knows their position.
+    // A first call finds the faults of constant patterns and units while the planner still knows their position.
     let stand_in = |argument: &Expr| argument.as_literal().cloned().map_or(Node::Column(0), Node::Constant);
     build(name, &arguments, arguments.iter().map(stand_in).collect(), &ty, &Settings::default())?;
     Ok(Expr::call(name, arguments, ty))

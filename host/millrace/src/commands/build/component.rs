@@ -1,7 +1,7 @@
 //! Turns the output of a compiler into a component that a cluster can run.
 //!
 //! A core module needs a description of its WIT world. If its SDK has embedded none, the world is inferred from the
-//! module's exports. A component with the world `language` of `sdk/core/wit` is composed with the core (`sdk/core`), and
+//! module's exports. A component with the world `language` of `sdk/core/wit` is composed with the bridge (`sdk/core`), and
 //! with the services (`sdk/services`) if it imports them.
 
 use anyhow::{Context, Result, ensure};
@@ -118,7 +118,7 @@ fn embed(module: &mut Vec<u8>, packages: &[&str], world: &str) -> Result<()> {
     embed_component_metadata(module, &resolve, world, StringEncoding::UTF8)
 }
 
-/// Composes a component with the core if it exports user functions. Returns any other component unchanged.
+/// Composes a component with the bridge if it exports user functions. Returns any other component unchanged.
 fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     let DecodedWasm::Component(resolve, world) = wit_component::decode(&component)? else { return Ok(component) };
     let world = &resolve.worlds[world];
@@ -127,7 +127,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     }
     ensure!(
         !CORE.is_empty() && !SERVICES.is_empty(),
-        "this binary was built without the core for other languages: build Millrace where `rustup target add \
+        "this binary was built without the bridge for other languages: build Millrace where `rustup target add \
          wasm32-unknown-unknown` has been run, and without MILLRACE_WITHOUT_CORE"
     );
     let folder = tempfile::tempdir()?;
@@ -143,7 +143,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     let config = Config { dir: folder.path().to_owned(), dependencies: dependencies.into(), ..Config::default() };
     ComponentComposer::new(&core, &config)
         .compose()
-        .context("the component is incompatible with the core: build it with this Millrace's SDK")
+        .context("the component is incompatible with the bridge: build it with this Millrace's SDK")
 }
 
 fn shared_component(module: &[u8], world: &str) -> Result<Vec<u8>> {

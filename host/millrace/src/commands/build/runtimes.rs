@@ -1,4 +1,4 @@
-//! Runtimes: the Python and JavaScript interpreters as components, composed with the core. All applications of a
+//! Runtimes: the Python and JavaScript interpreters as components, composed with the bridge. All applications of a
 //! language share one runtime and add only their own files. Each machine builds a runtime once, and each cluster
 //! compiles it once. Python's extension modules are linked into the runtime, so each set of them has its own.
 
@@ -117,7 +117,7 @@ fn version(compiler: &Path) -> Result<Vec<u8>> {
     Ok(output.with_context(|| format!("cannot run {}", compiler.display()))?.stdout)
 }
 
-/// Returns a key for everything that a runtime is built from: the compiler, its input and the core.
+/// Returns a key for everything that a runtime is built from: the compiler, its input and the bridge.
 fn key(compiler: &Path, work: &Path) -> Result<String> {
     let mut parts = version(compiler)?;
     for module in component::shared_modules() {

@@ -16,7 +16,7 @@ use millrace_types::{Failure, NodeId, StateKind, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags, Row};
 
 use super::call::Call;
-use super::trial::Undone;
+use super::tentative::Undone;
 use super::{GuestPlan, GuestSegment};
 use crate::log::Level;
 use crate::run::rejected::without_position;

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::call::Call;
 use super::capturing::Culprit;
-use super::trial::Undone;
+use super::tentative::Undone;
 use super::{GuestSegment, Source};
 use crate::run::rejected::Rejected;
 use crate::run::shared::{TaskError, wall_clock_ms};
@@ -107,7 +107,7 @@ impl GuestSegment {
                     continue;
                 }
             }
-            // A window of processing time must not change between the trials.
+            // A window of processing time must not change between tentative calls.
             self.host().frozen_ms = Some(wall_clock_ms());
             Box::pin(self.isolate(step, &mut search)).await?;
             self.host().frozen_ms = None;

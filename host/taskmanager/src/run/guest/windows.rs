@@ -15,7 +15,7 @@ use millrace_wire::{BatchBuilder, BatchView};
 
 use super::call::Call;
 use super::capturing::Culprit;
-use super::trial::Undone;
+use super::tentative::Undone;
 use super::{GuestPlan, GuestSegment};
 use crate::run::shared::TaskError;
 use crate::run::state::Effort;
@@ -58,7 +58,7 @@ impl Windows<'_> {
     }
 
     /// Returns a call in which the function gets just these records, and the changes to make before it.
-    fn trial(&self, sorted: &[usize]) -> (Call, Vec<BatchView>) {
+    fn tentative_call(&self, sorted: &[usize]) -> (Call, Vec<BatchView>) {
         let waiting = |kept: &[usize]| self.keeping(false, |index| kept.binary_search(&index).is_ok());
         let (Call::Process { port, batch }, Some((last, others))) = (self.call, sorted.split_last()) else {
             return (self.call.clone(), waiting(sorted));
@@ -110,7 +110,7 @@ impl GuestSegment {
         if windows.records.len() == call.rows() {
             return Ok(false);
         } else if call.rows() > 0 {
-            // A trial folds early, so the same error may come as another kind of failure.
+            // A tentative call folds early, so the same error may come as another kind of failure.
             let all = Vec::from_iter(0..windows.records.len());
             windows.failure = self.try_with(&windows, &all).await?.ok_or_else(unexplained)?;
         }
@@ -158,14 +158,14 @@ impl GuestSegment {
             let Some(failure) = self.own_failure(windows, &[suspect]).await? else {
                 return self.culprit_of_pair(windows, suspect, bounds[key]..end).await;
             };
-            // It may fail only because it is alone, or because the trial has taken it out of its own window.
+            // It may fail only because it is alone, or because the search has taken it out of its own window.
             for later in (suspect + 1..end).take(2) {
                 if self.try_with(windows, &[suspect, later]).await?.is_none() {
                     from = suspect + 1;
                     continue 'suspects;
                 }
             }
-            // Trials lend the timestamp of the call's own record to others. If that is wrong, all of them fail.
+            // The search lends the timestamp of the call's own record to others. If that is wrong, all of them fail.
             if suspect == 0
                 && windows.call.rows() > 0
                 && let Some(own) = self.same_failure(windows, &[last]).await?
@@ -272,7 +272,7 @@ impl GuestSegment {
 
     /// Returns how the call fails with only these records. Leaves everything as it was.
     async fn try_with(&mut self, windows: &Windows<'_>, records: &[usize]) -> Result<Option<Failure>, TaskError> {
-        let (call, changes) = windows.trial(records);
+        let (call, changes) = windows.tentative_call(records);
         self.try_changed(windows.node, &call, (windows.state, changes), &windows.failure).await
     }
 

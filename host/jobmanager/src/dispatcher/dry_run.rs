@@ -1,6 +1,6 @@
-//! Finds out which states an application declares. A trial opens its operators once, before any task runs them.
+//! Finds out which states an application declares. A dry run opens its operators once, before any task runs them.
 //!
-//! Invariant: a trial has no effect. Its output and timers are dropped, it has no state, and the instance is discarded.
+//! Invariant: a dry run has no effect. Its output and timers are dropped, it has no state, and the instance is discarded.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -47,7 +47,7 @@ pub(crate) async fn declared_states(
                 state_cache_bytes: STATE_CACHE_BYTES,
                 limits: component.limits.clone(),
             };
-            let opened = bundles.sandbox().open(&compiled, spec, Box::new(TrialHost)).await.map_err(Failure::from)?;
+            let opened = bundles.sandbox().open(&compiled, spec, Box::new(DryRunHost)).await.map_err(Failure::from)?;
             for state in opened.states() {
                 bytes += state.name.len() + state.fingerprint.len();
                 let Some(uid) = uid_of(vertex, state.node) else { continue };
@@ -83,14 +83,14 @@ fn operators(vertex: &JobVertex, segment: &Segment) -> Vec<OperatorSpec> {
 }
 
 /// The host of an instance that processes nothing.
-struct TrialHost;
+struct DryRunHost;
 
 fn no_state() -> HostError {
     HostError::Contract("the operators access state before declaring it".to_owned())
 }
 
 #[async_trait]
-impl OperatorHost for TrialHost {
+impl OperatorHost for DryRunHost {
     async fn emit(&mut self, _: NodeId, _: u32, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }
@@ -120,6 +120,6 @@ impl OperatorHost for TrialHost {
     }
 
     fn log(&mut self, _: LogLevel, line: &str, _: LogSource) {
-        tracing::debug!(line, "log output of an operator during a trial run");
+        tracing::debug!(line, "log output of an operator during a dry run");
     }
 }

@@ -1,6 +1,6 @@
-//! Makes a call on trial: it takes effect only if the caller says so.
+//! Makes a tentative call: it takes effect only if the caller says so.
 //!
-//! Invariant: before a trial, the host has all state, so the instance can be given up.
+//! Invariant: before such a call, the host has all state, so the instance can be given up.
 
 use millrace_sandbox::Polled;
 use millrace_state::EntryKeys;
