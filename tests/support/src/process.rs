@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use millrace_test_servers::bound_to_this_thread;
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
@@ -47,16 +47,22 @@ impl Process {
     /// Like [`Self::start`], with additional environment variables.
     pub fn start_in(folder: &Path, name: &str, arguments: &[String], environment: &[(String, String)]) -> Result<Self> {
         let mut process = Self::launch_in(folder, name, &repository::millrace()?, arguments, environment)?;
+        process.wait_until_ready(|| Ok(())).map_err(|error| anyhow!("{arguments:?}: {error:#}"))?;
+        Ok(process)
+    }
+
+    /// Waits until a launched `millrace` reports that it is ready, and calls `meanwhile` between two looks.
+    pub fn wait_until_ready(&mut self, mut meanwhile: impl FnMut() -> Result<()>) -> Result<()> {
         let deadline = Instant::now() + PATIENCE;
         loop {
-            let text = process.output()?;
-            if let Some((line, _)) = text.split_once('\n') {
-                process.announcement = line.to_owned();
-                return Ok(process);
+            if let Some((line, _)) = self.output()?.split_once('\n') {
+                line.clone_into(&mut self.announcement);
+                return Ok(());
             }
-            if !process.is_alive() || Instant::now() > deadline {
-                bail!("{arguments:?} did not start: {}", process.log()?);
+            if !self.is_alive() || Instant::now() > deadline {
+                bail!("it did not start: {}", self.log()?);
             }
+            meanwhile()?;
             std::thread::park_timeout(POLL);
         }
     }

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use crate::access::Access;
 use crate::jobs::Jobs;
 use crate::process::{PATIENCE, POLL, Process};
-use crate::wait;
+use crate::{repository, wait};
 use millrace_test_servers::free_address;
 
 /// JobManagers and TaskManagers; killed when dropped.
@@ -36,6 +36,7 @@ pub struct JobManager {
     name: String,
     /// Command line arguments that identify the member.
     membership: Vec<String>,
+    has_crash_point: bool,
 }
 
 impl Deref for JobManager {
@@ -61,7 +62,8 @@ impl JobManager {
         let process = Process::start(folder, name, &arguments)?;
         let rest = process.announced("://")?;
         let rpc = process.announced("TaskManagers at ")?;
-        Ok(Self { process, rest, rpc, name: name.to_owned(), membership: membership.to_vec() })
+        let has_crash_point = further.iter().any(|argument| argument == "--crash-at");
+        Ok(Self { process, rest, rpc, name: name.to_owned(), membership: membership.to_vec(), has_crash_point })
     }
 
     pub fn is_alive(&mut self) -> bool {
@@ -240,7 +242,10 @@ impl Processes {
         let own = ["taskmanager", "--jobmanager", &rpc, "--slots", &slots, "--data-dir", &data];
         let own = own.iter().chain(further).map(ToString::to_string);
         let arguments: Vec<String> = own.chain(self.arguments.iter().cloned()).collect();
-        let process = Process::start(&self.folder, &format!("taskmanager-{}", self.started), &arguments)?;
+        let name = format!("taskmanager-{}", self.started);
+        let mut process = Process::launch(&self.folder, &name, &repository::millrace()?, &arguments)?;
+        // A TaskManager is ready only when it has found a leader, and each new leader may reach its crash point.
+        process.wait_until_ready(|| self.restart_job_managers(|dead| dead.has_crash_point).map(drop))?;
         self.task_managers.push(process);
         Ok(())
     }
@@ -344,9 +349,13 @@ impl Processes {
 
     /// Starts a JobManager for each one that has died by itself. Returns their number.
     pub fn replace_dead_job_managers(&mut self) -> Result<usize> {
+        self.restart_job_managers(|_| true)
+    }
+
+    fn restart_job_managers(&mut self, is_wanted: impl Fn(&JobManager) -> bool) -> Result<usize> {
         let mut dead = 0;
         for which in 0..self.job_managers.len() {
-            if !self.job_managers[which].is_alive() {
+            if !self.job_managers[which].is_alive() && is_wanted(&self.job_managers[which]) {
                 dead += 1;
                 self.start_job_manager(which, &[])?;
             }

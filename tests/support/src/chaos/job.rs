@@ -3,7 +3,7 @@
 mod maintenance;
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Result, bail, ensure};
 use millrace_types::{CrashAt, JobStatus};
@@ -369,6 +369,7 @@ impl Job {
     /// Checks that visible output was never withdrawn. Jobs without checkpoints are exempt: their output appears at the
     /// final commit, and a failure during that commit withdraws it.
     pub fn check_output(&self) -> Result<()> {
+        self.output.remove_leftovers_of_resumptions()?;
         if self.plan.interval_ms.is_some() { self.output.check() } else { Ok(()) }
     }
 
@@ -381,7 +382,11 @@ impl Job {
             // The process may have been killed meanwhile.
             let Some(process) = self.cluster.task_managers.iter().find(|process| process.id() == id) else { continue };
             match relief {
-                Relief::Thaw(_) => process.thaw()?,
+                Relief::Thaw(_) => {
+                    #[allow(clippy::disallowed_methods, reason = "it is compared with the times of files")]
+                    self.output.note_resumption(SystemTime::now());
+                    process.thaw()?;
+                }
                 Relief::FreeDisk(_) => process.limit_files(None)?,
             }
         }
