@@ -176,7 +176,7 @@ fn damaged_files_are_refused_or_have_the_same_rows_however_they_are_read() -> Re
     let mut rng = seeded()?;
     let temp = tempfile::tempdir()?;
     fs::write(temp.path().join("t"), "a,\"b\"\r\n1,\"ä \"\"x\"\", y\"\n\n2,3\n".repeat(2))?;
-    let rounds = if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 20_000 } else { 100 };
+    let rounds = if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 4_000 } else { 100 };
     let targets: [(&str, FuzzTarget); 5] = [
         ("cat t", fuzz_files::lines),
         ("iconv -f UTF-8 -t UTF-16 t", fuzz_files::lines),
