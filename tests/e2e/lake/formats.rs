@@ -34,10 +34,11 @@ async fn parquet_is_read_as_pyarrow_reads_it() -> Result<()> {
     let (mut oracle, folder, reach) = (Oracle::start()?, tempfile::tempdir()?, Reach::unrestricted());
     let path = folder.path().join("table.parquet");
     let options = json!({ "paths": [path], "format": "parquet", "split-size": "40 KiB" });
-    for seed in seeds(6) {
+    // With the seed 9, PyArrow writes a data page without values.
+    for seed in seeds(6).chain([9]) {
         // A batch has 1,024 rows.
         oracle.call("formats.write_parquet", json!([path, seed, if seed % 6 == 0 { 1_300 } else { 300 }]))?;
-        let rows = read_to_file(folder.path(), &options, &reach, seed).await?;
+        let rows = read_to_file(folder.path(), &options, &reach, seed).await.with_context(|| format!("seed {seed}"))?;
         oracle.call("formats.check_read", json!([rows, path])).with_context(|| format!("seed {seed}"))?;
     }
     let columns = json!(["path", "id", "days", "half"]);

@@ -105,6 +105,16 @@ impl Pages {
     pub fn put_back(&mut self, page: Page) {
         self.unread.push(page);
     }
+
+    /// PyArrow writes data pages without values, and the library takes one for the end of the column.
+    fn next_unless_empty(&mut self) -> Result<Option<Page>> {
+        loop {
+            match self.pages.get_next_page()? {
+                Some(page) if page.is_data_page() && page.num_values() == 0 => {}
+                next => return Ok(next),
+            }
+        }
+    }
 }
 
 impl PageReader for Pages {
@@ -112,7 +122,7 @@ impl PageReader for Pages {
         if let Some(page) = self.unread.pop() {
             return Ok(Some(page));
         }
-        let Some(mut page) = self.pages.get_next_page()? else { return Ok(None) };
+        let Some(mut page) = self.next_unless_empty()? else { return Ok(None) };
         self.compression.map_or(Ok(()), |codec| decompress(&mut page, codec))?;
         let (values, decoded) = (u64::from(page.num_values()), check_counts(&page, &self.column)?);
         let bytes = page.buffer().len() as u64;
@@ -141,6 +151,10 @@ impl PageReader for Pages {
     }
 
     fn at_record_boundary(&mut self) -> Result<bool> {
+        // The last row ends with its page, also if empty ones follow.
+        while self.pages.peek_next_page()?.is_some_and(|page| page.num_levels == Some(0)) {
+            self.pages.skip_next_page()?;
+        }
         self.pages.at_record_boundary()
     }
 }
