@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use millrace_client::api::{JobDetails, RunRequest};
@@ -11,6 +11,10 @@ use millrace_types::{ExecutionState, JobStatus};
 
 use crate::process::PATIENCE;
 use crate::wait;
+
+/// How long a job that still reads records may take to finish. A paced job's input grows with the time that its test
+/// has taken, so on a busy machine it has more to do and is slower.
+const PROGRESS_TIME_MAX: Duration = Duration::from_mins(10);
 
 /// A cluster, as its users see it.
 pub struct Jobs {
@@ -76,7 +80,19 @@ impl Jobs {
 
     /// Waits until a job has finished; returns a failure's text as the error.
     pub async fn wait_finished(&self, job: &str) -> Result<JobDetails> {
-        let details = self.wait_for(job, |details| details.state.is_terminal()).await?;
+        let records = |details: &JobDetails| details.vertices.iter().map(|it| it.metrics.read_records).sum::<u64>();
+        let (began, mut read) = (Instant::now(), 0);
+        let details = loop {
+            let since = Instant::now();
+            let is_extended = |details: &JobDetails| {
+                since.elapsed() > PATIENCE / 2 && began.elapsed() < PROGRESS_TIME_MAX && records(details) > read
+            };
+            let details = self.wait_for(job, |details| details.state.is_terminal() || is_extended(details)).await?;
+            if details.state.is_terminal() {
+                break details;
+            }
+            read = records(&details);
+        };
         if details.state != JobStatus::Finished {
             bail!("job {job} is {}: {}", details.state, self.failure(job).await?);
         }
