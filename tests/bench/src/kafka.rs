@@ -71,7 +71,7 @@ fn rate(cpu_s: f64) -> f64 {
 
 /// Measures with its own broker and clusters, and prints the results.
 pub async fn measure(folder: &Path) -> Result<Vec<Way>> {
-    let broker = KafkaBroker::start_with(folder, RETENTION).await?;
+    let (broker, _) = KafkaBroker::start_measured(folder, RETENTION).await?;
     let value = "x".repeat(VALUE_BYTES);
     broker.write("input", (0..RECORDS).map(|_| value.as_str())).await?;
     let flink = Flink::start(folder).await?;

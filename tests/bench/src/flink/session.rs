@@ -3,12 +3,16 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use millrace_test_servers::free_port;
 use millrace_tests::jobs::Jobs;
-use millrace_tests::process::Process;
+use millrace_tests::process::{POLL, Process};
 use millrace_tests::{checkpoints, flink, repository, wait};
+
+/// Flink copies the benchmark's topic in over a minute of processor time.
+const JOB_TIME_MAX: Duration = Duration::from_mins(15);
 
 /// Slots of the TaskManager: equal to the highest parallelism.
 const SLOTS: u32 = 2;
@@ -151,13 +155,21 @@ impl Session {
 
     /// Waits until a job has finished. Does not use the types of Millrace's API: Flink writes some metrics as texts.
     pub async fn wait_finished(&self, job: &str) -> Result<()> {
-        wait::until("Flink's job to finish", async || {
+        let deadline = Instant::now() + JOB_TIME_MAX;
+        loop {
             let details = checkpoints::get(&self.jobs.client, &format!("/jobs/{job}")).await?;
-            let state = details["state"].as_str().unwrap_or_default().to_owned();
-            ensure!(!["FAILED", "FAILING", "CANCELED"].contains(&state.as_str()), "Flink's job {job} is {state}");
-            Ok((state == "FINISHED").then_some(()))
-        })
-        .await
+            match details["state"].as_str().unwrap_or_default() {
+                "FINISHED" => return Ok(()),
+                // A job that restarts would be measured with its repeated work.
+                state @ ("RESTARTING" | "FAILING" | "FAILED" | "CANCELED") => {
+                    let failures = checkpoints::get(&self.jobs.client, &format!("/jobs/{job}/exceptions")).await?;
+                    let cause = failures["exceptionHistory"]["entries"][0]["stacktrace"].as_str().unwrap_or_default();
+                    bail!("Flink's job {job} is {state}: {cause}");
+                }
+                _ => ensure!(Instant::now() < deadline, "Flink's job {job} has not finished in {JOB_TIME_MAX:?}"),
+            }
+            tokio::time::sleep(POLL).await;
+        }
     }
 
     /// Returns the id of the process that runs the tasks.
