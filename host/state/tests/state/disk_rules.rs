@@ -102,7 +102,7 @@ fn a_damaged_or_missing_file_gives_an_error_that_names_it() {
             for failure in errors.into_iter().map(Failure::from) {
                 assert!(
                     failure.kind == FailureKind::StateUnreadable
-                        && failure.message.contains(&format!("segment {path}:")),
+                        && failure.message.contains(&format!("state file {path}:")),
                     "{failure}"
                 );
             }
