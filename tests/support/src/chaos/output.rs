@@ -15,7 +15,7 @@ use anyhow::{Context, Result, ensure};
 /// Longest time from the resumption of a TaskManager until it has learnt that it was declared lost.
 const UNAWARE_MAX: Duration = Duration::from_secs(1);
 
-/// The times of files may lag behind the clock by this much.
+/// The kernel takes file timestamps from a coarse clock, which lags by up to this much.
 const TICK: Duration = Duration::from_millis(20);
 
 /// The folder of a job's rows, and the files that were ever visible in it.
