@@ -176,7 +176,7 @@ impl JobManagerOptions {
         Setting {
             key: "high-availability.start-anew",
             default: "false",
-            description: "lets an empty cluster leave behind the jobs, streams and tenants that another has in its storage",
+            description: "lets an empty cluster start on another cluster's storage, without that cluster's jobs, streams and tenants",
             setter: Setter::Flag(|options, flag| options.may_start_anew = flag.unwrap_or_default()),
         },
         Setting {

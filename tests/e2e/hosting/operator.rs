@@ -78,16 +78,5 @@ async fn tell(seed: u64, folder: &std::path::Path) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_that_the_operator_does_costs_a_tenant_its_state() -> Result<()> {
-    let seeds = match std::env::var("MILLRACE_SEED") {
-        Ok(seed) => vec![seed.parse()?],
-        Err(_) if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() => (1..=ACCEPTANCE_STORIES).collect(),
-        Err(_) => vec![0],
-    };
-    for seed in seeds {
-        let folder = tempfile::tempdir()?;
-        if let Err(error) = Box::pin(tell(seed, folder.path())).await {
-            return Err(error.context(format!("seed {seed}; logs and files are in {}", folder.keep().display())));
-        }
-    }
-    Ok(())
+    millrace_tests::seeds::tell_each(ACCEPTANCE_STORIES, tell).await
 }

@@ -36,6 +36,7 @@ pub mod query;
 pub mod raw_request;
 pub mod repository;
 pub mod rows;
+pub mod seeds;
 pub mod stories;
 pub mod user;
 pub mod wait;

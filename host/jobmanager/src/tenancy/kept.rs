@@ -104,9 +104,8 @@ impl<'a> Notes<'a> {
 
 /// Refuses a new job whose id has the checkpoints of an earlier one. It would take them for its own leftovers.
 pub(crate) async fn check_unused(storage: &StorageAccess, job_folder: &StorageLocation) -> Result<(), DispatcherError> {
-    // Whether the folder can be used at all is checked elsewhere.
-    let Ok(Some(store)) = folders::open(storage, job_folder).await else { return Ok(()) };
-    let objects = store.objects(None).await.unwrap_or_default();
+    let Some(store) = folders::open(storage, job_folder).await? else { return Ok(()) };
+    let objects = store.objects(None).await?;
     match objects
         .iter()
         .find_map(|object| object.path.strip_suffix("/_metadata").filter(|name| name.starts_with("chk-")))
@@ -116,5 +115,20 @@ pub(crate) async fn check_unused(storage: &StorageAccess, job_folder: &StorageLo
              `millrace savepoints remove`, or choose another id"
         ))),
         None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[tokio::test]
+    async fn a_folder_that_cannot_be_listed_is_not_taken_for_an_empty_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let (storage, location) = (StorageAccess::default(), StorageLocation::Local(folder.path().to_owned()));
+        check_unused(&storage, &location).await.unwrap();
+        std::os::unix::fs::symlink(folder.path(), folder.path().join("chk-1")).unwrap();
+        check_unused(&storage, &location).await.unwrap_err();
     }
 }

@@ -141,22 +141,29 @@ fn request_of(bundle: String, options: &Upgrade) -> Result<UpgradeRequest> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use millrace_client::ClientOptions;
-    use tokio::io::AsyncReadExt;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
 
-    #[tokio::test]
-    async fn a_lost_answer_is_no_refusal() {
+    /// Returns the command's error if the cluster, or a proxy before it, sends these bytes and closes the connection.
+    async fn error_after(answer: &'static str) -> String {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap().to_string();
+        let options = ClientOptions { retry_timeout_ms: 0, ..ClientOptions::default() };
+        let client = Client::new(&listener.local_addr().unwrap().to_string(), &options).unwrap();
         tokio::spawn(async move {
             while let Ok((mut connection, _)) = listener.accept().await {
-                // Closes the connection after the request has arrived.
-                let _ = connection.read(&mut [0; 1024]).await;
+                let _ = connection.read(&mut [0; 4096]).await;
+                let _ = connection.write_all(answer.as_bytes()).await;
             }
         });
-        let client = Client::new(&address, &ClientOptions::default()).unwrap();
-        let error = ask(&client, "1", &UpgradeRequest::default()).await.unwrap_err();
-        assert!(error.to_string().starts_with("the result of the upgrade is unknown"), "{error:#}");
+        ask(&client, "1", &UpgradeRequest::default()).await.unwrap_err().to_string()
+    }
+
+    #[tokio::test]
+    async fn only_a_refusal_says_that_the_job_is_unchanged() {
+        for answer in ["", "HTTP/1.1 504 Gateway Timeout\r\ncontent-length: 0\r\n\r\n"] {
+            assert!(error_after(answer).await.starts_with("the result of the upgrade is unknown"), "{answer}");
+        }
+        assert!(error_after("HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n").await.ends_with("is unchanged"));
     }
 }

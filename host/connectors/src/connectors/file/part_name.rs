@@ -169,7 +169,24 @@ impl PartNames {
             }
             Part::InProgress { .. } | Part::Covered { .. } => return None,
         };
-        (subtask == self.subtask || (self.subtask == 0 && subtask >= parallelism)).then_some(action)
+        self.cleans_up_for(subtask, parallelism).then_some(action)
+    }
+
+    /// Returns whether a file is a hidden part of an earlier attempt that no savepoint refers to. Once this attempt has
+    /// completed a checkpoint, all restored parts are committed, so such a part can only come from a process that was
+    /// suspended and has resumed.
+    pub fn is_stale(&self, name: &str, parallelism: u32) -> bool {
+        match self.parse(name) {
+            Some(
+                Part::InProgress { subtask, attempt }
+                | Part::Covered { subtask, attempt, hidden: Some(Hidden::Pending), .. },
+            ) => attempt < self.attempt && self.cleans_up_for(subtask, parallelism),
+            _ => false,
+        }
+    }
+
+    const fn cleans_up_for(&self, subtask: u32, parallelism: u32) -> bool {
+        subtask == self.subtask || (self.subtask == 0 && subtask >= parallelism)
     }
 }
 

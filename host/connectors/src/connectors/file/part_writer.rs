@@ -24,6 +24,9 @@ use crate::{ConnectorError, FileRoots, OWN_FOLDER_SCHEME, RestoredSink};
 /// Maximum number of unpublished parts of one attempt.
 const PARTS_MAX: usize = 100_000;
 
+/// Number of commits between two searches for stale parts. Each search lists the folder.
+const COMMITS_PER_SWEEP: u64 = 100;
+
 /// The settings of a sink that its writers need.
 pub struct PartSettings {
     pub names: PartNames,
@@ -53,6 +56,7 @@ pub struct PartWriter {
     published: Vec<u64>,
     /// The newest checkpoint that this attempt was restored from or took part in.
     newest: Option<CheckpointId>,
+    commits: u64,
     ended: bool,
 }
 
@@ -98,6 +102,7 @@ impl PartWriter {
             prepared: BTreeSet::new(),
             published: Vec::new(),
             newest: checkpoint,
+            commits: 0,
             ended: false,
         };
         Ok((writer, gone))
@@ -209,7 +214,21 @@ impl PartWriter {
         for part in &parts {
             self.prepared.remove(part);
         }
+        self.commits += 1;
+        if self.commits.is_multiple_of(COMMITS_PER_SWEEP) {
+            self.remove_stale_parts();
+        }
         Ok(())
+    }
+
+    /// Stale parts only cost room, so one that cannot be removed does not fail the job.
+    fn remove_stale_parts(&self) {
+        let PartSettings { names, parallelism, .. } = &self.settings;
+        for entry in self.folder.read_dir().into_iter().flatten().flatten() {
+            if entry.file_name().to_str().is_some_and(|name| names.is_stale(name, *parallelism)) {
+                let _left_to_the_next_sweep = remove(&entry.path());
+            }
+        }
     }
 
     /// Publishes all remaining parts. If the job takes checkpoints, any remaining part is an error instead.
@@ -233,6 +252,9 @@ impl PartWriter {
                 self.published.push(number);
             }
             sync_folder(&self.folder)?;
+        }
+        if self.commits > 0 {
+            self.remove_stale_parts();
         }
         self.ended = true;
         Ok(())

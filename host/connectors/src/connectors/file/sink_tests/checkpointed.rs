@@ -113,6 +113,26 @@ async fn a_checkpoint_covers_what_those_before_it_prepared_in_vain() {
 }
 
 #[tokio::test]
+async fn what_a_resumed_process_prepares_is_removed_while_the_job_runs_and_at_its_end() {
+    for commits in [1, 100] {
+        let temp = tempfile::tempdir().unwrap();
+        let mut suspended = attempt(temp.path(), 0, 0, 0, &[]).await;
+        let mut sink = attempt(temp.path(), 0, 1, 0, &[]).await;
+        write(&mut suspended, &["a"]).await;
+        suspended.prepare(CheckpointId(1), SnapshotKind::Checkpoint).await.unwrap();
+        write(&mut sink, &["a"]).await;
+        for checkpoint in 2..2 + commits {
+            let prepared = sink.prepare(CheckpointId(checkpoint), SnapshotKind::Checkpoint).await.unwrap();
+            sink.commit(&prepared).await.unwrap();
+        }
+        if commits == 1 {
+            sink.finish().await.unwrap();
+        }
+        assert_eq!(contents(temp.path()), named(&[("part-JOB-3-0-2-1-0", "a\n")]), "after {commits} commits");
+    }
+}
+
+#[tokio::test]
 async fn wherever_an_attempt_dies_each_row_of_the_checkpoint_is_there_once() {
     // The attempt dies after it has renamed `done` of the three parts of checkpoint 2. It dies either in `prepare`,
     // before it acknowledges the checkpoint, or in `commit`.
