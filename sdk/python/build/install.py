@@ -4,6 +4,8 @@ usage: install.py FOLDER
 
 Native code cannot run in a component. A package that has some is replaced by its wheel for WASI or its pure wheel, or
 does without. Otherwise the build fails.
+
+After an installation, FOLDER.check.py is an application that imports the packages. The build runs it, and then removes it.
 """
 
 import hashlib
@@ -16,6 +18,8 @@ import tomllib
 import zipfile
 from importlib.metadata import Distribution, distributions
 from pathlib import Path
+
+HERE = Path(__file__).parent
 
 NATIVE = {".so", ".pyd", ".dylib", ".dll"}
 
@@ -38,6 +42,9 @@ HAVE_FALLBACKS = {
 
 STAND_INS = {"rpds-py": "rpds"}
 """Packages that a module beside this script replaces."""
+
+STRAYS = {"benchmarks", "bin", "conftest", "doc", "docs", "example", "examples", "scripts", "setup", "test", "tests"}
+"""Modules that packages install by mistake."""
 
 ADVICE = {
     "pydantic-core": "build its wheel with .millrace/sdk/python/wheels/build.py, or use pydantic<2",
@@ -67,7 +74,8 @@ def requirements() -> str:
 
 def pip(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
     """Runs pip."""
-    command = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet", "--no-input", *arguments]
+    program: list[str | Path] = [HERE / "pip_for_runtime.py"] if arguments[0] == "install" else ["-m", "pip"]
+    command = [sys.executable, *program, "--disable-pip-version-check", "--quiet", "--no-input", *arguments]
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
@@ -93,7 +101,7 @@ def remove_native_code(folder: Path) -> None:
             (folder / file).unlink(missing_ok=True)
         if native and name in STAND_INS:
             shutil.rmtree(folder / STAND_INS[name])
-            shutil.copy(Path(__file__).with_name(f"{STAND_INS[name]}.py"), folder)
+            shutil.copy(HERE / f"{STAND_INS[name]}.py", folder)
         elif native and name not in HAVE_FALLBACKS and not use_other_wheel(package, folder):
             refused.append(
                 f"  {package.name} {package.version} ({native[0].name}){'; ' + ADVICE[name] if name in ADVICE else ''}"
@@ -107,38 +115,57 @@ def remove_native_code(folder: Path) -> None:
         )
 
 
-def install(wanted: str, folder: Path) -> None:
-    """Installs requirements into an empty folder."""
+def modules(package: Distribution) -> list[str]:
+    """Returns the module that has a package's name, or else all its outermost public ones."""
+    sources = {file.parts for file in package.files or () if file.suffix == ".py"}
+    found = set()
+    for parts in sources:
+        # A folder without `__init__.py` is a namespace, such as `google`, whose import runs nothing.
+        depth = next((depth for depth in range(1, len(parts)) if (*parts[:depth], "__init__.py") in sources), len(parts))
+        names = [part.removesuffix(".py") for part in parts[:depth]]
+        if all(name.isidentifier() and not name.startswith("_") for name in names) and names[0] not in STRAYS:
+            found.add(".".join(names))
+    own = re.sub(r"[-_.]+", "_", package.name).lower()
+    return [name for name in found if name.replace(".", "_").lower() == own][:1] or sorted(found)
+
+
+def install(wanted: str, folder: Path) -> dict[str, list[str]]:
+    """Installs requirements into an empty folder. Returns the modules of each package."""
     # The file has to be in the project, because its paths and those of `-r` are relative to it.
     with tempfile.NamedTemporaryFile("w", dir=".", prefix=".requirements-", encoding="utf-8") as file:
         file.write(wanted)
         file.flush()
         done = pip("install", "--no-compile", "--no-warn-conflicts", "--target", folder, "--requirement", file.name)
     if done.returncode != 0:
-        raise Failed(f"pip cannot install the project's dependencies:\n{done.stderr.strip()}")
+        raise Failed(f"pip cannot install the project's dependencies for Python 3.14:\n{done.stderr.strip()}")
+    installed = {f"{package.name} {package.version}": modules(package) for package in distributions(path=[str(folder)])}
     remove_native_code(folder)
     shutil.rmtree(folder / "bin", ignore_errors=True)
     # These name paths of this machine.
     for name in ("RECORD", "direct_url.json"):
         for record in folder.glob(f"*.dist-info/{name}"):
             record.unlink()
+    return dict(sorted(installed.items()))
 
 
 def main(folder: Path) -> None:
     """Installs the dependencies, unless the folder has them already."""
     wanted = requirements()
     stamp = folder.with_name(f"{folder.name}.installed")
-    inputs = [Path(__file__), *sorted(Path("wheels").glob("*.whl"))]
+    check = folder.with_name(f"{folder.name}.check.py")
+    inputs = [*sorted(HERE.glob("*.py")), *sorted(Path("wheels").glob("*.whl"))]
     digest = hashlib.sha256(b"".join([wanted.encode(), *map(Path.read_bytes, inputs)])).hexdigest()
     # The same line may stand for something else next time if it names a file or a folder.
     is_local = re.search(r"^[-.]|file:|^[^:#\n]*(/|\.(whl|zip|tar\.gz)\b)", wanted, re.MULTILINE)
     if folder.is_dir() and stamp.is_file() and stamp.read_text() == digest and not is_local:
         return
     stamp.unlink(missing_ok=True)
+    check.unlink(missing_ok=True)
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    if wanted:
-        install(wanted, folder)
+    if wanted and (installed := install(wanted, folder)):
+        source = (HERE / "imports.py").read_text(encoding="utf-8")
+        check.write_text(f"{source}\n\nPACKAGES.update({installed!r})\n", encoding="utf-8")
     stamp.write_text(digest)
 
 
