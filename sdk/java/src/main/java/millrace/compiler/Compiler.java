@@ -104,6 +104,7 @@ public final class Compiler {
             vm.add(RecordMethods.BOOTSTRAP, new RecordMethods());
             vm.add(new JdkTables());
             vm.add(new Tables());
+            vm.add(new HiddenFields());
             vm.add(new ClassLoading());
             vm.add(new Instrumentation(project));
             vm.add(new ShapeGenerator(project.shapes()));

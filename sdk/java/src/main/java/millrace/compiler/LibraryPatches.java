@@ -125,10 +125,6 @@ final class LibraryPatches implements ClassHolderTransformer {
                 ProgramEmitter code = Bodies.rewrite(type, "runMain", hierarchy);
                 code.invoke(project.mainClass, "main", code.var(1, String[].class)).exit();
             }
-            case "millrace.wasm.Randomness" -> {
-                ProgramEmitter code = Bodies.rewrite(type, "reseed", hierarchy);
-                code.var(1, Random.class).setField("seed", code.var(2, AtomicLong.class)).exit();
-            }
             case "millrace.values.Scalar" -> {
                 if (!project.uses(DURATION)) {
                     Bodies.rewrite(type, "addDuration", hierarchy).exit();
@@ -143,11 +139,6 @@ final class LibraryPatches implements ClassHolderTransformer {
                 code.construct("millrace.wasm.HttpConnection", code.var(1, java.net.URL.class))
                         .returnValue();
             }
-            case "millrace.wasm.Strings" ->
-                    Bodies.rewrite(type, "characters", hierarchy)
-                            .var(1, String.class)
-                            .getField("characters", char[].class)
-                            .returnValue();
             case "millrace.wasm.Currencies" -> {
                 ProgramEmitter code = Bodies.rewrite(type, "create", hierarchy);
                 code.construct(

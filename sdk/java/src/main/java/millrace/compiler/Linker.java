@@ -56,6 +56,8 @@ final class Linker {
         }
         module.tags.forEach(tag -> tag.setExportName(null));
         Initialiser.split(module, module.getStartFunction());
+        VirtualCalls.useTable(module);
+        Casts.removeNeedless(module);
         // A component's imports are not ready while its start function runs.
         module.getStartFunction().setExportName("_initialize");
         module.setStartFunction(null);
@@ -73,7 +75,9 @@ final class Linker {
                         null,
                         WasmBinaryStatsCollector.EMPTY)
                 .render(module);
-        return writer.getData();
+        byte[] bytes = writer.getData();
+        Casts.markFinal(module, bytes);
+        return bytes;
     }
 
     private static void ownMemory(WasmModule module) {

@@ -14,6 +14,8 @@ public final class ValueReader {
     /** Maximum depth of JSON, so that a hostile record cannot overflow the stack. */
     private static final int DEPTH_MAX = 500;
 
+    private static final char[] PAIR = ValueWriter.PAIR.toCharArray();
+
     /** JSON as it was written, such as a number whose type is not known yet. */
     public record Literal(String text) {
         @Override
@@ -22,12 +24,15 @@ public final class ValueReader {
         }
     }
 
-    private final String text;
+    private final char[] text;
     private final boolean keepsLiterals;
     private int at;
 
+    /** Whether all that began like a pair was one. JSON from outside may go on differently. */
+    private boolean expectsPairs = true;
+
     private ValueReader(String text, boolean keepsLiterals) {
-        this.text = text;
+        this.text = Letters.of(text);
         this.keepsLiterals = keepsLiterals;
     }
 
@@ -45,9 +50,9 @@ public final class ValueReader {
     }
 
     private char peek() {
-        char c = text.charAt(at);
+        char c = text[at];
         while (c <= ' ') {
-            c = text.charAt(++at);
+            c = text[++at];
         }
         return c;
     }
@@ -57,7 +62,8 @@ public final class ValueReader {
             throw new IllegalArgumentException(
                     "JSON is nested more than " + DEPTH_MAX + " levels deep");
         }
-        return switch (peek()) {
+        char c = text[at];
+        return switch (c > ' ' ? c : peek()) {
             case '"' -> string();
             case '[' -> list(depth);
             case '{' -> object(depth);
@@ -97,6 +103,10 @@ public final class ValueReader {
     }
 
     private Object object(int depth) {
+        Object pair = expectsPairs ? pair(depth) : null;
+        if (pair != null) {
+            return pair;
+        }
         Map<String, Object> fields = null;
         while (hasItem('}')) {
             String name = string();
@@ -113,40 +123,65 @@ public final class ValueReader {
         return fields == null ? new LinkedHashMap<>() : fields;
     }
 
+    /** Reads the most frequent tag without the lists that the others need, or returns null. */
+    private Object pair(int depth) {
+        char[] all = text;
+        char[] expected = PAIR;
+        int start = at;
+        for (int i = 1; i < expected.length; i++) {
+            if (all[start + i] != expected[i]) {
+                return null;
+            }
+        }
+        at += expected.length;
+        Object first = value(depth + 3);
+        if (all[at++] == ',') {
+            Object second = value(depth + 3);
+            if (all[at++] == ']' && all[at++] == ']' && all[at++] == '}') {
+                return new Tuple2<>(first, second);
+            }
+        }
+        at = start;
+        expectsPairs = false;
+        return null;
+    }
+
     private String string() {
         StringBuilder unescaped = null;
-        int start = ++at;
-        for (char c; (c = text.charAt(at)) != '"'; ) {
+        char[] text = this.text;
+        int at = this.at + 1;
+        int start = at;
+        for (char c; (c = text[at]) != '"'; ) {
             if (c != '\\') {
                 at++;
                 continue;
             }
             unescaped = unescaped == null ? new StringBuilder() : unescaped;
-            unescaped.append(text, start, at);
-            char escape = text.charAt(at + 1);
+            unescaped.append(text, start, at - start);
+            char escape = text[at + 1];
             at += escape == 'u' ? 6 : 2;
             int control = "bfnrt".indexOf(escape);
             unescaped.append(
                     escape == 'u'
-                            ? (char) Integer.parseInt(text.substring(at - 4, at), 16)
+                            ? (char) Integer.parseInt(new String(text, at - 4, 4), 16)
                             : control < 0 ? escape : "\b\f\n\r\t".charAt(control));
             start = at;
         }
-        return unescaped == null
-                ? text.substring(start, at++)
-                : unescaped.append(text, start, at++).toString();
+        String rest = new String(text, start, at - start);
+        this.at = at + 1;
+        return unescaped == null ? rest : unescaped.append(rest).toString();
     }
 
     private Object number() {
         int start = at;
-        boolean isNegative = text.charAt(at) == '-';
+        boolean isNegative = text[at] == '-';
         boolean isWhole = true;
         long whole = 0;
-        for (at += isNegative ? 1 : 0; at < text.length(); at++) {
-            char c = text.charAt(at);
+        for (at += isNegative ? 1 : 0; at < text.length; at++) {
+            char c = text[at];
             if (c >= '0' && c <= '9') {
                 whole = whole * 10 + (c - '0');
-            } else if (".eE+-".indexOf(c) >= 0) {
+            } else if (c == '.' || c == 'e' || c == 'E' || c == '+' || c == '-') {
                 isWhole = false;
             } else {
                 break;
@@ -155,7 +190,7 @@ public final class ValueReader {
         if (isWhole && at - start <= LONG_DIGITS) {
             return isNegative ? -whole : whole;
         }
-        String number = text.substring(start, at);
+        String number = new String(text, start, at - start);
         if (!isWhole) {
             return keepsLiterals ? new Literal(number) : Double.valueOf(number);
         }

@@ -20,6 +20,9 @@ public final class ValueWriter {
 
     private static final String TAG = "{\"" + MARKER + "\":[\"";
 
+    /** How a Tuple2 begins. */
+    static final String PAIR = TAG + "Tuple2\",[";
+
     /** Maximum depth of a value. The core follows 200 levels, and an object takes two. */
     private static final int DEPTH_MAX = 90;
 
@@ -68,7 +71,11 @@ public final class ValueWriter {
                             + DEPTH_MAX
                             + " levels deep");
         } else if (value instanceof Tuple2<?, ?> pair) {
-            items("Tuple2", Arrays.asList(pair.f0, pair.f1), null, depth);
+            out.append(mode == Mode.PLAIN ? "[" : PAIR);
+            write(pair.f0, depth + 1);
+            out.append(',');
+            write(pair.f1, depth + 1);
+            out.append(mode == Mode.PLAIN ? "]" : "]]}");
         } else if (value instanceof Tuple3<?, ?, ?> triple) {
             items("Tuple3", Arrays.asList(triple.f0, triple.f1, triple.f2), null, depth);
         } else if (value instanceof Collection<?> items) {
@@ -273,18 +280,23 @@ public final class ValueWriter {
 
     private void quote(String text) {
         out.append('"');
-        for (int i = 0, length = text.length(); i < length; i++) {
-            char c = text.charAt(i);
-            if (c == '"' || c == '\\') {
-                out.append('\\').append(c);
-            } else if (c >= ' ' && !Character.isSurrogate(c)) {
-                out.append(c);
-            } else if (i + 1 < length && Character.isSurrogatePair(c, text.charAt(i + 1))) {
-                out.append(c).append(text.charAt(++i));
-            } else {
+        char[] letters = Letters.of(text);
+        int written = 0;
+        for (int i = 0; i < letters.length; i++) {
+            char c = letters[i];
+            boolean isHalf = c >= Character.MIN_SURROGATE && c <= Character.MAX_SURROGATE;
+            if (isHalf && i + 1 < letters.length && Character.isSurrogatePair(c, letters[i + 1])) {
+                i++;
+            } else if (c == '"' || c == '\\') {
+                out.append(text.substring(written, i)).append('\\');
+                written = i;
+            } else if (c < ' ' || isHalf) {
+                out.append(text.substring(written, i));
                 out.append("\\u").append(Integer.toHexString(0x10000 | c), 1, 5);
+                written = i + 1;
             }
         }
+        out.append(written == 0 ? text : text.substring(written));
         out.append('"');
     }
 }

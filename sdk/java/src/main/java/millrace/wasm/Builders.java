@@ -6,8 +6,42 @@ import java.util.Objects;
 public final class Builders {
     private static final String BUILDER = "java.lang.StringBuilder";
     private static final String BUFFER = "java.lang.StringBuffer";
+    private static final String BOTH = "java.lang.AbstractStringBuilder";
 
     private Builders() {}
+
+    @FieldOf(BOTH)
+    private static native char[] buffer(StringBuilder text);
+
+    @FieldOf(BOTH)
+    private static native int length(StringBuilder text);
+
+    @FieldOf(BOTH)
+    private static native void length(StringBuilder text, int length);
+
+    /** TeaVM appends by inserting, with several calls for each character. */
+    @Replaces(BUILDER)
+    public static StringBuilder append(StringBuilder text, char c) {
+        int length = length(text);
+        if (length == buffer(text).length) {
+            text.ensureCapacity(length + 1);
+        }
+        buffer(text)[length] = c;
+        length(text, length + 1);
+        return text;
+    }
+
+    @Replaces(BUILDER)
+    public static StringBuilder append(StringBuilder text, String more) {
+        char[] added = Strings.of(more == null ? "null" : more);
+        int length = length(text);
+        if (added.length > buffer(text).length - length) {
+            text.ensureCapacity(length + added.length);
+        }
+        System.arraycopy(added, 0, buffer(text), length, added.length);
+        length(text, length + added.length);
+        return text;
+    }
 
     /** The compiler makes every insertion call this. TeaVM would accept a place beyond the end. */
     public static void checkPlace(int at, int length) {
@@ -97,7 +131,7 @@ public final class Builders {
     }
 
     /** Only StringBuffer inherits this method. */
-    @Replaces("java.lang.AbstractStringBuilder")
+    @Replaces(BOTH)
     public static void setLength(Object buffer, int length) {
         StringBuffer text = (StringBuffer) buffer;
         if (length <= text.length()) {

@@ -46,6 +46,7 @@ public final class Exports {
     public static int call(int function, int text, int bytes) {
         String input = Memory.read(text, bytes);
         Randomness.leaveBuilder();
+        Memory.makeRoom();
         Lines.current = null;
         try {
             return result(false, application.call(function, input));

@@ -10,6 +10,10 @@ import org.teavm.interop.Import;
 final class Memory {
     private static final int PAGE_BYTES = 1 << 16;
 
+    /** The least room for new objects between two collections of garbage. */
+    private static final int ROOM_BYTES = 2 << 20;
+
+    private static byte[] room;
     private static int buffer;
     private static int bufferBytes;
     private static int scratch;
@@ -27,6 +31,17 @@ final class Memory {
             throw new OutOfMemoryError("no memory for " + bytes + " more bytes");
         }
         return page * PAGE_BYTES;
+    }
+
+    /**
+     * Makes the engine's heap grow once. It would stay about twice as large as what lives, and so
+     * be collected every few hundred records.
+     */
+    static void makeRoom() {
+        if (room == null) {
+            room = new byte[ROOM_BYTES];
+            room = new byte[0];
+        }
     }
 
     /** Returns the one buffer. Each string is copied out of it before the next one is written. */
@@ -52,6 +67,17 @@ final class Memory {
         char[] chars = new char[bytes];
         int count = 0;
         for (int at = start, end = start + bytes; at < end; ) {
+            // The engine looks for an interruption in each round, so a round takes much.
+            int four = end - at < 4 ? -1 : Address.fromInt(at).getInt();
+            if ((four & 0x80808080) == 0) {
+                chars[count] = (char) (four & 0xff);
+                chars[count + 1] = (char) (four >> 8 & 0xff);
+                chars[count + 2] = (char) (four >> 16 & 0xff);
+                chars[count + 3] = (char) (four >> 24);
+                count += 4;
+                at += 4;
+                continue;
+            }
             int point = Address.fromInt(at++).getByte();
             if (point < 0) {
                 int more = point < (byte) 0xe0 ? 1 : point < (byte) 0xf0 ? 2 : 3;
@@ -71,20 +97,28 @@ final class Memory {
 
     /** Writes UTF-8 to the buffer and returns its length. Half a surrogate pair becomes U+FFFD. */
     static int write(String text) {
-        int length = text.length();
+        char[] chars = Strings.of(text);
+        int length = chars.length;
         int start = buffer(Math.multiplyExact(3, length));
         int at = start;
         for (int i = 0; i < length; i++) {
-            int point = text.charAt(i);
+            int point = chars[i];
+            if (i + 3 < length && (point | chars[i + 1] | chars[i + 2] | chars[i + 3]) < 0x80) {
+                Address.fromInt(at)
+                        .putInt(point | chars[i + 1] << 8 | chars[i + 2] << 16 | chars[i + 3] << 24);
+                at += 4;
+                i += 3;
+                continue;
+            }
             if (point < 0x80) {
                 Address.fromInt(at++).putByte((byte) point);
                 continue;
             }
-            if (Character.isSurrogate((char) point)) {
+            if (point >= Character.MIN_SURROGATE && point <= Character.MAX_SURROGATE) {
                 boolean isPair =
                         i + 1 < length
-                                && Character.isSurrogatePair((char) point, text.charAt(i + 1));
-                point = isPair ? Character.toCodePoint((char) point, text.charAt(++i)) : 0xfffd;
+                                && Character.isSurrogatePair((char) point, chars[i + 1]);
+                point = isPair ? Character.toCodePoint((char) point, chars[++i]) : 0xfffd;
             }
             int more = point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
             Address.fromInt(at++).putByte((byte) (0xff80 >> more | point >> 6 * more));

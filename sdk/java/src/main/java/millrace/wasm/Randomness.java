@@ -14,11 +14,9 @@ public final class Randomness {
 
     private Randomness() {}
 
-    /**
-     * The compiler makes this set the generator's field, since a subclass may refuse {@code
-     * setSeed}.
-     */
-    private static native void reseed(Random random, AtomicLong seed);
+    /** A subclass may refuse {@code setSeed}. */
+    @FieldOf("java.util.Random")
+    private static native void seed(Random random, AtomicLong seed);
 
     /** The compiler makes {@code new Random()} call this. */
     public static void track(Random random) {
@@ -30,7 +28,7 @@ public final class Randomness {
     static void leaveBuilder() {
         if (ofBuilder != null) {
             for (Random random : ofBuilder) {
-                reseed(random, new AtomicLong(Wasi.randomLong() >>> 16));
+                seed(random, new AtomicLong(Wasi.randomLong() >>> 16));
             }
             ofBuilder = null;
         }

@@ -129,8 +129,14 @@ public final class Strings {
         return to - from == text.length() ? text : new String(characters(text), from, to - from);
     }
 
-    /** The compiler makes this return the string's own array. */
+    @FieldOf(STRING)
     private static native char[] characters(String text);
+
+    /** Returns a string's own array. */
+    @Replaces("millrace.values.Letters")
+    public static char[] of(String text) {
+        return characters(text);
+    }
 
     @Replaces(STRING)
     public static int compareToIgnoreCase(String a, String b) {
