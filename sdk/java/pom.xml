@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The parent of every Millrace project in Java. It adds the SDK's source, TeaVM and JUnit. -->
+<!-- The parent of every Millrace project in Java. It adds the SDK's source, TeaVM, SLF4J and JUnit. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>millrace</groupId>
@@ -11,6 +11,8 @@
     <millrace.sdk>${project.basedir}/.millrace/sdk/java</millrace.sdk>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <!-- Tests get the time zone and the locale that a component has. -->
+    <argLine>-Duser.timezone=UTC -Duser.language=en -Duser.country=US -Dfile.encoding=UTF-8</argLine>
     <!-- millrace.compiler patches TeaVM's class library, so it works with this version only. -->
     <teavm.version>0.16.0</teavm.version>
   </properties>
@@ -45,6 +47,11 @@
       <groupId>org.apache.commons</groupId>
       <artifactId>commons-math3</artifactId>
       <version>3.6.1</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.17</version>
     </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId>

@@ -25,9 +25,21 @@ final class ClassLoading implements ClassHolderTransformer {
     private static final MethodDescriptor INITIALISER =
             new MethodDescriptor("<clinit>", void.class);
 
+    /** Returns whether a class is the JDK's, TeaVM's or the SDK's. */
+    static boolean isOfPlatform(String name) {
+        return OF_PLATFORM.matcher(name).matches();
+    }
+
+    static void addInitialiser(ClassHolder type, ClassHierarchy hierarchy) {
+        MethodHolder empty = new MethodHolder(INITIALISER);
+        empty.getModifiers().add(ElementModifier.STATIC);
+        type.addMethod(empty);
+        Bodies.rewrite(empty, hierarchy).exit();
+    }
+
     @Override
     public void transformClass(ClassHolder type, ClassHolderTransformerContext context) {
-        if (OF_PLATFORM.matcher(type.getName()).matches()) {
+        if (isOfPlatform(type.getName())) {
             return;
         }
         initialiseParentFirst(type, context.getHierarchy());
@@ -52,10 +64,7 @@ final class ClassLoading implements ClassHolderTransformer {
             return;
         }
         if (type.getMethod(INITIALISER) == null) {
-            MethodHolder empty = new MethodHolder(INITIALISER);
-            empty.getModifiers().add(ElementModifier.STATIC);
-            type.addMethod(empty);
-            Bodies.rewrite(empty, hierarchy).exit();
+            addInitialiser(type, hierarchy);
         }
         InitClassInstruction first = new InitClassInstruction();
         first.setClassName(parent);
@@ -64,8 +73,7 @@ final class ClassLoading implements ClassHolderTransformer {
 
     /** Returns this class or its nearest superclass that has a static initialiser, or null. */
     private static String initialised(String name, ClassReaderSource classes) {
-        ClassReader type =
-                name == null || OF_PLATFORM.matcher(name).matches() ? null : classes.get(name);
+        ClassReader type = name == null || isOfPlatform(name) ? null : classes.get(name);
         if (type == null) {
             return null;
         }

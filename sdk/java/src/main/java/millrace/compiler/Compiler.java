@@ -78,6 +78,7 @@ public final class Compiler {
         List<WasmModule> modules = new ArrayList<>();
         target.contributeToCodeGen((context, registry) -> modules.add(context.module()));
         ClassLoader loader = Compiler.class.getClassLoader();
+        ResourceFiles files = new ResourceFiles(project, classPath);
         ReferenceCache references = new ReferenceCache();
         try (ResourceProvider resources = ResourceProvider.ofClassPath(classPath)) {
             TeaVM vm =
@@ -100,7 +101,10 @@ public final class Compiler {
             // All plugins but the one for JavaScript's objects.
             new org.teavm.platform.plugin.PlatformPlugin().install(vm);
             new org.teavm.classlib.impl.JCLPlugin().install(vm);
+            vm.add(new Replacements());
             vm.add(new LibraryPatches(project));
+            vm.add(new LoggerPatches());
+            vm.add(files);
             vm.add(RecordMethods.BOOTSTRAP, new RecordMethods());
             vm.add(new JdkTables());
             vm.add(new Tables());
@@ -110,7 +114,8 @@ public final class Compiler {
             vm.add(new ShapeGenerator(project.shapes()));
             vm.setEntryPoint(Exports.class.getName());
             vm.build(new MemoryBuildTarget(), "unlinked.wasm");
-            List<Problem> problems = vm.getProblemProvider().getSevereProblems();
+            List<Problem> problems = Refusals.find(vm.getDependencyInfo(), project);
+            problems.addAll(vm.getProblemProvider().getSevereProblems());
             if (!problems.isEmpty()) {
                 throw new IOException(
                         "\n"
@@ -118,6 +123,6 @@ public final class Compiler {
                                         problems, vm.getDependencyInfo().getCallGraph(), project));
             }
         }
-        return Linker.link(modules.get(0));
+        return Linker.link(modules.get(0), files.contents());
     }
 }

@@ -3,6 +3,7 @@ package millrace.compiler;
 import millrace.wasm.Builders;
 import millrace.wasm.DateLocales;
 import millrace.wasm.Internals;
+import millrace.wasm.Locks;
 import millrace.wasm.NumberLocales;
 import millrace.wasm.OneThread;
 import millrace.wasm.Randomness;
@@ -38,6 +39,7 @@ final class JdkCalls {
                             Builders.class,
                             DateLocales.class,
                             Internals.class,
+                            Locks.class,
                             NumberLocales.class,
                             OneThread.class,
                             Randomness.class,
@@ -56,12 +58,7 @@ final class JdkCalls {
 
     /** Static fields that stay null or false. They serve serialisation, debugging and threads. */
     private static final Set<String> UNSET =
-            Set.of(
-                    "serialPersistentFields",
-                    "userRequested",
-                    "AA",
-                    "ENABLED",
-                    "$assertionsDisabled");
+            Set.of("serialPersistentFields", "userRequested", "ENABLED", "$assertionsDisabled");
 
     /** The fields that ConcurrentHashMap sets with Unsafe, by the constants for their places. */
     private static final Map<String, String> SWAPPED =

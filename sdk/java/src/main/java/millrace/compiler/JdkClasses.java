@@ -23,14 +23,18 @@ final class JdkClasses implements ClassHolderSource {
     private static final Pattern TAKEN =
             classes(
                     "java.(math|text|time|util.(function|random|regex|stream))..*",
-                    "java.util.(?!(Date|Locale|Properties|\\w*ResourceBundle|ServiceLoader"
-                            + "|Timer\\w*|WeakHashMap)\\b)\\w+",
-                    "java.util.(Locale\\$Category|concurrent.atomic.AtomicReferenceArray)",
+                    "java.util.(?!(Date|Locale|\\w*ResourceBundle|ServiceLoader"
+                            + "|Timer\\w*)\\b)\\w+",
+                    "java.util.Locale\\$Category",
+                    "java.util.concurrent.atomic.(Atomic\\w+Array|\\w+(Adder|Accumulator)|Striped64)",
+                    "java.util.concurrent.locks.(Abstract\\w+Synchronizer|Condition"
+                            + "|(Reentrant)?(ReadWrite)?Lock)",
                     "java.lang.(CharSequence|CharacterData\\w*|Iterable|NumberFormatException)",
                     "java.lang.(FdLibm|(Byte|Long|Short)\\$\\w+Cache)",
                     "java.io.(InvalidObjectException|ObjectInput|ObjectOutput|StreamCorruptedException)",
                     "java.net.(SocketTimeoutException|URI(SyntaxException)?)",
-                    "java.util.concurrent.(Concurrent(Hash)?Map|CopyOnWriteArray\\w+|TimeUnit)",
+                    "java.util.concurrent.(Concurrent\\w+|CopyOnWriteArray\\w+|\\w*Blocking\\w+|Delay\\w+"
+                        + "|CountDownLatch|Helpers|Semaphore|TimeUnit|TimeoutException)",
                     "jdk.internal.math..*",
                     "jdk.internal.util.(ArraysSupport|DateTimeHelper|DecimalDigits|HexDigits"
                             + "|Preconditions|random..*)");
@@ -44,6 +48,7 @@ final class JdkClasses implements ClassHolderSource {
                     "(sun|jdk.internal(?!.(math|util)\\b))..*",
                     "jdk.internal.util.Exceptions",
                     "java.lang.invoke.VarHandle",
+                    "java.util.concurrent.locks.LockSupport",
                     "java.io.Object(InputStream|OutputStream|StreamField)",
                     "java.lang.Character(Name|\\$UnicodeScript|\\$UnicodeBlock)",
                     "java.text.(BreakIterator|Collator|CompactNumberFormat|Normalizer|spi..*)",
@@ -90,6 +95,8 @@ final class JdkClasses implements ClassHolderSource {
                             "java.util.Currency.(<clinit>|\\w+Currencies).*",
                             // It only finds the places of fields for Unsafe.
                             "java.util.concurrent.ConcurrentHashMap(\\$TreeBin)?.<clinit>.*",
+                            "java.util.concurrent.atomic.Striped64.<clinit>.*",
+                            "java.util.ResourceBundle.<clinit>.*",
                             // It would draw the same numbers in every subtask.
                             "java.util.SplittableRandom.<init>\\(\\)V"));
 
@@ -137,6 +144,7 @@ final class JdkClasses implements ClassHolderSource {
         if (type == null) {
             return null;
         }
+        new Handles(type, JdkClasses::read).replace();
         type.methods.forEach(JdkCalls::adapt);
         return parser.parseClass(type);
     }

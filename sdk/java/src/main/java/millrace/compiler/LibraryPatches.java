@@ -1,23 +1,10 @@
 package millrace.compiler;
 
-import millrace.wasm.Arithmetic;
 import millrace.wasm.Builders;
-import millrace.wasm.Cases;
 import millrace.wasm.Charsets;
-import millrace.wasm.CompiledShape;
-import millrace.wasm.Currencies;
-import millrace.wasm.DateLocales;
 import millrace.wasm.Internals;
-import millrace.wasm.Lines;
-import millrace.wasm.NumberLocales;
 import millrace.wasm.Randomness;
-import millrace.wasm.Replaces;
 import millrace.wasm.Strings;
-import millrace.wasm.Uris;
-import millrace.wasm.Utf8;
-import millrace.wasm.Uuids;
-import millrace.wasm.Wasi;
-import millrace.wasm.Zones;
 
 import org.teavm.model.AccessLevel;
 import org.teavm.model.ClassHierarchy;
@@ -34,7 +21,7 @@ import org.teavm.model.Program;
 import org.teavm.model.ValueType;
 import org.teavm.model.Variable;
 import org.teavm.model.emit.ProgramEmitter;
-import org.teavm.model.emit.ValueEmitter;
+import org.teavm.model.instructions.ConstructInstruction;
 import org.teavm.model.instructions.DoubleConstantInstruction;
 import org.teavm.model.instructions.ExitInstruction;
 import org.teavm.model.instructions.GetFieldInstruction;
@@ -44,42 +31,17 @@ import org.teavm.model.instructions.PutFieldInstruction;
 import java.io.DataInput;
 import java.io.Serializable;
 import java.io.Writer;
-import java.lang.reflect.Method;
 import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
 import java.nio.charset.CharsetEncoder;
 import java.nio.charset.CoderResult;
-import java.util.Arrays;
 import java.util.Currency;
 import java.util.List;
-import java.util.Map;
 import java.util.Random;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 
 /** Adapts TeaVM's class library and the SDK to a host without JavaScript. */
 final class LibraryPatches implements ClassHolderTransformer {
-    private static final List<Class<?>> REPLACEMENTS =
-            List.of(
-                    Arithmetic.class,
-                    CompiledShape.class,
-                    Builders.class,
-                    Cases.class,
-                    Charsets.class,
-                    Currencies.class,
-                    DateLocales.class,
-                    Lines.class,
-                    NumberLocales.class,
-                    Strings.class,
-                    Uris.class,
-                    Internals.class,
-                    Utf8.class,
-                    Zones.class,
-                    Randomness.class,
-                    Uuids.class,
-                    Wasi.class);
-
     /**
      * The native methods of these classes have JavaScript, but TeaVM turns them into instructions.
      */
@@ -88,17 +50,14 @@ final class LibraryPatches implements ClassHolderTransformer {
     private static final String NO_UTF_16 =
             "WebAssembly has no charset for UTF-16: use UTF-8, or ByteBuffer.getChar";
 
+    private static final String NO_FILES =
+            "WebAssembly has no files: put them into src/main/resources, and read them with"
+                    + " getResourceAsStream";
+
     private static final Pattern DURATION = Pattern.compile("java/time/Duration");
     private static final Pattern CALENDAR = Pattern.compile("java/time/(?!Duration)");
 
     private final Project project;
-    private final Map<String, List<Method>> replacements =
-            REPLACEMENTS.stream()
-                    .flatMap(type -> Arrays.stream(type.getMethods()))
-                    .filter(method -> method.isAnnotationPresent(Replaces.class))
-                    .collect(
-                            Collectors.groupingBy(
-                                    method -> method.getAnnotation(Replaces.class).value()));
 
     LibraryPatches(Project project) {
         this.project = project;
@@ -107,9 +66,6 @@ final class LibraryPatches implements ClassHolderTransformer {
     @Override
     public void transformClass(ClassHolder type, ClassHolderTransformerContext context) {
         ClassHierarchy hierarchy = context.getHierarchy();
-        for (Method replacement : replacements.getOrDefault(type.getName(), List.of())) {
-            replace(type, replacement, hierarchy);
-        }
         for (MethodHolder method : type.getMethods()) {
             if (method.hasModifier(ElementModifier.NATIVE)
                     && !BUILT_IN.contains(type.getName())
@@ -165,13 +121,20 @@ final class LibraryPatches implements ClassHolderTransformer {
                 refuse(Bodies.rewrite(type, "newDecoder", hierarchy), NO_UTF_16);
                 refuse(Bodies.rewrite(type, "newEncoder", hierarchy), NO_UTF_16);
             }
-            case "java.lang.AbstractStringBuilder" ->
-                    checkPlace(
-                            type.getMethod(
-                                    new MethodDescriptor(
-                                            "insertSpace", int.class, int.class, void.class)));
+            case "java.lang.AbstractStringBuilder" -> {
+                checkPlace(
+                        type.getMethod(
+                                new MethodDescriptor(
+                                        "insertSpace", int.class, int.class, void.class)));
+                narrow(type, StringIndexOutOfBoundsException.class);
+            }
+            case "java.lang.String" -> narrow(type, StringIndexOutOfBoundsException.class);
             case "java.lang.StringBuilder", "java.lang.StringBuffer" ->
                     makeComparable(type, hierarchy);
+            case "java.lang.System" -> narrow(type, ArrayIndexOutOfBoundsException.class);
+            case "org.teavm.runtime.fs.memory.InMemoryVirtualFileSystem" ->
+                    // It would find no file, and forget what is written.
+                    refuse(Bodies.rewrite(type, "getFile", hierarchy), NO_FILES);
             case "java.util.Random" ->
                     track(type.getMethod(new MethodDescriptor("<init>", void.class)));
             case "org.apache.commons.math3.util.FastMath" ->
@@ -190,40 +153,6 @@ final class LibraryPatches implements ClassHolderTransformer {
         code.construct(UnsupportedOperationException.class, code.constant(message)).raise();
     }
 
-    private static void replace(ClassHolder type, Method replacement, ClassHierarchy hierarchy) {
-        ValueType[] parameters =
-                Arrays.stream(replacement.getParameterTypes())
-                        .map(ValueType::parse)
-                        .toArray(ValueType[]::new);
-        for (MethodHolder method : type.getMethods()) {
-            int receivers = method.hasModifier(ElementModifier.STATIC) ? 0 : 1;
-            if (method.getName().equals(replacement.getName())
-                    && method.getResultType().equals(ValueType.parse(replacement.getReturnType()))
-                    && parameters.length >= receivers
-                    && Arrays.equals(
-                            method.getParameterTypes(),
-                            Arrays.copyOfRange(parameters, receivers, parameters.length))) {
-                ProgramEmitter code = Bodies.rewrite(method, hierarchy);
-                ValueEmitter[] arguments = new ValueEmitter[parameters.length];
-                Arrays.setAll(arguments, i -> code.var(i + 1 - receivers, parameters[i]));
-                String owner = replacement.getDeclaringClass().getName();
-                if (replacement.getReturnType() == void.class) {
-                    code.invoke(owner, method.getName(), arguments).exit();
-                } else {
-                    code.invoke(
-                                    owner,
-                                    method.getName(),
-                                    ValueType.parse(replacement.getReturnType()),
-                                    arguments)
-                            .returnValue();
-                }
-                return;
-            }
-        }
-        throw new IllegalStateException(
-                "the class library has no method for " + replacement + ". " + Problems.aboutJdk());
-    }
-
     private static void checkPlace(MethodHolder insertion) {
         Program program = insertion.getProgram();
         GetFieldInstruction length = new GetFieldInstruction();
@@ -239,6 +168,29 @@ final class LibraryPatches implements ClassHolderTransformer {
                                 length,
                                 Bodies.call(
                                         check, null, program.variableAt(1), length.getReceiver())));
+    }
+
+    /** TeaVM throws the superclass of the JVM's exception, which a catch would miss. */
+    private static void narrow(ClassHolder type, Class<?> exception) {
+        String general = IndexOutOfBoundsException.class.getName();
+        String special = exception.getName();
+        for (Instruction instruction :
+                type.getMethods().stream()
+                        .flatMap(method -> Bodies.instructions(method).stream())
+                        .toList()) {
+            if (instruction instanceof ConstructInstruction made
+                    && made.getType().equals(general)) {
+                made.setType(special);
+            } else if (instruction instanceof InvokeInstruction call) {
+                MethodReference called = call.getMethod();
+                if (called.getClassName().equals(general)) {
+                    call.setMethod(new MethodReference(special, called.getDescriptor()));
+                } else if (called.getName().equals("checkFromIndexSize")) {
+                    call.setMethod(
+                            new MethodReference(Strings.class.getName(), called.getDescriptor()));
+                }
+            }
+        }
     }
 
     private static void makeComparable(ClassHolder builder, ClassHierarchy hierarchy) {

@@ -3,6 +3,7 @@ package millrace.compiler;
 import org.teavm.backend.wasm.model.WasmFunction;
 import org.teavm.backend.wasm.model.WasmGlobal;
 import org.teavm.backend.wasm.model.WasmLocal;
+import org.teavm.backend.wasm.model.WasmMemorySegment;
 import org.teavm.backend.wasm.model.WasmModule;
 import org.teavm.backend.wasm.model.WasmType;
 import org.teavm.backend.wasm.model.instruction.WasmExternConversionType;
@@ -38,8 +39,9 @@ final class Linker {
 
     private Linker() {}
 
-    static byte[] link(WasmModule module) {
+    static byte[] link(WasmModule module, byte[] resources) {
         ownMemory(module);
+        int start = append(module, resources);
         for (WasmFunction function : module.functions) {
             String export = function.getExportName();
             if (export != null
@@ -51,7 +53,7 @@ final class Linker {
             if (function.getImportName() != null
                     && !from.startsWith("millrace:")
                     && !from.startsWith("wasi_")) {
-                define(function, from + "." + function.getImportName());
+                define(function, from + "." + function.getImportName(), start);
             }
         }
         module.tags.forEach(tag -> tag.setExportName(null));
@@ -106,7 +108,18 @@ final class Linker {
         }
     }
 
-    private static void define(WasmFunction function, String name) {
+    /** Adds bytes to the memory, and returns their address. */
+    private static int append(WasmModule module, byte[] bytes) {
+        WasmMemorySegment segment = new WasmMemorySegment();
+        segment.setOffset(module.getMinMemorySize() * PAGE_BYTES);
+        segment.setData(bytes);
+        module.getSegments().add(segment);
+        module.setMinMemorySize(
+                module.getMinMemorySize() + (bytes.length + PAGE_BYTES - 1) / PAGE_BYTES);
+        return segment.getOffset();
+    }
+
+    private static void define(WasmFunction function, String name, int resources) {
         function.setImportName(null);
         function.setImportModule(null);
         if (function.getLocalVariables().isEmpty()) {
@@ -118,6 +131,8 @@ final class Linker {
         if (INSTRUCTIONS.containsKey(name)) {
             body.getLocal(function.getLocalVariables().get(0))
                     .floatUnary(WasmFloatType.FLOAT64, INSTRUCTIONS.get(name));
+        } else if (name.equals("instructions.resources")) {
+            body.i32Const(resources);
         } else if (name.equals("instructions.memory.grow")) {
             body.getLocal(function.getLocalVariables().get(0)).memoryGrow();
         } else if (name.equals("teavm.createWeakRef") || name.equals("teavm.createStringWeakRef")) {

@@ -55,6 +55,14 @@ final class ShapeGenerator implements ClassHolderTransformer {
             eachClass(
                     Bodies.rewrite(type, "construct", context.getHierarchy()),
                     ShapeGenerator::construct);
+            eachTransient(
+                    Bodies.rewrite(type, "get", context.getHierarchy()),
+                    context,
+                    ShapeGenerator::get);
+            eachTransient(
+                    Bodies.rewrite(type, "set", context.getHierarchy()),
+                    context,
+                    ShapeGenerator::set);
         }
     }
 
@@ -67,21 +75,82 @@ final class ShapeGenerator implements ClassHolderTransformer {
                                     .isTrue())
                     .thenDo(
                             () -> {
-                                String[] fields = ReflectedShape.describe(shape.fields());
-                                ValueEmitter array =
-                                        code.constructArray(String.class, fields.length);
-                                for (int i = 0; i < fields.length; i++) {
-                                    array.setElement(i, code.constant(fields[i]));
-                                }
+                                ValueEmitter fields =
+                                        strings(code, ReflectedShape.describe(shape.fields()));
+                                ValueEmitter transients =
+                                        strings(
+                                                code,
+                                                ReflectedShape.names(shape.transientFields()));
                                 code.construct(
                                                 CompiledShape.class,
                                                 code.constant(shapes.indexOf(shape)),
                                                 code.constant(shape.type()),
-                                                array)
+                                                fields,
+                                                transients)
                                         .returnValue();
                             });
         }
         code.constantNull(Shape.class).returnValue();
+    }
+
+    private static ValueEmitter strings(ProgramEmitter code, String[] texts) {
+        ValueEmitter array = code.constructArray(String.class, texts.length);
+        for (int i = 0; i < texts.length; i++) {
+            array.setElement(i, code.constant(texts[i]));
+        }
+        return array;
+    }
+
+    /** A field whose class WebAssembly lacks is always null, and must not fail the build. */
+    private void eachTransient(
+            ProgramEmitter code,
+            ClassHolderTransformerContext context,
+            BiFunction<ProgramEmitter, Field, ValueEmitter> body) {
+        for (ReflectedShape shape : shapes) {
+            List<Field> fields = shape.transientFields();
+            for (Field field : fields) {
+                Class<?> type = field.getType();
+                if (type.isPrimitive()
+                        || type.isArray()
+                        || context.getHierarchy().getClassSource().get(type.getName()) != null) {
+                    code.when(
+                                    code.var(1, int.class)
+                                            .isEqualTo(code.constant(shapes.indexOf(shape)))
+                                            .and(
+                                                    () ->
+                                                            code.var(3, int.class)
+                                                                    .isEqualTo(
+                                                                            code.constant(
+                                                                                    fields.indexOf(
+                                                                                            field)))))
+                            .thenDo(() -> body.apply(code, field).returnValue());
+                }
+            }
+        }
+        code.constantNull(Object.class).returnValue();
+    }
+
+    private static ValueEmitter get(ProgramEmitter code, Field field) {
+        return boxed(code, code.var(2, Object.class).cast(field.getDeclaringClass()), field);
+    }
+
+    private static ValueEmitter set(ProgramEmitter code, Field field) {
+        ValueEmitter object = code.var(2, Object.class).cast(field.getDeclaringClass());
+        object.setField(field.getName(), unboxed(code, code.var(4, Object.class), field.getType()));
+        return object;
+    }
+
+    private static ValueEmitter boxed(ProgramEmitter code, ValueEmitter object, Field field) {
+        ValueEmitter value = owner(code, object, field).getField(field.getName(), field.getType());
+        Class<?> box = BOXES.get(field.getType());
+        return box == null ? value : code.invoke(box, "valueOf", box, value);
+    }
+
+    private static ValueEmitter unboxed(ProgramEmitter code, ValueEmitter any, Class<?> type) {
+        ValueEmitter value = any.cast(BOXES.getOrDefault(type, type));
+        return type.isPrimitive()
+                ? value.invokeVirtual(type + "Value", type)
+                : code.var(value.getVariable(), type);
     }
 
     private void eachClass(
@@ -101,11 +170,7 @@ final class ShapeGenerator implements ClassHolderTransformer {
         ValueEmitter values = code.constructArray(Object.class, shape.fields().size());
         int index = 0;
         for (Field field : shape.fields()) {
-            ValueEmitter value =
-                    owner(code, object, field).getField(field.getName(), field.getType());
-            Class<?> box = BOXES.get(field.getType());
-            values.setElement(
-                    index++, box == null ? value : code.invoke(box, "valueOf", box, value));
+            values.setElement(index++, boxed(code, object, field));
         }
         return values;
     }
@@ -114,13 +179,11 @@ final class ShapeGenerator implements ClassHolderTransformer {
         List<Field> fields = shape.fields();
         ValueEmitter[] values = new ValueEmitter[fields.size()];
         for (int i = 0; i < values.length; i++) {
-            Class<?> type = fields.get(i).getType();
-            ValueEmitter value =
-                    code.var(2, Object[].class).getElement(i).cast(BOXES.getOrDefault(type, type));
             values[i] =
-                    type.isPrimitive()
-                            ? value.invokeVirtual(type + "Value", type)
-                            : code.var(value.getVariable(), type);
+                    unboxed(
+                            code,
+                            code.var(2, Object[].class).getElement(i),
+                            fields.get(i).getType());
         }
         if (shape.type().isRecord()) {
             return code.construct(shape.type(), values);

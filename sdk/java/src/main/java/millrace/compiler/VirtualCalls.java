@@ -1,11 +1,5 @@
 package millrace.compiler;
 
-import org.teavm.backend.wasm.model.instruction.WasmBlock;
-import org.teavm.backend.wasm.model.instruction.WasmNullBranch;
-import org.teavm.backend.wasm.model.instruction.WasmNullCondition;
-import org.teavm.backend.wasm.model.instruction.WasmGetGlobal;
-import org.teavm.backend.wasm.model.instruction.WasmSetGlobal;
-
 import org.teavm.backend.wasm.model.WasmFunction;
 import org.teavm.backend.wasm.model.WasmFunctionType;
 import org.teavm.backend.wasm.model.WasmGlobal;
@@ -13,15 +7,20 @@ import org.teavm.backend.wasm.model.WasmLocal;
 import org.teavm.backend.wasm.model.WasmModule;
 import org.teavm.backend.wasm.model.WasmStructure;
 import org.teavm.backend.wasm.model.WasmType;
+import org.teavm.backend.wasm.model.instruction.WasmBlock;
 import org.teavm.backend.wasm.model.instruction.WasmCallReference;
 import org.teavm.backend.wasm.model.instruction.WasmCast;
 import org.teavm.backend.wasm.model.instruction.WasmFunctionReference;
+import org.teavm.backend.wasm.model.instruction.WasmGetGlobal;
 import org.teavm.backend.wasm.model.instruction.WasmIndirectCall;
 import org.teavm.backend.wasm.model.instruction.WasmInstruction;
 import org.teavm.backend.wasm.model.instruction.WasmInt31Get;
 import org.teavm.backend.wasm.model.instruction.WasmInt31Reference;
 import org.teavm.backend.wasm.model.instruction.WasmInt32Constant;
+import org.teavm.backend.wasm.model.instruction.WasmNullBranch;
+import org.teavm.backend.wasm.model.instruction.WasmNullCondition;
 import org.teavm.backend.wasm.model.instruction.WasmNullConstant;
+import org.teavm.backend.wasm.model.instruction.WasmSetGlobal;
 import org.teavm.backend.wasm.model.instruction.WasmSignedType;
 
 import java.util.HashMap;

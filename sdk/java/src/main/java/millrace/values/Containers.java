@@ -105,6 +105,17 @@ final class Containers {
                 + (value instanceof Map ? "Map" : "Set");
     }
 
+    /** Returns whether a collection or a map comes back as another class. */
+    static boolean isView(Object value) {
+        return value.getClass().getName().indexOf('$') >= 0;
+    }
+
+    /** Returns whether this is a view that has the order of a HashMap. */
+    static boolean wrapsHashMap(Object value, Set<?> keys) {
+        return isView(value)
+                && keys.spliterator().getClass().getName().equals(UTIL + "HashMap$KeySpliterator");
+    }
+
     /** No method tells the order, but a clone has it too. */
     private static boolean isByAccess(LinkedHashMap<?, ?> map) {
         @SuppressWarnings("unchecked")

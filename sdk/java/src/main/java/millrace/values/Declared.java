@@ -32,20 +32,54 @@ final class Declared {
         };
     }
 
+    private static boolean hasClass(Object value, Kind kind) {
+        return special(kind) == null
+                || value instanceof Queue
+                || value instanceof TreeSet
+                || value instanceof TreeMap;
+    }
+
+    /** A copy would lose a table's size and shared parts, so what fits already stays. */
+    private static boolean fits(Object value, Kind kind) {
+        if (value == null || !isSpecial(kind)) {
+            return true;
+        } else if (!hasClass(value, kind)) {
+            return false;
+        } else if (value instanceof Collection<?> items) {
+            return allFit(items, kind.argument(0));
+        } else if (value instanceof Map<?, ?> map) {
+            return allFit(map.keySet(), kind.argument(0)) && allFit(map.values(), kind.argument(1));
+        } else if (value instanceof Optional<?> optional) {
+            return fits(optional.orElse(null), kind.argument(0));
+        } else if (value instanceof Tuple2<?, ?> pair) {
+            return fits(pair.f0, kind.argument(0)) && fits(pair.f1, kind.argument(1));
+        } else if (value instanceof Tuple3<?, ?, ?> triple) {
+            return fits(triple.f0, kind.argument(0))
+                    && fits(triple.f1, kind.argument(1))
+                    && fits(triple.f2, kind.argument(2));
+        }
+        return true;
+    }
+
+    private static boolean allFit(Collection<?> items, Kind kind) {
+        if (isSpecial(kind)) {
+            for (Object item : items) {
+                if (!fits(item, kind)) {
+                    return false;
+                }
+            }
+        }
+        return true;
+    }
+
     static Object fit(Object value, Kind kind) {
-        if (!isSpecial(kind)) {
+        if (fits(value, kind)) {
             return value;
         }
         Kind first = kind.argument(0);
         Kind second = kind.argument(1);
-        boolean keepsClass =
-                special(kind) == null
-                        || value instanceof Queue
-                        || value instanceof TreeSet
-                        || value instanceof TreeMap;
-        if (keepsClass && !isSpecial(first) && !isSpecial(second) && kind.arguments().size() < 3) {
-            return value;
-        } else if (value instanceof Collection<?> items) {
+        boolean keepsClass = hasClass(value, kind);
+        if (value instanceof Collection<?> items) {
             Collection<Object> fitting =
                     Containers.collection(keepsClass ? Containers.nameOf(items) : special(kind));
             items.forEach(item -> fitting.add(fit(item, first)));

@@ -16,10 +16,12 @@ import java.util.stream.Stream;
  */
 public final class ReflectedShape extends Shape {
     private final List<Field> fields;
+    private final List<Field> transientFields;
     private final Constructor<?> constructor;
 
     private ReflectedShape(Class<?> type, List<Field> fields, Constructor<?> constructor) {
-        super(type, describe(fields));
+        super(type, describe(fields), names(transientFields(type)));
+        this.transientFields = transientFields(type);
         this.fields = fields;
         this.constructor = constructor;
     }
@@ -76,6 +78,27 @@ public final class ReflectedShape extends Shape {
                 && !field.isSynthetic();
     }
 
+    private static List<Field> transientFields(Class<?> type) {
+        List<Field> found = new ArrayList<>();
+        for (Class<?> at = type; !isOfJava(at); at = at.getSuperclass()) {
+            for (Field field : at.getDeclaredFields()) {
+                if ((field.getModifiers() & (Modifier.STATIC | Modifier.TRANSIENT))
+                        == Modifier.TRANSIENT) {
+                    field.setAccessible(true);
+                    found.add(field);
+                }
+            }
+        }
+        return found;
+    }
+
+    /** Returns the name of each field after that of its class. */
+    public static String[] names(List<Field> fields) {
+        return fields.stream()
+                .map(field -> field.getDeclaringClass().getName() + "." + field.getName())
+                .toArray(String[]::new);
+    }
+
     /** Returns the name and then the type of each field. */
     public static String[] describe(List<Field> fields) {
         return fields.stream()
@@ -101,6 +124,28 @@ public final class ReflectedShape extends Shape {
 
     public List<Field> fields() {
         return fields;
+    }
+
+    public List<Field> transientFields() {
+        return transientFields;
+    }
+
+    @Override
+    protected Object readTransient(Object value, int index) {
+        try {
+            return transientFields.get(index).get(value);
+        } catch (IllegalAccessException error) {
+            throw new IllegalStateException(error);
+        }
+    }
+
+    @Override
+    protected void writeTransient(Object value, int index, Object content) {
+        try {
+            transientFields.get(index).set(value, content);
+        } catch (IllegalAccessException error) {
+            throw new IllegalStateException(error);
+        }
     }
 
     @Override

@@ -14,6 +14,9 @@ public abstract class Shape {
     final String[] names;
     final Kind[] kinds;
 
+    /** The transient fields, each with the name of its class. Only an accumulator stores them. */
+    final String[] transients;
+
     /** The scalar of each field that has a primitive type; otherwise null. */
     final Scalar[] primitives;
 
@@ -26,21 +29,30 @@ public abstract class Shape {
     /** Whether {@code equals} has been seen to compare each field. */
     private final boolean[] isCompared;
 
-    /** Takes the name and then the type of each field. */
-    protected Shape(Class<?> type, String[] fields) {
+    /** Whether {@code equals} has been seen to compare the case of each field. */
+    private final boolean[] isCaseCompared;
+
+    /** Whether a constructor could change one of the fields in place. */
+    private boolean hasParts;
+
+    /** Takes the name and then the type of each field, and the names of the transient ones. */
+    protected Shape(Class<?> type, String[] fields, String[] transients) {
         this.type = type;
+        this.transients = transients;
         names = new String[fields.length / 2];
         kinds = new Kind[names.length];
         primitives = new Scalar[names.length];
         defaults = new Object[names.length];
         isSpecial = new boolean[names.length];
         isCompared = new boolean[names.length];
+        isCaseCompared = new boolean[names.length];
         for (int i = 0; i < names.length; i++) {
             names[i] = fields[2 * i];
             kinds[i] = Kind.parse(fields[2 * i + 1]);
             primitives[i] = Scalar.primitive(kinds[i].name());
             defaults[i] = primitives[i] == null ? null : primitives[i].zero();
             isSpecial[i] = Declared.isSpecial(kinds[i]);
+            hasParts |= Scalar.ofClass(kinds[i].name()) == null;
         }
     }
 
@@ -49,6 +61,10 @@ public abstract class Shape {
 
     /** Returns a new object with these values in its fields. */
     protected abstract Object create(Object[] values);
+
+    protected abstract Object readTransient(Object value, int index);
+
+    protected abstract void writeTransient(Object value, int index, Object content);
 
     /** Returns the names of a class's fields. */
     public static List<String> fieldsOf(Class<?> type) {
@@ -85,7 +101,13 @@ public abstract class Shape {
             Object value = fields.get(names[i]);
             values[i] = value == null ? defaults[i] : restore(i, value);
         }
-        return create(values);
+        Object restored = create(values);
+        for (int i = 0; i < transients.length; i++) {
+            if (fields.containsKey(transients[i])) {
+                writeTransient(restored, i, fields.get(transients[i]));
+            }
+        }
+        return restored;
     }
 
     private Object restore(int field, Object value) {
@@ -122,9 +144,15 @@ public abstract class Shape {
         if (type.getSuperclass() != Record.class) {
             return;
         }
+        long[] before = hasParts ? new long[fields.length] : null;
+        for (int i = 0; hasParts && i < fields.length; i++) {
+            before[i] = fingerprint(i, fields);
+        }
         Object[] again = read(create(fields));
         for (int i = 0; i < fields.length; i++) {
-            if (!Objects.equals(fields[i], again[i]) && !text(fields[i]).equals(text(again[i]))) {
+            if ((hasParts && before[i] != fingerprint(i, fields))
+                    || (!Objects.equals(fields[i], again[i])
+                            && !text(fields[i]).equals(text(again[i])))) {
                 throw new IllegalArgumentException(
                         "the constructor would change "
                                 + place(i)
@@ -134,13 +162,22 @@ public abstract class Shape {
         }
     }
 
+    private long fingerprint(int field, Object[] fields) {
+        return primitives[field] != null || fields[field] instanceof String
+                ? 0
+                : Fingerprint.of(fields[field]);
+    }
+
     /** Keys are compared by their fields, so one that {@code equals} ignores would split a key. */
     void checkEquals(Object key, Object[] fields) {
         for (int i = 0; i < fields.length; i++) {
+            if (!isCaseCompared[i] && fields[i] instanceof String text) {
+                checkCase(i, text, key, fields);
+            }
             if (isCompared[i] || Objects.equals(fields[i], defaults[i])) {
                 continue;
             }
-            if (equalsWithout(i, key, fields)) {
+            if (equalsWith(i, defaults[i], key, fields)) {
                 throw new IllegalArgumentException(
                         "equals() ignores "
                                 + place(i)
@@ -151,12 +188,35 @@ public abstract class Shape {
         }
     }
 
-    private boolean equalsWithout(int field, Object key, Object[] fields) {
+    /** A text in one case passes, since the key selector may have normalised it. */
+    private void checkCase(int field, String text, Object key, Object[] fields) {
+        boolean hasLower = false;
+        int upper = -1;
+        char[] letters = Letters.of(text);
+        for (int at = 0; at < letters.length; at++) {
+            hasLower |= letters[at] >= 'a' && letters[at] <= 'z';
+            upper = letters[at] >= 'A' && letters[at] <= 'Z' ? at : upper;
+        }
+        if (!hasLower || upper < 0) {
+            return;
+        }
+        char[] changed = letters.clone();
+        changed[upper] = (char) (letters[upper] - 'A' + 'a');
+        if (equalsWith(field, new String(changed), key, fields)) {
+            throw new IllegalArgumentException(
+                    "equals() ignores the case of "
+                            + place(field)
+                            + ", so equal keys would be kept apart: use lower case in keyBy");
+        }
+        isCaseCompared[field] = true;
+    }
+
+    private boolean equalsWith(int field, Object content, Object key, Object[] fields) {
         Object[] others = fields.clone();
-        others[field] = defaults[field];
+        others[field] = content;
         try {
             Object other = create(others);
-            return Objects.equals(read(other)[field], defaults[field]) && key.equals(other);
+            return Objects.equals(read(other)[field], content) && key.equals(other);
         } catch (RuntimeException needsTheField) {
             return false;
         }

@@ -24,11 +24,17 @@ final class Tags {
             case "number" -> Scalar.tagged(detail).parser().apply((String) plain);
             case "array" -> Containers.array(Kind.parse(detail), (List<?>) plain);
             case "list", "set" -> {
+                if (Hashing.isDescribed(detail)) {
+                    yield Hashing.set(detail, (List<?>) plain);
+                }
                 Collection<Object> items = Containers.collection(detail == null ? "Set" : detail);
                 items.addAll((List<?>) plain);
                 yield items;
             }
             case "map" -> {
+                if (Hashing.isDescribed(detail)) {
+                    yield Hashing.map(detail, (List<?>) plain);
+                }
                 Map<Object, Object> map = Containers.map(detail == null ? "Map" : detail);
                 for (Object pair : (List<?>) plain) {
                     map.put(item(pair, 0), item(pair, 1));

@@ -14,6 +14,11 @@ public final class ValueReader {
     /** Maximum depth of JSON, so that a hostile record cannot overflow the stack. */
     private static final int DEPTH_MAX = 500;
 
+    /** The kinds of the tags around the first and the further places of an object in a state. */
+    static final String SHARED = "shared";
+
+    static final String AGAIN = "again";
+
     private static final char[] PAIR = ValueWriter.PAIR.toCharArray();
 
     /** JSON as it was written, such as a number whose type is not known yet. */
@@ -27,6 +32,9 @@ public final class ValueReader {
     private final char[] text;
     private final boolean keepsLiterals;
     private int at;
+
+    /** The shared objects by their numbers. Each state of a text uses the numbers anew. */
+    private Map<Object, Object> shared;
 
     /** Whether all that began like a pair was one. JSON from outside may go on differently. */
     private boolean expectsPairs = true;
@@ -115,12 +123,24 @@ public final class ValueReader {
             Object value = value(depth + 1);
             if (fields == null && peek() == '}' && name.equals(ValueWriter.MARKER)) {
                 at++;
-                return Tags.restore((List<?>) value);
+                return restore((List<?>) value);
             }
             fields = fields == null ? new LinkedHashMap<>() : fields;
             fields.put(name, value);
         }
         return fields == null ? new LinkedHashMap<>() : fields;
+    }
+
+    private Object restore(List<?> tag) {
+        Object kind = tag.get(0);
+        if (!kind.equals(SHARED) && !kind.equals(AGAIN)) {
+            return Tags.restore(tag);
+        }
+        shared = shared == null ? new LinkedHashMap<>() : shared;
+        if (kind.equals(SHARED)) {
+            shared.put(tag.get(2), tag.get(1));
+        }
+        return shared.getOrDefault(tag.get(2), tag.get(1));
     }
 
     /** Reads the most frequent tag without the lists that the others need, or returns null. */

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -26,10 +27,26 @@ public final class ValueWriter {
     /** Maximum depth of a value. The core follows 200 levels, and an object takes two. */
     private static final int DEPTH_MAX = 90;
 
+    /** Parts of the names of classes that a transient field may hold as a cache. */
+    private static final String[] TOOLS = {
+        "java.util.regex.",
+        "java.text.",
+        "java.time.format.",
+        ".nio.cs.",
+        ".nio.charset.",
+        "Logger",
+        "$$Lambda",
+        "$lambda"
+    };
+
     /** What a text is for. */
     public enum Mode {
         /** To be read again. */
         VALUE,
+        /** To be read again as one text: an object that the value contains twice stays one. */
+        STATE,
+        /** Also with transient fields, since a function cannot know when this is stored. */
+        ACCUMULATOR,
         /** Also to be compared: equal collections get one text, whatever their classes. */
         KEY,
         /** For people and for the core: no tags. */
@@ -38,6 +55,15 @@ public final class ValueWriter {
 
     private final StringBuilder out;
     private final Mode mode;
+
+    /** The parts of the state that is being written; null if they are not followed. */
+    private Identities parts;
+
+    /** Whether the state is being written again, with tags for the parts that it has twice. */
+    private boolean marksShared;
+
+    /** The object that was last refused. */
+    private Object refused;
 
     public ValueWriter(StringBuilder out, Mode mode) {
         this.out = out;
@@ -51,7 +77,42 @@ public final class ValueWriter {
     }
 
     public void write(Object value) {
+        if (mode == Mode.STATE || mode == Mode.ACCUMULATOR) {
+            state(value);
+        } else {
+            write(value, 0);
+        }
+    }
+
+    private void state(Object value) {
+        int start = out.length();
+        parts = null;
+        marksShared = false;
         write(value, 0);
+        if (parts != null && parts.hasShared()) {
+            out.setLength(start);
+            marksShared = true;
+            write(value, 0);
+        }
+        if (parts != null && mode == Mode.ACCUMULATOR) {
+            parts.refuseViewsOfParts();
+        }
+    }
+
+    /** Writes a part of a state that may occur in it again. */
+    private void part(Object value, int depth) {
+        parts = parts == null ? new Identities() : parts;
+        if (!marksShared) {
+            parts.note(value);
+        } else if (parts.isShared(value)) {
+            open(parts.hasNumber(value) ? ValueReader.AGAIN : ValueReader.SHARED);
+            int number = parts.number(value);
+            composite(value, depth);
+            out.append(',').append(number);
+            close(null);
+            return;
+        }
+        composite(value, depth);
     }
 
     private void write(Object value, int depth) {
@@ -70,7 +131,15 @@ public final class ValueWriter {
                     "a value contains itself, or is nested more than "
                             + DEPTH_MAX
                             + " levels deep");
-        } else if (value instanceof Tuple2<?, ?> pair) {
+        } else if (depth > 0 && (mode == Mode.STATE || mode == Mode.ACCUMULATOR)) {
+            part(value, depth);
+        } else {
+            composite(value, depth);
+        }
+    }
+
+    private void composite(Object value, int depth) {
+        if (value instanceof Tuple2<?, ?> pair) {
             out.append(mode == Mode.PLAIN ? "[" : PAIR);
             write(pair.f0, depth + 1);
             out.append(',');
@@ -145,6 +214,9 @@ public final class ValueWriter {
                 write(fields[i], depth + 1);
             }
         }
+        if (mode == Mode.ACCUMULATOR) {
+            transients(shape, value, depth);
+        }
         out.append('}');
         if (mode != Mode.PLAIN) {
             shape.checkConstructor(fields);
@@ -154,6 +226,42 @@ public final class ValueWriter {
         }
     }
 
+    private void transients(Shape shape, Object value, int depth) {
+        for (int i = 0; i < shape.transients.length; i++) {
+            int start = out.length();
+            int numbered = marksShared ? parts.numbered() : 0;
+            out.append(out.charAt(start - 1) == '{' ? "\"" : ",\"");
+            out.append(shape.transients[i]).append("\":");
+            try {
+                refused = null;
+                write(shape.readTransient(value, i), depth + 1);
+            } catch (IllegalArgumentException error) {
+                if (refused == null || !isTool(refused)) {
+                    throw new IllegalArgumentException(
+                            "an accumulator is stored with its transient field "
+                                    + shape.transients[i]
+                                    + ", so remove it or make it static, because "
+                                    + error.getMessage());
+                }
+                out.setLength(start);
+                if (marksShared) {
+                    parts.forgetFrom(numbered);
+                }
+            }
+        }
+    }
+
+    /** Returns whether an object holds no data, so that a new one does the same. */
+    private static boolean isTool(Object value) {
+        String name = value.getClass().getName();
+        for (String tool : TOOLS) {
+            if (name.contains(tool)) {
+                return true;
+            }
+        }
+        return value instanceof Comparator;
+    }
+
     private void scalar(Scalar scalar, Object value) {
         String text = value.toString();
         // NaN and the infinities end with a letter, and are no numbers in JSON.
@@ -161,7 +269,7 @@ public final class ValueWriter {
             tagged(scalar.name(), text, null);
             return;
         }
-        if (mode == Mode.PLAIN || (mode == Mode.VALUE && value instanceof Double)) {
+        if (mode == Mode.PLAIN || (mode != Mode.KEY && value instanceof Double)) {
             out.append(text);
         } else {
             tagged("number", text, scalar.name());
@@ -171,7 +279,11 @@ public final class ValueWriter {
     private void collection(Collection<?> items, int depth) {
         String name = items.getClass() == ArrayList.class ? "ArrayList" : containerName(items);
         if (items instanceof Set) {
-            items("set", items, mode == Mode.KEY ? null : name, depth);
+            items(
+                    "set",
+                    items,
+                    mode == Mode.KEY ? null : withTable(name, items, (Set<?>) items),
+                    depth);
         } else if (name.equals("ArrayList") || (mode == Mode.KEY && items instanceof List)) {
             list(items, depth);
         } else {
@@ -181,7 +293,8 @@ public final class ValueWriter {
 
     private void map(Map<?, ?> map, int depth) {
         String name = containerName(map);
-        boolean isObject = mode != Mode.VALUE || name.equals("LinkedHashMap");
+        name = mode == Mode.KEY ? name : withTable(name, map, map.keySet());
+        boolean isObject = mode == Mode.KEY || mode == Mode.PLAIN || name.equals("LinkedHashMap");
         for (Object key : map.keySet()) {
             isObject &= key instanceof String ? !key.equals(MARKER) : fieldName(key) != null;
         }
@@ -218,7 +331,17 @@ public final class ValueWriter {
         return json.startsWith("\"") ? json : '"' + json + '"';
     }
 
-    private static String containerName(Object value) {
+    /** Adds to the name of a class what decides its order. */
+    private String withTable(String name, Object value, Set<?> keys) {
+        if (mode == Mode.ACCUMULATOR && Containers.wrapsHashMap(value, keys)) {
+            name = value instanceof Map ? "HashMap" : "HashSet";
+        }
+        return mode != Mode.PLAIN && name.startsWith("Hash")
+                ? name + Hashing.describe(value, keys)
+                : name;
+    }
+
+    private String containerName(Object value) {
         String name = Containers.nameOf(value);
         if (name == null) {
             throw refused(
@@ -229,7 +352,8 @@ public final class ValueWriter {
         return name;
     }
 
-    private static IllegalArgumentException refused(Object value, String advice) {
+    private IllegalArgumentException refused(Object value, String advice) {
+        refused = value;
         return new IllegalArgumentException(
                 "a "
                         + Kind.of(value.getClass())

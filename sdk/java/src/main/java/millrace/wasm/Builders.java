@@ -1,7 +1,5 @@
 package millrace.wasm;
 
-import java.util.Objects;
-
 /** The methods of StringBuilder that TeaVM gets wrong or lacks. */
 public final class Builders {
     private static final String BUILDER = "java.lang.StringBuilder";
@@ -68,7 +66,7 @@ public final class Builders {
 
     @Replaces(BUILDER)
     public static void setCharAt(StringBuilder text, int at, char c) {
-        text.replace(Objects.checkIndex(at, text.length()), at + 1, String.valueOf(c));
+        buffer(text)[Strings.checkFromIndexSize(at, 1, length(text))] = c;
     }
 
     @Replaces(BUILDER)

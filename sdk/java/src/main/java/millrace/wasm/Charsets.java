@@ -118,4 +118,14 @@ public final class Charsets {
             writer.write('?');
         }
     }
+
+    @Replaces(value = "java.nio.charset.Charset", isMissing = true)
+    public static String toString(Charset charset) {
+        return charset.name();
+    }
+
+    @Replaces(value = "java.nio.charset.Charset", isMissing = true)
+    public static int hashCode(Charset charset) {
+        return charset.name().hashCode();
+    }
 }

@@ -6,8 +6,8 @@ import millrace.values.Shape;
 public final class CompiledShape extends Shape {
     private final int index;
 
-    public CompiledShape(int index, Class<?> type, String[] fields) {
-        super(type, fields);
+    public CompiledShape(int index, Class<?> type, String[] fields, String[] transients) {
+        super(type, fields, transients);
         this.index = index;
     }
 
@@ -21,6 +21,20 @@ public final class CompiledShape extends Shape {
     private static native Object[] readFields(int index, Object value);
 
     private static native Object construct(int index, Object[] values);
+
+    private static native Object get(int index, Object value, int field);
+
+    private static native Object set(int index, Object value, int field, Object content);
+
+    @Override
+    protected Object readTransient(Object value, int field) {
+        return get(index, value, field);
+    }
+
+    @Override
+    protected void writeTransient(Object value, int field, Object content) {
+        set(index, value, field, content);
+    }
 
     @Override
     protected Object[] read(Object value) {

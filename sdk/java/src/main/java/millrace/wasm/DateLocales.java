@@ -1,11 +1,15 @@
 package millrace.wasm;
 
 import java.time.DayOfWeek;
+import java.time.Instant;
+import java.time.ZoneOffset;
 import java.time.chrono.Chronology;
 import java.time.chrono.IsoChronology;
+import java.time.format.DateTimeFormatter;
 import java.time.format.FormatStyle;
 import java.time.format.TextStyle;
 import java.util.Calendar;
+import java.util.Date;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -101,5 +105,12 @@ public final class DateLocales {
     private static UnsupportedOperationException lacks(String what) {
         return new UnsupportedOperationException(
                 "WebAssembly has no texts for " + what + ": use another pattern");
+    }
+
+    /** {@code Properties.store} writes the time. */
+    @StandsIn("java.util.Date")
+    public static String toString(Date date) {
+        return DateTimeFormatter.ofPattern("EEE MMM dd HH:mm:ss 'UTC' yyyy", Locale.US)
+                .format(Instant.ofEpochMilli(date.getTime()).atOffset(ZoneOffset.UTC));
     }
 }

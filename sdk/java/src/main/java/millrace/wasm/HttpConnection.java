@@ -10,20 +10,23 @@ import java.io.InputStream;
 import java.io.OutputStream;
 import java.io.UncheckedIOException;
 import java.net.HttpURLConnection;
+import java.net.ProtocolException;
 import java.net.URL;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 
-/**
- * What {@code URL.openConnection()} returns. It sends its request by {@code wasi:http}, and follows
- * no redirects.
- */
+/** What {@code URL.openConnection()} returns. It sends its request by {@code wasi:http}. */
 public final class HttpConnection extends HttpURLConnection {
+    private static final int REQUESTS_MAX = 20;
+    private static final List<Integer> REDIRECTS = List.of(300, 301, 302, 303, 307);
+    private static final List<String> PRIVATE = List.of("authorization", "cookie", "cookie2");
+
     private final ByteArrayOutputStream sent = new ByteArrayOutputStream();
     private final Map<String, List<String>> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
     private byte[] received;
@@ -65,6 +68,40 @@ public final class HttpConnection extends HttpURLConnection {
                 .forEach(
                         (name, values) ->
                                 values.forEach(value -> fields.add(List.of(name, value))));
+        for (int requests = 1; ; requests++) {
+            byte[] body = send(fields);
+            URL next = redirection();
+            if (next == null) {
+                received = body;
+                return;
+            }
+            if (requests == REQUESTS_MAX) {
+                throw new ProtocolException(
+                        "more than " + REQUESTS_MAX + " redirects from " + url.getHost());
+            }
+            if (method.equals("POST") && responseCode != 307) {
+                method = "GET";
+                sent.reset();
+                fields.clear();
+            } else if (!next.getAuthority().equalsIgnoreCase(url.getAuthority())) {
+                fields.removeIf(field -> PRIVATE.contains(field.get(0).toLowerCase(Locale.ROOT)));
+            }
+            url = next;
+        }
+    }
+
+    /** Returns where the JVM would go on, or null. It never changes the protocol. */
+    private URL redirection() throws IOException {
+        List<String> location = headers.get("location");
+        if (!instanceFollowRedirects || location == null || !REDIRECTS.contains(responseCode)) {
+            return null;
+        }
+        URL next = new URL(url, location.get(location.size() - 1));
+        return next.getProtocol().equalsIgnoreCase(url.getProtocol()) ? next : null;
+    }
+
+    /** Sends one request, notes the status and the headers, and returns the body. */
+    private byte[] send(List<List<String>> fields) throws IOException {
         Map<String, Object> request =
                 new HashMap<>(
                         Map.of(
@@ -90,12 +127,13 @@ public final class HttpConnection extends HttpURLConnection {
             throw new IOException(error.getMessage());
         }
         responseCode = ((Long) response.get("status")).intValue();
+        headers.clear();
         for (Object header : (List<?>) response.get("headers")) {
             List<?> pair = (List<?>) header;
             headers.computeIfAbsent((String) pair.get(0), name -> new ArrayList<>())
                     .add((String) pair.get(1));
         }
-        received = Base64.getDecoder().decode((String) response.get("body"));
+        return Base64.getDecoder().decode((String) response.get("body"));
     }
 
     @Override
@@ -110,9 +148,7 @@ public final class HttpConnection extends HttpURLConnection {
         if (responseCode == HTTP_NOT_FOUND || responseCode == HTTP_GONE) {
             throw new java.io.FileNotFoundException(status);
         }
-        // The JVM would follow a redirect, so its body must not pass for the answer.
-        boolean isRedirect = responseCode >= HTTP_MULT_CHOICE && headers.containsKey("location");
-        if (responseCode >= HTTP_BAD_REQUEST || (isRedirect && instanceFollowRedirects)) {
+        if (responseCode >= HTTP_BAD_REQUEST) {
             throw new IOException(status);
         }
         return new ByteArrayInputStream(received);

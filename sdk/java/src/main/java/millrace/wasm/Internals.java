@@ -16,7 +16,6 @@ public final class Internals {
     private static final String ARCHIVE = "jdk.internal.misc.CDS";
     private static final String ARRAYS = "jdk.internal.util.ArraysSupport";
     private static final String FORKED = "java.math.BigInteger$RecursiveOp";
-    private static final String HANDLE = "java.lang.invoke.VarHandle";
     private static final String LOCALE = "java.util.Locale";
 
     private Internals() {}
@@ -94,20 +93,6 @@ public final class Internals {
     @StandsIn("jdk.internal.util.DecimalDigits")
     public static void uncheckedPutCharLatin1(byte[] bytes, int at, int c) {
         bytes[at] = (byte) c;
-    }
-
-    /** The accesses of AtomicReferenceArray, which need no care with one thread. */
-    @StandsIn(HANDLE)
-    public static Object getOpaque(Object handle, Object[] array, int index) {
-        return array[index];
-    }
-
-    @StandsIn(HANDLE)
-    public static Object compareAndExchange(
-            Object handle, Object[] array, int index, Object expected, Object value) {
-        Object found = array[index];
-        array[index] = found == expected ? value : found;
-        return found;
     }
 
     @StandsIn(ARCHIVE)
@@ -264,6 +249,15 @@ public final class Internals {
     @StandsIn("java.lang.Class")
     public static String getPackageName(Class<?> type) {
         return type.getName().substring(0, Math.max(type.getName().lastIndexOf('.'), 0));
+    }
+
+    @FieldOf("java.lang.Package")
+    private static native String name(Package of);
+
+    /** TeaVM's name ends with a dot. */
+    @Replaces("java.lang.Package")
+    public static String getName(Package of) {
+        return name(of).substring(0, Math.max(name(of).length() - 1, 0));
     }
 
     /** DecimalFormat's {@code toString} names its locale. */

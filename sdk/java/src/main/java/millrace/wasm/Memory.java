@@ -105,7 +105,11 @@ final class Memory {
             int point = chars[i];
             if (i + 3 < length && (point | chars[i + 1] | chars[i + 2] | chars[i + 3]) < 0x80) {
                 Address.fromInt(at)
-                        .putInt(point | chars[i + 1] << 8 | chars[i + 2] << 16 | chars[i + 3] << 24);
+                        .putInt(
+                                point
+                                        | chars[i + 1] << 8
+                                        | chars[i + 2] << 16
+                                        | chars[i + 3] << 24);
                 at += 4;
                 i += 3;
                 continue;
@@ -116,8 +120,7 @@ final class Memory {
             }
             if (point >= Character.MIN_SURROGATE && point <= Character.MAX_SURROGATE) {
                 boolean isPair =
-                        i + 1 < length
-                                && Character.isSurrogatePair((char) point, chars[i + 1]);
+                        i + 1 < length && Character.isSurrogatePair((char) point, chars[i + 1]);
                 point = isPair ? Character.toCodePoint((char) point, chars[++i]) : 0xfffd;
             }
             int more = point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;

@@ -5,6 +5,8 @@ public final class OneThread {
     private static final String MAP = "java.util.concurrent.ConcurrentHashMap";
     private static final String UNSAFE = "jdk.internal.misc.Unsafe";
 
+    private static int height = 1;
+
     private OneThread() {}
 
     @StandsIn(MAP)
@@ -26,6 +28,15 @@ public final class OneThread {
     @StandsIn(MAP)
     public static Class<?> comparableClassFor(Object key) {
         return Internals.comparableClassFor(key);
+    }
+
+    /** A skip list draws the heights of its nodes from this. They change no result. */
+    @StandsIn("java.util.concurrent.ThreadLocalRandom")
+    public static int nextSecondarySeed() {
+        height ^= height << 13;
+        height ^= height >>> 17;
+        height ^= height << 5;
+        return height;
     }
 
     /** The compiler calls these two to drop the other arguments of a compare-and-set. */
@@ -60,8 +71,19 @@ public final class OneThread {
         return 0;
     }
 
+    @StandsIn(UNSAFE)
+    public static void storeFence(Object unsafe) {}
+
+    @StandsIn(UNSAFE)
+    public static long objectFieldOffset(Object unsafe, Object type, Object name) {
+        return 0;
+    }
+
     @StandsIn("java.util.concurrent.locks.LockSupport")
     public static void unpark(Object thread) {}
+
+    @StandsIn("java.lang.Thread")
+    public static void onSpinWait() {}
 
     @StandsIn("java.lang.Thread")
     public static void yield() {}

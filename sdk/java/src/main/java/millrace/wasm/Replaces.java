@@ -14,4 +14,7 @@ import java.lang.annotation.Target;
 public @interface Replaces {
     /** The name of the class. */
     String value();
+
+    /** Whether the class lacks the method. It is static unless the class is the first parameter. */
+    boolean isMissing() default false;
 }

@@ -196,4 +196,13 @@ public final class Strings {
         } while (number != 0);
         return new String(digits, at, digits.length - at);
     }
+
+    /** The compiler makes strings and builders call this instead of the method of Objects. */
+    public static int checkFromIndexSize(int from, int size, int length) {
+        if (from < 0 || size < 0 || size > length - from) {
+            throw new StringIndexOutOfBoundsException(
+                    "offset " + from + ", count " + size + ", length " + length);
+        }
+        return from;
+    }
 }

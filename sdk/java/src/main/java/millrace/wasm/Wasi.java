@@ -18,6 +18,9 @@ public final class Wasi {
     private static final Log OUT = new Log(1);
     private static final Log ERR = new Log(2);
 
+    private static PrintStream out = new PrintStream(OUT);
+    private static PrintStream err = new PrintStream(ERR);
+
     private Wasi() {}
 
     @Import(module = MODULE, name = "clock_time_get")
@@ -52,12 +55,22 @@ public final class Wasi {
 
     @Replaces("java.lang.System")
     public static PrintStream out() {
-        return OUT.printer;
+        return out;
     }
 
     @Replaces("java.lang.System")
     public static PrintStream err() {
-        return ERR.printer;
+        return err;
+    }
+
+    @Replaces("java.lang.System")
+    public static void setOut(PrintStream stream) {
+        out = stream;
+    }
+
+    @Replaces("java.lang.System")
+    public static void setErr(PrintStream stream) {
+        err = stream;
     }
 
     static void flush() {
@@ -67,7 +80,6 @@ public final class Wasi {
 
     /** A stream to the task's log, which is written line by line. */
     private static final class Log extends OutputStream {
-        final PrintStream printer = new PrintStream(this);
         private final int file;
         private final byte[] line = new byte[LINE_BYTES_MAX];
         private int length;

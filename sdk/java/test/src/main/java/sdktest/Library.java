@@ -2,15 +2,22 @@ package sdktest;
 
 import millrace.api.MapFunction;
 import millrace.values.Copies;
+import millrace.values.Tuple2;
+import millrace.values.ValueWriter;
 
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.OutputStreamWriter;
 import java.io.Serializable;
 import java.io.Writer;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
 import java.math.BigDecimal;
 import java.net.URI;
 import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.nio.DoubleBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.LocalDate;
@@ -42,6 +49,14 @@ import java.util.stream.Stream;
 /** Expressions for which the component's class library has to agree with the JVM's. */
 final class Library {
     record Real(double value) {}
+
+    @Retention(RetentionPolicy.RUNTIME)
+    @interface Mark {
+        String value();
+    }
+
+    @Mark("here")
+    static final class Marked {}
 
     private static final List<String> INITIALISED = new ArrayList<>();
 
@@ -373,6 +388,33 @@ final class Library {
                                 "aba".lastIndexOf('a', zero + 9),
                                 "aba".lastIndexOf('a', zero - 1),
                                 "a\ud83d\ude00".indexOf(zero + 0x1f600)));
+        PROBES.put(
+                "hashes of buffers",
+                zero ->
+                        List.of(
+                                ByteBuffer.wrap(new byte[] {1, -2, 3}).position(1).hashCode(),
+                                CharBuffer.wrap("abc").hashCode(),
+                                DoubleBuffer.wrap(new double[] {1.5, -7}).hashCode(),
+                                ByteBuffer.allocate(8).putShort((short) 1).toString(),
+                                StandardCharsets.UTF_8 + " " + StandardCharsets.UTF_8.hashCode()));
+        PROBES.put("builder's index", zero -> new StringBuilder("a").charAt(zero + 1));
+        PROBES.put("builder's range", zero -> new StringBuilder("a").substring(zero + 2));
+        PROBES.put("string's range", zero -> new String(new char[1], zero, 2));
+        PROBES.put("package", zero -> Library.class.getPackage().getName());
+        PROBES.put(
+                "array's range",
+                zero -> {
+                    System.arraycopy(new String[1], 0, new Object[1], zero, 2);
+                    return zero;
+                });
+        PROBES.put("annotation", zero -> Marked.class.getAnnotation(Mark.class).value());
+        PROBES.put(
+                "view in an accumulator",
+                zero -> {
+                    Map<String, Long> sums = new HashMap<>();
+                    return Copies.of(Tuple2.of(sums, sums.keySet()), ValueWriter.Mode.ACCUMULATOR);
+                });
+        Resources.addTo(PROBES);
     }
 
     private Library() {}
@@ -388,11 +430,24 @@ final class Library {
         return bytes.toByteArray();
     }
 
+    private static Object seeded(Random random) throws InterruptedException {
+        List<Double> reals = new ArrayList<>();
+        for (int i = 0; i < 20; i++) {
+            reals.add(random.nextGaussian());
+            reals.add(StrictMath.log(Double.longBitsToDouble(random.nextLong() >>> i % 14)));
+            reals.add(StrictMath.log(1 + Math.scalb(random.nextDouble() - 0.5, -2 * i)));
+        }
+        return List.of(Concurrency.run(random), Tally.run(random, true), reals);
+    }
+
+    /** Takes the name of a probe, or a seed. */
     static String probe(String name) {
         try {
-            return name + " " + Samples.show(PROBES.get(name).map(name.isEmpty() ? 1 : 0), true);
-        } catch (IndexOutOfBoundsException error) {
-            return name + " is out of bounds";
+            Object result =
+                    PROBES.containsKey(name)
+                            ? PROBES.get(name).map(name.isEmpty() ? 1 : 0)
+                            : seeded(new Random(Long.parseLong(name)));
+            return name + " " + Samples.show(result, true);
         } catch (Exception error) {
             return name + " throws " + error.getClass().getName();
         }

@@ -9,14 +9,17 @@ import com.sun.net.httpserver.HttpServer;
 import millrace.testing.TestRun;
 
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -49,19 +52,50 @@ class BuiltTest {
                     exchange.getResponseBody().write(body);
                     exchange.close();
                 });
+        server.createContext(
+                "/moved",
+                exchange -> {
+                    exchange.getRequestBody().readAllBytes();
+                    exchange.getResponseHeaders().add("Location", "../echo");
+                    exchange.sendResponseHeaders(
+                            Integer.parseInt(exchange.getRequestURI().getQuery()), -1);
+                    exchange.close();
+                });
         server.start();
         try {
             String origin = "http://127.0.0.1:" + server.getAddress().getPort();
+            List<String> urls =
+                    List.of(origin + "/echo", origin + "/moved/a?307", origin + "/moved/a?303");
             Cases cases = new Cases("platform", "programs");
-            cases.run
-                    .built(true)
-                    .batch(1024)
-                    .origins(origin)
-                    .text("urls", List.of(origin + "/echo"));
-            Map<String, List<String>> rows = cases.check("responses", "random");
-            assertEquals(List.of("201 POST ann t\u00fcr"), rows.get("responses"));
+            cases.run.built(true).batch(1024).origins(origin).text("urls", urls);
+            Map<String, List<String>> rows =
+                    cases.check("responses", "random", "logged", "refused");
+            List<String> responses = new ArrayList<>();
+            for (String url : urls) {
+                responses.add(Platform.post(url));
+            }
+            assertEquals("201 POST ann t\u00fcr", responses.get(0));
             assertEquals(
-                    4,
+                    responses.stream().sorted().toList(),
+                    rows.get("responses").stream().sorted().toList());
+            assertEquals(
+                    Set.of(
+                            "INFO sdktest.Platform - ann has [1, 2]",
+                            "WARN sdktest.Platform - marked",
+                            "ERROR sdktest.Platform - fluent 7",
+                            "ERROR sdktest.Platform - failed for bob",
+                            "java.io.IOException: closed",
+                            "WARNING plain - of the JDK"),
+                    Set.copyOf(rows.get("logged")));
+            assertEquals(
+                    Set.of(
+                            "this would wait for another thread, but WebAssembly has only one",
+                            "cannot read the resource \"sdktest/Platform.class\"",
+                            "WebAssembly has no files",
+                            "cannot read the resource \"sdktest\""),
+                    Set.copyOf(rows.get("refused")));
+            assertEquals(
+                    4 * urls.size(),
                     rows.get("random").stream()
                             .flatMap(row -> Stream.of(row.split(" ")))
                             .distinct()
@@ -95,5 +129,25 @@ class BuiltTest {
                         .find(),
                 error);
         assertTrue(error.contains("The record: \"" + "x".repeat(499) + "\u2026"), error);
+    }
+
+    @Test
+    @EnabledIfEnvironmentVariable(named = "MILLRACE_ACCEPTANCE", matches = ".*")
+    void reflectionFailsTheBuildWithItsLine() throws IOException, InterruptedException {
+        Process build =
+                new ProcessBuilder(
+                                "mvn",
+                                "--batch-mode",
+                                "--quiet",
+                                "exec:java@wasm",
+                                "-Dmillrace.mainClass=sdktest.Reflecting")
+                        .redirectErrorStream(true)
+                        .start();
+        String said = new String(build.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        assertEquals(1, build.waitFor(), said);
+        assertTrue(
+                said.contains("getDeclaredFields needs reflection")
+                        && said.contains("Reflecting.java:8"),
+                said);
     }
 }

@@ -26,8 +26,7 @@ import java.util.stream.Stream;
  * give.
  */
 final class Cases {
-    private static final long SEED =
-            Long.parseLong(System.getenv().getOrDefault("MILLRACE_SEED", "1"));
+    static final long SEED = Long.parseLong(System.getenv().getOrDefault("MILLRACE_SEED", "1"));
     private static final int SCALE = System.getenv("MILLRACE_ACCEPTANCE") == null ? 1 : 20;
 
     final TestRun run;
@@ -206,7 +205,9 @@ final class Cases {
     }
 
     private void library() {
-        run.text("probes", List.copyOf(Library.PROBES.keySet()));
-        expected.put("probed", Library.PROBES.keySet().stream().map(Library::probe).toList());
+        List<String> probes = new ArrayList<>(Library.PROBES.keySet());
+        new Random(SEED).longs(30L * SCALE).mapToObj(Long::toString).forEach(probes::add);
+        run.text("probes", probes);
+        expected.put("probed", probes.stream().map(Library::probe).toList());
     }
 }

@@ -1,0 +1,6 @@
+package sdktest;
+
+/** A service that {@code META-INF/services} names. */
+public interface Greeter {
+    String greet();
+}
