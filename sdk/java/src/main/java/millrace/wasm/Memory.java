@@ -67,17 +67,6 @@ final class Memory {
         char[] chars = new char[bytes];
         int count = 0;
         for (int at = start, end = start + bytes; at < end; ) {
-            // The engine looks for an interruption in each round, so a round takes much.
-            int four = end - at < 4 ? -1 : Address.fromInt(at).getInt();
-            if ((four & 0x80808080) == 0) {
-                chars[count] = (char) (four & 0xff);
-                chars[count + 1] = (char) (four >> 8 & 0xff);
-                chars[count + 2] = (char) (four >> 16 & 0xff);
-                chars[count + 3] = (char) (four >> 24);
-                count += 4;
-                at += 4;
-                continue;
-            }
             int point = Address.fromInt(at++).getByte();
             if (point < 0) {
                 int more = point < (byte) 0xe0 ? 1 : point < (byte) 0xf0 ? 2 : 3;
@@ -103,17 +92,6 @@ final class Memory {
         int at = start;
         for (int i = 0; i < length; i++) {
             int point = chars[i];
-            if (i + 3 < length && (point | chars[i + 1] | chars[i + 2] | chars[i + 3]) < 0x80) {
-                Address.fromInt(at)
-                        .putInt(
-                                point
-                                        | chars[i + 1] << 8
-                                        | chars[i + 2] << 16
-                                        | chars[i + 3] << 24);
-                at += 4;
-                i += 3;
-                continue;
-            }
             if (point < 0x80) {
                 Address.fromInt(at++).putByte((byte) point);
                 continue;
