@@ -16,3 +16,7 @@ interface Uint8Array {
 interface Uint8ArrayConstructor {
   fromBase64(base64: string): Uint8Array<ArrayBuffer>;
 }
+
+interface RegExp {
+  readonly unicodeSets: boolean;
+}

@@ -5,6 +5,7 @@ import { structuredClone } from "./clone.js";
 import { Collator, stringMethods } from "./collator.js";
 import { console } from "./console.js";
 import { DateTimeFormat, dateMethods } from "./date-format.js";
+import { Date } from "./date-text.js";
 import { TextDecoder, TextEncoder } from "./encoding.js";
 import { Headers, Response, fetch } from "./fetch.js";
 import { callable, isLenient } from "./locales.js";
@@ -12,6 +13,8 @@ import { clearTimeout, queueMicrotask, setInterval, setTimeout } from "./loop.js
 import { NumberFormat, numberMethods } from "./number-format.js";
 import { Promise } from "./promise.js";
 import { crypto, random } from "./random.js";
+import "./regexp.js";
+import { sortMethods } from "./sort.js";
 // It takes the engine's `Promise` before this module replaces it.
 import "./unlowered.js";
 import { URL, URLSearchParams } from "./url.js";
@@ -58,7 +61,10 @@ const Intl = {
 define(globalThis, { Promise, queueMicrotask, setTimeout, setInterval, clearTimeout, clearInterval: clearTimeout });
 define(globalThis, { console, crypto, structuredClone, Intl, TextDecoder, TextEncoder, URL, URLSearchParams });
 define(globalThis, { fetch, Headers, Response, AbortController, AbortSignal });
+define(globalThis, { Date });
+define(Date.prototype, { constructor: Date });
 define(Math, { random });
+for (const prototype of [Array.prototype, Object.getPrototypeOf(Int8Array.prototype)]) define(prototype, sortMethods(prototype));
 // The engine's returns negative numbers if the width is a multiple of 32.
 const { asUintN } = BigInt;
 define(BigInt, {

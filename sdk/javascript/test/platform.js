@@ -5,6 +5,8 @@ import { v4, v5, v7, validate } from "uuid";
 import { z } from "zod";
 
 import { files } from "../index.js";
+import { dateText } from "./date-texts.js";
+import { usePattern } from "./patterns.js";
 import { generator, randomValue, spelled } from "./samples.js";
 
 const LOCALES = [
@@ -81,6 +83,33 @@ export const USES = {
   farDates: ({ pick }) =>
     new Date(pick([NaN, -8.64e15, 8.64e15, -6.3e13, -1])).toLocaleString("en-GB", { timeZone: "UTC", era: "short" }),
   dateTexts: (random) => [`${new Date(time(random))}`, new Date(time(random)).toTimeString()],
+  dateParsing(random) {
+    const given = dateText(random);
+    return [
+      given,
+      Date.parse(given),
+      new Date(given),
+      new (class extends Date {})(given).getTime(),
+      new Date(0).constructor === Date,
+    ];
+  },
+  patterns: usePattern,
+  literals: ({ pick }) => {
+    const given = pick(["tea7", "no good", "Köln", "ab", "ſ😀"]);
+    const patterns = [/^[\p{L}\p{N}]+$/v, /\p{Lu}/iu, /(?:(a)|(b))+/, /(?:)/gv];
+    return [...patterns.map((pattern) => given.match(pattern)?.slice()), given.match("(?:(a)|b)+")?.slice()];
+  },
+  sorting({ below, pick, some }) {
+    const items = some(pick([8, 200]), () => below(1_000));
+    const compare = pick([
+      (a, b) => (a % 7 > b % 7 ? 1 : -1),
+      (a, b) => (a % 7 < b % 7 ? -1 : 1),
+      (a, b) => a > b,
+      (a, b) => (a % 7) - (b % 7),
+    ]);
+    const gaps = Object.assign([...items, undefined], { [items.length + 2]: 5 });
+    return [gaps.toSorted(compare), gaps.sort(compare), Uint16Array.from(items).toSorted(compare)];
+  },
   numbers(random) {
     const choices = {
       style: ["percent", "currency"],
@@ -236,6 +265,7 @@ export const REFUSALS = {
   compact: [/does not support notation/, () => (1e6).toLocaleString("en", { notation: "compact" })],
   alphabet: [/where "山" is in the alphabet/, () => "山".localeCompare("川")],
   lastGroup: [/use the result of exec/, () => /(\d)/.test("1") && RegExp.$1],
+  setOperation: [/no set operations/, () => /[\w&&\d]/v.test("1")],
   plurals: [/no Intl.PluralRules/, () => new Intl.PluralRules("en")],
 };
 
