@@ -19,6 +19,16 @@ import { guardOlderScript } from "./runtime/unlowered.js";
 
 const HOST = { request, wait };
 
+/** `millrace build` adds this file to find out whether the script loads. It has no arguments for the builder. */
+const ONLY_LOAD = ".millrace/only-load";
+
+/** @param {boolean} hasExactValues */
+function emptyPlan(hasExactValues) {
+  const source = { connector: "file", records: "text", options: { paths: ["in"], format: "lines" } };
+  const sink = { of: 0, connector: "file", records: "text", options: { path: "out" } };
+  return JSON.stringify({ steps: [{ does: { source } }, { does: { sink } }], hasExactValues });
+}
+
 /** @type {Functions | undefined} */
 let functions;
 let map = new SourceMap();
@@ -26,6 +36,18 @@ let map = new SourceMap();
 /** Describes an error, with positions in the application's source files. @param {unknown} error */
 function told(error) {
   return map.translate(error instanceof Error ? `${error}\n${error.stack}` : String(error)).toWellFormed();
+}
+
+/** @param {string} script */
+function evaluated(script) {
+  try {
+    // oxlint-disable-next-line no-eval -- the script is the application, and the sandbox is around it
+    return (0, eval)(script);
+  } catch (error) {
+    const name = error instanceof Error && map.packageIn(error.stack ?? "");
+    if (!name) throw error;
+    throw `the package ${name} fails while the application loads. If it needs Node.js or a browser, use another\n${told(error)}`;
+  }
 }
 
 /** @param {Record<string, string>} files @returns {Functions} */
@@ -37,8 +59,7 @@ function load(files = {}, hasExactValues = false) {
   const [script] = scripts;
   map = new SourceMap(files[`${script}.map`]);
   useLocales(files[".millrace/locales.json"], hasExactValues);
-  // oxlint-disable-next-line no-eval -- the script is the application, and the sandbox is around it
-  const found = (0, eval)(`${guardOlderScript(files[script], map)}\n;application.functions`);
+  const found = evaluated(`${guardOlderScript(files[script], map)}\n;application.functions`);
   if (!found) throw new Error("the application exports no `functions`: export const functions = application(…)");
   return found;
 }
@@ -50,7 +71,7 @@ const exported = {
     try {
       const { files, ...others } = JSON.parse(context);
       functions = load(files, others.hasExactValues);
-      const plan = functions.build(JSON.stringify(others), HOST);
+      const plan = ONLY_LOAD in files ? emptyPlan(others.hasExactValues) : functions.build(JSON.stringify(others), HOST);
       finishTurn();
       return plan;
     } catch (error) {

@@ -79,6 +79,19 @@ export class SourceMap {
     return this.#own(this.#segments(line).find((segment) => segment.column === column));
   }
 
+  /** Returns the innermost npm package among the stack frames of an error. @param {string} stack */
+  packageIn(stack) {
+    const sources = stack.split("\n").map((line) => this.#map.sources[this.#segmentAt(line)?.source ?? -1] ?? "");
+    return sources.map((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1]).find(Boolean);
+  }
+
+  /** @param {string} frame */
+  #segmentAt(frame) {
+    const [found, row, column = 1] = PLACE.exec(frame) ?? [];
+    const segments = found ? this.#segments(Number(row) - 1) : [];
+    return segments.filter((segment) => segment.column < Number(column)).at(-1) ?? segments.at(0);
+  }
+
   /** Keeps only the application's own stack frames in the text of an error. @param {string} text */
   translate(text) {
     const translated = (/** @type {string} */ line) => {
@@ -86,8 +99,7 @@ export class SourceMap {
       const [found, row, column = 1] = PLACE.exec(line) ?? [];
       if (!found) return [];
       if (!this.#text) return [line.replace(found, `(app.js:${row}:${column})`)];
-      const segments = this.#segments(Number(row) - 1);
-      const place = this.#own(segments.filter((segment) => segment.column < Number(column)).at(-1) ?? segments[0]);
+      const place = this.#own(this.#segmentAt(line));
       return place ? [line.replace(found, () => `(${place})`)] : [];
     };
     return text.trimEnd().split("\n").flatMap(translated).join("\n");

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -33,6 +33,15 @@ test("popular packages work as in Node.js", { skip: !process.env.MILLRACE_ACCEPT
       assert.equal(built.out[at], inNode.out[at]);
     });
   }
+
+  await context.test("the build refuses a package that fails while it loads", () => {
+    mkdirSync("node_modules/greedy");
+    writeFileSync("node_modules/greedy/index.js", "exports.empty = Buffer.alloc(0);");
+    writeFileSync("app.js", 'export { empty as functions } from "greedy";');
+    const { status, stdout, stderr } = spawnSync(MILLRACE, ["build"], { encoding: "utf8" });
+    assert.notEqual(status, 0);
+    assert.match(stdout + stderr, /the package greedy fails[^]*Buffer is not defined/);
+  });
 
   await context.test("the build refuses a package that needs Node.js", () => {
     writeFileSync("app.js", 'export { parse } from "csv-parse";');
