@@ -2,6 +2,7 @@
 
 import { Args } from "./args.js";
 import { exactValues } from "./exact.js";
+import { Verbatim } from "./checks.js";
 import { described } from "./failures.js";
 import { after, isPromise } from "./promises.js";
 import { Environment } from "./streams.js";
@@ -47,7 +48,7 @@ export function application(describe) {
         const { args: given, parallelism, hasExactValues = false } = JSON.parse(context);
         const [env, args] = [new Environment(parallelism, hasExactValues ? exactValues : jsonValues()), new Args(given)];
         return after(describe(env, args), host, () => {
-          functions = env.plan.functions;
+          functions = env.plan.finish();
           const plan = { name: env.plan.name, args: [...args.asked], steps: env.plan.steps, operators: env.operators };
           return JSON.stringify({ ...plan, hasExactValues, tagsLongIntegers: hasExactValues });
         });
@@ -55,6 +56,9 @@ export function application(describe) {
 
     /** @param {number} number @param {string} input @param {Host} host */
     call: (number, input, host = NO_HOST) => callOf(functions[number], input, host),
+
+    /** For a test that runs beside others: an application holds the functions of its last build. @returns {any} */
+    copy: () => application(describe),
   };
 }
 
@@ -62,10 +66,13 @@ export function application(describe) {
 export function callOf(function_, input, host = NO_HOST) {
   return guarded(() => {
     const { request, requestLater, wait } = host;
-    const call = { request, requestLater, wait, thaw: mayHaveTags(input) ? thaw : untagged };
-    return after(function_(JSON.parse(input), call), host, JSON.stringify);
+    const call = { request, requestLater, wait, text: input, thaw: mayHaveTags(input) ? thaw : untagged };
+    return after(function_(JSON.parse(input), call), host, textOf);
   });
 }
+
+/** @param {unknown} reply */
+const textOf = (reply) => (reply instanceof Verbatim ? reply.text : JSON.stringify(reply));
 
 /** @param {unknown} parsed */
 const untagged = (parsed) => parsed;

@@ -1,14 +1,16 @@
 // Wraps the application's functions, so that each handles many records in one call. `sdk/core/src/functions.rs` describes the
 // inputs and outputs. A wrapper returns frozen values, or a promise of them.
 
-import { Batch, Context, KeyedContext } from "./contexts.js";
+import { Batch, Context, KeyedContext, keyOf } from "./contexts.js";
 import { blameHere, shown } from "./failures.js";
-import { after, collected, inOrder, isPromise } from "./promises.js";
+import { after, awaited, collected, inOrder, isPromise } from "./promises.js";
 
 /** @typedef {import("./values.js").Values} Values */
-/** @typedef {import("./promises.js").Host & { thaw(parsed: any): any }} Call */
+/** @typedef {import("./promises.js").Host & { text: string, thaw(parsed: any): any }} Call */
 /** @typedef {(input: any, call: Call) => unknown} Wrapped */
 /** @typedef {(...given: any[]) => any} User */
+
+const { isArray } = Array;
 
 /** @param {unknown[]} functions */
 export function check(...functions) {
@@ -21,7 +23,7 @@ export function check(...functions) {
 const same = (value) => value;
 
 /** Returns a state that the core has sent. @param {unknown} state @param {Call} call */
-const stateOf = (state, call) => (state === null ? undefined : call.thaw(state));
+export const stateOf = (state, call) => (state === null ? undefined : call.thaw(state));
 
 /** Wraps a function that returns one value for each record. @param {User} function_ @param {User} freeze @returns {Wrapped} */
 export function each(function_, freeze) {
@@ -36,9 +38,9 @@ export function many(function_, { record: freeze }) {
   check(function_);
   const blame = blameHere();
   const listOf = (/** @type {any} */ found) => {
-    if (Array.isArray(found)) {
-      const items = [...found];
-      for (let at = items.length - 1; at >= 0; at--) if (typeof items[at] !== "string") items[at] = freeze(items[at]);
+    if (isArray(found)) {
+      const items = found.slice();
+      for (let at = items.length; at--;) if (typeof items[at] !== "string") items[at] = freeze(items[at]);
       return items;
     }
     if (found === null || found === undefined) return [];
@@ -47,7 +49,10 @@ export function many(function_, { record: freeze }) {
     throw new TypeError(`flatMap's function has to return a list, but returned ${shown(found)}`);
   };
   return (records, call) => {
-    const start = (/** @type {unknown} */ record) => after(function_(record), call, listOf);
+    const start = (/** @type {unknown} */ record) => {
+      const found = function_(record);
+      return isArray(found) ? listOf(found) : after(found, call, listOf);
+    };
     return inOrder(call.thaw(records), call, start, same, (error, record) => blame(error, "record", record));
   };
 }
@@ -76,7 +81,7 @@ export function events({ first, second = first, onTimer = same }, states, values
   return (given, call) => {
     const batch = new Batch(values, call);
     batch.keys = given.keys.map((/** @type {any[]} */ [key, state, text]) => ({
-      key: call.thaw(key),
+      key,
       state: stateOf(state, call),
       text,
     }));
@@ -89,15 +94,13 @@ export function events({ first, second = first, onTimer = same }, states, values
       return isTimer(cause) ? onTimer(context, cause) : second(event[1], context);
     };
     const blamed = (/** @type {unknown} */ error, /** @type {any[]} */ [place, record, , cause]) =>
-      isTimer(cause) ? blame(error, "key of the timer", batch.keys[place].key) : blame(error, "record", record);
-    const stored = (
-      /** @type {import("./contexts.js").Keyed} */ { key, state, isUsed, isWritten = false },
-      /** @type {number} */ place,
-    ) => {
+      isTimer(cause) ? blame(error, "key of the timer", keyOf(batch.keys[place])) : blame(error, "record", record);
+    const stored = (/** @type {import("./contexts.js").Keyed} */ keyed, /** @type {number} */ place) => {
+      const { state, isFrozen, isUsed, isWritten = false } = keyed;
       try {
-        return isUsed ? [[place, state === undefined ? null : values.state(state), isWritten]] : [];
+        return isUsed ? [[place, isFrozen ? state : state === undefined ? null : values.state(state), isWritten]] : [];
       } catch (error) {
-        throw blame(error, "key of the state", key);
+        throw blame(error, "key of the state", keyOf(keyed));
       }
     };
     return after(inOrder(call.thaw(given.events), call, start, batch.endRecord, blamed), call, (outputs) =>
@@ -133,7 +136,7 @@ export function running(function_, values) {
  * @param {User} function_ @param {Values} values
  * @returns {(kept: any[], call: Call) => any} Folds the records that a window has kept into its state.
  */
-export function folding(function_, { isExact }) {
+export function folding(function_, { isExact, kept: keep }) {
   check(function_);
   const blame = blameHere();
   /** @param {any} state @param {unknown[]} records @param {Call} call @param {number} at @returns {any} */
@@ -141,12 +144,12 @@ export function folding(function_, { isExact }) {
     try {
       for (const count = records.length; at < count; at++) {
         state = function_(state, records[at]);
-        if (typeof state !== "object") continue;
+        if (isExact ? typeof state !== "object" : typeof state === "number" && state > 0 && state < 1e308) continue;
         if (isPromise(state)) {
           if (!call.wait) return resumed(state, records, call, at);
           state = call.wait(state);
         }
-        if (!isExact) state ??= undefined;
+        state = keep(state);
       }
     } catch (error) {
       throw blame(error, "record", records[at]);
@@ -155,10 +158,12 @@ export function folding(function_, { isExact }) {
   };
   /** @type {typeof from} */
   const resumed = (promise, records, call, at) =>
-    Promise.resolve(promise).then(
-      (state) => from(isExact ? state : (state ?? undefined), records, call, at + 1),
-      (error) => Promise.reject(blame(error, "record", records[at])),
-    );
+    Promise.resolve(promise)
+      .then(keep)
+      .then(
+        (state) => from(state, records, call, at + 1),
+        (error) => Promise.reject(blame(error, "record", records[at])),
+      );
   return (kept, call) => from(stateOf(kept[0], call), call.thaw(kept[1]), call, 0);
 }
 
@@ -197,20 +202,22 @@ export function merging(merge, fold) {
 }
 
 /** @param {number[] | null} bounds */
-const windowOf = (bounds) => bounds && { start: bounds[0], end: bounds[1] };
+export const windowOf = (bounds) => bounds && { start: bounds[0], end: bounds[1] };
 
 /**
- * Wraps the end of a fold, which emits the key, the state and the window.
- * @param {Wrapped} fold @param {Values} values @returns {Wrapped}
+ * Wraps the end of a fold, which emits the key, the state and the window, or only a part of the state.
+ * @param {Wrapped} fold @param {Values} values @param {User} [part] @returns {Wrapped}
  */
-export function folded(fold, values) {
+export function folded(fold, values, part) {
   const blame = blameHere();
   return (windows, call) => {
     /** @type {any[]} */
     let row;
     const start = (/** @type {any[]} */ next) => fold([(row = next)[2], row[3]], call);
-    // A state that JSON would lose is refused even if the window was too small to store it. The key is still frozen.
-    const finish = (/** @type {unknown} */ state) => [[[row[0], values.record(values.kept(state)), windowOf(row[1])]]];
+    // The key is still frozen.
+    const finish = (/** @type {unknown} */ state) => [
+      [part ? values.record(part(state)) : [row[0], values.record(state), windowOf(row[1])]],
+    ];
     const outputs = inOrder(windows, call, start, finish, (error) => blame(error, "key of the window", call.thaw(row[0])));
     return after(outputs, call, (found) => ({ outputs: found }));
   };
@@ -229,5 +236,32 @@ export function ended(finish, values) {
       blame(error, "key of the window", row[0]),
     );
     return after(outputs, call, batch.reply);
+  };
+}
+
+/** Wraps the function that a subtask calls before its first record. @param {User} function_ @returns {Wrapped} */
+export function opening(function_) {
+  check(function_);
+  const blame = blameHere();
+  return (subtask, call) =>
+    awaited(
+      () => function_(subtask),
+      call,
+      () => null,
+      (error) => blame(error, "subtask", subtask),
+    );
+}
+
+/**
+ * Wraps a function of a record and a number, which returns one value.
+ * @param {User} function_ @param {(result: any, number: number) => unknown} convert @returns {Wrapped}
+ */
+export function paired(function_, convert) {
+  check(function_);
+  const blame = blameHere();
+  return (pairs, call) => {
+    const start = (/** @type {any[]} */ [record, number]) =>
+      after(function_(record, number), call, (result) => convert(result, number));
+    return inOrder(call.thaw(pairs), call, start, same, (error, [record]) => blame(error, "record", record));
   };
 }

@@ -1,6 +1,13 @@
 // The classes whose instances may be records, keys and states. Savepoints know them by their registered names.
 
-/** @typedef {{ name: string, type: Function, encode(value: any): unknown, decode(encoded: any): unknown }} Registered */
+/**
+ * @typedef {object} Registered
+ * @property {string} name
+ * @property {Function} type
+ * @property {boolean} hasForm Whether `encode` and `decode` are the application's.
+ * @property {(value: any) => unknown} encode
+ * @property {(encoded: any) => unknown} decode
+ */
 
 /** Their instances have contents that are not fields. */
 const OPAQUE = [Array, ArrayBuffer, Date, Error, Map, RegExp, Set, WeakMap, WeakSet, Object.getPrototypeOf(Int8Array)];
@@ -33,7 +40,7 @@ export function registerClass(name, type, form) {
     encode: (value) => ({ ...value }),
     decode: (fields) => Object.setPrototypeOf(fields, type.prototype),
   };
-  const registered = { name, type, encode, decode };
+  const registered = { name, type, hasForm: Boolean(form), encode, decode };
   byName.set(name, registered);
   byPrototype.set(type.prototype, registered);
 }

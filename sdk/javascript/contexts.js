@@ -2,9 +2,21 @@
 
 import { shown } from "./failures.js";
 import { StoredList, StoredMap } from "./states.js";
+import { thaw } from "./tags.js";
 import { isProcessingTime, timeMs } from "./windows.js";
 
-/** @typedef {{ key: unknown, state: unknown, text?: string, isUsed?: boolean, isWritten?: boolean }} Keyed */
+/**
+ * @typedef {object} Keyed
+ * @property {unknown} key It is frozen.
+ * @property {unknown} state
+ * @property {boolean} [isFrozen] Whether the state is.
+ * @property {string} [text] Of the key, for requests.
+ * @property {boolean} [isUsed]
+ * @property {boolean} [isWritten]
+ */
+
+/** Returns a key of its own, which a function may change. @param {Keyed} keyed */
+export const keyOf = ({ key }) => (typeof key === "object" ? thaw(JSON.parse(JSON.stringify(key))) : key);
 
 /** What the records of one call share. */
 export class Batch {
@@ -18,6 +30,8 @@ export class Batch {
   accumulated = new Map();
   /** @type {Keyed[]} */
   keys = [];
+  /** The key whose state the current record has used. @type {Keyed | undefined} */
+  used;
   /** Of the named states, by their kinds and names. @type {Map<string, unknown>} */
   handles = new Map();
   /** @type {[number, string, number, boolean][]} */
@@ -41,6 +55,13 @@ export class Batch {
       for (const view of this.views.values()) view.end();
       this.views.clear();
     }
+    const { used } = this;
+    if (used && typeof used.state === "object" && used.state !== null && this.values.isCopied(used.state)) {
+      // The next record gets the state as it would in another batch.
+      used.state = this.values.state(used.state);
+      used.isFrozen = true;
+    }
+    this.used = undefined;
     const outputs = this.outputs;
     this.outputs = [];
     this.current = undefined;
@@ -94,6 +115,7 @@ export class Context {
 
   /** @param {string} name @param {number} [by] */
   count(name, by = 1) {
+    if (Number.isFinite(by) && !Number.isInteger(by)) throw new TypeError(`a counter cannot count ${by}: use context.sum()`);
     this.batch.of(this).accumulate(name, "count", by, sum);
   }
 
@@ -120,6 +142,9 @@ export class Context {
 
 /** The context of a function with states and timers. */
 export class KeyedContext extends Context {
+  /** @type {unknown} */
+  #key;
+
   /**
    * @param {Batch} batch @param {number | null} timestamp @param {number | null} place Of its key. @param {boolean} isBroadcast
    */
@@ -131,12 +156,14 @@ export class KeyedContext extends Context {
 
   #here() {
     this.batch.of(this);
-    if (this.place === null) throw new TypeError("this record has no key, so it has no timers and only broadcast state");
+    if (this.place === null)
+      throw new TypeError("this record has no key, so it has no timers, and only broadcast and operator state");
     return this.place;
   }
 
   get key() {
-    return this.batch.keys[this.#here()].key;
+    const keyed = this.batch.keys[this.#here()];
+    return (this.#key ??= keyOf(keyed));
   }
 
   get watermark() {
@@ -148,16 +175,19 @@ export class KeyedContext extends Context {
   }
 
   get state() {
-    const keyed = this.batch.keys[this.#here()];
+    const keyed = (this.batch.used = this.batch.keys[this.#here()]);
     // A state that was read is always returned to the core, because it may have been changed in place.
     keyed.isUsed = true;
+    if (keyed.isFrozen) keyed.state = keyed.state === null ? undefined : thaw(keyed.state);
+    keyed.isFrozen = false;
     return keyed.state;
   }
 
   set state(value) {
-    const keyed = this.batch.keys[this.#here()];
+    const keyed = (this.batch.used = this.batch.keys[this.#here()]);
     keyed.isUsed = keyed.isWritten = true;
-    // Objects are frozen once for each batch, because they may be large.
+    keyed.isFrozen = false;
+    // An object may be changed in place until the function ends.
     keyed.state = typeof value === "object" && value !== null && !(value instanceof Date) ? value : this.batch.values.kept(value);
   }
 
@@ -169,12 +199,13 @@ export class KeyedContext extends Context {
       throw new TypeError(`the state ${shown(state?.name)} is not among the \`states\` of this operator`);
     let view = batch.views.get(id);
     if (!view) {
-      const isShared = state.kind === "broadcast";
-      const place = JSON.stringify([batch.handles.get(id), isShared ? null : batch.keys[this.#here()].text]).slice(1, -1);
+      const hasKey = state.kind === "map" || state.kind === "list";
+      const place = JSON.stringify([batch.handles.get(id), hasKey ? batch.keys[this.#here()].text : null]).slice(1, -1);
       /** @type {import("./states.js").Ask} */
       const ask = (operation, ...texts) => batch.of(this).host.request(`{"${operation}":[${[place, ...texts].join(",")}]}`);
-      const readOnly = isShared && !this.isBroadcast ? state.name : undefined;
-      view = state.kind === "list" ? new StoredList(batch.values, ask) : new StoredMap(batch.values, ask, readOnly);
+      const readOnly = state.kind === "broadcast" && !this.isBroadcast ? state.name : undefined;
+      const isMap = state.kind === "map" || state.kind === "broadcast";
+      view = isMap ? new StoredMap(batch.values, ask, readOnly) : new StoredList(batch.values, ask);
       batch.views.set(id, view);
     }
     return view;

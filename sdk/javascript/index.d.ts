@@ -15,6 +15,17 @@ export interface About {
   name?: string;
   /** The number of the operator's subtasks. */
   parallelism?: number;
+  /** Is called in each new instance, before the operator's other functions. It has no states, and an error fails the attempt. */
+  open?: (subtask: Subtask) => unknown;
+}
+
+/** The place of an instance among those of its operator. */
+export interface Subtask {
+  /** The number of the subtask, from 0. */
+  readonly subtask: number;
+  /** The number of subtasks. */
+  readonly parallelism: number;
+  readonly maxParallelism: number;
 }
 
 /** The functions of an application that the core calls. Its module exports them as `functions`. */
@@ -41,7 +52,8 @@ export function application(describe: (env: Environment, args: Args) => unknown)
 /**
  * Lets the instances of a class be records, keys and states, with `values = "exact"`. Savepoints know the class by `name`.
  * Its fields are copied, and its constructor is not called. A class with `#private` fields, or one that extends a built-in
- * class, needs `encode` and `decode`.
+ * class, needs `encode` and `decode`. Before an upgrade, stored instances are compared with one that the constructor makes
+ * without arguments.
  */
 export function registerClass<T extends object, E>(
   name: string,
@@ -318,6 +330,10 @@ export const states: {
   list<V>(name: string, options?: StateOptions): State<StoredList<V>>;
   /** A map that every subtask has. Only the function of a broadcast stream may change it. */
   broadcast<K, V>(name: string): State<StoredMap<K, V>>;
+  /** A list for each subtask: Flink's operator state. With another parallelism, the elements are shared out anew. */
+  operatorList<V>(name: string): State<StoredList<V>>;
+  /** Like `operatorList`, but after a restore every subtask has the elements of all. */
+  unionList<V>(name: string): State<StoredList<V>>;
 };
 
 /**
@@ -358,7 +374,7 @@ export interface Context<U> {
   emit(value: U, timestamp?: number | Date | null): void;
   /** Emits a record to a side output. */
   output(tag: string, value: unknown): void;
-  /** Adds to a counter: an accumulator, which users see in the dashboard and as a metric. */
+  /** Adds a whole number to a counter: an accumulator, which users see in the dashboard and as a metric. */
   count(name: string, by?: number): void;
   /** Adds a number to an accumulator that shows the sum. */
   sum(name: string, number: number): void;
@@ -368,6 +384,12 @@ export interface Context<U> {
   maximum(name: string, number: number): void;
   /** Adds a number to an accumulator that shows the average. */
   average(name: string, number: number): void;
+}
+
+/** The context of a function that has operator state, but no key. */
+export interface OperatorContext<U> extends Context<U> {
+  /** Returns a named state, which is valid until the function ends. */
+  use<View>(state: State<View>): View;
 }
 
 /** The clock that a timer follows: the watermark, or the wall clock. */
@@ -404,10 +426,15 @@ export interface Stream<T> {
   filter(function_: (record: T) => unknown, about?: About): Stream<T>;
   /** Maps each record to any number of records, with timestamps, side outputs and accumulators. */
   process<U>(function_: (record: T, context: Context<U>) => unknown, about?: About): Stream<U>;
+  /** Like `process`, with the states `operatorList` and `unionList`. */
+  process<U>(
+    function_: (record: T, context: OperatorContext<U>) => unknown,
+    options: About & { states: State<unknown>[] },
+  ): Stream<U>;
   /** Returns a side output: the records emitted with this tag, and the late records sent to this tag. */
   sideOutput<U = unknown>(tag: string): Stream<U>;
   /** Merges the records of all these streams. */
-  union(...others: Stream<T>[]): Stream<T>;
+  union(...others: (Stream<T> | KeyedStream<any, T>)[]): Stream<T>;
   /** Connects two streams to one operator, which has a function for each. */
   connect<V>(other: Stream<V>): ConnectedStreams<never, T, V>;
   /** Connects a stream whose records every subtask gets. Their function may change broadcast state. */
@@ -418,11 +445,13 @@ export interface Stream<T> {
   rescale(): Stream<T>;
   /** Sends every record to every subtask of the next operator. */
   broadcast(): Stream<T>;
+  /** Sends each record to the subtask of the next operator whose number, from 0, the function returns. */
+  partitionCustom(function_: (record: T, subtasks: number) => Awaitable<number>): Stream<T>;
   /**
    * Looks up each record in an HTTP service, many at a time: Flink's `AsyncDataStream`. In the URL, `{}` stands for a text
    * and `{name}` for a field of a JSON record. Further options are those of the connector `http-lookup`.
    */
-  lookup(url: string, options?: About & { records?: "text" | "json"; [option: string]: Json | undefined }): Stream<Answer<T>>;
+  lookup(url: string, options?: LookupOptions & { records?: "text" | "json" }): Stream<Answer<T>>;
   /**
    * Looks up the rows of a PostgreSQL table whose columns `key` equal the record's fields of the same names, or its `fields`.
    * Further options are those of the connector `postgres-lookup`.
@@ -431,32 +460,51 @@ export interface Stream<T> {
     url: string,
     table: string,
     key: string | string[],
-    options?: About & { fields?: string | string[]; columns?: string | string[]; [option: string]: Json | undefined },
+    options?: LookupOptions & { fields?: string | string[]; columns?: string | string[] },
   ): Stream<Found<T, R>>;
   /**
    * Assigns timestamps to the records, in milliseconds since 1970, and generates watermarks. Timestamps may be up to
    * `outOfOrder` behind the latest one. After `idleAfter` without records, a subtask or a split of the source no longer
    * holds back the watermark.
    */
-  timestamps(function_: (record: T) => Awaitable<number | Date>, options?: TimestampOptions): Stream<T>;
+  timestamps(function_: (record: T) => Awaitable<number | Date>, options?: TimestampOptions<T>): Stream<T>;
   /** Generates watermarks from the timestamps that Kafka has given the records. */
-  timestamps(options?: TimestampOptions): Stream<T>;
+  timestamps(options?: TimestampOptions<T>): Stream<T>;
   /**
    * Gives each record a key: records with the same key go to the same subtask. Without a function, each record is its
    * own key.
    */
   keyBy(): KeyedStream<T, T>;
   keyBy<K>(function_: (record: T) => Awaitable<K>): KeyedStream<K, T>;
+  /** Groups all records in windows, in one subtask. Their key is `null`. */
+  windowAll(windows: Windows, options?: WindowedOptions): Omit<WindowedStream<null, T>, "join" | "coGroup">;
   /** Sends the records through an operator of another component of the bundle, perhaps in another language. */
   via<U = any>(component: string, options?: About & { function?: string; config?: string; records?: Crossing }): Stream<U>;
   /** Writes the records to a sink. */
   write(sink: Sink<T>, about?: About): void;
 }
 
-export interface TimestampOptions extends About {
+export interface TimestampOptions<T = any> extends About {
   outOfOrder?: Duration;
   idleAfter?: Duration;
+  /** Returns the watermark that follows from a record, if there is one. It replaces `outOfOrder`. */
+  watermark?: (record: T, timestamp: number) => Awaitable<number | Date | null | undefined>;
 }
+
+/** The settings of a look-up, and the options of its connector. */
+export interface LookupOptions extends About {
+  [option: string]: Json | About["open"];
+}
+
+/** What a window does with late records, and when it emits. */
+export interface WindowedOptions {
+  lateness?: Duration;
+  late?: string;
+  trigger?: Trigger;
+}
+
+/** A value by which `minBy` and `maxBy` compare records. Strings are compared as `<` does. */
+export type Comparable = number | bigint | Date | string | boolean;
 
 /** The answer of a service for a record. An error status does not fail the application. */
 export interface Answer<T> {
@@ -495,8 +543,15 @@ export interface ConnectedStreams<K, T, V> {
   ): Stream<U>;
 }
 
-/** A stream whose records have keys. */
-export interface KeyedStream<K, T> {
+/** A stream whose records have keys. Also in a sink or a `map`, one subtask gets all records of a key, in their order. */
+export interface KeyedStream<K, T> extends Pick<
+  Stream<T>,
+  "map" | "flatMap" | "filter" | "union" | "lookup" | "lookupPostgres" | "timestamps" | "via" | "write"
+> {
+  /** After every record, emits the one of its key that has the least value so far. Of equal ones, it is the first. */
+  minBy(function_: (record: T) => Awaitable<Comparable>, about?: About): Stream<T>;
+  /** Like `minBy`, for the greatest value. */
+  maxBy(function_: (record: T) => Awaitable<Comparable>, about?: About): Stream<T>;
   /**
    * Folds the records of each key into a state, and emits the key and the state after every record. The state starts as
    * `undefined`.
@@ -516,7 +571,7 @@ export interface KeyedStream<K, T> {
    * time, a late record fires the window again. Later records go to the side output `late` if it is set, and are
    * dropped otherwise. A window emits at its end, unless it has a `trigger`.
    */
-  window(windows: Windows, options?: { lateness?: Duration; late?: string; trigger?: Trigger }): WindowedStream<K, T>;
+  window(windows: Windows, options?: WindowedOptions): WindowedStream<K, T>;
   /**
    * Pairs the records of both streams that have the same key and close timestamps. Maps each pair to one record.
    * `between` bounds the second record's timestamp minus the first's. Both bounds are inclusive and may be negative.
@@ -547,6 +602,10 @@ export interface WindowedStream<K, T> {
     function_: (state: S | undefined, record: T) => Awaitable<S>,
     options?: About & { merge?: (one: S, another: S) => Awaitable<S> },
   ): Stream<[K, S, TimeWindow | null]>;
+  /** Emits the record of each key and window that has the least value. Of equal ones, it is the first. */
+  minBy(function_: (record: T) => Awaitable<Comparable>, about?: About): Stream<T>;
+  /** Like `minBy`, for the greatest value. */
+  maxBy(function_: (record: T) => Awaitable<Comparable>, about?: About): Stream<T>;
   /** Passes all records of each key and window to a function, in the order of their arrival. */
   process<U>(
     function_: (key: K, records: T[], context: Context<U>, window: TimeWindow | null) => unknown,
@@ -582,17 +641,49 @@ export const windows: {
   endOfInput(): Windows;
   /** Groups the records of a key in windows of a fixed count. An incomplete window emits nothing. */
   count(records: number): Windows;
+  /** After every `slide` records of a key, emits a window of its last `size` records, or of all if it has had fewer. */
+  count(size: number, slide: number): Windows;
   /** Groups records in windows of equal size that do not overlap. */
   tumbling(size: Duration, options?: WindowOptions): Windows;
   /** Groups records in windows of equal size. A new window starts every `slide`. */
   sliding(size: Duration, slide: Duration, options?: WindowOptions): Windows;
-  /** Groups records in windows that end after `gap` without records. */
-  session(gap: Duration, options?: { clock?: Clock }): Windows;
+  /** Groups records in windows that end after `gap` without records. A function returns the gap after each record. */
+  session<T = any>(gap: Duration | ((record: T) => Awaitable<Duration>), options?: { clock?: Clock }): Windows;
 };
 
 /** Describes when a window emits. */
 export interface Trigger {
   readonly [record]: "trigger";
+}
+
+/** What a trigger decides. `"purge"` drops the window's contents. Nothing means `"continue"`. */
+export type TriggerResult = "continue" | "fire" | "purge" | "fireAndPurge" | void;
+
+/** What a trigger knows of one key's window. It is valid until the method ends. */
+export interface TriggerContext<S> {
+  readonly window: TimeWindow | null;
+  /** The timestamp of the record, or the time of the timer. */
+  readonly timestamp: number | null;
+  /** It is `null` before the first watermark, and `Infinity` at the end of all input. */
+  readonly watermark: number | null;
+  /** The wall clock, in milliseconds since 1970. */
+  readonly now: number;
+  /** The trigger's state for this window. It may be changed in place or replaced, and `undefined` clears it. */
+  state: S | undefined;
+  /** Sets a timer for the window. One at `Infinity` fires at the end of all input. */
+  setTimer(at: number | Date, clock?: Clock): void;
+  deleteTimer(at: number | Date, clock?: Clock): void;
+}
+
+/** Decides when a window emits: Flink's `Trigger`. The window emits at its end only if a timer at `end - 1` makes it. */
+export interface CustomTrigger<T, S> {
+  onElement(record: T, context: TriggerContext<S>): Awaitable<TriggerResult>;
+  onEventTime?(time: number, context: TriggerContext<S>): Awaitable<TriggerResult>;
+  onProcessingTime?(time: number, context: TriggerContext<S>): Awaitable<TriggerResult>;
+  /** Sets the state and the timers of a session that others were merged into. Their timers are gone. Sessions need it. */
+  onMerge?(states: S[], context: TriggerContext<S>): unknown;
+  /** Is called when the window is removed. Its state is then cleared. */
+  clear?(context: TriggerContext<S>): unknown;
 }
 
 /** With `purge`, a window drops its contents each time that it emits. */
@@ -601,4 +692,6 @@ export const triggers: {
   count(records: number, options?: { purge?: boolean }): Trigger;
   /** Emits at every multiple of a span of time: Flink's continuous triggers. */
   every(span: Duration, options?: { clock?: Clock; purge?: boolean }): Trigger;
+  /** Emits when the application's own methods say so. */
+  custom<T = any, S = any>(trigger: CustomTrigger<T, S>, options?: { purge?: boolean }): Trigger;
 };

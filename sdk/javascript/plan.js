@@ -1,6 +1,10 @@
 // The result of a builder: steps for the core (`sdk/core/src/plan.rs`), which refer to the functions by their numbers.
 
+import { opening } from "./calls.js";
+import { checking } from "./checks.js";
 import { shown } from "./failures.js";
+
+const STATEFUL = ["fold", "processKeyed", "coProcess", "window", "coGroup", "intervalJoin"];
 
 /** Returns a format, if it is among these. @param {string} given @param {string[]} formats */
 export function oneOf(given, formats) {
@@ -14,10 +18,23 @@ export class Plan {
   /** @type {string | undefined} */
   name;
 
-  /** @param {import("./calls.js").Wrapped[]} functions @param {import("./values.js").Values} values */
-  constructor(functions, values) {
-    this.functions = functions;
+  /** @param {import("./values.js").Values} values @param {Plan} [outer] Has the functions of an operator's plan. */
+  constructor(values, outer) {
     this.values = values;
+    /** @type {import("./calls.js").Wrapped[]} */
+    this.functions = outer?.functions ?? [];
+    /** The steps that have keys or states. @type {{ does: object, check?: number }[]} */
+    this.checked = outer?.checked ?? [];
+  }
+
+  /** Returns all functions. The checks come last, since the host knows a custom connector by its function's number. */
+  finish() {
+    for (const step of this.checked) {
+      const [{ of, with: other }] = Object.values(step.does);
+      const hasOwnKeys = [of, other].some((keyed) => typeof keyed === "object" && keyed.by === undefined);
+      step.check = this.register(checking(this.values, hasOwnKeys));
+    }
+    return this.functions;
   }
 
   /** @param {import("./calls.js").Wrapped} function_ */
@@ -26,7 +43,7 @@ export class Plan {
   }
 
   /** @param {object} does @param {any} [about] */
-  add(does, { uid, name, parallelism, ...others } = /** @type {any} */ ({})) {
+  add(does, { uid, name, parallelism, open, ...others } = /** @type {any} */ ({})) {
     if (![uid, name].every((text) => typeof (text ?? "") === "string"))
       throw new TypeError("a uid and a name have to be strings");
     if (!Number.isInteger(parallelism ?? 1) || parallelism < 0 || parallelism >= 2 ** 32) {
@@ -35,8 +52,10 @@ export class Plan {
     // Older programs may have such options, which never did anything.
     const [unknown] = this.values.isExact ? Object.keys(others) : [];
     if (unknown) throw new TypeError(`this operator has no option '${unknown}'`);
-    this.steps.push({ does, uid, name, parallelism });
-    return this.steps.length - 1;
+    const isOpened = this.values.isExact ? open !== undefined : typeof open === "function";
+    const step = { does, uid, name, parallelism, open: isOpened ? this.register(opening(open)) : undefined };
+    if (STATEFUL.some((kind) => kind in does)) this.checked.push(step);
+    return this.steps.push(step) - 1;
   }
 
   /** Returns the fields of a source or sink. @param {any} given @param {"source" | "sink"} kind */

@@ -11,13 +11,21 @@ const described =
   (kind) =>
   (name, { ttl } = {}) => {
     if (typeof name !== "string") throw new TypeError(`a state needs a name: states.${kind}("seen")`);
+    if (ttl !== undefined && kind.endsWith("List"))
+      throw new TypeError(`the state '${name}' has no keys, so it cannot have a ttl`);
     return { name, kind, ttlMs: ttl === undefined ? null : milliseconds(ttl) };
   };
 
-export const states = { map: described("map"), list: described("list"), broadcast: described("broadcast") };
+export const states = {
+  map: described("map"),
+  list: described("list"),
+  broadcast: described("broadcast"),
+  operatorList: described("operatorList"),
+  unionList: described("unionList"),
+};
 
 /** Gives equal keys one text. @param {string} _ @param {any} value */
-function sorted(_, value) {
+export function sorted(_, value) {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([one], [another]) => (one < another ? -1 : 1)));
 }
@@ -47,7 +55,7 @@ class Stored {
   end() {}
 }
 
-/** The list of the current key. */
+/** The list of the current key, or of the subtask. */
 export class StoredList extends Stored {
   /** @param {unknown[]} values */
   push(...values) {

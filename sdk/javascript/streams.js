@@ -1,10 +1,12 @@
 // Streams. The builder's calls add steps to a plan for the core.
 
 import * as calls from "./calls.js";
+import { extreme } from "./extremes.js";
 import { shown } from "./failures.js";
 import { Plan, oneOf } from "./plan.js";
 import { after, inOrder } from "./promises.js";
 import { answering } from "./sql.js";
+import { triggering } from "./trigger-calls.js";
 import { distance, milliseconds, timeMs } from "./windows.js";
 
 /** @typedef {import("./calls.js").User} User */
@@ -24,11 +26,25 @@ function keyedOf(stream) {
   throw new TypeError("the other stream needs keys: call keyBy first");
 }
 
+/** @param {import("./index.js").Duration} gap */
+function gapMs(gap) {
+  const found = distance(gap);
+  if (found > 0 && found < 2 ** 63) return found;
+  throw new TypeError(`the gap of a session has to be 1 ms or more, but is ${shown(gap)}`);
+}
+
 class Stream {
-  /** @param {Plan} plan @param {number} step */
-  constructor(plan, step) {
+  #from;
+
+  /** @param {Plan} plan @param {number | object} from A step, or what a step does that each reader needs for itself. */
+  constructor(plan, from) {
     this.plan = plan;
-    this.step = step;
+    this.#from = from;
+  }
+
+  /** The step that the next operator reads. */
+  get step() {
+    return typeof this.#from === "number" ? this.#from : this.plan.add(this.#from);
   }
 
   /** @param {object} does @param {Options} [about] */
@@ -56,9 +72,11 @@ class Stream {
     return this.#calling("filter", calls.each(function_, Boolean), about);
   }
 
-  /** @param {User} function_ @param {Options} [about] */
-  process(function_, about) {
-    return this.#calling("process", calls.process(function_, this.plan.values), about);
+  /** @param {User} function_ @param {Options} [options] */
+  process(function_, options) {
+    const { states = [], ...about } = options ?? {};
+    if (states?.length === 0) return this.#calling("process", calls.process(function_, this.plan.values), about);
+    return new ConnectedStreams(this, "coProcess", { of: this.step }).process(function_, function_, options);
   }
 
   /** @param {string} tag */
@@ -66,9 +84,10 @@ class Stream {
     return this.next({ side: { of: this.step, tag: String(tag) } });
   }
 
-  /** @param {Stream[]} others */
+  /** @param {(Stream | KeyedStream)[]} others */
   union(...others) {
-    return this.next({ union: { of: [this, ...others].map(stepOf) } });
+    const streams = others.map((other) => (other instanceof KeyedStream ? other.partitioned : other));
+    return this.next({ union: { of: [this, ...streams].map(stepOf) } });
   }
 
   /** @param {Stream} other */
@@ -93,25 +112,35 @@ class Stream {
     return this.next({ partition: { of: this.step, how: "broadcast" } });
   }
 
+  /** @param {User} function_ */
+  partitionCustom(function_) {
+    const subtask = (/** @type {any} */ found, /** @type {number} */ count) => {
+      if (Number.isInteger(found) && found >= 0 && found < count) return found;
+      throw new TypeError(`a partitioner has to return a whole number from 0 to ${count - 1}, but returned ${shown(found)}`);
+    };
+    const number = this.plan.register(calls.paired(function_, subtask));
+    return new Stream(this.plan, { partitionCustom: { of: this.step, function: number } });
+  }
+
   /** @param {string} url @param {Options} [options] */
-  lookup(url, { records = "text", uid, name, parallelism, ...more } = {}) {
+  lookup(url, { records = "text", uid, name, parallelism, open, ...more } = {}) {
     const lookup = { of: this.step, records: oneOf(records, ["text", "json"]), options: { url, ...more } };
-    return this.next({ lookup }, { uid, name, parallelism });
+    return this.next({ lookup }, { uid, name, parallelism, open });
   }
 
   /** @param {string} url @param {string} table @param {string | string[]} key @param {Options} [options] */
-  lookupPostgres(url, table, key, { uid, name, parallelism, ...more } = {}) {
+  lookupPostgres(url, table, key, { uid, name, parallelism, open, ...more } = {}) {
     if (![url, table, ...[key].flat()].every((text) => typeof text === "string")) {
       throw new TypeError("lookupPostgres() takes a URL, a table and the columns of its key as strings, and then the options");
     }
     const lookup = { of: this.step, connector: "postgres-lookup", records: "json", options: { url, table, key, ...more } };
-    return this.next({ lookup }, { uid, name, parallelism });
+    return this.next({ lookup }, { uid, name, parallelism, open });
   }
 
   /** @param {User | Options} [function_] @param {Options} [options] */
   timestamps(function_, options) {
     const hasFunction = function_ !== undefined && typeof function_ !== "object";
-    const { outOfOrder = 0, idleAfter, ...about } = options ?? (typeof function_ === "object" ? function_ : {});
+    const { outOfOrder = 0, idleAfter, watermark, ...about } = options ?? (typeof function_ === "object" ? function_ : {});
     const { isExact } = this.plan.values;
     const time = (/** @type {unknown} */ found) => {
       const number = found === null && isExact ? NaN : Number(found);
@@ -120,7 +149,10 @@ class Stream {
     };
     const [delayMs, idleMs] = [milliseconds(outOfOrder), idleAfter === undefined ? null : milliseconds(idleAfter)];
     const number = hasFunction ? this.plan.register(calls.each(/** @type {User} */ (function_), time)) : null;
-    return this.next({ timestamps: { of: this.step, function: number, delayMs, idleMs } }, about);
+    if (watermark && delayMs > 0) throw new TypeError("`watermark` replaces `outOfOrder`: subtract the delay in its function");
+    const marks =
+      watermark && this.plan.register(calls.paired(watermark, (at) => (at === undefined || at === null ? null : timeMs(at))));
+    return this.next({ timestamps: { of: this.step, function: number, delayMs, idleMs, watermark: marks } }, about);
   }
 
   /** @param {User} [function_] */
@@ -129,6 +161,11 @@ class Stream {
       of: this.step,
       by: function_ && this.plan.register(calls.each(function_, this.plan.values.key)),
     });
+  }
+
+  /** @param {Options} given @param {Options} [options] */
+  windowAll(given, options) {
+    return new KeyedStream(this, { of: this.step, all: true }).window(given, options);
   }
 
   /** @param {string} component @param {Options} [options] */
@@ -168,7 +205,7 @@ class ConnectedStreams {
     calls.check(second);
     if (!isKeyed && (onTimer || ttl)) throw new TypeError("onTimer and ttl need keys: call keyBy first");
     if (!Array.isArray(states) || !states.every((state) => state?.kind)) {
-      throw new TypeError("`states` has to be a list of results of states.map, states.list or states.broadcast");
+      throw new TypeError("`states` has to be a list of results of states.map, states.list and the like");
     }
     const call = calls.events({ first, second, onTimer: onTimer ?? undefined }, states, plan.values, isKeyed);
     const ttlMs = ttl === undefined ? undefined : milliseconds(ttl);
@@ -177,10 +214,48 @@ class ConnectedStreams {
 }
 
 class KeyedStream {
-  /** @param {Stream} stream @param {object} keyed */
+  /** @param {Stream} stream @param {{ of: number, by?: number, all?: true }} keyed */
   constructor(stream, keyed) {
     this.stream = stream;
     this.keyed = keyed;
+    /** For operators that have no keys. */
+    this.partitioned = new Stream(stream.plan, { byKey: { of: keyed } });
+  }
+
+  static {
+    const names = /** @type {const} */ ([
+      "map",
+      "flatMap",
+      "filter",
+      "union",
+      "lookup",
+      "lookupPostgres",
+      "timestamps",
+      "via",
+      "write",
+    ]);
+    for (const name of names) {
+      /** @this {KeyedStream} @param {unknown[]} given */
+      const value = function (...given) {
+        return Reflect.apply(Stream.prototype[name], this.partitioned, given);
+      };
+      Object.defineProperty(this.prototype, name, { value, writable: true, configurable: true });
+    }
+  }
+
+  /** @param {User} function_ @param {Options} [about] */
+  minBy(function_, about) {
+    return this.#extreme(extreme(function_, "minBy"), about);
+  }
+
+  /** @param {User} function_ @param {Options} [about] */
+  maxBy(function_, about) {
+    return this.#extreme(extreme(function_, "maxBy"), about);
+  }
+
+  /** @param {ReturnType<typeof extreme>} how @param {Options} [about] */
+  #extreme({ fold, recordOf }, about) {
+    return this.fold(fold, about).map(([, state]) => recordOf(state), { parallelism: about?.parallelism });
   }
 
   /** @param {User} function_ @param {Options} [about] */
@@ -206,10 +281,19 @@ class KeyedStream {
 
   /** @param {Options} given @param {Options} [options] */
   window(given, { lateness = 0, late, trigger = given?.trigger } = {}) {
-    const kind = ["endOfInput", "tumbling", "sliding", "session"].find((name) => given?.[name]);
+    const kind = ["endOfInput", "tumbling", "sliding", "session", "count"].find((name) => given?.[name]);
     if (!kind) throw new TypeError(`window() needs windows such as windows.tumbling("1 min"), but got ${shown(given)}`);
-    if (trigger && !trigger.fires) throw new TypeError("a trigger has to come from triggers.count or triggers.every");
-    return new WindowedStream(this, { windows: { [kind]: given[kind] }, latenessMs: milliseconds(lateness), late, trigger });
+    if (trigger && !trigger.fires)
+      throw new TypeError("a trigger has to come from triggers.count, triggers.every or triggers.custom");
+    const [{ plan }, windows, latenessMs] = [this.stream, { ...given[kind] }, milliseconds(lateness)];
+    if (kind === "count" && (trigger || latenessMs > 0 || late)) {
+      throw new TypeError("sliding count windows cannot have a trigger, a lateness or late records");
+    }
+    if (windows.gap) windows.gap = plan.register(calls.each(windows.gap, gapMs));
+    if ("own" in (trigger?.fires ?? {})) {
+      trigger = { ...trigger, fires: { own: plan.register(triggering(trigger.fires.own, plan.values, kind === "session")) } };
+    }
+    return new WindowedStream(this, { windows: { [kind]: windows }, latenessMs, late, trigger });
   }
 
   /** @param {KeyedStream} other @param {any[]} between @param {User} function_ @param {Options} [options] */
@@ -217,7 +301,7 @@ class KeyedStream {
     calls.check(function_);
     const { plan } = this.stream;
     const call = calls.each((pair) => function_(pair[0], pair[1]), plan.values.record);
-    const spans = { fromMs: distance(earliest), toMs: distance(latest) };
+    const spans = { fromMs: distance(earliest, Math.ceil), toMs: distance(latest, Math.floor) };
     return this.stream.next(
       { intervalJoin: { of: this.keyed, with: keyedOf(other), ...spans, late, function: plan.register(call) } },
       about,
@@ -244,14 +328,31 @@ class WindowedStream {
   }
 
   /** @param {User} function_ @param {Options} [options] */
-  fold(function_, { merge, ...about } = {}) {
+  fold(function_, options) {
+    return this.#folded(function_, options);
+  }
+
+  /** @param {User} function_ @param {Options} [about] */
+  minBy(function_, about) {
+    const { fold, merge, recordOf } = extreme(function_, "minBy");
+    return this.#folded(fold, { ...about, merge }, recordOf);
+  }
+
+  /** @param {User} function_ @param {Options} [about] */
+  maxBy(function_, about) {
+    const { fold, merge, recordOf } = extreme(function_, "maxBy");
+    return this.#folded(fold, { ...about, merge }, recordOf);
+  }
+
+  /** @param {User} function_ @param {Options} [options] @param {User} [part] Returns what is emitted of a state. */
+  #folded(function_, { merge, ...about } = {}, part = undefined) {
     const { plan } = this.keyed.stream;
     const fold = calls.folding(function_, plan.values);
     const more = {
       fold: plan.register(calls.stored(fold, plan.values)),
       merge: merge && plan.register(calls.stored(calls.merging(merge, fold), plan.values)),
     };
-    return this.#ended("window", more, calls.folded(fold, plan.values), about);
+    return this.#ended("window", more, calls.folded(fold, plan.values, part), about);
   }
 
   /** @param {User} function_ @param {Options} [about] */
@@ -282,7 +383,8 @@ class WindowedStream {
   /** @param {KeyedStream} other @param {User} function_ @param {Options} [about] */
   coGroup(other, function_, about) {
     calls.check(function_);
-    if (this.how.trigger) throw new TypeError("the windows of a join cannot have a trigger or a count");
+    if (this.how.trigger || this.how.windows.count) throw new TypeError("the windows of a join cannot have a trigger or a count");
+    if (this.keyed.keyed.all) throw new TypeError("a join needs keys: call keyBy and window instead of windowAll");
     return this.#ended("coGroup", { with: keyedOf(other) }, calls.ended(function_, this.keyed.stream.plan.values), about);
   }
 }
@@ -291,7 +393,7 @@ class WindowedStream {
 export class Environment {
   /** @param {number} parallelism @param {import("./values.js").Values} values */
   constructor(parallelism, values) {
-    this.plan = new Plan([], values);
+    this.plan = new Plan(values);
     this.parallelism = parallelism;
     /** @type {object[]} */
     this.operators = [];
@@ -309,7 +411,7 @@ export class Environment {
 
   /** @param {string} name @param {(records: Stream) => Stream} build @param {Options} [options] */
   operator(name, build, { records = "json" } = {}) {
-    const plan = new Plan(this.plan.functions, this.plan.values);
+    const plan = new Plan(this.plan.values, this.plan);
     // Step 0 stands for the incoming records.
     plan.steps.push({});
     const output = stepOf(build(new Stream(plan, 0)));

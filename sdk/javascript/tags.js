@@ -29,6 +29,22 @@ export function put(object, name, value) {
   else Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true });
 }
 
+/** @typedef {(registered: import("./classes.js").Registered, encoded: any) => unknown} Decode */
+
+/** @type {Decode} */
+let decode = (registered, encoded) => registered.decode(encoded);
+
+/** Like `thaw`, with another function that makes the instances of classes. @param {unknown} parsed @param {Decode} instead */
+export function thawWith(parsed, instead) {
+  const usual = decode;
+  decode = instead;
+  try {
+    return thaw(parsed);
+  } finally {
+    decode = usual;
+  }
+}
+
 /** @typedef {Map<number, unknown> | undefined} Shared The objects that a state has in several places, by their numbers. */
 
 /** @type {Record<string, (shared: Shared, plain: any, ...more: any[]) => unknown>} */
@@ -40,6 +56,14 @@ const READERS = {
   date: (_, text) => new Date(text ?? NaN),
   bytes: (_, base64, isBuffer) => (isBuffer ? fromBase64(base64).buffer : fromBase64(base64)),
   typed: (_, items, name) => TYPED_ARRAYS[name].from(thaw(items)),
+  view: (shared, _, name, buffer, start, length) => new (TYPED_ARRAYS[name] ?? Uint8Array)(thaw(buffer, shared), start, length),
+  hidden(shared, plain, properties, /** @type {"freeze" | "seal" | "preventExtensions" | undefined} */ lock) {
+    const object = thaw(plain, shared);
+    for (const [name, value, enumerable] of thaw(properties, shared)) {
+      Object.defineProperty(object, name, { value, enumerable, writable: true, configurable: true });
+    }
+    return lock ? /** @type {Function} */ (Object[lock])(object) : object;
+  },
   set: (shared, items) => new Set(thaw(items, shared)),
   map: (shared, pairs, isMap) => (isMap ? new Map(thaw(pairs, shared)) : Object.fromEntries(thaw(pairs, shared))),
   array(shared, items, holes, fields) {
@@ -54,8 +78,10 @@ const READERS = {
   },
   class(shared, plain, name, encoded = plain) {
     const registered = byName.get(name);
-    if (!registered) throw new TypeError(`a value needs the class '${name}': keep it registered while state has it`);
-    return registered.decode(thaw(encoded, shared));
+    if (!registered) {
+      throw new TypeError(`no class is registered as '${name}': if you renamed it, call registerClass("${name}", TheNewClass)`);
+    }
+    return decode(registered, thaw(encoded, shared));
   },
   scope: (_, value) => thaw(value, new Map()),
   shared(shared, value, number) {

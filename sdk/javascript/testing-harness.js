@@ -26,6 +26,8 @@ class Harness {
   #waiting = [];
   /** The last message, once it has come. @type {object | undefined} */
   #last;
+  /** It may come between two steps. @type {{ failed: string } | undefined} */
+  #failure;
   #answered = new Int32Array(new SharedArrayBuffer(4));
   #port;
   #relay;
@@ -45,6 +47,7 @@ class Harness {
   /** @param {string} line */
   #take(line) {
     const message = JSON.parse(line);
+    if (message.failed !== undefined) this.#failure ??= message;
     if (message.done || message.failed !== undefined) this.#last ??= message;
     for (const resolve of this.#waiting.splice(0, this.#last ? Infinity : 1)) resolve(this.#last ?? message);
     if (this.#waiting.length === 0) this.#port.unref();
@@ -78,8 +81,13 @@ class Harness {
     return answer;
   }
 
+  /** Lets a run go on after the result of a step. */
+  resume() {
+    this.#last = this.#failure;
+  }
+
   close() {
-    this.#last ??= { failed: "the test has ended" };
+    this.#last = this.#failure ??= { failed: "the test has ended" };
     this.#relay.ref();
     this.#port.close();
     return this.#exited;
@@ -92,29 +100,55 @@ function textOf({ ok, error, failed = "the test has ended" }) {
   return ok;
 }
 
-/**
- * Starts `millrace`, and answers its calls until it is done. Returns its result.
- * @param {string} first @param {Functions} functions @param {string[]} [command]
- */
-export async function serve(first, functions, command = (process.env.MILLRACE_HARNESS ?? "millrace test-harness").split(" ")) {
-  const harness = new Harness(command);
-  /** @type {import("./promises.js").Host} */
-  const host = {
-    request: (request) => textOf(harness.askNow(JSON.stringify({ request }))),
-    requestLater: async (request) => textOf(await harness.ask(JSON.stringify({ request }))),
-  };
-  try {
+/** A process of `millrace`, whose calls the functions answer. */
+export class Session {
+  #functions;
+  #harness;
+
+  /** @param {Functions} functions @param {string[]} [command] */
+  constructor(functions, command = (process.env.MILLRACE_HARNESS ?? "millrace test-harness").split(" ")) {
+    this.#functions = functions;
+    this.#harness = new Harness(command);
+  }
+
+  /** Sends a line, and answers calls until `millrace` has its result. A failure ends the session. @param {string} first */
+  async serve(first) {
+    const [functions, harness] = [this.#functions, this.#harness];
+    /** @type {import("./promises.js").Host} */
+    const host = {
+      request: (request) => textOf(harness.askNow(JSON.stringify({ request }))),
+      requestLater: async (request) => textOf(await harness.ask(JSON.stringify({ request }))),
+    };
+    harness.resume();
     for (let line = first; ;) {
       const { build, call, done, failed } = await harness.ask(line);
       if (done) return done;
-      if (failed !== undefined) throw new Error(failed);
+      if (failed !== undefined) {
+        await this.close();
+        throw new Error(failed);
+      }
       try {
         line = JSON.stringify({ ok: await (call ? functions.call(call[0], call[1], host) : functions.build?.(build, host)) });
       } catch (error) {
         line = JSON.stringify({ error: told(error) });
       }
     }
+  }
+
+  close() {
+    return this.#harness.close();
+  }
+}
+
+/**
+ * Starts `millrace`, and answers its calls until it is done. Returns its result.
+ * @param {string} first @param {Functions} functions @param {string[]} [command]
+ */
+export async function serve(first, functions, command) {
+  const session = new Session(functions, command);
+  try {
+    return await session.serve(first);
   } finally {
-    await harness.close();
+    await session.close();
   }
 }

@@ -1,4 +1,4 @@
-import type { Awaitable, Functions, Json, Open, SinkWriter, SourceReader } from "./index.js";
+import type { Awaitable, Clock, Functions, Json, Open, SinkWriter, SourceReader } from "./index.js";
 
 /** A Kafka record of a test. A string stands for its bytes, and any other value for its JSON. */
 export interface KafkaInput {
@@ -44,6 +44,32 @@ export interface RunOptions {
  * `millrace`, which has to be on the path, does everything else. Returns the rows of each sink, as text; bytes are base64.
  */
 export function run(functions: Functions, options: RunOptions): Promise<Record<string, string[]>>;
+
+/** What a step has caused, and what the application holds after it. */
+export interface Step {
+  /** The rows that each sink has got since the last step. */
+  sinks: Record<string, string[]>;
+  /** Every stored value. `entry` is the key in a map or the place in a list, and otherwise `null`. */
+  state: { uid: string; name: string; key: any; entry: any; value: any }[];
+  timers: { uid: string; key: any; clock: Clock; time: number }[];
+}
+
+/** An application that a test moves on. If a step fails, so do all later ones. */
+export interface Steps {
+  /** Gives records to the source with this name. */
+  push(source: string, input: Input, timestamp?: number | Date): Promise<Step>;
+  /** Moves the watermark of all sources and of all `timestamps` on. */
+  watermark(time: number | Date): Promise<Step>;
+  /** Moves the wall clock on, which starts at 0. */
+  clock(time: number | Date): Promise<Step>;
+  /** Ends all input, and then the application. */
+  end(): Promise<Step>;
+  /** Ends the application without ending its input. */
+  close(): Promise<void>;
+}
+
+/** Starts an application whose records, watermarks and clock the test gives step by step. Its functions run in this process. */
+export function start(functions: Functions, options: Omit<RunOptions, "inputs" | "built" | "origins">): Promise<Steps>;
 
 /** The settings of a check of a connector. */
 export interface CheckOptions {

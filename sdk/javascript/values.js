@@ -11,7 +11,8 @@ import { escaped, put, tag, thaw } from "./tags.js";
  * @property {(value: unknown) => unknown} record
  * @property {(value: unknown) => unknown} key
  * @property {(value: unknown) => unknown} state
- * @property {(state: unknown) => unknown} kept Returns a state as the next batch would get it.
+ * @property {(state: object) => boolean} isCopied Whether a state is copied after each record, and not only when it is stored.
+ * @property {(state: unknown) => unknown} kept Returns a state as the next record gets it, in this batch or another.
  */
 
 /** Below this depth, `JSON.stringify` takes over, which also finds cycles. */
@@ -69,7 +70,9 @@ export function jsonValues() {
     record: as("record"),
     key: as("key"),
     state: as("state"),
-    kept: (state) => (typeof state === "object" ? thaw(values.state(state)) : values.state(state)) ?? undefined,
+    isCopied: () => true,
+    // JSON has no -0.
+    kept: (state) => (state === 0 ? 0 : (thaw(values.state(state)) ?? undefined)),
   };
   return values;
 }

@@ -5,17 +5,19 @@ import { shown } from "./failures.js";
 const UNITS = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /**
- * Converts a span of time, which may be negative, to milliseconds.
- * @param {import("./index.js").Duration} span
+ * Converts a span of time, which may be negative, to whole milliseconds.
+ * @param {import("./index.js").Duration} span @param {(ms: number) => number} whole
  * @returns {number}
  */
-export function distance(span) {
-  if (typeof span === "number" && Number.isFinite(span)) return Math.round(span);
+export function distance(span, whole = Math.round) {
+  // 4.35 s are a little less than 4,350 ms in floats.
+  const rounded = (/** @type {number} */ ms) => (Math.abs(ms - Math.round(ms)) < 1e-6 ? Math.round(ms) : whole(ms));
+  if (typeof span === "number" && Number.isFinite(span)) return rounded(span);
   const [, number, unit] = /^\s*(-?\d+(?:\.\d+)?)\s*(ms|s|min|h|d)\s*$/.exec(String(span)) ?? [];
   if (!unit) {
     throw new TypeError(`${JSON.stringify(span)} is not a duration: write milliseconds, or "10 s" (ms, s, min, h, d)`);
   }
-  return Math.round(Number(number) * UNITS[/** @type {keyof typeof UNITS} */ (unit)]);
+  return rounded(Number(number) * UNITS[/** @type {keyof typeof UNITS} */ (unit)]);
 }
 
 /**
@@ -31,7 +33,7 @@ export function milliseconds(span) {
 
 /** Converts a time to whole milliseconds since 1970. @param {unknown} time */
 export function timeMs(time) {
-  const found = typeof time === "number" || typeof time === "bigint" || time instanceof Date ? Math.trunc(Number(time)) : NaN;
+  const found = typeof time === "number" || typeof time === "bigint" || time instanceof Date ? Math.floor(Number(time)) : NaN;
   if (Math.abs(found) < 2 ** 63) return found;
   throw new TypeError(`a time has to be milliseconds since 1970 or a Date, but is ${shown(time)}`);
 }
@@ -49,14 +51,18 @@ const of = (/** @type {import("./index.js").WindowOptions} */ { offset = 0, cloc
   processingTime: isProcessingTime(clock),
 });
 
+/** @param {number} records */
+function counted(records) {
+  if (Number.isInteger(records) && records >= 1 && records < 2 ** 32) return records;
+  throw new TypeError(`a count of records has to be a whole number from 1 on, but is ${shown(records)}`);
+}
+
 export const triggers = {
-  /** @param {number} records */
-  count(records, { purge = false } = {}) {
-    if (!Number.isInteger(records) || records < 1 || records >= 2 ** 32) {
-      throw new TypeError(`a count of records has to be a whole number from 1 on, but is ${shown(records)}`);
-    }
-    return { fires: { count: records }, purges: Boolean(purge) };
-  },
+  count: (/** @type {number} */ records, { purge = false } = {}) => ({
+    fires: { count: counted(records) },
+    purges: Boolean(purge),
+  }),
+  custom: (/** @type {unknown} */ methods, { purge = false } = {}) => ({ fires: { own: methods }, purges: Boolean(purge) }),
   every: (/** @type {Duration} */ span, { clock = "event", purge = false } = {}) => ({
     fires: { [isProcessingTime(clock) ? "processingTime" : "eventTime"]: milliseconds(span) },
     purges: Boolean(purge),
@@ -65,14 +71,21 @@ export const triggers = {
 
 export const windows = {
   endOfInput: () => ({ endOfInput: {} }),
-  count: (/** @type {number} */ records) => ({ endOfInput: {}, trigger: triggers.count(records, { purge: true }) }),
+  /** @param {number} size @param {number} [slide] */
+  count: (size, slide) =>
+    slide === undefined
+      ? { endOfInput: {}, trigger: triggers.count(size, { purge: true }) }
+      : { count: { size: counted(size), slide: counted(slide) } },
   tumbling: (/** @type {Duration} */ size, /** @type {any} */ options) => ({
     tumbling: { sizeMs: milliseconds(size), ...of(options) },
   }),
   sliding: (/** @type {Duration} */ size, /** @type {Duration} */ slide, /** @type {any} */ options) => ({
     sliding: { sizeMs: milliseconds(size), slideMs: milliseconds(slide), ...of(options) },
   }),
-  session: (/** @type {Duration} */ gap, { clock = "event" } = {}) => ({
-    session: { gapMs: milliseconds(gap), processingTime: isProcessingTime(clock) },
+  session: (/** @type {Duration | Function} */ gap, { clock = "event" } = {}) => ({
+    session: {
+      ...(typeof gap === "function" ? { gapMs: 0, gap } : { gapMs: milliseconds(gap) }),
+      processingTime: isProcessingTime(clock),
+    },
   }),
 };

@@ -1,6 +1,6 @@
 // Programs with a mistake, each on one line, with its message. Their input is the numbers 1, 2 and 3.
 
-import { files, registerClass, states, windows } from "../index.js";
+import { files, registerClass, states, triggers, windows } from "../index.js";
 
 class Order {
   id = 1;
@@ -32,6 +32,15 @@ export const MISTAKES = {
   noKeys: [/call keyBy first/, (numbers) => all(numbers).connect(numbers)],
   noWindows: [/needs windows such as/, (numbers) => all(numbers).window("1 min")],
   noFunction: [/needs a function, but got "id"/, (numbers) => numbers.keyBy("id")],
+  getter: [/cannot have the getter or setter 'twice'/, (numbers) => all(numbers).fold((_, number) => ({ get twice() { return 2 * number; } }))],
+  symbol: [/cannot have the property Symbol\(id\)/, (numbers) => all(numbers).fold((_, number) => ({ [Symbol("id")]: number }))],
+  fraction: [/cannot count 0.5/, (numbers) => numbers.process((_, context) => context.count("halves", 0.5))],
+  opening: [/no licence[^]*The subtask/, (numbers) => numbers.map(String, { open: () => Promise.reject(new Error("no licence")) })],
+  subtask: [/from 0 to 0, but returned 1[^]*The record: 1/, (numbers) => numbers.partitionCustom((number) => number).map(String)],
+  gap: [/1 ms or more, but is 0/, (numbers) => all(numbers.timestamps(Number)).window(windows.session(() => 0)).minBy(Number)],
+  least: [/minBy\(\) cannot compare "NaN" with 1[^]*The record: 2/, (numbers) => all(numbers).minBy((number) => (number === 2 ? NaN : number))],
+  decision: [/onElement\(\) has to return one of/, (numbers) => numbers.windowAll(windows.endOfInput(), { trigger: triggers.custom({ onElement: () => true }) }).minBy(Number)],
+  noMerge: [/needs the method onMerge/, (numbers) => numbers.windowAll(windows.session(1), { trigger: triggers.custom({ onElement() {} }) })],
   private: [/register it with \{ encode, decode \}/, () => registerClass("Secret", class { #id; has = () => this.#id; })],
 };
 

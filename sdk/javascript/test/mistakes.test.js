@@ -86,6 +86,25 @@ test("half a surrogate pair is written as Node.js writes it", async () => {
   assert.equal(found[0], "abcd\ufffd");
 });
 
+test("a time before 1970 is floored too", async () => {
+  const timeOf = (_, context) => context.emit(context.timestamp);
+  const moved = (number, context) => context.emit(number, context.timestamp - 0.25);
+  const times = (numbers) =>
+    numbers
+      .timestamps((number) => 0.5 - number)
+      .process(moved)
+      .process(timeOf);
+  assert.deepEqual(await rows(times), ["-2", "-3"]);
+});
+
+test("the bounds of an interval join are not rounded outwards", async () => {
+  const joined = (numbers) => {
+    const keyed = numbers.timestamps(Number, { outOfOrder: 9 }).keyBy(() => 0);
+    return keyed.intervalJoin(keyed, [-0.6, 0.6], (one, another) => another - one);
+  };
+  assert.deepEqual(await rows(joined), ["0", "0"]);
+});
+
 test("a timer may be at a fraction of a millisecond", async () => {
   const onTimer = (context) => context.emit(context.timestamp);
   assert.deepEqual(

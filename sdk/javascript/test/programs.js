@@ -56,6 +56,20 @@ export const PROGRAMS = {
     context.state.current.orders += order.count;
     context.emit(context.state.all);
   }]],
+  views: [["process", user, (order, context) => {
+    const buffer = new ArrayBuffer(order.user === "ann" ? 16 : 1_024);
+    context.state ??= { bytes: new Uint8Array(buffer), words: new Uint16Array(buffer, 2, 4), alone: new Uint8Array(9).subarray(3) };
+    const { bytes, words, alone } = context.state;
+    bytes[order.count] += 1;
+    context.emit([...words, alone.byteOffset, alone.buffer.byteLength]);
+  }]],
+  hidden: [["process", user, (order, context) => {
+    context.state ??= [new Map(), Object.defineProperty({}, "sum", { value: 0, writable: true }), Object.freeze({ a: 1 })];
+    const [counts, totals, frozen] = context.state;
+    counts.last ??= order.item;
+    totals.sum += order.count;
+    context.emit([counts.last, totals.sum, Object.keys(totals), Object.isFrozen(frozen)]);
+  }]],
   inPlace: [["process", user, (order, context) => {
     const items = context.use(MAP);
     if (!items.has(order.item)) items.set(order.item, []);
