@@ -5,10 +5,12 @@ from millrace.application import Application, application
 from millrace.args import Args
 from millrace.connections import Connection
 from millrace.connectors import Sink, Source, native
-from millrace.contexts import Context, KeyedContext
+from millrace.contexts import Context, KeyedContext, Subtask
 from millrace.custom import ConnectorContext, Polled, SinkWriter, SourceReader, custom_sink, custom_source
-from millrace.states import BroadcastState, ListState, MapState
-from millrace.streams import Answer, ConnectedStreams, Environment, KeyedStream, Rows, Stream, WindowedStream
+from millrace.environment import Environment
+from millrace.states import BroadcastState, ListState, MapState, OperatorListState, UnionListState
+from millrace.streams import Answer, ConnectedStreams, KeyedStream, Rows, Stream, WindowedStream
+from millrace.triggers import TriggerContext
 from millrace.windows import TimeWindow
 
 __all__ = [
@@ -25,6 +27,7 @@ __all__ = [
     "KeyedStream",
     "ListState",
     "MapState",
+    "OperatorListState",
     "Polled",
     "Rows",
     "Sink",
@@ -32,7 +35,10 @@ __all__ = [
     "Source",
     "SourceReader",
     "Stream",
+    "Subtask",
     "TimeWindow",
+    "TriggerContext",
+    "UnionListState",
     "WindowedStream",
     "application",
     "custom_sink",

@@ -10,7 +10,9 @@ from typing import Any, TypeVar
 
 from millrace.args import Args
 from millrace.calls import Function
-from millrace.streams import Environment
+from millrace.checks import Check
+from millrace.environment import Environment
+from millrace.hints import Unreadable
 from millrace.values import EXACT, JSON
 
 R = TypeVar("R")
@@ -49,13 +51,19 @@ class Application:
 
     def call(self, function: int, input: str) -> str:
         """Calls a function of the plan with many records."""
-        return guarded(lambda: self._values.write(self._functions[function](self._values.read(input))))
+        called = self._functions[function]
+        # The check reads its input itself, since that is what may fail.
+        return guarded(
+            lambda: called(input) if isinstance(called, Check) else self._values.write(called(self._values.read(input)))
+        )
 
 
 def guarded(run: Callable[[], R]) -> R:
     """Runs a function and re-raises any exception as ``Failed``, with the traceback as text."""
     try:
         return run()
+    except (Failed, Unreadable) as error:
+        raise Failed(str(error)) from None
     except (Exception, SystemExit) as error:  # noqa: BLE001 - it may raise anything
         raise Failed(_told(error)) from None
 

@@ -5,12 +5,15 @@
 
 import inspect
 from collections.abc import Callable, Iterable, Sequence
+from numbers import Integral
+from operator import length_hint
 from typing import Any, TypeAlias
 
-from millrace.contexts import Context, KeyedContext
+from millrace.contexts import Context, KeyedContext, Subtask
 from millrace.states import State
-from millrace.tags import Refused
-from millrace.values import ATOMS, Freeze, Values
+from millrace.tags import ATOMS, Freeze, Refused, is_flat_tuple
+from millrace.triggers import Custom, TriggerContext
+from millrace.values import Values
 from millrace.windows import TimeWindow
 
 Function: TypeAlias = Callable[[Any], Any]
@@ -18,6 +21,9 @@ User: TypeAlias = Callable[..., Any]
 
 SHOWN_CHARS_MAX = 500
 """Maximum length of the record that a failure shows."""
+
+_RESULTS = {None: "continue", "continue": "continue", "fire": "fire", "purge": "purge", "fire_and_purge": "fireAndPurge"}
+"""The results of a trigger, with the core's names for them."""
 
 
 def check(*functions: User | None) -> None:
@@ -62,6 +68,28 @@ def each(function: User, freeze: Freeze, blamed: User | None = None) -> Function
     return call
 
 
+def opening(function: Callable[[Subtask], object]) -> Function:
+    """Wraps the function that opens an operator."""
+    check(function)
+
+    def call(given: dict[str, int]) -> None:
+        function(Subtask(given["subtask"], given["parallelism"], given["maxParallelism"]))
+
+    return call
+
+
+def partitioner(function: User) -> Function:
+    """Wraps a function that selects the subtask of each record."""
+
+    def select(pair: list[Any]) -> int:
+        found = function(*pair)
+        if not isinstance(found, Integral) or not 0 <= int(found) < pair[1]:
+            raise ValueError(f"a partitioner has to return a subtask from 0 to {pair[1] - 1}, but has returned {found!r}")
+        return int(found)
+
+    return each(select, int, function)
+
+
 def truth(result: Any) -> bool:
     """Converts the result of a filter."""
     if inspect.isawaitable(result):
@@ -74,18 +102,20 @@ def many(function: User, values: Values) -> Function:
     check(function)
     freeze = values.record
 
-    def results(record: Any) -> Any:
-        found = function(record)
-        return found if type(found) is list else _Frozen([freeze(item) for item in found])
+    def call(records: list[Any]) -> list[list[Any]]:
+        results = []
+        try:
+            for record in records:
+                found = function(record)
+                # Each is frozen at once: a generator may change an item after it has yielded it.
+                is_frozen = type(found) is list and ATOMS.issuperset(map(type, found))
+                results.append(found[:] if is_frozen else [freeze(item) for item in found])
+        except Exception as error:
+            blame(error, function, "record", record)
+            raise
+        return results
 
-    return each(results, lambda found: found.items if type(found) is _Frozen else freeze(found), function)
-
-
-class _Frozen:
-    """A list whose items are frozen already: a generator may change an item after it has yielded it."""
-
-    def __init__(self, items: list[Any]) -> None:
-        self.items = items
+    return call
 
 
 def process(function: User, values: Values) -> Function:
@@ -101,7 +131,7 @@ def process(function: User, values: Values) -> Function:
         except Exception as error:
             blame(error, function, "record", record)
             raise
-        return {"outputs": outputs, "accumulated": list(context._accumulated.values())}
+        return {"outputs": outputs, "accumulated": context._added}
 
     return call
 
@@ -123,10 +153,12 @@ def events(functions: dict[str | None, User | None], states: Sequence[State], va
             try:
                 found = function and (function(context, cause) if is_timer else function(record, context))
                 outputs.append(context._emitted(found))
+                if context._has_state:
+                    context._keep_state()
             except Exception as error:
                 blame(error, function, *(("key of the timer", context.key) if is_timer else ("record", record)))
                 raise
-        reply = {"outputs": outputs, "accumulated": list(context._accumulated.values())}
+        reply = {"outputs": outputs, "accumulated": context._added}
         return {**reply, "states": _used(context, functions[None]), "timers": context._timers} if is_keyed else reply
 
     return call
@@ -137,7 +169,8 @@ def _used(context: KeyedContext, function: User | None) -> list[list[Any]]:
     for place, is_written in context._used.items():
         key, state, *_ = context._keys[place]
         try:
-            states.append([place, context._values.state(state), is_written])
+            frozen = context._frozen[place] if place in context._frozen else context._values.state(state)
+            states.append([place, frozen, is_written])
         except Exception as error:
             blame(error, function, "key of the state", key)
             raise
@@ -147,22 +180,19 @@ def _used(context: KeyedContext, function: User | None) -> list[list[Any]]:
 def running(function: User, values: Values) -> Function:
     """Wraps a fold that emits its state after every record."""
     check(function)
-    freeze, is_exact = values.state, values.is_exact
+    freeze = values.state
 
     def call(groups: list[tuple[Any, list[Any]]]) -> list[list[Any]]:
         results = []
         try:
             for state, records in groups:
-                states = []
+                states: list[Any] = []
+                is_large = False
                 for record in records:
+                    if type(state) not in ATOMS and states and not is_large and not (values.is_exact and is_flat_tuple(state)):
+                        state, is_large = values.restored(states[-1])
                     state = function(state, record)
-                    if type(state) in ATOMS:
-                        states.append(state)
-                        continue
-                    states.append(freeze(state))
-                    if not is_exact:
-                        # The function gets the converted state, as it would in the next call.
-                        state = freeze(states[-1])
+                    states.append(state if type(state) in ATOMS else freeze(state))
                 results.append(states)
         except Exception as error:
             blame(error, function, "record", record)
@@ -172,16 +202,37 @@ def running(function: User, values: Values) -> Function:
     return call
 
 
-def folded(function: User, kept: Sequence[Any]) -> Any:
-    """Folds the records that a window has kept into its state."""
+def folded(function: User, kept: Sequence[Any], values: Values | None, is_used: bool = True) -> Any:
+    """Folds the records that a window has kept into its state.
+
+    With ``values``, the core may store the state after any record, so each record gets it as if it had. So does the
+    caller if the result ``is_used``, and not stored.
+    """
     state, records = kept
+    rest = iter(records)
     try:
-        for record in records:
+        for record in rest:
             state = function(state, record)
+            if type(state) in ATOMS or values is None or (values.is_exact and is_flat_tuple(state)):
+                continue
+            if is_used or length_hint(rest):
+                state, is_large = values.restored(values.state(state))
+                values = None if is_large else values
     except Exception as error:
         blame(error, function, "record", record)
         raise
     return state
+
+
+def extreme(select: Callable[..., Any], by: User) -> User:
+    """Returns a fold whose state is a list with the record that ``min`` or ``max`` selects."""
+    check(by)
+
+    def fold(state: list[Any] | None, record: Any) -> list[Any]:
+        # The first record is compared with itself, so that it fails if it is bad, and not the next one.
+        return [select(state[0] if state else record, record, key=by)]
+
+    return fold
 
 
 def stored(compute: Callable[[Any], Any], values: Values, function: User) -> Function:
@@ -211,6 +262,35 @@ def ended(finish: Callable[[Any, Any, TimeWindow | None, Context], Iterable[Any]
         except Exception as error:
             blame(error, function, "key of the window", key)
             raise
-        return {"outputs": outputs, "accumulated": list(context._accumulated.values())}
+        return {"outputs": outputs, "accumulated": context._added}
+
+    return call
+
+
+def triggering(trigger: Custom[Any], values: Values) -> Function:
+    """Wraps a custom trigger."""
+    check(trigger.on_record, trigger.on_timer, trigger.on_merge, trigger.clear)
+
+    def call(given: dict[str, Any]) -> dict[str, Any]:
+        cause, states, bounds = given["on"], given["states"], given["window"]
+        watermark = float("inf") if given["watermark"] == 2**63 - 1 else given["watermark"]
+        state = states[0] if states and cause != "merge" else None
+        context = TriggerContext(bounds and TimeWindow(*bounds), given["time"], state, watermark, given["now"])
+        result = None
+        try:
+            if cause == "element":
+                result = trigger.on_record(given["record"], context)
+            elif cause == "merge":
+                trigger.on_merge(states, context)
+            elif cause == "clear":
+                trigger.clear(context)
+            else:
+                result = trigger.on_timer(context, "event" if cause == "eventTime" else "processing")
+            if not isinstance(result, str | None) or result not in _RESULTS:
+                raise ValueError(f'a trigger has to return "fire", "purge", "fire_and_purge" or None, not {result!r}')
+            return {"result": _RESULTS[result], "state": values.state(context.state), "timers": context._timers}
+        except Exception as error:
+            blame(error, trigger.on_record, *(("record", given["record"]) if cause == "element" else ("window", context.window)))
+            raise
 
     return call

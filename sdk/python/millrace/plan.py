@@ -2,11 +2,14 @@
 
 import json
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, TypedDict
 
+from millrace import calls
 from millrace.calls import Function
+from millrace.checks import Check
 from millrace.connectors import Sink, Source
+from millrace.contexts import Subtask
 from millrace.custom import CustomSink, CustomSource, SinkWriter, SourceReader
 from millrace.custom_calls import Driver
 from millrace.values import Values
@@ -22,6 +25,8 @@ class About(TypedDict, total=False):
     """The operator's display name."""
     parallelism: int
     """The number of the operator's subtasks."""
+    open: Callable[[Subtask], object]
+    """Called in each new instance of a subtask, before the operator's functions: Flink's ``open``."""
 
 
 class Plan:
@@ -37,16 +42,20 @@ class Plan:
         self.functions.append(function)
         return len(self.functions) - 1
 
-    def add(self, does: dict[str, Any], about: About) -> int:
-        """Adds a step and returns its index."""
+    def add(self, does: dict[str, Any], about: About, check: Check | None = None) -> int:
+        """Adds a step and returns its index. A step with keys or state has a ``check``."""
         settings: dict[str, Any] = {name: value for name, value in about.items() if value is not None}
         for name, value in settings.items():
             if name not in About.__annotations__:
-                raise TypeError(f"an operator has no setting {name!r}, only uid, name and parallelism")
+                raise TypeError(f"an operator has no setting {name!r}, only uid, name, parallelism and open")
             if name == "parallelism":
                 positive(value)
+            elif name == "open":
+                settings[name] = self.register(calls.opening(value))
             elif not isinstance(value, str):
                 raise TypeError(f"the {name} of an operator has to be a string, but is {value!r}")
+        if check is not None:
+            settings["check"] = self.register(check)
         self.steps.append({"does": does, **settings})
         return len(self.steps) - 1
 

@@ -6,7 +6,8 @@ from datetime import timedelta
 from typing import Any, ClassVar, Generic, TypeVar
 
 from millrace import services, tags
-from millrace.values import ATOMS, Values
+from millrace.tags import ATOMS
+from millrace.values import Values
 from millrace.windows import length_ms
 
 K = TypeVar("K")
@@ -18,6 +19,7 @@ class State:
     """Describes a state. A function lists it in ``states``, and gets it by ``context[state]``."""
 
     kind: ClassVar[str]
+    is_keyed: ClassVar[bool] = True
     name: str
     ttl: timedelta | None = None
     """Each entry expires this long after it was last written."""
@@ -42,6 +44,25 @@ class BroadcastState(State, Generic[K, V]):
     """A ``dict`` that every subtask has. Only the function of a broadcast stream may change it."""
 
     kind = "broadcast"
+    is_keyed = False
+
+
+class OperatorListState(ListState[V]):
+    """A list for each subtask: Flink's operator state. A restore spreads all elements over the subtasks."""
+
+    kind = "operatorList"
+    is_keyed = False
+
+    def _plan(self) -> dict[str, Any]:
+        if self.ttl is not None:
+            raise TypeError(f"the state {self.name!r} belongs to a subtask, so it cannot have a ttl")
+        return super()._plan()
+
+
+class UnionListState(OperatorListState[V]):
+    """A list for each subtask. A restore gives every subtask the elements of all: Flink's union state."""
+
+    kind = "unionList"
 
 
 class _Stored:
@@ -63,7 +84,7 @@ class _Stored:
 
 
 class StoredList(_Stored, Generic[V]):
-    """The list of the current key. Its elements are copies: to change one, ``replace`` the list."""
+    """The list of the current key or subtask. Its elements are copies: to change one, ``replace`` the list."""
 
     def append(self, value: V) -> None:
         """Adds an element, without reading the others."""

@@ -1,18 +1,20 @@
 """Streams. The builder's calls add steps to a plan for the core."""
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime, timedelta
+from functools import partial
 from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack, get_args
 
-from millrace import calls, sql
+from millrace import calls
 from millrace.calls import Function
-from millrace.connectors import Crossing, Sink, Source, named, one_of
-from millrace.contexts import Context, KeyedContext, time_ms
+from millrace.checks import Check
+from millrace.connectors import Crossing, Sink, named, one_of
+from millrace.contexts import Context, KeyedContext
 from millrace.plan import About, Plan, options
 from millrace.states import State
-from millrace.triggers import Trigger
-from millrace.values import Values
-from millrace.windows import Clock, TimeWindow, Windows, length_ms, milliseconds
+from millrace.triggers import Custom, Trigger
+from millrace.windows import Clock, TimeWindow, Windows, gap_ms, length_ms, milliseconds, time_ms
 
 K = TypeVar("K")
 S = TypeVar("S")
@@ -39,15 +41,17 @@ class Rows(TypedDict):
     rows: list[dict[str, Any]]
 
 
-class Stream(Generic[T]):
-    """A stream of records: Flink's ``DataStream``. Its methods do not change it, so it can feed several operators."""
+class _Records(ABC, Generic[T]):
+    """The operators that work alike with and without keys."""
 
-    def __init__(self, plan: Plan, step: int) -> None:
-        self._plan = plan
-        self._step = step
+    _plan: Plan
+
+    @abstractmethod
+    def _input(self) -> int:
+        """Returns the step that a new operator reads."""
 
     def _next(self, does: str, function: Function, about: About, **more: Any) -> "Stream[Any]":
-        step = {does: {"of": self._step, "function": self._plan.register(function), **more}}
+        step = {does: {"of": self._input(), "function": self._plan.register(function), **more}}
         return Stream(self._plan, self._plan.add(step, about))
 
     def map(self, function: Callable[[T], U], **about: Unpack[About]) -> "Stream[U]":
@@ -63,33 +67,13 @@ class Stream(Generic[T]):
         keep = calls.each(function, calls.truth)
         return self._next("filter", lambda records: [bool(kept) for kept in keep(records)], about)
 
-    def process(self, function: Callable[[T, Context], Iterable[U]], **about: Unpack[About]) -> "Stream[U]":
-        """Maps each record to any number of records, with timestamps, side outputs and accumulators.
-
-        The function may ``yield`` its output records.
-        """
-        return self._next("process", calls.process(function, self._plan.values), about)
-
-    def side_output(self, tag: str) -> "Stream[Any]":
-        """Returns the records of a side output: records emitted with this tag, and late records routed to it."""
-        return Stream(self._plan, self._plan.add({"side": {"of": self._step, "tag": tag}}, {}))
-
-    def union(self, *others: "Stream[T]") -> "Stream[T]":
+    def union(self, *others: "_Records[T]") -> "Stream[T]":
         """Merges the records of all these streams."""
-        steps = [stream._step for stream in (self, *others)]
+        steps = [stream._input() for stream in (self, *others)]
         return Stream(self._plan, self._plan.add({"union": {"of": steps}}, {}))
 
-    def connect(self, other: "Stream[V]") -> "ConnectedStreams[T, V]":
-        """Connects two streams to one operator, which has a function for each."""
-        return ConnectedStreams(self._plan, "coProcess", {"of": self._step, "with": other._step}, "second")
-
-    def connect_broadcast(self, broadcast: "Stream[V]") -> "ConnectedStreams[T, V]":
-        """Connects a stream whose records every subtask gets. Their function may change broadcast state."""
-        inputs = {"of": self._step, "with": broadcast._step, "isBroadcast": True}
-        return ConnectedStreams(self._plan, "coProcess", inputs, "broadcast")
-
     def _partition(self, how: str) -> "Stream[T]":
-        return Stream(self._plan, self._plan.add({"partition": {"of": self._step, "how": how}}, {}))
+        return Stream(self._plan, self._plan.add({"partition": {"of": self._input(), "how": how}}, {}))
 
     def rebalance(self) -> "Stream[T]":
         """Spreads the records evenly over the subtasks of the next operator."""
@@ -102,6 +86,11 @@ class Stream(Generic[T]):
     def broadcast(self) -> "Stream[T]":
         """Sends every record to every subtask of the next operator."""
         return self._partition("broadcast")
+
+    def partition_custom(self, function: Callable[[T, int], int]) -> "Stream[T]":
+        """Sends each record to the subtask of the next operator that a function selects. It also gets their number."""
+        select = self._plan.register(calls.partitioner(function))
+        return Stream(self._plan, {"partitionCustom": {"of": self._input(), "function": select}})
 
     def lookup(
         self,
@@ -118,7 +107,11 @@ class Stream(Generic[T]):
         In the URL, ``{}`` stands for a text and ``{name}`` for a field of a JSON record. Further keyword arguments are
         options of the connector ``http-lookup``; write ``_`` for ``-``.
         """
-        does = {"of": self._step, "records": one_of(records, ("text", "json")), "options": options({"url": url, **named(more)})}
+        does = {
+            "of": self._input(),
+            "records": one_of(records, ("text", "json")),
+            "options": options({"url": url, **named(more)}),
+        }
         about: Any = {"uid": uid, "name": name, "parallelism": parallelism}
         return Stream(self._plan, self._plan.add({"lookup": does}, about))
 
@@ -138,7 +131,7 @@ class Stream(Generic[T]):
         Further keyword arguments, such as ``fields``, are options of the connector ``postgres-lookup``; write ``_`` for ``-``.
         """
         given = options({"url": url, "table": table, "key": key, **named(more)})
-        does = {"of": self._step, "connector": "postgres-lookup", "records": "json", "options": given}
+        does = {"of": self._input(), "connector": "postgres-lookup", "records": "json", "options": given}
         about: Any = {"uid": uid, "name": name, "parallelism": parallelism}
         return Stream(self._plan, self._plan.add({"lookup": does}, about))
 
@@ -148,6 +141,7 @@ class Stream(Generic[T]):
         *,
         out_of_order: timedelta = timedelta(),
         idle_after: timedelta | None = None,
+        watermark: Callable[[T, int], float | datetime | None] | None = None,
         **about: Unpack[About],
     ) -> "Stream[T]":
         """Assigns timestamps to the records, in milliseconds since 1970, and generates watermarks.
@@ -155,11 +149,19 @@ class Stream(Generic[T]):
         Timestamps may be up to ``out_of_order`` behind the latest one. After ``idle_after`` without records, a subtask
         or a split of the source no longer holds back the watermark. Without a function, records keep the timestamps
         that Kafka has given them.
+
+        ``watermark`` replaces ``out_of_order``. It gets each record with its timestamp, and returns the time up to which
+        all records have arrived, or None if the record says nothing about it.
         """
         idle = None if idle_after is None else length_ms(idle_after)
-        does: dict[str, Any] = {"of": self._step, "delayMs": milliseconds(out_of_order), "idleMs": idle}
+        does: dict[str, Any] = {"of": self._input(), "delayMs": milliseconds(out_of_order), "idleMs": idle}
         if function is not None:
             does["function"] = self._plan.register(calls.each(lambda record: time_ms(function(record)), int, function))
+        if watermark is not None:
+            if out_of_order:
+                raise TypeError("timestamps takes out_of_order or watermark, not both")
+            marks = calls.each(lambda pair: None if (at := watermark(*pair)) is None else time_ms(at), int, watermark)
+            does["watermark"] = self._plan.register(marks)
         return Stream(self._plan, self._plan.add({"timestamps": does}, about))
 
     def key_by(self, function: Callable[[T], K] | None = None) -> "KeyedStream[K, T]":
@@ -167,44 +169,105 @@ class Stream(Generic[T]):
 
         Without a function, each record is its own key.
         """
-        keyed: dict[str, Any] = {"of": self._step}
+        keyed: dict[str, Any] = {"of": self._input()}
         if function is not None:
             keyed["by"] = self._plan.register(calls.each(function, self._plan.values.key))
         elif self._plan.values.is_exact:
             keyed["taggedBy"] = self._plan.register(calls.each(lambda record: record, self._plan.values.key))
-        return KeyedStream(self._plan, keyed)
+        return KeyedStream(self._plan, keyed, function)
+
+    def window_all(
+        self,
+        windows: Windows,
+        *,
+        lateness: timedelta = timedelta(),
+        late: str | None = None,
+        trigger: Trigger | Custom[T] | None = None,
+    ) -> "WindowedStream[None, T]":
+        """Like ``KeyedStream.window``, for all records together. They have the key None, and one subtask gets them."""
+        keyed: KeyedStream[None, T] = KeyedStream(self._plan, {"of": self._input(), "all": True})
+        return keyed.window(windows, lateness=lateness, late=late, trigger=trigger)
 
     def via(
         self, component: str, function: str = "", *, config: str = "", records: Crossing = "json", **about: Unpack[About]
     ) -> "Stream[Any]":
         """Sends the records through an operator of another component of the bundle, perhaps in another language."""
-        does = {"of": self._step, "component": component, "function": function, "config": config, "records": _crossing(records)}
+        does = {
+            "of": self._input(),
+            "component": component,
+            "function": function,
+            "config": config,
+            "records": one_of(records, get_args(Crossing)),
+        }
         return Stream(self._plan, self._plan.add({"via": does}, about))
 
     def write(self, sink: Sink[T], **about: Unpack[About]) -> None:
         """Writes the records to a sink."""
-        self._plan.add({"sink": {"of": self._step, **self._plan.connector(sink)}}, about)
+        self._plan.add({"sink": {"of": self._input(), **self._plan.connector(sink)}}, about)
 
 
-def _crossing(records: Crossing) -> Crossing:
-    return one_of(records, get_args(Crossing))
+class Stream(_Records[T]):
+    """A stream of records: Flink's ``DataStream``. Its methods do not change it, so it can feed several operators."""
+
+    def __init__(self, plan: Plan, step: int | dict[str, Any]) -> None:
+        self._plan = plan
+        self._source = step
+        """A step, or one that has to be added for each reader."""
+
+    def _input(self) -> int:
+        return self._source if isinstance(self._source, int) else self._plan.add(self._source, {})
+
+    def process(
+        self, function: Callable[[T, Context], Iterable[U] | None], *, states: Sequence[State] = (), **about: Unpack[About]
+    ) -> "Stream[U]":
+        """Maps each record to any number of records, with timestamps, side outputs and accumulators.
+
+        The function may ``yield`` its output records. ``states`` lists its operator states.
+        """
+        if states:
+            return _with_events(self._plan, "coProcess", {"of": self._input()}, {None: function}, states, about, None)
+        return self._next("process", calls.process(function, self._plan.values), about)
+
+    def side_output(self, tag: str) -> "Stream[Any]":
+        """Returns the records of a side output: records emitted with this tag, and late records routed to it."""
+        return Stream(self._plan, self._plan.add({"side": {"of": self._input(), "tag": tag}}, {}))
+
+    def connect(self, other: "Stream[V]") -> "ConnectedStreams[T, V]":
+        """Connects two streams to one operator, which has a function for each."""
+        return ConnectedStreams(self._plan, "coProcess", lambda: {"of": self._input(), "with": other._input()}, "second")
+
+    def connect_broadcast(self, broadcast: "Stream[V]") -> "ConnectedStreams[T, V]":
+        """Connects a stream whose records every subtask gets. Their function may change broadcast state."""
+        return ConnectedStreams(
+            self._plan, "coProcess", lambda: {"of": self._input(), "with": broadcast._input(), "isBroadcast": True}, "broadcast"
+        )
 
 
 def _with_events(
-    plan: Plan, does: str, step: dict[str, Any], functions: dict[str | None, Any], states: Sequence[State], about: About
+    plan: Plan,
+    does: str,
+    step: dict[str, Any],
+    functions: dict[str | None, Any],
+    states: Sequence[State],
+    about: About,
+    selector: calls.User | None,
 ) -> Stream[Any]:
     function = plan.register(calls.events(functions, states, plan.values, is_keyed=does == "processKeyed"))
-    return Stream(plan, plan.add({does: {**step, "function": function, "states": [state._plan() for state in states]}}, about))
+    step = {**step, "function": function, "states": [state._plan() for state in states]}
+    return Stream(plan, plan.add({does: step}, about, Check(plan.values, selector, states=states)))
 
 
 class ConnectedStreams(Generic[T, V]):
     """Two streams that one operator reads: Flink's ``ConnectedStreams``."""
 
-    def __init__(self, plan: Plan, does: str, inputs: dict[str, Any], second: str) -> None:
+    def __init__(
+        self, plan: Plan, does: str, inputs: Callable[[], dict[str, Any]], second: str, selector: calls.User | None = None
+    ) -> None:
         self._plan = plan
         self._does = does
         self._inputs = inputs
         self._second = second
+        self._selector = selector
 
     def map(self, first: Callable[[T], U], second: Callable[[V], U], **about: Unpack[About]) -> Stream[U]:
         """Maps each record of either stream to one record."""
@@ -225,26 +288,43 @@ class ConnectedStreams(Generic[T, V]):
         if self._does != "processKeyed" and (on_timer or ttl):
             raise TypeError("on_timer and ttl need keys: call key_by first")
         functions = {None: first, self._second: second, "event": on_timer, "processing": on_timer}
-        step = {**self._inputs, **({} if ttl is None else {"ttlMs": milliseconds(ttl)})}
-        return _with_events(self._plan, self._does, step, functions, states, about)
+        step = {**self._inputs(), **({} if ttl is None else {"ttlMs": milliseconds(ttl)})}
+        return _with_events(self._plan, self._does, step, functions, states, about, self._selector)
 
 
-class KeyedStream(Generic[K, T]):
-    """A stream whose records have keys."""
+class KeyedStream(_Records[T], Generic[K, T]):
+    """A stream whose records have keys. Any next operator, also a sink, gets all records of a key in one subtask."""
 
-    def __init__(self, plan: Plan, keyed: dict[str, Any]) -> None:
+    def __init__(self, plan: Plan, keyed: dict[str, Any], selector: calls.User | None = None) -> None:
         self._plan = plan
         self._keyed = keyed
+        self._selector = selector
 
-    def _next(self, does: str, about: About, **more: Any) -> Stream[Any]:
-        return Stream(self._plan, self._plan.add({does: {"of": self._keyed, **more}}, about))
+    def _input(self) -> int:
+        return self._plan.add({"byKey": {"of": self._keyed}}, {})
+
+    def _with_keys(self, does: str, about: About, folds: calls.User | None, **more: Any) -> Stream[Any]:
+        check = Check(self._plan.values, self._selector, folds)
+        return Stream(self._plan, self._plan.add({does: {"of": self._keyed, **more}}, about, check))
 
     def fold(self, function: Callable[[S | None, T], S], **about: Unpack[About]) -> Stream[tuple[K, S]]:
         """Folds the records of each key into a state, and emits the key and the state after every record.
 
         The state starts as None.
         """
-        return self._next("fold", about, function=self._plan.register(calls.running(function, self._plan.values)))
+        return self._with_keys("fold", about, function, function=self._plan.register(calls.running(function, self._plan.values)))
+
+    def min_by(self, by: Callable[[T], Any], **about: Unpack[About]) -> Stream[T]:
+        """After every record, emits the key's record for which ``by`` is least so far. Of equal ones, it is the first."""
+        return self._extreme(calls.extreme(min, by), about)
+
+    def max_by(self, by: Callable[[T], Any], **about: Unpack[About]) -> Stream[T]:
+        """Like ``min_by``, for the greatest."""
+        return self._extreme(calls.extreme(max, by), about)
+
+    def _extreme(self, fold: calls.User, about: About) -> Stream[T]:
+        same: Any = {"parallelism": about.get("parallelism")}
+        return self.fold(fold, **about).map(lambda folded: folded[1][0], **same)
 
     def process(
         self,
@@ -261,26 +341,46 @@ class KeyedStream(Generic[K, T]):
         """
         step = {"of": self._keyed, "ttlMs": None if ttl is None else milliseconds(ttl)}
         functions: dict[str | None, Any] = {None: function, "event": on_timer, "processing": on_timer}
-        return _with_events(self._plan, "processKeyed", step, functions, states, about)
+        return _with_events(self._plan, "processKeyed", step, functions, states, about, self._selector)
 
     def connect(self, other: "KeyedStream[K, V]") -> ConnectedStreams[T, V]:
         """Connects two streams with the same keys to one operator, which has a function for each."""
-        return ConnectedStreams(self._plan, "processKeyed", {"of": self._keyed, "with": other._keyed}, "second")
+        return ConnectedStreams(
+            self._plan, "processKeyed", lambda: {"of": self._keyed, "with": other._keyed}, "second", self._selector
+        )
 
     def connect_broadcast(self, broadcast: Stream[V]) -> ConnectedStreams[T, V]:
         """Connects a stream whose records every subtask gets. Their function may change broadcast state."""
-        return ConnectedStreams(self._plan, "processKeyed", {"of": self._keyed, "broadcast": broadcast._step}, "broadcast")
+        return ConnectedStreams(
+            self._plan, "processKeyed", lambda: {"of": self._keyed, "broadcast": broadcast._input()}, "broadcast", self._selector
+        )
 
     def window(
-        self, windows: Windows, *, lateness: timedelta = timedelta(), late: str | None = None, trigger: Trigger | None = None
+        self,
+        windows: Windows,
+        *,
+        lateness: timedelta = timedelta(),
+        late: str | None = None,
+        trigger: Trigger | Custom[T] | None = None,
     ) -> "WindowedStream[K, T]":
         """Groups the records of each key in windows. They emit at their ends, unless they have a ``trigger``.
 
         An event-time window is kept for ``lateness`` after its end, and fires again for each late record. After that,
         late records go to the side output ``late``, or are dropped if ``late`` is None.
         """
-        fires = trigger.plan if trigger else windows.trigger
-        how = {"windows": windows.plan, "latenessMs": length_ms(lateness), "late": late}
+        if "count" in windows.plan and (trigger or lateness):
+            raise TypeError("a count window that slides cannot have a trigger or lateness")
+        kind, fires = windows.plan, windows.trigger
+        if gap := windows.gap:
+            gaps = self._plan.register(calls.each(lambda record: gap_ms(gap(record)), int, gap))
+            kind = {"session": {**kind["session"], "gap": gaps}}
+        if isinstance(trigger, Custom):
+            fires = {"fires": {"own": self._plan.register(calls.triggering(trigger, self._plan.values))}, "purges": False}
+        elif isinstance(trigger, Trigger):
+            fires = trigger.plan
+        elif trigger is not None:
+            raise TypeError(f"a trigger has to come from millrace.triggers or be an instance of its Custom, but is {trigger!r}")
+        how = {"windows": kind, "latenessMs": length_ms(lateness), "late": late}
         return WindowedStream(self, {**how, "trigger": fires} if fires else how)
 
     def interval_join(
@@ -301,7 +401,7 @@ class KeyedStream(Generic[K, T]):
         """
         call = self._plan.register(calls.each(lambda pair: function(*pair), self._plan.values.record, function))
         spans = {"fromMs": milliseconds(earliest), "toMs": milliseconds(latest)}
-        return self._next("intervalJoin", about, function=call, late=late, **{"with": other._keyed}, **spans)
+        return self._with_keys("intervalJoin", about, None, function=call, late=late, **{"with": other._keyed}, **spans)
 
 
 class WindowedStream(Generic[K, T]):
@@ -319,17 +419,40 @@ class WindowedStream(Generic[K, T]):
         Emits the key, the state and the window when the window ends. The state starts as None. Sliding and session
         windows keep their records until then, unless ``merge`` can join two states.
         """
+        return self._folded(function, merge, about, is_extreme=False)
+
+    def min_by(self, by: Callable[[T], Any], **about: Unpack[About]) -> Stream[T]:
+        """Emits the record of each key and window for which ``by`` is least. Of equal ones, it is the first."""
+        return self._extreme(calls.extreme(min, by), about)
+
+    def max_by(self, by: Callable[[T], Any], **about: Unpack[About]) -> Stream[T]:
+        """Like ``min_by``, for the greatest."""
+        return self._extreme(calls.extreme(max, by), about)
+
+    def _extreme(self, fold: calls.User, about: About) -> Stream[T]:
+        def merge(one: list[T] | None, other: list[T] | None) -> Any:
+            return fold(one, other[0]) if other else one
+
+        return self._folded(fold, merge, about, is_extreme=True)
+
+    def _folded(self, function: calls.User, merge: calls.User | None, about: About, *, is_extreme: bool) -> Stream[Any]:
         calls.check(merge)
-        plan, values = self._keyed._plan, self._keyed._plan.values
-        more = {"fold": plan.register(calls.stored(lambda kept: calls.folded(function, kept), values, function))}
+        plan, values, kind = self._keyed._plan, self._keyed._plan.values, self._how["windows"]
+        merge = None if "count" in kind else merge
+        # Other windows keep their records, and fold them all at once.
+        stores = values if merge or "tumbling" in kind or "endOfInput" in kind else None
+
+        folded = partial(calls.folded, function, values=stores)
+        more = {"fold": plan.register(calls.stored(partial(folded, is_used=False), values, function))}
         if merge is not None:
-            both = calls.stored(lambda kept: merge(*[calls.folded(function, part) for part in kept]), values, merge)
-            more["merge"] = plan.register(both)
+            more["merge"] = plan.register(calls.stored(lambda both: merge(*map(folded, both)), values, merge))
 
         def finish(key: K, kept: Any, window: TimeWindow | None, _context: Context) -> Iterable[Any]:
-            state = calls.folded(function, kept)
+            state = calls.folded(function, kept, stores)
             # A state that JSON would change is refused even if the window was too small to store it.
-            return [(key, state if values.is_exact else values.state(state), window)]
+            if not values.is_exact and not stores:
+                values.state(state)
+            return state if is_extreme else [(key, state, window)]
 
         return self._ended("window", finish, function, about, **more)
 
@@ -360,7 +483,7 @@ class WindowedStream(Generic[K, T]):
     ) -> Stream[U]:
         """Passes the records of both streams with the same key and window to a function. Either list may be empty."""
 
-        if "trigger" in self._how:
+        if "trigger" in self._how or "count" in self._how["windows"]:
             raise TypeError("the windows of a join cannot have a trigger or a count")
 
         def finish(key: K, kept: tuple[list[T], list[V]], window: TimeWindow | None, context: Context) -> Iterable[U]:
@@ -370,48 +493,5 @@ class WindowedStream(Generic[K, T]):
 
     def _ended(self, does: str, finish: calls.User, function: calls.User, about: About, **more: Any) -> Stream[Any]:
         plan = self._keyed._plan
-        return self._keyed._next(
-            does, about, function=plan.register(calls.ended(finish, plan.values, function)), **more, **self._how
-        )
-
-
-class Environment:
-    """The entry point for building an application."""
-
-    def __init__(self, parallelism: int, values: Values) -> None:
-        self.parallelism = parallelism
-        """The default parallelism of operators."""
-        self.name: str | None = None
-        """The application's name."""
-        self._plan = Plan([], values)
-        self._operators: list[dict[str, Any]] = []
-
-    def read(self, source: Source[T], **about: Unpack[About]) -> Stream[T]:
-        """Adds a source and returns the stream of its records."""
-        return Stream(self._plan, self._plan.add({"source": self._plan.connector(source)}, about))
-
-    def operator(self, name: str, build: Callable[[Stream[Any]], Stream[Any]], *, records: Crossing = "json") -> None:
-        """Offers an operator to the other components of a bundle, which send records through it by ``via``.
-
-        ``build`` gets their records and returns the stream that is sent back. A component that offers operators cannot
-        read sources.
-        """
-        plan = Plan(self._plan.functions, self._plan.values)
-        # Step 0 stands for the incoming records.
-        plan.steps.append({})
-        output = build(Stream(plan, 0))
-        self._operators.append({"name": name, "records": _crossing(records), "steps": plan.steps[1:], "output": output._step})
-
-    def scalar_function(self, name: str, function: Callable[..., object]) -> None:
-        """Offers a function to SQL, which declares it by ``CREATE FUNCTION … AS 'component.name'``.
-
-        It must be deterministic. ``NULL`` is ``None``, a decimal a ``Decimal``, a timestamp a ``datetime``, a row a ``dict``.
-        """
-        self._sql_function(name, sql.answering(name, function, is_table=False))
-
-    def table_function(self, name: str, function: Callable[..., Iterable[object] | None]) -> None:
-        """Like ``scalar_function``, for ``RETURNS TABLE(…)``. Each row is a tuple, a ``dict`` or a dataclass."""
-        self._sql_function(name, sql.answering(name, function, is_table=True))
-
-    def _sql_function(self, name: str, answer: Callable[[str], str]) -> None:
-        self.operator(name, lambda requests: requests.map(answer, name=name), records="text")
+        ended = plan.register(calls.ended(finish, plan.values, function))
+        return self._keyed._with_keys(does, about, function if "fold" in more else None, function=ended, **more, **self._how)

@@ -2,10 +2,11 @@
 
 import dataclasses
 import importlib
+import io
 import pickle
 from base64 import b64decode, b64encode
 from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import MAX_PREC, Context, Decimal
 from enum import Enum
@@ -14,7 +15,14 @@ from typing import Any
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
+from millrace import hints
+
 MARKER = "\ufdd0"
+
+ATOMS = frozenset({str, int, float, bool, type(None)})
+"""The types that are their own frozen form."""
+
+_TEXT = frozenset({str})
 
 Freeze = Callable[[Any], Any]
 
@@ -28,13 +36,47 @@ def tag(kind: str, plain: Any, *more: Any) -> dict[str, list[Any]]:
     return {MARKER: [kind, plain, *more]}
 
 
+def is_flat_tuple(value: Any) -> bool:
+    """Returns whether a value is a tuple of atoms, which needs no copy."""
+    return type(value) is tuple and ATOMS.issuperset(map(type, value))
+
+
+def freezer(other: Callable[[Any, Freeze], Any], *, has_lists: bool = True, inner: Freeze | None = None) -> Freeze:
+    """Returns a function that copies lists and ``dict``s with string keys, and passes anything else to ``other``.
+
+    ``inner`` freezes their parts; by default, the function itself does.
+    """
+
+    def freeze(value: Any) -> Any:
+        kind = type(value)
+        if kind in ATOMS:
+            return value
+        if kind is list and has_lists:
+            return value[:] if ATOMS.issuperset(map(type, value)) else [part(item) for item in value]
+        if kind is dict and _TEXT.issuperset(map(type, value)) and MARKER not in value:
+            if ATOMS.issuperset(map(type, value.values())):
+                return value.copy()
+            return {name: part(item) for name, item in value.items()}
+        return other(value, part)
+
+    part = inner or freeze
+    return freeze
+
+
 @cache
-def _named(name: str) -> Any:
+def named(name: str) -> Any:
     module, _, path = name.partition(":")
     try:
         return reduce(getattr, path.split("."), importlib.import_module(module))
     except (ImportError, AttributeError):
-        raise Refused(f"a value needs {module}.{path}, which does not exist. State that has it needs it to stay") from None
+        raise missing(module, path) from None
+
+
+def missing(module: str, path: str) -> Refused:
+    """Returns the error for a definition that a stored value names."""
+    return Refused(
+        f"a value needs {module}.{path}, which does not exist. If it was renamed or moved, keep `{path} = NewName` in {module}"
+    )
 
 
 @cache
@@ -48,7 +90,7 @@ def _name_of(definition: Any) -> str:
 
 def _is_named(name: str, definition: Any) -> bool:
     try:
-        return _named(name) is definition
+        return named(name) is definition
     except Refused:
         return False
 
@@ -67,16 +109,48 @@ def _time(value: datetime | time, freeze: Freeze) -> Any:
         return tag(kind, value.isoformat(), value.fold, zone.key)
     if zone is None or (type(zone) is timezone and str(zone) == str(timezone(zone.utcoffset(None)))):
         return tag(kind, value.isoformat(), value.fold)
-    return _pickled(value, value.isoformat())
+    return pickled(value, value.isoformat())
 
 
-def _pickled(value: Any, *plain: Any) -> Any:
+class _Pickler(pickle.Pickler):
+    def reducer_override(self, value: Any) -> Any:
+        """Gives classes what their tags have, so that they can change in the same ways."""
+        kind: Any = type(value)
+        if _is_only_fields(kind) and not _pickles_itself(kind):
+            parts = (_fields(value, _same), _others(value, _same), hints.stamp(kind))
+            return object.__new__, (kind,), parts, None, None, fill
+        if _is_named_tuple(value) and not _pickles_itself(kind):
+            return named_tuple, (list(value), kind, " ".join(kind._fields), hints.stamp(kind))
+        if isinstance(value, Enum):
+            return member, (value.value, kind, _member_name(value))
+        return NotImplemented
+
+
+def _same(value: Any) -> Any:
+    return value
+
+
+@cache
+def _pickles_itself(kind: Any) -> bool:
+    names = ("__reduce_ex__", "__reduce__", "__getstate__", "__setstate__")
+    own = [getattr(kind, name) for name in names if getattr(kind, name, None) is not getattr(object, name, None)]
+    return any(getattr(method, "__module__", None) != "dataclasses" for method in own)
+
+
+def pickled(value: Any, *plain: Any, see: Callable[[Any], None] | None = None) -> Any:
+    """Returns the tag of a pickled value. ``see`` gets each object inside it."""
     name = type(value).__name__
+    pickler = _Pickler(file := io.BytesIO(), 5)
     try:
-        pickled = b64encode(pickle.dumps(value, 5)).decode()
+        pickler.dump(value)
     except (pickle.PicklingError, TypeError, AttributeError) as error:
         raise Refused(f"a {name} cannot be passed on or stored, because it cannot be pickled: {error}") from None
-    return tag("pickled", *plain, pickled) if plain else tag("opaque", name, pickled)
+    if see is not None:
+        for _, part in pickler.memo.copy().values():
+            if part is not value:
+                see(part)
+    text = b64encode(file.getvalue()).decode()
+    return tag("pickled", *plain, text) if plain else tag("opaque", name, text)
 
 
 @cache
@@ -85,8 +159,27 @@ def _is_only_fields(kind: Any) -> bool:
     return hasattr(kind, "__dataclass_fields__") and all(base.__module__ != "builtins" for base in kind.__mro__[:-1])
 
 
+@cache
+def _field_names(kind: Any) -> tuple[str, ...]:
+    return tuple(field.name for field in dataclasses.fields(kind))
+
+
 def _fields(value: Any, freeze: Freeze) -> dict[str, Any]:
-    return {field.name: freeze(getattr(value, field.name)) for field in dataclasses.fields(value)}
+    return {name: freeze(getattr(value, name)) for name in _field_names(value.__class__)}
+
+
+def _others(value: Any, freeze: Freeze) -> dict[str, Any]:
+    fields = _field_names(value.__class__)
+    return {name: freeze(item) for name, item in getattr(value, "__dict__", {}).items() if name not in fields}
+
+
+def _is_named_tuple(value: Any) -> bool:
+    return isinstance(value, tuple) and hasattr(type(value), "_fields") and not getattr(value, "__dict__", None)
+
+
+def _member_name(value: Enum) -> str | None:
+    """A combination of flags has none."""
+    return value.name if value.name in type(value).__members__ else None
 
 
 _FREEZERS: dict[type, Callable[[Any, Freeze], Any]] = {
@@ -120,20 +213,30 @@ _BASES: tuple[tuple[type, Callable[[Any], Any]], ...] = (
 """The types whose subclasses a sink can write, with the conversion for it."""
 
 
+def tagged(value: Any, inner: Freeze) -> Any:
+    """Returns the tag of a value, or None if it has to be pickled. ``inner`` freezes its parts."""
+    kind: Any = type(value)
+    if known := _FREEZERS.get(kind):
+        return known(value, inner)
+    if isinstance(value, Enum):
+        return tag("enum", inner(value.value), _name_of(kind), _member_name(value))
+    if _is_named_tuple(value):
+        return tag("namedtuple", [inner(item) for item in value], _name_of(kind), " ".join(kind._fields), hints.stamp(kind))
+    if _is_only_fields(kind):
+        return tag("dataclass", _fields(value, inner), _name_of(kind), _others(value, inner), hints.stamp(kind))
+    if kind is object:
+        raise Refused("an object() would come back as another object, which is not equal to it: use a member of an Enum")
+    return None
+
+
+def plain_forms(value: Any, inner: Freeze) -> list[Any]:
+    """Returns what a sink gets for a pickled value, if anything."""
+    return [inner(plain(value)) for base, plain in _BASES if isinstance(value, base)][:1]
+
+
 def freeze(value: Any, inner: Freeze) -> Any:
     """Returns the tag of a value. ``inner`` freezes its parts."""
-    kind: Any = type(value)
-    if freezer := _FREEZERS.get(kind):
-        return freezer(value, inner)
-    if isinstance(value, Enum):
-        return tag("enum", inner(value.value), _name_of(kind))
-    if isinstance(value, tuple) and hasattr(kind, "_fields") and not getattr(value, "__dict__", None):
-        return tag("namedtuple", [inner(item) for item in value], _name_of(kind))
-    if _is_only_fields(kind):
-        fields = _fields(value, inner)
-        others = {name: inner(item) for name, item in getattr(value, "__dict__", {}).items() if name not in fields}
-        return tag("dataclass", fields, _name_of(kind), others)
-    return _pickled(value, *[inner(plain(value)) for base, plain in _BASES if isinstance(value, base)][:1])
+    return tagged(value, inner) or pickled(value, *plain_forms(value, inner))
 
 
 def freeze_key(value: Any, inner: Freeze) -> Any:
@@ -149,6 +252,9 @@ def freeze_key(value: Any, inner: Freeze) -> Any:
     frozen = freeze(value, inner)
     if frozen[MARKER][0] in ("pickled", "opaque"):
         raise Refused(f"this {type(value).__name__} cannot be a key: convert it to a string, a number or a tuple")
+    if frozen[MARKER][0] in ("enum", "namedtuple"):
+        # State is stored by a key's text, so that has nothing which describes the class.
+        del frozen[MARKER][3:]
     return frozen
 
 
@@ -176,7 +282,7 @@ def as_key(read: Any) -> Any:
 def _map(pairs: list[list[Any]], kind: str = "", factory: str | None = None) -> dict[Any, Any]:
     items = {key: item for key, item in pairs}
     if kind == "default":
-        return defaultdict(_named(factory) if factory else None, items)
+        return defaultdict(named(factory) if factory else None, items)
     return Counter(items) if kind == "counter" else OrderedDict(items) if kind == "ordered" else items
 
 
@@ -184,22 +290,53 @@ def _zoned(value: datetime | time, fold: int, zone: str | None = None) -> Any:
     return value.replace(fold=fold, tzinfo=ZoneInfo(zone) if zone else value.tzinfo)
 
 
-def _dataclass(stored: dict[str, Any], name: str, others: dict[str, Any]) -> Any:
-    """Restores an instance without running its ``__init__``. A field that was added since gets its default."""
-    kind = _named(name)
-    value = kind.__new__(kind)
-    for field in dataclasses.fields(kind):
+def fill(value: Any, parts: tuple[dict[str, Any], dict[str, Any], int | None]) -> None:
+    """Sets the fields of a dataclass without running its ``__init__``. A field that was added since gets its default.
+
+    Pickles name this function, ``named_tuple`` and ``member``.
+    """
+    stored, others, _stamp = parts
+    attributes = dict(others)
+    for field in dataclasses.fields(value):
         if field.name in stored:
-            others[field.name] = stored[field.name]
+            attributes[field.name] = stored[field.name]
+        elif field.name in others:
+            continue
         elif field.default is not dataclasses.MISSING:
-            others[field.name] = field.default
+            attributes[field.name] = field.default
         elif field.default_factory is not dataclasses.MISSING:
-            others[field.name] = field.default_factory()
+            attributes[field.name] = field.default_factory()
         else:
-            raise Refused(f"a stored {kind.__name__} has no field {field.name}: give the field a default")
-    for attribute, item in others.items():
+            raise Refused(f"a stored {type(value).__name__} has no field {field.name}: give the field a default")
+    for attribute, item in attributes.items():
         object.__setattr__(value, attribute, item)
+
+
+def _dataclass(stored: dict[str, Any], name: str, others: dict[str, Any], stamp: int | None = None) -> Any:
+    value = named(name).__new__(named(name))
+    fill(value, (stored, others, stamp))
     return value
+
+
+def named_tuple(items: list[Any], kind: Any, names: str | None = None, _stamp: int | None = None) -> Any:
+    """Restores a named tuple. A field that has moved is found by its name, and a renamed one by its position."""
+    stored = names.split() if names else kind._fields
+    if len(items) == len(kind._fields) and not has_moved(stored, kind):
+        return kind._make(items)
+    if not names or not has_moved(stored, kind) and len(items) < len(kind._fields):
+        return kind(*items)
+    return kind(**{name: item for name, item in zip(stored, items, strict=True) if name in kind._fields})
+
+
+def has_moved(stored: Sequence[str], kind: Any) -> bool:
+    """Returns whether a field of a named tuple is at another position now."""
+    fields = kind._fields
+    return tuple(stored) != fields and any(name in fields and fields.index(name) != at for at, name in enumerate(stored))
+
+
+def member(value: Any, kind: Any, name: str | None = None) -> Any:
+    """Restores a member of an enum. Its name comes first, since ``auto()`` changes the values when a member is added."""
+    return kind[name] if name in kind.__members__ else kind(value)
 
 
 def _unpickled(_plain: Any, pickled: str) -> Any:
@@ -221,10 +358,8 @@ _THAWERS: dict[str, Callable[..., Any]] = {
     "timedelta": lambda _seconds, *parts: timedelta(*parts),
     "decimal": Decimal,
     "uuid": UUID,
-    "enum": lambda value, name: _named(name)(value),
-    "namedtuple": lambda items, name: (
-        _named(name)._make(items) if len(items) == len(_named(name)._fields) else _named(name)(*items)
-    ),
+    "enum": lambda value, name, *more: member(value, named(name), *more),
+    "namedtuple": lambda items, name, *more: named_tuple(items, named(name), *more),
     "dataclass": _dataclass,
     "pickled": _unpickled,
     "opaque": _unpickled,

@@ -3,16 +3,15 @@
 import gc
 import json
 import os
-import shlex
-import subprocess
-from base64 import b64encode
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any, Literal, TypeVar
 
-from millrace import services
-from millrace.application import Application, Failed, guarded
+from millrace import harness
+from millrace.application import Application, guarded
 from millrace.custom import ConnectorContext, SinkWriter, SourceReader
 from millrace.custom_calls import Driver
+from millrace.stepping import Job
 from millrace.values import EXACT, JSON, Values
 
 T = TypeVar("T")
@@ -48,7 +47,7 @@ def run(
     """
     start = {
         "args": args or [],
-        "inputs": {name: _encoded(given) for name, given in (inputs or {}).items()},
+        "inputs": {name: harness.encoded(given) for name, given in (inputs or {}).items()},
         "parallelism": parallelism,
         "discardInstances": discard_instances,
         "batch": batch,
@@ -62,6 +61,34 @@ def run(
     return _rows(application, start)
 
 
+@contextmanager
+def steps(
+    application: Application,
+    *,
+    args: list[str] | None = None,
+    lookups: dict[str, dict[str, tuple[int, str]]] | None = None,
+    tables: dict[str, list[dict[str, Any]]] | None = None,
+    values: Literal["json", "exact"] | None = None,
+    sinks: list[str],
+) -> Iterator[Job]:
+    """Starts an application that gets its records, watermarks and clock from the test, and shows its state and timers.
+
+    Use it in a ``with`` statement. The arguments are those of ``run``. The functions always run in this process.
+    """
+    start = {
+        "stepwise": True,
+        "built": False,
+        "args": args or [],
+        "lookups": lookups or {},
+        "tables": tables or {},
+        "hasExactValues": values and values == "exact",
+        "sinks": sinks,
+    }
+    with harness.started(harness.serving(application)) as order:
+        opened = order(start)
+        yield Job(order, opened, application._values)
+
+
 def replay(application: Application, capture: str | os.PathLike[str]) -> dict[str, list[str]]:
     """Gives an application the record in a file of ``millrace capture``, with the state that its operator had.
 
@@ -72,11 +99,7 @@ def replay(application: Application, capture: str | os.PathLike[str]) -> dict[st
 
 
 def _rows(application: Application, start: dict[str, Any]) -> dict[str, list[str]]:
-    def answer(message: dict[str, Any]) -> str:
-        build = message.get("build")
-        return application.call(*message["call"]) if build is None else application.build(build)
-
-    rows: dict[str, list[str]] = _converse(start, answer)["sinks"]
+    rows: dict[str, list[str]] = _converse(start, harness.serving(application))["sinks"]
     return rows
 
 
@@ -157,38 +180,6 @@ def _check(
         gc.unfreeze()
 
 
-def _converse(start: dict[str, Any], answer: Callable[[dict[str, Any]], str]) -> Any:
-    """Starts the harness, answers its messages, and returns its result."""
-    command = shlex.split(os.environ.get("MILLRACE_HARNESS", "millrace test-harness"))
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, encoding="utf-8") as core:
-        to_core, from_core = core.stdin, core.stdout
-        assert to_core is not None
-        assert from_core is not None
-
-        def say(what: Any) -> None:
-            print(json.dumps(what, allow_nan=False), file=to_core, flush=True)
-
-        def request(text: str) -> str:
-            say({"request": text})
-            reply: dict[str, str] = json.loads(from_core.readline())
-            if "error" in reply:
-                raise services.ServiceError(reply["error"])
-            return reply["ok"]
-
-        services.request = request
-        say(start)
-        while line := from_core.readline():
-            message = json.loads(line)
-            if "done" in message:
-                return message["done"]
-            if "failed" in message:
-                raise RuntimeError(message["failed"])
-            try:
-                say({"ok": answer(message)})
-            except Failed as error:
-                say({"error": error.value})
-    raise RuntimeError(f"{command[0]} exited without a result")
-
-
-def _encoded(given: dict[str, list[Any]]) -> dict[str, list[Any]]:
-    return {kind: [b64encode(row).decode() for row in rows] if kind == "bytes" else rows for kind, rows in given.items()}
+def _converse(start: dict[str, Any], answer: harness.Answer) -> Any:
+    with harness.started(answer) as order:
+        return order(start)

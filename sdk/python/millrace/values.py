@@ -11,44 +11,26 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import lru_cache, partial
 from typing import Any
 
-from millrace import tags
-from millrace.tags import MARKER, Refused, tag
+from millrace import sharing, tags
+from millrace.tags import ATOMS, MARKER, Freeze, Refused, freezer, tag
 
-ATOMS = frozenset({str, int, float, bool, type(None)})
-"""The types that are their own frozen form."""
-
-_TEXT = frozenset({str})
 _HALF = re.compile("[\ud800-\udfff]")
 _HALVES = re.compile("[\ud800-\udbff][\udc00-\udfff]")
 _SETTING = 'Set values = "exact" in millrace.toml to keep such values as they are'
 
-Freeze = Callable[[Any], Any]
-
-
-def _freezer(other: Callable[[Any, Freeze], Any], *, has_lists: bool = True) -> Freeze:
-    """Returns a function that copies lists and ``dict``s with string keys, and passes anything else to ``other``."""
-
-    def freeze(value: Any) -> Any:
-        kind = type(value)
-        if kind in ATOMS:
-            return value
-        if kind is list and has_lists:
-            return value[:] if ATOMS.issuperset(map(type, value)) else [freeze(item) for item in value]
-        if kind is dict and _TEXT.issuperset(map(type, value)) and MARKER not in value:
-            if ATOMS.issuperset(map(type, value.values())):
-                return value.copy()
-            return {name: freeze(item) for name, item in value.items()}
-        return other(value, freeze)
-
-    return freeze
+_SMALL_CHARS_MAX = 1_024
+"""An exact state up to this size is copied between any two records, and not only between two calls."""
 
 
 def _converted(value: Any, freeze: Freeze, *, is_stored: bool) -> Any:
     """Converts a value as ``json.dumps`` does."""
-    if isinstance(value, str | int | float):
-        return value
+    if isinstance(value, str):
+        return str.__str__(value)
+    if isinstance(value, int | float):
+        return int.__int__(value) if isinstance(value, int) else float.__float__(value)
     if isinstance(value, list | tuple):
         return [freeze(item) for item in value]
     if not isinstance(value, dict):
@@ -89,6 +71,11 @@ def any_digits() -> Iterator[None]:
 _encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":")).encode
 
 
+@lru_cache(maxsize=8)
+def _decoder(thaw: Callable[[dict[str, Any]], Any] | None) -> Callable[[str], Any]:
+    return json.JSONDecoder(object_hook=thaw).decode
+
+
 @dataclass(frozen=True)
 class Values:
     """The conversions of one setting of ``values``."""
@@ -97,18 +84,32 @@ class Values:
     record: Freeze
     state: Freeze
     key: Freeze
-    _thaw: Callable[[dict[str, Any]], Any]
+    thaw: Callable[[dict[str, Any]], Any]
 
-    def read(self, text: str) -> Any:
+    def read(self, text: str, thaw: Callable[[dict[str, Any]], Any] | None = None) -> Any:
         """Parses JSON from the core."""
-        hook = self._thaw if MARKER in text else None
+        decode = _decoder((thaw or self.thaw) if MARKER in text else None)
         try:
-            return json.loads(text, object_hook=hook)
+            return decode(text)
         except ValueError as error:
             if "int_max_str_digits" not in str(error):
                 raise
         with any_digits():
-            return json.loads(text, object_hook=hook)
+            return decode(text)
+
+    def restored(self, frozen: Any) -> tuple[Any, bool]:
+        """Returns a state as the next call would get it, so that it does not matter where a call ends.
+
+        Also returns whether the state may stay as it is for the rest of this call. A large exact one may: copying it for
+        each record would take long, and change nothing that pickling keeps.
+        """
+        kind = type(frozen)
+        if kind in ATOMS:
+            return frozen, False
+        if ATOMS.issuperset(map(type, frozen.values() if kind is dict else frozen)):
+            return frozen.copy(), self.is_exact and len(frozen) > _SMALL_CHARS_MAX // 8
+        text = self.write(frozen)
+        return self.read(text), self.is_exact and len(text) > _SMALL_CHARS_MAX
 
     def key_of(self, read: Any) -> Any:
         """Returns the key that the core has stored in this form."""
@@ -139,10 +140,7 @@ class Values:
         return tag("float", json.dumps(frozen))
 
 
-_as_stored = _freezer(lambda value, freeze: _converted(value, freeze, is_stored=True))
-JSON = Values(
-    False, _freezer(lambda value, freeze: _converted(value, freeze, is_stored=False)), _as_stored, _as_stored, _thaw_json
-)
+_as_stored = partial(_converted, is_stored=True)
+JSON = Values(False, freezer(partial(_converted, is_stored=False)), sharing.as_json(_as_stored), freezer(_as_stored), _thaw_json)
 
-_as_it_is = _freezer(tags.freeze)
-EXACT = Values(True, _as_it_is, _as_it_is, _freezer(tags.freeze_key, has_lists=False), tags.thaw)
+EXACT = Values(True, sharing.exact, sharing.exact, freezer(tags.freeze_key, has_lists=False), tags.thaw)

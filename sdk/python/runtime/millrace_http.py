@@ -14,6 +14,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 from urllib.error import URLError
+from urllib.parse import urlsplit
 
 from millrace import services
 
@@ -31,11 +32,12 @@ class _Socket:
     def __init__(self, scheme: str, connection: Any) -> None:
         host = f"[{connection.host}]" if ":" in connection.host else connection.host
         self._origin = f"{scheme}://{host}:{connection.port}"
+        self._host = connection.host
         self._sent = io.BytesIO()
         self.settimeout(connection.timeout)
 
     def settimeout(self, seconds: object) -> None:
-        self._timeout_ms = max(1, round(seconds * 1000)) if isinstance(seconds, int | float) else None
+        self._timeout_ms = max(1, int(seconds * 1000)) if isinstance(seconds, int | float) else None
 
     def sendall(self, data: bytes) -> None:
         self._sent.write(data)
@@ -49,6 +51,11 @@ class _Socket:
         first, *lines = head.decode("latin-1").split("\r\n")
         method, target, _ = first.split(" ")
         headers = [(name.lower(), value.strip(" \t")) for name, _, value in (line.partition(":") for line in lines)]
+        for name, value in headers:
+            if name == "host" and _spelled(urlsplit(f"//{value}").hostname or "") != _spelled(self._host):
+                raise _RequestFailed(
+                    f"a request to {self._host} cannot have the header 'Host: {value}': put that name into the URL"
+                )
         if ("transfer-encoding", "chunked") in headers:
             body = _unchunked(io.BytesIO(body))
         request = {
@@ -66,6 +73,11 @@ class _Socket:
         kept = [f"{name}: {value}" for name, value in answer["headers"] if name not in ("connection", "transfer-encoding")]
         text = "\r\n".join([f"HTTP/1.1 {answer['status']} {reason}", *kept, "connection: close", "", ""])
         return io.BytesIO(text.encode("latin-1") + b64decode(answer["body"]))
+
+
+def _spelled(host: str) -> str:
+    """Returns one spelling of a host's name."""
+    return (host if host.isascii() else host.encode("idna").decode()).strip("[].").lower()
 
 
 def _unchunked(body: io.BytesIO) -> bytes:

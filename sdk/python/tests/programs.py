@@ -285,6 +285,15 @@ def changed_event(event, state):
     yield event
 
 
+@program
+def order_book(event, state):
+    by_path, queue = state.setdefault("by path", {}), state.setdefault("queue", deque())
+    if event["path"] not in by_path:
+        queue.append(by_path.setdefault(event["path"], Mean()))
+    by_path[event["path"]].add(event["seconds"])
+    yield queue[0].count
+
+
 def results(event, states):
     """Runs all programs on an event."""
     for function in PROGRAMS:

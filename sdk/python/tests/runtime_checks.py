@@ -7,10 +7,15 @@ import socket
 import urllib.error
 import urllib.request
 import uuid
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
 from millrace import files
+from millrace.checks import Check
+from millrace.hints import Unreadable
+from millrace.tags import MARKER
+from millrace.values import EXACT
 
 OWN = random.Random()
 SEEDED = random.Random(7)
@@ -31,6 +36,42 @@ def format_times(_url):
     formats = [f"%{flag}{code}" for flag in ("", "-", "_", "0", "^", "#", "5") for code in "aAbBdeHIjklmMpPSuy"]
     moments = [datetime(2024, 1, 2, 3, 4, tzinfo=UTC), datetime(1999, 12, 31, 23, 59, 58, tzinfo=UTC)]
     return [moment.strftime(f"{each} %%k %f") for each in [*formats, "%Q", "%Ey", "%c %x %X %r %Z %z"] for moment in moments]
+
+
+@dataclass
+class Total:
+    cents: list[int]
+    before: "Total | None" = None
+
+
+class Counted:
+    def __init__(self, count):
+        self.count = count
+
+
+def total_of(_state, _record) -> Total:
+    raise NotImplementedError
+
+
+def check_state(_url):
+    """Annotations, pickles and bytecode differ between versions of Python."""
+    renamed, cents = Counted(1), [1]
+    renamed.__dict__ = {"number": 1}
+    retyped = [
+        {MARKER: ["dataclass", fields, f"{__name__}:Total", {}]} for fields in ({"cents": ["1"]}, {"cents": [], "before": 1})
+    ]
+    found = []
+    for item in [EXACT.state(Total(cents, Total(cents))), EXACT.state(renamed), 1, *retyped]:
+        try:
+            found.append(Check(EXACT, None, total_of)(EXACT.write({"part": "state", "items": [item]})))
+        except Unreadable as error:
+            found.append(str(error))
+    assert len(set(found)) == 5
+    return found
+
+
+def get_other_host(url):
+    urllib.request.urlopen(urllib.request.Request(url, headers={"Host": "other.invalid"}))
 
 
 def write_file(_url):

@@ -28,11 +28,12 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def test_the_component_has_files_requests_and_its_own_random_numbers():
-    names = ["read_files", "post", "get_missing", "format_times", "write_file", "get_forbidden", "connect", "draw"]
+    names = ["read_files", "post", "get_missing", "format_times", "check_state"]
+    names += ["write_file", "get_forbidden", "get_other_host", "connect", "draw"]
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         Thread(target=server.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{server.server_port}"
-        expected = {name: str(getattr(runtime_checks, name)(url)) for name in names[:4]}
+        expected = {name: str(getattr(runtime_checks, name)(url)) for name in names[:5]}
         args = ["--case", "runtime_checks", "--url", url]
         rows = run(tests, args=args, inputs={"names": {"text": names}}, parallelism=2, built=True, origins=[url], sinks=["rows"])[
             "rows"
@@ -42,6 +43,7 @@ def test_the_component_has_files_requests_and_its_own_random_numbers():
     assert {name: found[name][0] for name in expected} == expected
     assert "Read-only file system" in found["write_file"][0]
     assert "may not send requests to https://forbidden.invalid" in found["get_forbidden"][0]
+    assert "cannot have the header 'Host: other.invalid'" in found["get_other_host"][0]
     assert "only connectors have sockets" in found["connect"][0]
     first, second = (row.split() for row in found["draw"])
     assert [one == other for one, other in zip(first, second, strict=True)] == [False, False, False, True, True]
