@@ -28,6 +28,8 @@ public final class Application {
 
     private final Main main;
     private final UnaryOperator<String> services;
+    private String[] args;
+    private int parallelism;
     private Plan plan;
 
     public Application(Main main, UnaryOperator<String> services) {
@@ -50,18 +52,9 @@ public final class Application {
                                                         : value.startsWith("--")
                                                                 ? List.of("--" + name + "=" + value)
                                                                 : List.of("--" + name, value))));
-        plan = new Plan(services, ((Long) context.get("parallelism")).intValue());
-        Plan.CURRENT.set(plan);
-        try {
-            main.run(args.toArray(new String[0]));
-        } catch (Throwable error) {
-            throw new Failure(Failures.describe(error));
-        } finally {
-            Plan.CURRENT.remove();
-        }
-        if (!plan.isExecuted) {
-            throw new Failure("main has returned without a job: call env.execute() at its end");
-        }
+        this.args = args.toArray(new String[0]);
+        parallelism = ((Long) context.get("parallelism")).intValue();
+        plan = describe(null);
         Set<String> read = plan.argumentsRead == null ? arguments.keySet() : plan.argumentsRead;
         return ValueWriter.text(
                 Plan.fields(
@@ -71,9 +64,34 @@ public final class Application {
                         new ArrayList<>(read),
                         "steps",
                         plan.steps,
+                        "operators",
+                        plan.operators.isEmpty() ? null : plan.operators,
                         "hasExactValues",
                         true),
                 ValueWriter.Mode.PLAIN);
+    }
+
+    /** Runs the main method. With {@code start}, it opens only that function. */
+    Plan describe(Operator.Start start) throws Failure {
+        Plan described = new Plan(this, services, parallelism, start);
+        Plan.CURRENT.set(described);
+        try {
+            main.run(args.clone());
+        } catch (Throwable error) {
+            throw new Failure(Failures.describe(error));
+        } finally {
+            Plan.CURRENT.remove();
+        }
+        if (!described.isExecuted
+                && (described.operators.isEmpty() || !described.steps.isEmpty())) {
+            throw new Failure("main has returned without a job: call env.execute() at its end");
+        }
+        if (start != null && described.functions.size() != plan.functions.size()) {
+            throw new Failure(
+                    "main has described another job than before: let it depend only on its"
+                            + " arguments");
+        }
+        return described;
     }
 
     /** Calls a function of the plan. */
@@ -86,6 +104,8 @@ public final class Application {
         try {
             function.body().accept(batch);
             return batch.out.toString();
+        } catch (Failure complete) {
+            throw complete;
         } catch (Throwable error) {
             throw new Failure(
                     Failures.describe(error)

@@ -93,6 +93,12 @@ final class Batch {
         }
     }
 
+    /** Writes what is stored as one value, and may thus contain an object twice. */
+    void state(Object state, ValueWriter.Mode mode) {
+        separate();
+        new ValueWriter(out, mode).write(state);
+    }
+
     void key(Object key) {
         separate();
         new ValueWriter(out, ValueWriter.Mode.KEY)

@@ -15,12 +15,13 @@ public final class BroadcastConnectedStream<A, B> {
             throw new IllegalArgumentException(
                     "a keyed stream needs a KeyedBroadcastProcessFunction");
         }
-        return stream.plan.process(
-                "coProcess",
-                Plan.fields("of", stream.step, "with", broadcast.step, "isBroadcast", true),
-                function,
-                broadcast.states,
-                function::handle);
+        return new Operator(
+                        stream.plan,
+                        "coProcess",
+                        Plan.fields(
+                                "of", stream.input(), "with", broadcast.step, "isBroadcast", true))
+                .broadcasting(broadcast.states)
+                .handle(function, function::handle);
     }
 
     public <K, R> SingleOutputStreamOperator<R> process(
@@ -29,11 +30,11 @@ public final class BroadcastConnectedStream<A, B> {
             throw new IllegalArgumentException(
                     "a KeyedBroadcastProcessFunction needs a keyed stream: call keyBy()");
         }
-        return stream.plan.process(
-                "processKeyed",
-                Plan.fields("of", keyed.keyed, "broadcast", broadcast.step),
-                function,
-                broadcast.states,
-                function::handle);
+        return new Operator(
+                        stream.plan,
+                        "processKeyed",
+                        Plan.fields("of", keyed.keyed, "broadcast", broadcast.step))
+                .broadcasting(broadcast.states)
+                .handle(function, function::handle);
     }
 }

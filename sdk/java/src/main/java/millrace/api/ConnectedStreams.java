@@ -1,7 +1,5 @@
 package millrace.api;
 
-import java.util.List;
-
 /** Two streams that one function handles. */
 public final class ConnectedStreams<A, B> {
     private final DataStream<A> first;
@@ -27,6 +25,18 @@ public final class ConnectedStreams<A, B> {
                                 null));
     }
 
+    public <R> SingleOutputStreamOperator<R> flatMap(CoFlatMapFunction<A, B, R> function) {
+        return handle(
+                function,
+                scope -> {
+                    if (scope.cause.isEmpty()) {
+                        function.flatMap1(scope.record(), scope.batch.collector());
+                    } else {
+                        function.flatMap2(scope.record(), scope.batch.collector());
+                    }
+                });
+    }
+
     public <R> SingleOutputStreamOperator<R> process(CoProcessFunction<A, B, R> function) {
         return handle(function, function::handle);
     }
@@ -42,22 +52,14 @@ public final class ConnectedStreams<A, B> {
 
     private <R> SingleOutputStreamOperator<R> handle(Object function, Batch.Step<Scope> handler) {
         if (first instanceof KeyedStream<?, ?> a && second instanceof KeyedStream<?, ?> b) {
-            return first.plan.process(
-                    "processKeyed",
-                    Plan.fields("of", a.keyed, "with", b.keyed),
-                    function,
-                    List.of(),
-                    handler);
+            return new Operator(
+                            first.plan, "processKeyed", Plan.fields("of", a.keyed, "with", b.keyed))
+                    .handle(function, handler);
         }
-        if (first instanceof KeyedStream || second instanceof KeyedStream) {
-            throw new IllegalArgumentException(
-                    "only one of the connected streams is keyed: key both, or broadcast the other");
-        }
-        return first.plan.process(
-                "coProcess",
-                Plan.fields("of", first.step, "with", second.step),
-                function,
-                List.of(),
-                handler);
+        return new Operator(
+                        first.plan,
+                        "coProcess",
+                        Plan.fields("of", first.input(), "with", second.input()))
+                .handle(function, handler);
     }
 }

@@ -3,10 +3,12 @@ package millrace.api;
 import java.time.Duration;
 
 /** Fires at intervals of event time. */
-public final class ContinuousEventTimeTrigger {
-    private ContinuousEventTimeTrigger() {}
+public final class ContinuousEventTimeTrigger<W extends Window> extends BuiltInTrigger<W> {
+    private ContinuousEventTimeTrigger(Duration interval) {
+        super("eventTime", Plan.positive(interval.toMillis(), "an interval"));
+    }
 
-    public static Trigger of(Duration interval) {
-        return new Trigger("eventTime", Plan.positive(interval.toMillis(), "an interval"), false);
+    public static <W extends Window> ContinuousEventTimeTrigger<W> of(Duration interval) {
+        return new ContinuousEventTimeTrigger<>(interval);
     }
 }

@@ -3,11 +3,12 @@ package millrace.api;
 import java.time.Duration;
 
 /** Fires at intervals of the wall clock. */
-public final class ContinuousProcessingTimeTrigger {
-    private ContinuousProcessingTimeTrigger() {}
+public final class ContinuousProcessingTimeTrigger<W extends Window> extends BuiltInTrigger<W> {
+    private ContinuousProcessingTimeTrigger(Duration interval) {
+        super("processingTime", Plan.positive(interval.toMillis(), "an interval"));
+    }
 
-    public static Trigger of(Duration interval) {
-        return new Trigger(
-                "processingTime", Plan.positive(interval.toMillis(), "an interval"), false);
+    public static <W extends Window> ContinuousProcessingTimeTrigger<W> of(Duration interval) {
+        return new ContinuousProcessingTimeTrigger<>(interval);
     }
 }

@@ -6,6 +6,7 @@ import millrace.values.ValueReader;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.function.IntSupplier;
 
 /** A stream of records. */
 public class DataStream<T> {
@@ -14,110 +15,176 @@ public class DataStream<T> {
     /** The step that produces the records. */
     final int step;
 
+    /** What is known about the class of the records. */
+    TypeInformation<T> type = Batch.cast(Types.ANY);
+
+    /**
+     * Adds the steps that send each record to its subtask, and returns the last; null if there are
+     * none. Each reader needs its own, since they take its parallelism.
+     */
+    IntSupplier route;
+
     DataStream(Plan plan, int step) {
         this.plan = plan;
         this.step = step;
     }
 
-    private <R> SingleOutputStreamOperator<R> then(
-            String kind, Object function, Batch.Step<Batch> body) {
-        int number = plan.register(body);
-        plan.openWithoutStates(function);
-        return plan.operator(kind, Plan.fields("of", step, "function", number));
+    /** Returns the step for a new reader, unless that reader spreads the records by itself. */
+    final int input() {
+        return route == null ? step : route.getAsInt();
+    }
+
+    /** Returns whether a function needs the kind of step that has states. */
+    boolean hasStates(Object function) {
+        return function instanceof CheckpointedFunction;
+    }
+
+    Operator withStates() {
+        return then("coProcess");
+    }
+
+    private Operator then(String kind) {
+        return new Operator(plan, kind, Plan.fields("of", input()));
+    }
+
+    private DataStream<T> view(int step, IntSupplier route) {
+        DataStream<T> view = new DataStream<>(plan, step);
+        view.type = type;
+        view.route = route;
+        return view;
     }
 
     public <R> SingleOutputStreamOperator<R> map(MapFunction<T, R> function) {
-        return then(
-                "map",
-                function,
-                batch -> batch.<T>eachRecord(record -> batch.value(function.map(record))));
+        if (hasStates(function)) {
+            return withStates()
+                    .handle(
+                            function,
+                            scope -> scope.batch.emit(function.map(scope.record()), null));
+        }
+        return then("map")
+                .add(
+                        function,
+                        batch -> batch.<T>eachRecord(record -> batch.value(function.map(record))));
     }
 
     public <R> SingleOutputStreamOperator<R> flatMap(FlatMapFunction<T, R> function) {
-        return then(
-                "flatMap",
-                function,
-                batch -> {
-                    Collector<R> out = batch::value;
-                    batch.<T>eachRecord(
-                            record -> {
-                                batch.open();
-                                function.flatMap(record, out);
-                                batch.close();
-                            });
-                });
+        if (hasStates(function)) {
+            return withStates()
+                    .handle(
+                            function,
+                            scope -> function.flatMap(scope.record(), scope.batch.collector()));
+        }
+        return then("flatMap")
+                .add(
+                        function,
+                        batch -> {
+                            Collector<R> out = batch::value;
+                            batch.<T>eachRecord(
+                                    record -> {
+                                        batch.open();
+                                        function.flatMap(record, out);
+                                        batch.close();
+                                    });
+                        });
     }
 
     public SingleOutputStreamOperator<T> filter(FilterFunction<T> function) {
-        return then(
-                "filter",
-                function,
-                batch -> batch.<T>eachRecord(record -> batch.value(function.filter(record))));
+        if (hasStates(function)) {
+            Batch.Step<Scope> handler =
+                    scope -> {
+                        if (function.filter(scope.record())) {
+                            scope.batch.emit(scope.record, null);
+                        }
+                    };
+            return withStates().<T>handle(function, handler).returns(type);
+        }
+        return then("filter")
+                .<T>add(
+                        function,
+                        batch ->
+                                batch.<T>eachRecord(record -> batch.value(function.filter(record))))
+                .returns(type);
     }
 
     public <R> SingleOutputStreamOperator<R> process(ProcessFunction<T, R> function) {
-        Scope scope = plan.openWithoutStates(function);
-        return then(
-                "process",
-                null,
+        Batch.Step<Scope> handler =
+                scope ->
+                        function.processElement(
+                                scope.record(),
+                                function.new Context(scope),
+                                scope.batch.collector());
+        if (hasStates(function)) {
+            return withStates().handle(function, handler);
+        }
+        Operator operator = then("process");
+        Scope scope = operator.scope;
+        return operator.add(
+                function,
                 batch ->
                         batch.eachRow(
                                 row -> {
                                     scope.batch = batch;
+                                    scope.record = row.get(0);
                                     scope.timestamp = (Long) row.get(1);
-                                    batch.record = row.get(0);
-                                    function.processElement(
-                                            Batch.item(row, 0),
-                                            function.new Context(scope),
-                                            batch.collector());
+                                    batch.record = scope.record;
+                                    handler.accept(scope);
                                 }));
     }
 
+    /** One subtask of the next operator or sink gets all records of a key, in their order. */
     public <K> KeyedStream<T, K> keyBy(KeySelector<T, K> selector) {
-        return new KeyedStream<>(
-                plan,
-                step,
-                plan.register(
-                        batch ->
-                                batch.<T>eachRecord(record -> batch.key(selector.getKey(record)))));
+        return new KeyedStream<>(this, selector);
+    }
+
+    public <W> AllWindowedStream<T, W> windowAll(WindowAssigner<W> assigner) {
+        return new AllWindowedStream<>(this, assigner);
+    }
+
+    public AllWindowedStream<T, TimeWindow> windowAll(DynamicSessionWindows<? super T> assigner) {
+        return windowAll(assigner.in(plan));
+    }
+
+    /** Groups all records in windows of a fixed count. */
+    public AllWindowedStream<T, GlobalWindow> countWindowAll(long size) {
+        return windowAll(GlobalWindows.create()).trigger(PurgingTrigger.of(CountTrigger.of(size)));
+    }
+
+    /** After every {@code slide} records, groups the last {@code size}. */
+    public AllWindowedStream<T, GlobalWindow> countWindowAll(long size, long slide) {
+        return windowAll(WindowAssigner.counting(size, slide));
     }
 
     public SingleOutputStreamOperator<T> assignTimestampsAndWatermarks(
             WatermarkStrategy<T> strategy) {
-        if (strategy.delayMs == null) {
+        Watermarks<T> parts = Watermarks.of(strategy);
+        if (parts.isEmpty()) {
             throw new IllegalArgumentException(
                     "noWatermarks() assigns nothing: leave out this call");
         }
-        Integer function =
-                strategy.assigner == null
-                        ? null
-                        : plan.register(
-                                batch ->
-                                        batch.<T>eachRecord(
-                                                record ->
-                                                        batch.value(
-                                                                strategy.assigner.extractTimestamp(
-                                                                        record, Long.MIN_VALUE))));
-        return plan.operator(
-                "timestamps",
-                Plan.fields(
-                        "of",
-                        step,
-                        "function",
-                        function,
-                        "delayMs",
-                        strategy.delayMs,
-                        "idleMs",
-                        strategy.idleMs));
+        return parts.add(this, false);
     }
 
     @SafeVarargs
     public final DataStream<T> union(DataStream<T>... others) {
-        List<Integer> steps = new ArrayList<>(List.of(step));
+        List<DataStream<T>> members = new ArrayList<>(List.of(this));
         for (DataStream<T> other : others) {
-            steps.add(other.step);
+            members.add(other);
         }
-        return plan.operator("union", Plan.fields("of", steps));
+        List<Integer> steps = new ArrayList<>();
+        boolean isRouted = false;
+        for (DataStream<T> member : members) {
+            steps.add(member.step);
+            isRouted |= member.route != null;
+        }
+        return view(
+                plan.add("union", Plan.fields("of", steps)),
+                isRouted ? () -> routedUnion(members) : null);
+    }
+
+    private int routedUnion(List<DataStream<T>> members) {
+        List<Integer> steps = new ArrayList<>();
+        members.forEach(member -> steps.add(member.input()));
+        return plan.add("union", Plan.fields("of", steps));
     }
 
     public <B> ConnectedStreams<T, B> connect(DataStream<B> other) {
@@ -167,8 +234,44 @@ public class DataStream<T> {
         return partition("global");
     }
 
+    /**
+     * Sends each record to the subtask of the next operator that a function chooses for its key.
+     */
+    public <K> DataStream<T> partitionCustom(
+            Partitioner<K> partitioner, KeySelector<T, K> selector) {
+        Batch.Step<Batch> choose =
+                batch ->
+                        batch.<List<?>>eachRecord(
+                                pair -> {
+                                    batch.record = pair.get(0);
+                                    K key = selector.getKey(Batch.item(pair, 0));
+                                    batch.value(
+                                            subtaskOf(
+                                                    key,
+                                                    partitioner,
+                                                    Batch.<Long>item(pair, 1).intValue()));
+                                });
+        int function = plan.register(choose);
+        return view(
+                step,
+                () -> plan.add("partitionCustom", Plan.fields("of", step, "function", function)));
+    }
+
+    private static <K> long subtaskOf(K key, Partitioner<K> partitioner, int subtasks) {
+        int subtask = partitioner.partition(key, subtasks);
+        if (subtask < 0 || subtask >= subtasks) {
+            throw new IllegalArgumentException(
+                    "the partitioner has chosen "
+                            + subtask
+                            + " among "
+                            + subtasks
+                            + " subtasks: use Math.floorMod(number, numPartitions)");
+        }
+        return subtask;
+    }
+
     private DataStream<T> partition(String how) {
-        return plan.operator("partition", Plan.fields("of", step, "how", how));
+        return view(plan.add("partition", Plan.fields("of", step, "how", how)), null);
     }
 
     /** Looks up each record in an HTTP service, many at a time: Flink's {@code AsyncDataStream}. */
@@ -177,11 +280,16 @@ public class DataStream<T> {
                 plan.add(
                         "lookup",
                         Plan.fields(
-                                "of", step, "options", lookup.options, "records", lookup.records));
+                                "of",
+                                input(),
+                                "options",
+                                lookup.options,
+                                "records",
+                                lookup.records));
         DataStream<Answer> answers =
                 new DataStream<Object>(plan, first)
                         .map(answer -> Conversions.convert(answer, Answer.class));
-        return new SingleOutputStreamOperator<>(plan, first, answers.step);
+        return new SingleOutputStreamOperator<>(plan, first, answers.step, first);
     }
 
     /**
@@ -195,7 +303,7 @@ public class DataStream<T> {
                         "lookup",
                         Plan.fields(
                                 "of",
-                                step,
+                                input(),
                                 "connector",
                                 "postgres-lookup",
                                 "options",
@@ -204,8 +312,8 @@ public class DataStream<T> {
                                 "json"));
         DataStream<Object> results =
                 new DataStream<>(plan, first)
-                        .then(
-                                "map",
+                        .then("map")
+                        .add(
                                 null,
                                 batch ->
                                         batch.<Map<?, ?>>each(
@@ -215,7 +323,7 @@ public class DataStream<T> {
                                                                 LookupResult.convert(
                                                                         json, inputType,
                                                                         rowType))));
-        return new SingleOutputStreamOperator<>(plan, first, results.step);
+        return new SingleOutputStreamOperator<>(plan, first, results.step, first);
     }
 
     public DataStreamSink sinkTo(Sink<? super T> sink) {
@@ -224,7 +332,7 @@ public class DataStream<T> {
                         "sink",
                         Plan.fields(
                                 "of",
-                                step,
+                                input(),
                                 "connector",
                                 sink.connector,
                                 "function",

@@ -9,4 +9,9 @@ public final class EventTimeSessionWindows {
     public static WindowAssigner<TimeWindow> withGap(Duration gap) {
         return WindowAssigner.session(gap, false);
     }
+
+    public static <T> DynamicSessionWindows<T> withDynamicGap(
+            SessionWindowTimeGapExtractor<T> gaps) {
+        return new DynamicSessionWindows<>(gaps, false);
+    }
 }

@@ -31,6 +31,6 @@ public final class FileSource {
     public static <T> Source<T> csv(Class<T> type, String... paths) {
         Format<T> format =
                 new Format<>("csv", row -> Conversions.convertRow((Map<?, ?>) row, type), Map.of());
-        return of(format, "csv", paths).option("columns", Shape.fieldsOf(type));
+        return of(format.giving(type), "csv", paths).option("columns", Shape.fieldsOf(type));
     }
 }

@@ -2,6 +2,7 @@ package millrace.api;
 
 import millrace.values.Copies;
 import millrace.values.ValueReader;
+import millrace.values.ValueWriter;
 
 import java.util.ArrayList;
 import java.util.Collections;
@@ -16,6 +17,8 @@ record Fold<T, A, V>(
         JoinFunction<A, T, A> next,
         ReduceFunction<A> merger,
         MapFunction<A, V> end) {
+    private static final ValueWriter.Mode MODE = ValueWriter.Mode.ACCUMULATOR;
+
     private List<A> folded(Batch batch, List<A> before, List<T> records) throws Exception {
         List<A> state = before == null ? new ArrayList<>() : before;
         for (T record : records) {
@@ -34,19 +37,19 @@ record Fold<T, A, V>(
     }
 
     void add(Batch batch) throws Exception {
-        batch.value(folded(batch, ValueReader.read(batch.input)));
+        batch.state(folded(batch, ValueReader.read(batch.input)), MODE);
     }
 
     void merge(Batch batch) throws Exception {
         Object both = ValueReader.read(batch.input);
         // The function may use one object for the results of both.
-        List<A> state = Copies.of(folded(batch, Batch.item(both, 0)));
+        List<A> state = Copies.of(folded(batch, Batch.item(both, 0)), MODE);
         state.addAll(folded(batch, Batch.item(both, 1)));
         if (state.size() == 2) {
             A second = state.remove(1);
             state.set(0, merger.reduce(state.get(0), second));
         }
-        batch.value(state);
+        batch.state(state, MODE);
     }
 
     List<V> result(Batch batch, List<?> row) throws Exception {
@@ -54,6 +57,6 @@ record Fold<T, A, V>(
         // Only a large window stores its accumulator, but a small one has to behave the same.
         return state.isEmpty()
                 ? List.of()
-                : Collections.singletonList(end.map(Copies.of(state.get(0))));
+                : Collections.singletonList(end.map(Copies.of(state.get(0), MODE)));
     }
 }

@@ -19,10 +19,18 @@ public final class Format<T> {
     /** The options that Kafka's connectors need for it. */
     final Map<String, Object> kafkaOptions;
 
+    /** The class of the records; Object if it is not known. */
+    Class<?> type = Object.class;
+
     Format(Object records, Function<Object, T> convert, Map<String, Object> kafkaOptions) {
         this.records = records;
         this.convert = convert;
         this.kafkaOptions = kafkaOptions;
+    }
+
+    Format<T> giving(Class<T> type) {
+        this.type = type;
+        return this;
     }
 
     public static Format<String> text() {
@@ -38,13 +46,14 @@ public final class Format<T> {
      * becomes maps and lists.
      */
     public static <T> Format<T> json(Class<T> type) {
-        return new Format<>(
-                "json", json -> Conversions.convert(json, type), Map.of("format", "json"));
+        return new Format<T>(
+                        "json", json -> Conversions.convert(json, type), Map.of("format", "json"))
+                .giving(type);
     }
 
     /** Another {@code format} of Kafka's connectors, such as {@code debezium-json}. */
     public static <T> Format<T> of(String format, Class<T> type) {
-        return new Format<>("json", json(type).convert, Map.of("format", format));
+        return new Format<>("json", json(type).convert, Map.of("format", format)).giving(type);
     }
 
     /**
@@ -53,9 +62,10 @@ public final class Format<T> {
      */
     public static <T> Format<T> of(String format, String registryUrl, Class<T> type) {
         return new Format<>(
-                "json",
-                json(type).convert,
-                Map.of("format", format, "schema-registry", Map.of("url", registryUrl)));
+                        "json",
+                        json(type).convert,
+                        Map.of("format", format, "schema-registry", Map.of("url", registryUrl)))
+                .giving(type);
     }
 
     /** Whole Kafka records. Their keys are text, bytes or JSON. */

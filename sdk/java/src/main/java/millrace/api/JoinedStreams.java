@@ -63,7 +63,8 @@ public final class JoinedStreams<A, B> {
         }
 
         public <R> SingleOutputStreamOperator<R> apply(JoinFunction<A, B, R> function) {
-            return apply(
+            return add(
+                    function,
                     (firsts, seconds, out) -> {
                         for (A a : firsts) {
                             for (B b : seconds) {
@@ -74,18 +75,22 @@ public final class JoinedStreams<A, B> {
         }
 
         public <R> SingleOutputStreamOperator<R> apply(CoGroupFunction<A, B, R> function) {
-            Map<String, Object> fields = new LinkedHashMap<>(settings);
-            fields.put(
-                    "function",
-                    first.plan.register(
+            return add(function, function);
+        }
+
+        private <R> SingleOutputStreamOperator<R> add(
+                Object function, CoGroupFunction<A, B, R> groups) {
+            return new Operator(first.plan, "coGroup", new LinkedHashMap<>(settings))
+                    .storing(Types.ANY, first.type, second.type)
+                    .add(
+                            function,
                             batch ->
                                     batch.eachRow(
                                             row ->
-                                                    function.coGroup(
+                                                    groups.coGroup(
                                                             Batch.item(row, 2),
                                                             Batch.item(row, 3),
-                                                            batch.collector()))));
-            return first.plan.operator("coGroup", fields);
+                                                            batch.collector())));
         }
     }
 }

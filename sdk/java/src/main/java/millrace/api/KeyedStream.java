@@ -1,88 +1,78 @@
 package millrace.api;
 
 import millrace.values.Copies;
+import millrace.values.ValueWriter;
 
-import java.util.List;
 import java.util.Map;
 
 /** A stream whose records have keys. Its functions have states and timers for each key. */
-public final class KeyedStream<T, K> extends DataStream<T> {
+public final class KeyedStream<T, K> extends DataStream<T> implements Aggregations<T> {
     /** The step and the key selector, for the plan. */
     final Map<String, Object> keyed;
 
-    KeyedStream(Plan plan, int step, int selector) {
-        super(plan, step);
-        keyed = Plan.fields("of", step, "by", selector);
+    final KeySelector<T, K> selector;
+
+    KeyedStream(DataStream<T> stream, KeySelector<T, K> selector) {
+        super(stream.plan, stream.step);
+        type = stream.type;
+        this.selector = selector;
+        int number =
+                plan.register(
+                        batch -> batch.<T>eachRecord(record -> batch.key(selector.getKey(record))));
+        keyed = Plan.fields("of", step, "by", number);
+        route = () -> plan.add("byKey", Plan.fields("of", keyed));
     }
 
-    private <R> SingleOutputStreamOperator<R> handle(Object function, Batch.Step<Scope> handler) {
-        return plan.process("processKeyed", Plan.fields("of", keyed), function, List.of(), handler);
+    @Override
+    Operator withStates() {
+        return new Operator(plan, "processKeyed", Plan.fields("of", keyed));
+    }
+
+    @Override
+    boolean hasStates(Object function) {
+        return true;
     }
 
     public <R> SingleOutputStreamOperator<R> process(KeyedProcessFunction<K, T, R> function) {
-        return handle(function, function::handle);
-    }
-
-    @Override
-    public <R> SingleOutputStreamOperator<R> process(ProcessFunction<T, R> function) {
-        return handle(
-                function,
-                scope ->
-                        function.processElement(
-                                scope.record(),
-                                function.new Context(scope),
-                                scope.batch.collector()));
-    }
-
-    @Override
-    public <R> SingleOutputStreamOperator<R> map(MapFunction<T, R> function) {
-        return handle(function, scope -> scope.batch.emit(function.map(scope.record()), null));
-    }
-
-    @Override
-    public <R> SingleOutputStreamOperator<R> flatMap(FlatMapFunction<T, R> function) {
-        return handle(function, scope -> function.flatMap(scope.record(), scope.batch.collector()));
-    }
-
-    @Override
-    public SingleOutputStreamOperator<T> filter(FilterFunction<T> function) {
-        return handle(
-                function,
-                scope -> {
-                    if (function.filter(scope.record())) {
-                        scope.batch.emit(scope.record, null);
-                    }
-                });
+        return withStates().handle(function, function::handle);
     }
 
     /** Emits the result so far after every record. */
+    @Override
     public SingleOutputStreamOperator<T> reduce(ReduceFunction<T> function) {
-        return handle(
-                null,
-                scope -> {
-                    T before = Batch.item(scope.key, 1);
-                    T after =
-                            before == null
-                                    ? scope.record()
-                                    : function.reduce(before, scope.record());
-                    // The function may keep its result, and change it for another key.
-                    scope.setKeyState(Copies.of(after));
-                    scope.batch.emit(after, null);
-                });
-    }
-
-    /** Emits the sum so far of a field of tuples after every record. */
-    public SingleOutputStreamOperator<T> sum(int field) {
-        return reduce(new Sum<>(field));
+        return withStates()
+                .storing(type, Types.ANY, Types.ANY)
+                .<T>handle(
+                        function,
+                        scope -> {
+                            T before = Batch.item(scope.key, 1);
+                            T after =
+                                    before == null
+                                            ? scope.record()
+                                            : function.reduce(before, scope.record());
+                            // The function may keep its result, and change it for another key.
+                            scope.setKeyState(Copies.of(after, ValueWriter.Mode.STATE));
+                            scope.batch.emit(after, null);
+                        })
+                .returns(type);
     }
 
     public <W> WindowedStream<T, K, W> window(WindowAssigner<W> assigner) {
-        return new WindowedStream<>(this, assigner);
+        return new WindowedStream<>(this, keyed, assigner);
+    }
+
+    public WindowedStream<T, K, TimeWindow> window(DynamicSessionWindows<? super T> assigner) {
+        return window(assigner.in(plan));
     }
 
     /** Groups the records of a key in windows of a fixed count. */
     public WindowedStream<T, K, GlobalWindow> countWindow(long size) {
         return window(GlobalWindows.create()).trigger(PurgingTrigger.of(CountTrigger.of(size)));
+    }
+
+    /** After every {@code slide} records of a key, groups its last {@code size}. */
+    public WindowedStream<T, K, GlobalWindow> countWindow(long size, long slide) {
+        return window(WindowAssigner.counting(size, slide));
     }
 
     /** Pairs records with the same key whose times are close. */

@@ -1,13 +1,16 @@
 package millrace.api;
 
-/** Names a state with a list for each key. */
+/** Names a state with a list. An upgrade checks the stored elements against its type. */
 public final class ListStateDescriptor<T> extends StateDescriptor {
     public ListStateDescriptor(String name) {
-        super(name);
+        super(name, Types.ANY, Types.ANY);
     }
 
-    /** As in Flink. Values carry their classes, so the types only guide the compiler. */
     public ListStateDescriptor(String name, Class<T> elementType) {
-        super(name);
+        this(name, TypeInformation.of(elementType));
+    }
+
+    public ListStateDescriptor(String name, TypeInformation<T> elementType) {
+        super(name, Types.ANY, elementType);
     }
 }

@@ -18,8 +18,21 @@ final class Plan {
 
     final List<Map<String, Object>> steps = new ArrayList<>();
     final List<Registered> functions = new ArrayList<>();
+
+    /** The operators that other components may use. */
+    final List<Map<String, Object>> operators = new ArrayList<>();
+
+    final Application application;
     final UnaryOperator<String> services;
     final int parallelism;
+
+    /** Null unless {@code main} runs again, to open one function in its subtask. */
+    final Operator.Start start;
+
+    private final List<Object> claimed = new ArrayList<>();
+
+    /** The subtask of this instance; null until an operator is opened. */
+    TaskInfo task;
 
     /** The arguments that a {@link ParameterTool} has read; null if there is none. */
     Set<String> argumentsRead;
@@ -27,9 +40,16 @@ final class Plan {
     String name;
     boolean isExecuted;
 
-    Plan(UnaryOperator<String> services, int parallelism) {
+    Plan(
+            Application application,
+            UnaryOperator<String> services,
+            int parallelism,
+            Operator.Start start) {
+        this.application = application;
         this.services = services;
         this.parallelism = parallelism;
+        this.start = start;
+        task = start == null ? null : start.task();
     }
 
     /** Takes names and values in turn, and leaves out the values that are null. */
@@ -64,38 +84,37 @@ final class Plan {
         return functions.size() - 1;
     }
 
-    /** Adds a step and returns its index. */
-    int add(String kind, Map<String, Object> fields) {
+    void checkIncomplete() {
         if (isExecuted) {
             throw new IllegalStateException(
                     "the job is complete: add its operators before execute()");
         }
+    }
+
+    /** Adds a step and returns its index. */
+    int add(String kind, Map<String, Object> fields) {
+        checkIncomplete();
         steps.add(fields("does", fields(kind, fields)));
         return steps.size() - 1;
     }
 
     <T> SingleOutputStreamOperator<T> operator(String kind, Map<String, Object> fields) {
         int step = add(kind, fields);
-        return new SingleOutputStreamOperator<>(this, step, step);
+        return new SingleOutputStreamOperator<>(this, step, step, step);
     }
 
-    /** Adds an operator whose function gets events. {@code fields} has its inputs. */
-    <T> SingleOutputStreamOperator<T> process(
-            String kind,
-            Map<String, Object> fields,
-            Object function,
-            List<MapStateDescriptor<?, ?>> broadcast,
-            Batch.Step<Scope> handler) {
-        Scope scope = new Scope(this, kind.equals("processKeyed"));
-        fields.put("function", register(batch -> scope.run(batch, handler)));
-        fields.put("states", scope.states.open(function, broadcast));
-        return operator(kind, fields);
+    /** Refuses a function whose fields would hold the state of two operators. */
+    void claim(Object function) {
+        for (Object other : claimed) {
+            if (other == function) {
+                throw shared();
+            }
+        }
+        claimed.add(function);
     }
 
-    /** Opens a function that cannot have states. */
-    Scope openWithoutStates(Object function) {
-        Scope scope = new Scope(this, false);
-        scope.states.open(function, List.of());
-        return scope;
+    static IllegalArgumentException shared() {
+        return new IllegalArgumentException(
+                "a function with state serves one operator: create another instance");
     }
 }

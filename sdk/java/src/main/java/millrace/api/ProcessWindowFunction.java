@@ -1,29 +1,20 @@
 package millrace.api;
 
-import java.util.Objects;
+import java.util.List;
 
 /** Turns the contents of a window into records. */
-public abstract class ProcessWindowFunction<I, O, K, W> {
+public abstract class ProcessWindowFunction<I, O, K, W> extends RichFunction {
     public abstract void process(K key, Context context, Iterable<I> elements, Collector<O> out)
             throws Exception;
 
+    final void fire(K key, W window, List<I> elements, Batch batch) throws Exception {
+        process(key, new Context(window, batch), elements, batch.collector());
+    }
+
     /** The context of a window. */
-    public final class Context {
-        private final W window;
-        private final Batch batch;
-
+    public final class Context extends WindowContext<W> {
         Context(W window, Batch batch) {
-            this.window = window;
-            this.batch = batch;
-        }
-
-        public W window() {
-            return window;
-        }
-
-        /** Emits a record to a side output. */
-        public <X> void output(OutputTag<X> tag, X value) {
-            batch.emit(value, Objects.requireNonNull(tag));
+            super(window, batch);
         }
     }
 }

@@ -9,4 +9,9 @@ public final class ProcessingTimeSessionWindows {
     public static WindowAssigner<TimeWindow> withGap(Duration gap) {
         return WindowAssigner.session(gap, true);
     }
+
+    public static <T> DynamicSessionWindows<T> withDynamicGap(
+            SessionWindowTimeGapExtractor<T> gaps) {
+        return new DynamicSessionWindows<>(gaps, true);
+    }
 }

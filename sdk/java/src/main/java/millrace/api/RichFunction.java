@@ -5,8 +5,9 @@ public abstract class RichFunction {
     RuntimeContext runtimeContext;
 
     /**
-     * Declares the function's states. It runs with {@code main}: when the job is submitted, and in
-     * each subtask.
+     * Declares the function's states, and prepares its fields. It runs with {@code main}: when the
+     * job is submitted, and in each subtask. A function that gets records has seen its real
+     * subtask.
      */
     public void open(OpenContext context) throws Exception {}
 

@@ -1,12 +1,9 @@
 package millrace.api;
 
-/**
- * Gives a function of a keyed stream its states. Each has to be asked for in {@code open()} first.
- */
-public interface RuntimeContext {
-    <T> ValueState<T> getState(ValueStateDescriptor<T> descriptor);
-
-    <T> ListState<T> getListState(ListStateDescriptor<T> descriptor);
-
-    <K, V> MapState<K, V> getMapState(MapStateDescriptor<K, V> descriptor);
+/** Gives a function its states, and tells it where it runs. */
+public interface RuntimeContext extends KeyedStateStore {
+    default TaskInfo getTaskInfo() {
+        throw new UnsupportedOperationException(
+                "this context has no subtask: override getTaskInfo()");
+    }
 }

@@ -1,6 +1,7 @@
 package millrace.api;
 
 import millrace.values.ValueReader;
+import millrace.values.ValueWriter;
 
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -31,15 +32,24 @@ final class Scope implements TimerService {
      */
     String cause = "";
 
+    /** Whether the function gets the pairs of a join. */
+    boolean isAfterJoin;
+
     private Long keyIndex;
     private long watermark;
     private long now;
     private final List<Object> timers = new ArrayList<>();
     private final Map<Long, Object> written = new LinkedHashMap<>();
 
-    Scope(Plan plan, boolean isKeyed) {
+    /** {@code step} is the kind of the operator's step. */
+    Scope(Plan plan, String step) {
         services = plan.services;
-        states = new States(this, isKeyed);
+        states = new States(plan, this, step);
+    }
+
+    static long watermarkOf(Map<?, ?> input) {
+        Object mark = input.get("watermark");
+        return mark instanceof Long time ? time : mark == null ? Long.MIN_VALUE : Long.MAX_VALUE;
     }
 
     /** Handles the events of a call one by one. */
@@ -47,9 +57,7 @@ final class Scope implements TimerService {
         this.batch = batch;
         Map<?, ?> input = (Map<?, ?>) ValueReader.read(batch.input);
         Object keys = input.get("keys");
-        Object mark = input.get("watermark");
-        watermark =
-                mark instanceof Long time ? time : mark == null ? Long.MIN_VALUE : Long.MAX_VALUE;
+        watermark = watermarkOf(input);
         now = (Long) input.get("now");
         states.begin((List<?>) input.get("states"));
         timers.clear();
@@ -68,6 +76,7 @@ final class Scope implements TimerService {
                     handler.accept(this);
                     batch.close();
                 });
+        key = null;
         states.flush();
         if (!timers.isEmpty()) {
             batch.out.append(",\"timers\":");
@@ -75,7 +84,9 @@ final class Scope implements TimerService {
         }
         if (!written.isEmpty()) {
             batch.out.append(",\"states\":");
-            batch.value(new ArrayList<>(written.values()));
+            batch.each(
+                    new ArrayList<>(written.values()),
+                    row -> batch.state(row, ValueWriter.Mode.STATE));
         }
         batch.out.append('}');
     }

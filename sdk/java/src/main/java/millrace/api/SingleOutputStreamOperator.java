@@ -8,9 +8,27 @@ public final class SingleOutputStreamOperator<T> extends DataStream<T> {
      */
     private final int first;
 
-    SingleOutputStreamOperator(Plan plan, int first, int last) {
+    /** The step that has the side outputs. */
+    private final int sides;
+
+    SingleOutputStreamOperator(Plan plan, int first, int last, int sides) {
         super(plan, last);
         this.first = first;
+        this.sides = sides;
+    }
+
+    /** Names the type of the records, so that an upgrade can check those that are stored. */
+    public SingleOutputStreamOperator<T> returns(TypeInformation<T> type) {
+        this.type = type;
+        return this;
+    }
+
+    public SingleOutputStreamOperator<T> returns(Class<T> type) {
+        return returns(TypeInformation.of(type));
+    }
+
+    public SingleOutputStreamOperator<T> returns(TypeHint<T> hint) {
+        return returns(TypeInformation.of(hint));
     }
 
     /** Sets the ID by which later versions of the application find the operator's state. */
@@ -32,6 +50,6 @@ public final class SingleOutputStreamOperator<T> extends DataStream<T> {
     }
 
     public <X> DataStream<X> getSideOutput(OutputTag<X> tag) {
-        return plan.operator("side", Plan.fields("of", first, "tag", tag.getId()));
+        return plan.operator("side", Plan.fields("of", sides, "tag", tag.getId()));
     }
 }

@@ -7,9 +7,13 @@ import java.util.Objects;
  */
 public abstract class StateDescriptor {
     private final String name;
+    final TypeInformation<?> keyType;
+    final TypeInformation<?> valueType;
     Long ttlMs;
 
-    StateDescriptor(String name) {
+    StateDescriptor(String name, TypeInformation<?> keyType, TypeInformation<?> valueType) {
+        this.keyType = keyType;
+        this.valueType = valueType;
         this.name = Objects.requireNonNull(name, "the name of a state");
     }
 

@@ -1,73 +1,120 @@
 package millrace.api;
 
-import millrace.values.ValueWriter;
-
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** The named states of one operator. */
+/** The named states of one operator, and the context of its function. */
 final class States implements RuntimeContext {
+    private static final int DRAFT_PARALLELISM_MAX = 128;
+
+    List<MapStateDescriptor<?, ?>> broadcast = List.of();
+
+    /** Whether the function has seen a stand-in for its subtask. */
+    boolean isDraft;
+
     private final Map<String, StoredState> declared = new LinkedHashMap<>();
+    private final Plan plan;
     private final Scope scope;
-    private final boolean isKeyed;
+    private final String step;
+    private Operator.Start start;
+    private OperatorStates ofOperator;
     private boolean isComplete;
 
-    States(Scope scope, boolean isKeyed) {
+    /** {@code step} is the kind of the operator's step. */
+    States(Plan plan, Scope scope, String step) {
+        this.plan = plan;
         this.scope = scope;
-        this.isKeyed = isKeyed;
+        this.step = step;
     }
 
-    /** Opens a function if it is rich, and returns the states for the plan. */
-    List<Object> open(Object function, List<MapStateDescriptor<?, ?>> broadcast) {
-        for (MapStateDescriptor<?, ?> descriptor : broadcast) {
-            declared.put(descriptor.getName(), new StoredMap<>("broadcast", descriptor, scope));
-        }
+    /** Returns whether the operator can have named states. */
+    boolean hasNames() {
+        return step.equals("processKeyed") || step.equals("coProcess");
+    }
+
+    /** Lets a function declare its states. {@code start} is null as long as it has no subtask. */
+    void open(Object function, Operator.Start start) {
+        this.start = start;
+        broadcast.forEach(
+                descriptor ->
+                        put(descriptor.getName(), new StoredMap<>("broadcast", descriptor, scope)));
         if (function instanceof RichFunction rich) {
             if (rich.runtimeContext instanceof States other && !other.declared.isEmpty()) {
-                throw new IllegalArgumentException(
-                        "a function with state serves one operator: create another instance");
+                throw Plan.shared();
             }
             rich.runtimeContext = this;
-            try {
-                rich.open(new OpenContext() {});
-            } catch (Exception error) {
-                throw error instanceof RuntimeException unchecked
-                        ? unchecked
-                        : new IllegalStateException("open() has failed", error);
-            }
         }
-        isComplete = true;
+        try {
+            if (function instanceof CheckpointedFunction checkpointed) {
+                if (!hasNames()) {
+                    throw new IllegalArgumentException(
+                            "the function of a window or a join cannot be a CheckpointedFunction:"
+                                    + " keep the state in a process function after it");
+                }
+                ofOperator = new OperatorStates(this, scope, checkpointed);
+                ofOperator.initialize(start);
+            }
+            if (function instanceof RichFunction rich) {
+                rich.open(new OpenContext() {});
+            }
+            isComplete = true;
+        } catch (Exception error) {
+            throw error instanceof RuntimeException unchecked
+                    ? unchecked
+                    : new IllegalStateException("open() has failed", error);
+        }
+    }
+
+    /** Returns the states for the plan. */
+    List<Object> described() {
         List<Object> states = new ArrayList<>();
-        declared.forEach(
-                (name, state) ->
-                        states.add(
-                                Plan.fields(
-                                        "name", name, "kind", state.kind, "ttlMs", state.ttlMs)));
+        declared.forEach((name, state) -> states.add(state.described(name)));
         return states;
+    }
+
+    /** Returns a state, or null. */
+    StoredState named(Object name) {
+        return declared.get(name);
     }
 
     void begin(List<?> handles) {
         int index = 0;
         for (StoredState state : declared.values()) {
-            state.handle = ValueWriter.text(handles.get(index++), ValueWriter.Mode.PLAIN);
+            state.use(handles.get(index++));
         }
     }
 
-    void flush() {
+    /** Ends a call. The instance may be discarded after it, with the function's fields. */
+    void flush() throws Exception {
+        if (ofOperator != null) {
+            ofOperator.snapshot();
+        }
         declared.values().forEach(StoredState::flush);
     }
 
-    private <S> S declare(StoredState state, String name) {
-        if (!isKeyed) {
+    private void put(String name, StoredState state) {
+        int index = declared.size();
+        if (declared.putIfAbsent(name, state) != null || start == null) {
+            return;
+        }
+        if (index >= start.declared().size()
+                || !start.declared().get(index).equals(state.described(name))) {
             throw new IllegalStateException(
                     "the state \""
                             + name
-                            + "\" needs a keyed stream: call keyBy() before the function");
+                            + "\" is not declared each time: ask for the same states in every"
+                            + " subtask, restored or not");
         }
+        if (start.handles() != null) {
+            state.use(start.handles().get(index));
+        }
+    }
+
+    <S> S declare(StoredState state, String name) {
         if (!isComplete) {
-            declared.putIfAbsent(name, state);
+            put(name, state);
         }
         StoredState known = declared.get(name);
         if (known == null) {
@@ -81,19 +128,43 @@ final class States implements RuntimeContext {
         return Batch.cast(known);
     }
 
+    private <S> S declareKeyed(StoredState state, String name) {
+        if (step.equals("processKeyed")) {
+            return declare(state, name);
+        }
+        boolean hasKeys =
+                List.of("window", "coGroup", "intervalJoin").contains(step) || scope.isAfterJoin;
+        throw new IllegalStateException(
+                "the state \""
+                        + name
+                        + (hasKeys
+                                ? "\" cannot belong to the function of a window or a join: keep it"
+                                        + " in a KeyedProcessFunction after it"
+                                : "\" needs a keyed stream: call keyBy() before the function"));
+    }
+
     @Override
     public <T> ValueState<T> getState(ValueStateDescriptor<T> descriptor) {
-        return declare(new StoredValue<>(descriptor, scope), descriptor.getName());
+        return declareKeyed(new StoredValue<>(descriptor, scope), descriptor.getName());
     }
 
     @Override
     public <T> ListState<T> getListState(ListStateDescriptor<T> descriptor) {
-        return declare(new StoredList<>(descriptor, scope), descriptor.getName());
+        return declareKeyed(new StoredList<>(descriptor, scope), descriptor.getName());
     }
 
     @Override
     public <K, V> MapState<K, V> getMapState(MapStateDescriptor<K, V> descriptor) {
-        return declare(new StoredMap<>("map", descriptor, scope), descriptor.getName());
+        return declareKeyed(new StoredMap<>("map", descriptor, scope), descriptor.getName());
+    }
+
+    @Override
+    public TaskInfo getTaskInfo() {
+        if (plan.task != null) {
+            return plan.task;
+        }
+        isDraft = true;
+        return new TaskInfo(0, plan.parallelism, Math.max(plan.parallelism, DRAFT_PARALLELISM_MAX));
     }
 
     <K, V> BroadcastState<K, V> broadcast(MapStateDescriptor<K, V> descriptor) {

@@ -5,7 +5,8 @@ import millrace.values.ValueWriter;
 /** A named state, which the host holds ({@code sdk/services/src/states.rs}). */
 class StoredState {
     final String kind;
-    final Long ttlMs;
+    final StateDescriptor descriptor;
+    private final Long ttlMs;
     private final Scope scope;
 
     /** Identifies the state in requests. */
@@ -13,8 +14,18 @@ class StoredState {
 
     StoredState(String kind, StateDescriptor descriptor, Scope scope) {
         this.kind = kind;
+        this.descriptor = descriptor;
         this.ttlMs = descriptor.ttlMs;
         this.scope = scope;
+    }
+
+    /** Returns the state for the plan. */
+    final Object described(String name) {
+        return Plan.fields("name", name, "kind", kind, "ttlMs", ttlMs);
+    }
+
+    final void use(Object handle) {
+        this.handle = ValueWriter.text(handle, ValueWriter.Mode.PLAIN);
     }
 
     /** Returns the text of the current key. */
@@ -42,7 +53,7 @@ class StoredState {
     }
 
     static String json(Object value) {
-        return ValueWriter.text(value, ValueWriter.Mode.VALUE);
+        return ValueWriter.text(value, ValueWriter.Mode.STATE);
     }
 
     public void clear() {

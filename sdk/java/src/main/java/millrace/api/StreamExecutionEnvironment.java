@@ -50,10 +50,39 @@ public final class StreamExecutionEnvironment {
                                             record -> batch.value(convert.apply(record))));
             stream = plan.operator("map", Plan.fields("of", first, "function", function));
         }
-        if (watermarks.delayMs != null) {
-            stream = stream.assignTimestampsAndWatermarks(watermarks);
+        Watermarks<T> parts = Watermarks.of(watermarks);
+        if (!parts.isEmpty()) {
+            stream = parts.add(stream, true);
         }
-        return new SingleOutputStreamOperator<T>(plan, first, stream.step).name(name);
+        return new SingleOutputStreamOperator<T>(plan, first, stream.step, first)
+                .returns(Batch.<Class<T>>cast(source.format.type))
+                .name(name);
+    }
+
+    /**
+     * Offers a function to SQL, which declares it by {@code CREATE FUNCTION}. {@code eval} calls
+     * it, as in {@code (f, call) -> f.eval(call.getFieldAs(0))}.
+     */
+    @SuppressWarnings("overloads")
+    public <F extends ScalarFunction> void createTemporarySystemFunction(
+            String name, F function, ScalarFunction.Eval<F> eval) {
+        SqlCalls.offer(
+                plan,
+                name,
+                function,
+                arguments -> SqlValues.written(eval.call(function, arguments)));
+    }
+
+    /** Offers a function to SQL, for {@code RETURNS TABLE}. */
+    @SuppressWarnings("overloads")
+    public <F extends TableFunction<?>> void createTemporarySystemFunction(
+            String name, F function, TableFunction.Eval<F> eval) {
+        TableFunction<?> table = function;
+        SqlCalls.offer(
+                plan,
+                name,
+                function,
+                arguments -> table.rowsOf(row -> eval.call(function, row), arguments));
     }
 
     /** Returns the job's default parallelism. */

@@ -1,7 +1,7 @@
 package millrace.api;
 
 /** A window from its start to just before its end, in milliseconds since 1970. */
-public record TimeWindow(long start, long end) {
+public record TimeWindow(long start, long end) implements Window {
     public long getStart() {
         return start;
     }
@@ -10,6 +10,7 @@ public record TimeWindow(long start, long end) {
         return end;
     }
 
+    @Override
     public long maxTimestamp() {
         return end - 1;
     }

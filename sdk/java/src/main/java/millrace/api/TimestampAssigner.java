@@ -4,8 +4,8 @@ package millrace.api;
 @FunctionalInterface
 public interface TimestampAssigner<T> {
     /**
-     * {@code recordTimestamp} is always {@code Long.MIN_VALUE}. Without an assigner, records keep
-     * the time of their source.
+     * {@code recordTimestamp} is the record's time so far, such as Kafka's, or {@code
+     * Long.MIN_VALUE}.
      */
     long extractTimestamp(T element, long recordTimestamp);
 }

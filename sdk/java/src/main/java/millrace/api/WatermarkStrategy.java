@@ -1,45 +1,45 @@
 package millrace.api;
 
 import java.time.Duration;
+import java.util.Objects;
 
 /** How records get their event time, and how far out of order they may be. */
-public final class WatermarkStrategy<T> {
-    /** Null if there are no watermarks. */
-    final Long delayMs;
-
-    final Long idleMs;
-    final TimestampAssigner<T> assigner;
-
-    private WatermarkStrategy(Long delayMs, Long idleMs, TimestampAssigner<T> assigner) {
-        this.delayMs = delayMs;
-        this.idleMs = idleMs;
-        this.assigner = assigner;
+@FunctionalInterface
+public interface WatermarkStrategy<T> extends WatermarkGeneratorSupplier<T> {
+    static <T> WatermarkStrategy<T> noWatermarks() {
+        return new Watermarks<>(null, null, null, null);
     }
 
-    public static <T> WatermarkStrategy<T> noWatermarks() {
-        return new WatermarkStrategy<>(null, null, null);
-    }
-
-    public static <T> WatermarkStrategy<T> forMonotonousTimestamps() {
+    static <T> WatermarkStrategy<T> forMonotonousTimestamps() {
         return forBoundedOutOfOrderness(Duration.ZERO);
     }
 
-    public static <T> WatermarkStrategy<T> forBoundedOutOfOrderness(Duration delay) {
-        return new WatermarkStrategy<>(Plan.notNegative(delay), null, null);
+    static <T> WatermarkStrategy<T> forBoundedOutOfOrderness(Duration delay) {
+        return new Watermarks<>(Plan.notNegative(delay), null, null, null);
+    }
+
+    /**
+     * In {@code fromSource}, each batch gets a new generator, since the next one may come from
+     * another split. One that has to remember earlier batches belongs in {@code
+     * assignTimestampsAndWatermarks}.
+     */
+    static <T> WatermarkStrategy<T> forGenerator(WatermarkGeneratorSupplier<T> generators) {
+        return new Watermarks<>(null, Objects.requireNonNull(generators), null, null);
     }
 
     /** Without this, records keep the timestamps of their source, such as Kafka's. */
-    public WatermarkStrategy<T> withTimestampAssigner(TimestampAssigner<T> assigner) {
-        if (delayMs == null) {
-            throw new IllegalStateException(
-                    "timestamps need watermarks: begin with forBoundedOutOfOrderness()");
-        }
-        return new WatermarkStrategy<>(delayMs, idleMs, assigner);
+    default WatermarkStrategy<T> withTimestampAssigner(TimestampAssigner<T> assigner) {
+        Watermarks<T> before = Watermarks.of(this);
+        return new Watermarks<>(before.delayMs(), before.generators(), before.idleMs(), assigner);
     }
 
     /** Keeps a subtask without records from holding back the watermark. */
-    public WatermarkStrategy<T> withIdleness(Duration timeout) {
-        return new WatermarkStrategy<>(
-                delayMs, Plan.positive(timeout.toMillis(), "a timeout"), assigner);
+    default WatermarkStrategy<T> withIdleness(Duration timeout) {
+        Watermarks<T> before = Watermarks.of(this);
+        return new Watermarks<>(
+                before.delayMs(),
+                before.generators(),
+                Plan.positive(timeout.toMillis(), "a timeout"),
+                before.assigner());
     }
 }

@@ -43,8 +43,22 @@ public final class WindowAssigner<W> {
                 "session", Plan.fields("gapMs", ms(gap), "processingTime", byClock));
     }
 
+    static WindowAssigner<GlobalWindow> counting(long size, long slide) {
+        return new WindowAssigner<>(
+                "count",
+                Plan.fields(
+                        "size",
+                        Plan.positive(Math.toIntExact(size), "a count"),
+                        "slide",
+                        Plan.positive(Math.toIntExact(slide), "a slide")));
+    }
+
     private static long ms(Duration length) {
         return Plan.positive(length.toMillis(), "a window's length in milliseconds");
+    }
+
+    boolean isCounting() {
+        return described.containsKey("count");
     }
 
     boolean merges() {
@@ -54,7 +68,7 @@ public final class WindowAssigner<W> {
     /** Takes the core's {@code [start, end]}, or null. */
     W window(Object bounds) {
         return Batch.cast(
-                described.containsKey("endOfInput")
+                bounds == null
                         ? new GlobalWindow()
                         : new TimeWindow(Batch.<Long>item(bounds, 0), Batch.<Long>item(bounds, 1)));
     }

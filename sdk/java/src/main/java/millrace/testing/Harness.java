@@ -26,36 +26,42 @@ final class Harness implements AutoCloseable {
     private final Process process;
     private final BufferedReader from;
     private final BufferedWriter to;
+    private final Guest guest;
 
-    private Harness() throws IOException {
+    /** Starts the process. {@code start} gets the channel for requests. */
+    Harness(Function<UnaryOperator<String>, Guest> start) {
         String command = System.getenv().getOrDefault("MILLRACE_HARNESS", "millrace test-harness");
-        process =
-                new ProcessBuilder(command.trim().split(" +"))
-                        .redirectError(ProcessBuilder.Redirect.INHERIT)
-                        .start();
-        from = process.inputReader(StandardCharsets.UTF_8);
-        to = process.outputWriter(StandardCharsets.UTF_8);
-    }
-
-    /**
-     * Starts the process with its first line, answers it until it is done, and returns its result.
-     * {@code start} gets the channel for requests.
-     */
-    static Object run(Map<String, Object> options, Function<UnaryOperator<String>, Guest> start) {
-        try (Harness harness = new Harness()) {
-            Guest guest = start.apply(harness::request);
-            Map<?, ?> message = harness.exchange(options);
-            while (!message.containsKey("done")) {
-                if (message.get("failed") instanceof String failure) {
-                    throw new IllegalStateException(failure);
-                }
-                message = harness.exchange(answer(guest, message));
-            }
-            return message.get("done");
+        try {
+            process =
+                    new ProcessBuilder(command.trim().split(" +"))
+                            .redirectError(ProcessBuilder.Redirect.INHERIT)
+                            .start();
         } catch (IOException error) {
             throw new UncheckedIOException(
                     "cannot run `millrace test-harness`: is millrace on the path?", error);
         }
+        from = process.inputReader(StandardCharsets.UTF_8);
+        to = process.outputWriter(StandardCharsets.UTF_8);
+        guest = start.apply(this::request);
+    }
+
+    /** Starts a process with its first line, and returns its result. */
+    static Object run(Map<String, Object> options, Function<UnaryOperator<String>, Guest> start) {
+        try (Harness harness = new Harness(start)) {
+            return harness.step(options);
+        }
+    }
+
+    /** Sends a line, answers the process until it is done, and returns its result. */
+    Object step(Object line) {
+        Map<?, ?> message = exchange(line);
+        while (!message.containsKey("done")) {
+            if (message.get("failed") instanceof String failure) {
+                throw new IllegalStateException(failure);
+            }
+            message = exchange(answer(guest, message));
+        }
+        return message.get("done");
     }
 
     private static Map<String, String> answer(Guest guest, Map<?, ?> message) {
@@ -94,9 +100,11 @@ final class Harness implements AutoCloseable {
 
     /** The process ends with its input. */
     @Override
-    public void close() throws IOException {
+    public void close() {
         try (from) {
             to.close();
+        } catch (IOException error) {
+            throw new UncheckedIOException(error);
         }
     }
 }

@@ -7,6 +7,7 @@ import millrace.values.ValueWriter;
 
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -83,7 +84,7 @@ public final class TestRun {
         return input(source, "kafka", records.stream().map(TestRun::kafkaRecord).toList());
     }
 
-    private static Map<String, Object> kafkaRecord(Map<String, ?> given) {
+    static Map<String, Object> kafkaRecord(Map<String, ?> given) {
         Map<String, Object> record = new LinkedHashMap<>(given);
         if (record.get("headers") instanceof Map<?, ?> headers) {
             record.put(
@@ -176,11 +177,31 @@ public final class TestRun {
         return (Map<String, List<String>>) done.get("sinks");
     }
 
+    /**
+     * Starts the application in this JVM without input, for a test that goes step by step and wants
+     * the rows of these sinks.
+     */
+    public SteppedRun stepwise(String... sinks) {
+        if (!inputs.isEmpty()) {
+            throw new IllegalStateException(
+                    "a run that goes step by step starts without input: push its records");
+        }
+        Map<String, Object> first = new LinkedHashMap<>(options);
+        first.remove("inputs");
+        first.putAll(Map.of("stepwise", true, "built", false, "sinks", List.of(sinks)));
+        return new SteppedRun(new Harness(this::start), first);
+    }
+
+    /** As on a cluster, each instance runs {@code main}, and so has functions of its own. */
     private Harness.Guest start(UnaryOperator<String> services) {
-        Application application = new Application(main, services);
-        return message ->
-                message.get("call") instanceof List<?> call
-                        ? application.call(((Long) call.get(0)).intValue(), (String) call.get(1))
-                        : application.build((String) message.get("build"));
+        Map<Object, Application> instances = new HashMap<>();
+        return message -> {
+            Application application =
+                    instances.computeIfAbsent(
+                            message.get("instance"), number -> new Application(main, services));
+            return message.get("call") instanceof List<?> call
+                    ? application.call(((Long) call.get(0)).intValue(), (String) call.get(1))
+                    : application.build((String) message.get("build"));
+        };
     }
 }

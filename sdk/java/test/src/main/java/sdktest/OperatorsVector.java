@@ -2,7 +2,6 @@ package sdktest;
 
 import millrace.api.AggregateFunction;
 import millrace.api.Collector;
-import millrace.api.CountTrigger;
 import millrace.api.DataStream;
 import millrace.api.EventTimeSessionWindows;
 import millrace.api.FileSource;
@@ -58,7 +57,10 @@ final class OperatorsVector {
         Tests.write(orders.connect(prices).process(new OrderFunctions.Shared()), "shared");
         windows(keyed);
         DataStream<String> items = orders.rebalance().map(Order::item);
-        Tests.write(items, "spread");
+        Tests.write(
+                items.partitionCustom(OwnParts.Placed::subtaskOf, String::length)
+                        .filter(new OwnParts.Placed()),
+                "spread");
         kafka(env);
         if (looksUp) {
             Tests.write(
@@ -81,7 +83,7 @@ final class OperatorsVector {
         Tests.write(keyed.countWindow(2).reduce(add).map(shown), "pairs");
         Tests.write(
                 keyed.window(TumblingEventTimeWindows.of(Duration.ofSeconds(10)))
-                        .trigger(CountTrigger.of(2))
+                        .trigger(new OwnParts.EverySecond())
                         .reduce(add)
                         .map(shown),
                 "early");
