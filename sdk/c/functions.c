@@ -5,4 +5,6 @@
 #include "functions/custom.c"
 #include "functions/events.c"
 #include "functions/outside.c"
+#include "functions/start.c"
 #include "functions/states.c"
+#include "functions/triggers.c"

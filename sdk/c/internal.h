@@ -73,7 +73,9 @@ void mr_forget_failure(void);
    the test helper each set their own. */
 extern char *(*mr_services)(mr_str request);
 
-typedef enum { MR_MAP_STATE, MR_LIST_STATE, MR_BROADCAST_STATE } mr_state_kind;
+typedef enum { MR_MAP_STATE, MR_LIST_STATE, MR_BROADCAST_STATE, MR_OPERATOR_STATE, MR_UNION_STATE } mr_state_kind;
+
+static inline bool mr_is_keyed_state(mr_state_kind kind) { return kind == MR_MAP_STATE || kind == MR_LIST_STATE; }
 
 typedef struct {
   char *name;
@@ -109,7 +111,13 @@ typedef struct {
     MR_CALL_KEYED,
     MR_CALL_CONNECTED,
     MR_CALL_MERGE,
-    MR_CALL_CUSTOM
+    MR_CALL_CUSTOM,
+    MR_CALL_GAP,
+    MR_CALL_WATERMARK,
+    MR_CALL_PARTITION,
+    MR_CALL_TRIGGER,
+    MR_CALL_OPEN,
+    MR_CALL_CHECK
   } kind;
   union {
     mr_map_function map;
@@ -120,7 +128,15 @@ typedef struct {
     mr_window_function window;
     mr_join_function join;
     mr_co_group_function co_group;
+    mr_watermark_function watermark;
+    mr_partition_function partition;
+    mr_trigger_function trigger;
+    mr_open_function open;
+    mr_check_function check;
   } is;
+  /* Set for mr_min_by and its like, in place of a fold. */
+  mr_compare_function compare;
+  bool wants_greatest;
   mr_timer_function on_timer;
   mr_merge_function merge;
   /* Gets the records of a second stream, which is broadcast if `has_broadcast`. */
@@ -133,6 +149,10 @@ typedef struct {
 
 int mr_register(mr_function function);
 const mr_function *mr_registered(int number);
+/* Folds a record into the state of mr_min_by and its like, which is a list of the best record. */
+mr_value mr_contest(const mr_function *function, mr_value best, mr_value record);
+/* The function of mr_min_by and mr_max_by. */
+void mr_emit_best(mr_context *context, mr_value record);
 /* Returns the position of a function's state, or -1. */
 int mr_find_state(const mr_function *function, const char *name);
 
@@ -144,6 +164,15 @@ bool mr_call(int function, mr_value given, mr_buffer *out);
 /* For tests. Like mr_run_json, but the core's calls go to `call`. */
 typedef bool (*mr_caller)(int function, mr_value given, mr_buffer *out);
 char *mr_serve_core(const char *run, mr_caller call);
+/* The parts of mr_serve_core. mr_ask_core sends a line, and returns the result that follows, to be freed, or NULL. */
+bool mr_start_core(void);
+char *mr_ask_core(const char *line, mr_caller call);
+void mr_stop_core(void);
+/* Writes the members of a run that do not depend on its input. */
+struct mr_test;
+void mr_put_settings(mr_buffer *out, const struct mr_test *test);
+/* Writes the records of a source, which has a line for each. */
+void mr_put_input(mr_buffer *out, mr_records records, const char *lines);
 /* Sets the text of mr_test_failure, and returns false. */
 bool mr_refuse_test(const char *why);
 

@@ -127,8 +127,8 @@ int64_t mr_watermark(const mr_context *context);
 /* Returns the wall clock, in milliseconds since 1970. */
 int64_t mr_now(const mr_context *context);
 
-/* Named states, which mr_map_state, mr_list_state and mr_broadcast_state declare. These functions use the current key's
-   map or list, or the subtask's broadcast state, which is a map. */
+/* Named states, which mr_map_state and its like declare. These functions use the current key's map or list, the subtask's
+   broadcast state, which is a map, or its operator state, which is a list. */
 
 /* Returns the value of a map's entry, or null if there is none. */
 mr_value mr_entry(mr_context *context, const char *map, mr_value key);
@@ -156,7 +156,13 @@ typedef mr_value (*mr_fold_function)(mr_value state, mr_value record);
 typedef mr_value (*mr_merge_function)(mr_value one, mr_value other);
 typedef void (*mr_process_function)(mr_context *context, mr_value record);
 typedef void (*mr_timer_function)(mr_context *context, mr_clock clock);
-/* `window` is NULL for mr_end_of_input and mr_count_windows. */
+/* Returns less than 0 if `one` is less, 0 if both are equal, and more than 0 otherwise. */
+typedef int (*mr_compare_function)(mr_value one, mr_value other);
+/* Returns a subtask, from 0 to subtasks - 1. */
+typedef int (*mr_partition_function)(mr_value record, int subtasks);
+/* Sets the watermark and returns true, or returns false if the record says nothing about it. */
+typedef bool (*mr_watermark_function)(mr_value record, int64_t timestamp, int64_t *watermark);
+/* `window` is NULL for mr_end_of_input and windows of a count. */
 typedef void (*mr_window_function)(mr_context *context, mr_value key, mr_value records, const mr_window *window);
 typedef mr_value (*mr_join_function)(mr_value first, mr_value second);
 typedef void (*mr_co_group_function)(mr_context *context, mr_value key, mr_value first, mr_value second, const mr_window *window);
@@ -256,6 +262,39 @@ mr_stream mr_name(mr_stream operator_, const char *name);
 /* Sets the number of the operator's subtasks. */
 mr_stream mr_parallelism(mr_stream operator_, int parallelism);
 
+/* Describes the instance in which an operator runs. */
+typedef struct {
+  /* Counts from 0. */
+  int index;
+  int parallelism, max_parallelism;
+} mr_subtask;
+
+typedef void (*mr_open_function)(const mr_subtask *subtask);
+/* Sets a function that runs in each new instance of the operator, before its other functions. It may fill static
+   variables that those only read. */
+mr_stream mr_open(mr_stream operator_, mr_open_function function);
+
+/* What a stored value is to its operator. */
+typedef enum {
+  /* A key that has state or timers. */
+  MR_STORED_KEY,
+  /* The state of a key, of a fold or of a window. */
+  MR_STORED_STATE,
+  /* A key of a named map, and a value or element of any named state. */
+  MR_STORED_ENTRY_KEY,
+  MR_STORED_ENTRY_VALUE,
+  /* A record that waits in a window or join, and one of a join's second stream. */
+  MR_STORED_RECORD,
+  MR_STORED_SECOND_RECORD,
+  MR_STORED_TRIGGER_STATE
+} mr_stored;
+
+/* `name` is that of a named state, or NULL. */
+typedef void (*mr_check_function)(mr_stored what, const char *name, mr_value value);
+/* Sets a function that gets all that an operator has stored, before an upgrade or a restore. If it fails, by mr_fail or by
+   reading a value as the wrong type, the new code is refused. */
+mr_stream mr_check_state(mr_stream operator_, mr_check_function function);
+
 /* Gives an operator with keys a map for each key. Reading or writing an entry costs the same however large the map is.
    An entry expires `ttl_ms` after it was last written. 0: it never expires. */
 mr_stream mr_map_state(mr_stream operator_, const char *name, int64_t ttl_ms);
@@ -263,6 +302,10 @@ mr_stream mr_map_state(mr_stream operator_, const char *name, int64_t ttl_ms);
 mr_stream mr_list_state(mr_stream operator_, const char *name, int64_t ttl_ms);
 /* Gives each subtask of an operator the same map. All its functions may read it, and only `on_broadcast` may change it. */
 mr_stream mr_broadcast_state(mr_stream operator_, const char *name);
+/* Gives each subtask of an operator a list. A restore spreads the elements of all subtasks over the new ones. */
+mr_stream mr_operator_state(mr_stream operator_, const char *name);
+/* Like mr_operator_state, but a restore gives every subtask the elements of all. */
+mr_stream mr_union_state(mr_stream operator_, const char *name);
 
 /* Maps each record to one record. */
 mr_stream mr_map(mr_stream records, mr_map_function function);
@@ -270,6 +313,8 @@ mr_stream mr_map(mr_stream records, mr_map_function function);
 mr_stream mr_filter(mr_stream records, mr_filter_function function);
 /* Maps each record to any number of records, with timestamps, side outputs and accumulators. */
 mr_stream mr_process(mr_stream records, mr_process_function function);
+/* Like mr_process, for an operator that gets mr_operator_state or mr_union_state. */
+mr_stream mr_process_with_states(mr_stream records, mr_process_function function);
 /* Returns a side output: the records emitted with this tag, and the late records sent to this tag. */
 mr_stream mr_side_output(mr_stream records, const char *tag);
 /* Merges the records of both streams. */
@@ -285,6 +330,8 @@ mr_stream mr_rebalance(mr_stream records);
 mr_stream mr_rescale(mr_stream records);
 /* Sends each record to all subtasks of the next operator. */
 mr_stream mr_broadcast(mr_stream records);
+/* Sends each record to the subtask of the next operator that the function returns. */
+mr_stream mr_partition_custom(mr_stream records, mr_partition_function function);
 /* Looks up each record in an HTTP service, many at a time, and emits objects with `input`, `status` and `body`. In the
    URL, {} stands for a record of MR_TEXT, and {name} for a member of a record of MR_JSON. `options` are those of the
    connector `http-lookup`, or null. */
@@ -296,6 +343,8 @@ mr_stream mr_lookup_postgres(mr_stream records, const char *url, const char *tab
 /* Assigns timestamps to the records, in milliseconds since 1970, and generates watermarks. Timestamps may be up to
    `out_of_order_ms` behind the latest one. If `function` is NULL, records keep the timestamps that Kafka gave them. */
 mr_stream mr_timestamps(mr_stream records, mr_time_function function, int64_t out_of_order_ms);
+/* Like mr_timestamps, but the records say how far event time has come. A watermark never goes back. */
+mr_stream mr_timestamps_and_watermarks(mr_stream records, mr_time_function function, mr_watermark_function watermark);
 /* Sends the records through an operator of another component of the bundle, perhaps in another language. They are
    sent as JSON. */
 mr_stream mr_via(mr_stream records, const char *component, const char *operator_);
@@ -305,6 +354,13 @@ mr_stream mr_via_as(mr_stream records, const char *component, const char *operat
 /* Gives each record a key: records with the same key go to the same subtask. If `function` is NULL, each record is
    its own key. */
 mr_keyed_stream mr_key_by(mr_stream records, mr_map_function function);
+/* Gives all records the key null, for windows over all keys. The next operator has one subtask. */
+mr_keyed_stream mr_all_keys(mr_stream records);
+/* Returns the records for a sink or another operator without keys. One of its subtasks gets all records of a key, in order. */
+mr_stream mr_by_key(mr_keyed_stream records);
+/* Emit, after every record, the least or the greatest record of its key so far. Of equal ones they keep the first. */
+mr_stream mr_min_by(mr_keyed_stream records, mr_compare_function compare);
+mr_stream mr_max_by(mr_keyed_stream records, mr_compare_function compare);
 /* Folds the records of each key into a state, and emits [key, state] after every record. The state starts as null. */
 mr_stream mr_fold(mr_keyed_stream records, mr_fold_function function);
 /* Runs a function with state and timers for each key. A state expires `ttl_ms` after it was last written. 0: it
@@ -318,7 +374,23 @@ mr_stream mr_connect_keyed_broadcast(mr_keyed_stream records, mr_stream broadcas
                                      mr_process_function on_broadcast, mr_timer_function on_timer, int64_t ttl_ms);
 
 /* MR_EVERY_RECORDS does not fire at the window's end, like Flink's CountTrigger. */
-typedef enum { MR_AT_END, MR_EVERY_RECORDS, MR_EVERY_EVENT_MS, MR_EVERY_PROCESSING_MS } mr_fires;
+typedef enum { MR_AT_END, MR_EVERY_RECORDS, MR_EVERY_EVENT_MS, MR_EVERY_PROCESSING_MS, MR_BY_FUNCTION } mr_fires;
+
+/* What has happened to a window. mr_timestamp has the time of a record or timer. */
+typedef struct {
+  /* MR_ON_MERGE: sessions have become this window, and their states and timers are gone. MR_ON_CLEAR: it is removed. */
+  enum { MR_ON_RECORD, MR_ON_EVENT_TIME, MR_ON_PROCESSING_TIME, MR_ON_MERGE, MR_ON_CLEAR } on;
+  /* NULL for mr_end_of_input. */
+  const mr_window *window;
+  /* The record of MR_ON_RECORD, and a list of the states that the sessions of MR_ON_MERGE had. */
+  mr_value record, merged;
+} mr_trigger_event;
+
+typedef enum { MR_CONTINUE, MR_FIRE, MR_PURGE, MR_FIRE_AND_PURGE } mr_trigger_result;
+
+/* Flink's Trigger. mr_state, mr_set_state and the timers are those of the window, which does not emit at its end unless a
+   timer at `end - 1` says so. The result of MR_ON_MERGE and MR_ON_CLEAR is ignored. */
+typedef mr_trigger_result (*mr_trigger_function)(mr_context *context, const mr_trigger_event *event);
 
 /* Describes when a window emits its result. */
 typedef struct {
@@ -327,11 +399,17 @@ typedef struct {
   int64_t every;
   /* Whether the window then drops its contents. */
   bool purges;
+  /* For MR_BY_FUNCTION. */
+  mr_trigger_function function;
 } mr_trigger;
+
+/* Returns a trigger whose code is the application's own. */
+mr_trigger mr_custom_trigger(mr_trigger_function function);
 
 /* Describes how the records of a key are grouped in windows. */
 typedef struct {
-  enum { MR_END_OF_INPUT, MR_TUMBLING, MR_SLIDING, MR_SESSION } kind;
+  enum { MR_END_OF_INPUT, MR_TUMBLING, MR_SLIDING, MR_SESSION, MR_SLIDING_COUNT } kind;
+  /* Sliding count windows have their numbers of records here. */
   int64_t size_ms, slide_ms, offset_ms;
   /* Whether records are grouped by the wall clock instead of their timestamps. */
   bool processing_time;
@@ -341,6 +419,8 @@ typedef struct {
   const char *late;
   /* Joins take none. */
   mr_trigger trigger;
+  /* Returns the gap of a session after a record, in place of `size_ms`. Joins take none. */
+  mr_time_function gap;
 } mr_windows;
 
 /* Groups all records of a key until the end of the input. */
@@ -353,6 +433,10 @@ mr_windows mr_sliding(int64_t size_ms, int64_t slide_ms);
 mr_windows mr_session(int64_t gap_ms);
 /* Groups the records of a key in windows of a fixed count. An incomplete window emits nothing. */
 mr_windows mr_count_windows(int64_t records);
+/* Emits the last `size` records of a key after every `slide` records. The first windows have fewer. */
+mr_windows mr_sliding_count_windows(int64_t size, int64_t slide);
+/* Like mr_session, with a gap in milliseconds that depends on the record. */
+mr_windows mr_session_by(mr_time_function gap);
 
 /* Folds the records of each key and window into a state. Emits [key, state, [start, end]] when the window ends. The
    state starts as null. */
@@ -360,8 +444,13 @@ mr_stream mr_fold_window(mr_keyed_stream records, mr_windows windows, mr_fold_fu
 /* Like mr_fold_window. `merge` joins two states, neither of them null, so that sliding and session windows need not keep
    their records. */
 mr_stream mr_aggregate_window(mr_keyed_stream records, mr_windows windows, mr_fold_function function, mr_merge_function merge);
-/* Passes all records of each key and window to a function, in the order of their arrival. */
+/* Passes all records of each key and window to a function, in the order of their arrival. A sliding window has them
+   slide by slide, and a merged session part by part. */
 mr_stream mr_process_window(mr_keyed_stream records, mr_windows windows, mr_window_function function);
+/* Emit the least or the greatest record of each key and window. Of equal ones they keep the first, in the order of
+   mr_process_window. */
+mr_stream mr_min_by_window(mr_keyed_stream records, mr_windows windows, mr_compare_function compare);
+mr_stream mr_max_by_window(mr_keyed_stream records, mr_windows windows, mr_compare_function compare);
 
 /* Pairs the records of both streams that have the same key, in the same window. Maps each pair to one record. */
 mr_stream mr_join(mr_keyed_stream first, mr_keyed_stream second, mr_windows windows, mr_join_function function);

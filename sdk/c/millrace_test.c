@@ -14,6 +14,7 @@
 
 /* The pipes to and from the core of the current run. */
 static FILE *to_core, *from_core;
+static pid_t running;
 static mr_buffer last_failure;
 
 /* Splits a text and writes the parts as a list. */
@@ -28,28 +29,27 @@ static void put_parts(mr_buffer *out, const char *text, const char *between) {
   mr_puts(out, "]");
 }
 
-static void put_run(mr_buffer *out, const mr_test *test) {
-  mr_puts(out, "{\"args\":");
-  put_parts(out, test->args, " ");
-  mr_puts(out, ",\"inputs\":{");
-  mr_put_string(out, mr_str_of(test->source));
-  mr_putf(out, ":{\"%s\":[", mr_records_name(test->records));
-  const char *line = test->lines;
-  for (const char *comma = ""; *line; comma = ",") {
-    mr_str record = {line, strcspn(line, "\n")};
+void mr_put_input(mr_buffer *out, mr_records records, const char *lines) {
+  mr_putf(out, "{\"%s\":[", mr_records_name(records));
+  for (const char *comma = ""; *lines; comma = ",") {
+    mr_str record = {lines, strcspn(lines, "\n")};
     mr_puts(out, comma);
-    if (test->records == MR_CSV) put_parts(out, mr_c_string(record), ",");
-    else if (test->records == MR_JSON) mr_put(out, record.data, record.length);
+    if (records == MR_CSV) put_parts(out, mr_c_string(record), ",");
+    else if (records == MR_JSON) mr_put(out, record.data, record.length);
     else mr_put_string(out, record);
-    line += record.length + (line[record.length] != 0);
+    lines += record.length + (lines[record.length] != 0);
   }
-  mr_puts(out, "]");
-  mr_puts(out, "}},\"sinks\":[");
-  mr_put_string(out, mr_str_of(test->sink));
+  mr_puts(out, "]}");
+}
+
+void mr_put_settings(mr_buffer *out, const mr_test *test) {
+  mr_puts(out, "\"args\":");
+  put_parts(out, test->args, " ");
+  mr_puts(out, ",\"sinks\":[");
+  if (test->sink) mr_put_string(out, mr_str_of(test->sink));
   mr_putf(out, "],\"parallelism\":%d", test->parallelism ? test->parallelism : 1);
   if (test->discard_instances) mr_putf(out, ",\"discardInstances\":%u", test->discard_instances);
   if (test->batch) mr_putf(out, ",\"batch\":%d", test->batch);
-  if (test->built) mr_puts(out, ",\"built\":true");
   if (test->lookups) {
     mr_puts(out, ",\"lookups\":");
     mr_puts(out, test->lookups);
@@ -58,7 +58,16 @@ static void put_run(mr_buffer *out, const mr_test *test) {
     mr_puts(out, ",\"tables\":");
     mr_puts(out, test->tables);
   }
-  mr_puts(out, "}");
+}
+
+static void put_run(mr_buffer *out, const mr_test *test) {
+  mr_puts(out, test->built ? "{\"built\":true," : "{");
+  mr_put_settings(out, test);
+  mr_puts(out, ",\"inputs\":{");
+  mr_put_string(out, mr_str_of(test->source));
+  mr_puts(out, ":");
+  mr_put_input(out, test->records, test->lines);
+  mr_puts(out, "}}");
 }
 
 static pid_t start(void) {
@@ -136,40 +145,51 @@ static char *sorted(mr_value rows) {
   return out.data;
 }
 
-char *mr_serve_core(const char *run, mr_caller call) {
+bool mr_start_core(void) {
+  mr_stop_core();
   last_failure.length = 0;
   mr_forget_failure();
   mr_services = request;
-  pid_t core = start();
-  if (core < 0) return perror("millrace cannot be started"), NULL;
+  running = start();
+  if (running < 0) perror("millrace cannot be started");
+  return running > 0;
+}
+
+char *mr_ask_core(const char *told, mr_caller call) {
+  if (running <= 0) return mr_refuse_test("no application is running: a step has failed, or mr_start_test was not called"), NULL;
   /* The core reads one line. In JSON, a line end can only be white space. */
-  for (; *run; run++) fputc(*run == '\n' ? ' ' : *run, to_core);
+  for (; *told; told++) fputc(*told == '\n' ? ' ' : *told, to_core);
   fputc('\n', to_core);
   fflush(to_core);
-  char *line = NULL, *rows = NULL;
+  char *line = NULL, *result = NULL;
   size_t size = 0;
   bool has_ended = false;
   while (!has_ended && getline(&line, &size, from_core) > 0) {
     mr_release();
     mr_value question = mr_value_at(line), done = mr_member(question, "done"), failed = mr_member(question, "failed");
     has_ended = !mr_is_null(done) || !mr_is_null(failed);
-    if (!mr_is_null(done)) {
-      mr_buffer sinks = {0};
-      mr_put_value(&sinks, mr_member(done, "sinks"));
-      rows = sinks.data;
-    } else if (!mr_is_null(failed)) {
-      mr_str why = mr_as_str(failed);
-      mr_put(&last_failure, why.data, why.length);
-    } else {
-      answer(question, call);
-    }
+    if (!mr_is_null(done)) result = mr_copy_of(done);
+    else if (!mr_is_null(failed)) mr_refuse_test(mr_c_string(mr_as_str(failed)));
+    else answer(question, call);
   }
-  if (!has_ended) mr_puts(&last_failure, "millrace exited without a result: is it on the path?");
-  if (last_failure.length) fprintf(stderr, "%s\n", last_failure.data);
+  if (!has_ended) mr_refuse_test("millrace exited without a result: is it on the path?");
   free(line);
+  return result;
+}
+
+void mr_stop_core(void) {
+  if (running <= 0) return;
   fclose(to_core);
   fclose(from_core);
-  waitpid(core, NULL, 0);
+  waitpid(running, NULL, 0);
+  running = 0;
+}
+
+char *mr_serve_core(const char *run, mr_caller call) {
+  char *result = mr_start_core() ? mr_ask_core(run, call) : NULL;
+  mr_stop_core();
+  char *rows = result ? mr_copy_of(mr_member(mr_value_at(result), "sinks")) : NULL;
+  free(result);
   return rows;
 }
 

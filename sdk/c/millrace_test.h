@@ -9,7 +9,7 @@
 extern "C" {
 #endif
 
-typedef struct {
+typedef struct mr_test {
   /* The application's arguments, separated by spaces. */
   const char *args;
   /* The name of a source, and its records: a line for each. Fields of CSV are separated by commas, without quotes. */
@@ -47,6 +47,33 @@ char *mr_run_json(const char *run);
 /* Gives the application the record in a file of `millrace capture`, with the state that its operator had. Returns NULL as
    long as the code fails on it. Otherwise returns an object with the lists `output`, `state` and `timers`, to be freed. */
 char *mr_replay(const char *capture);
+
+/* What an application has done in a step, and what it holds afterwards. The values are valid until the next step. */
+typedef struct {
+  /* The application has then ended, and mr_test_failure says why. */
+  bool has_failed;
+  /* A list of the sink's new rows. */
+  mr_value rows;
+  /* A list of objects with `uid`, `name`, `key`, `entry` and `value`. */
+  mr_value state;
+  /* A list of objects with `uid`, `key`, `clock` and `time`. */
+  mr_value timers;
+} mr_step;
+
+/* Starts the application, which then gets its records and times one step at a time. Its functions always run in the
+   test's process. It uses neither `source` nor `lines`, and ends with mr_stop_test or the next run. */
+mr_step mr_start_test(const mr_test *test);
+/* Gives records to a source: a line for each, in the test's format. */
+mr_step mr_push(const char *source, const char *lines);
+/* Like mr_push, with a timestamp in milliseconds since 1970. */
+mr_step mr_push_at(const char *source, const char *lines, int64_t timestamp);
+/* Advances event time. */
+mr_step mr_push_watermark(int64_t at);
+/* Sets processing time, which starts at 0. */
+mr_step mr_set_clock(int64_t at);
+/* Ends all input. */
+mr_step mr_end_input(void);
+void mr_stop_test(void);
 
 /* Describes a test of a custom sink. */
 typedef struct {

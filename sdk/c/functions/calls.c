@@ -1,8 +1,20 @@
 /* Calls functions for records and windows. A failure gets the record that caused it. */
 #include "context.h"
 
+mr_value mr_contest(const mr_function *function, mr_value best, mr_value record) {
+  /* The first record is compared too, so that a failure is its own. */
+  int order = function->compare(record, mr_is_null(best) ? record : mr_item(best, 0));
+  bool wins = mr_is_null(best) || (function->wants_greatest ? order > 0 : order < 0);
+  return wins ? mr_list(1, record) : best;
+}
+
+void mr_emit_best(mr_context *context, mr_value record) {
+  mr_set_state(context, mr_contest(context->function, mr_state(context), record));
+  mr_emit(context, mr_item(mr_state(context), 0));
+}
+
 static mr_value fold_one(const mr_function *function, mr_value state, mr_value record, const mr_mark *mark) {
-  state = function->is.fold(state, record);
+  state = function->compare ? mr_contest(function, state, record) : function->is.fold(state, record);
   if (mr_failure) mr_blame("record", record);
   mr_release_since(mark, &state);
   return state;
@@ -29,6 +41,23 @@ static mr_value merged(const mr_function *function, mr_value both) {
   return state;
 }
 
+static mr_value gap(const mr_function *function, mr_value record) {
+  int64_t gap_ms = function->is.time(record);
+  if (gap_ms < 1) mr_fail("the gap of a session has to be at least 1 ms, but is %lld", (long long)gap_ms);
+  return mr_integer(gap_ms);
+}
+
+/* Calls a function that gets a record with its timestamp, or with the number of subtasks. */
+static mr_value with_number(const mr_function *function, mr_value record, int64_t number) {
+  if (function->kind == MR_CALL_WATERMARK) {
+    int64_t watermark = INT64_MIN;
+    return function->is.watermark(record, number, &watermark) ? mr_integer(watermark) : mr_null();
+  }
+  int subtask = function->is.partition(record, (int)number);
+  if (subtask < 0 || subtask >= number) mr_fail("the partitioner returned %d, but the subtasks are 0 to %d", subtask, (int)number - 1);
+  return mr_integer(subtask);
+}
+
 /* Writes the output for one item of the input. */
 static void answer(const mr_function *function, mr_value item, mr_buffer *out) {
   switch (function->kind) {
@@ -36,6 +65,14 @@ static void answer(const mr_function *function, mr_value item, mr_buffer *out) {
     case MR_CALL_FILTER: mr_put_value(out, mr_bool(function->is.filter(item))); break;
     case MR_CALL_TIME: mr_putf(out, "%lld", (long long)function->is.time(item)); break;
     case MR_CALL_PAIR: mr_put_value(out, function->is.join(mr_item(item, 0), mr_item(item, 1))); break;
+    case MR_CALL_GAP: mr_put_value(out, gap(function, item)); break;
+    case MR_CALL_WATERMARK:
+    case MR_CALL_PARTITION: {
+      int64_t number = mr_as_integer(mr_item(item, 1));
+      item = mr_item(item, 0);
+      mr_put_value(out, with_number(function, item, number));
+      break;
+    }
     default: {
       /* The output is the state after each record. */
       mr_value state = mr_item(item, 0), records = mr_item(item, 1), record;
@@ -92,7 +129,9 @@ static void process(const mr_function *function, mr_value item, mr_context *cont
   mr_next(&item, &state);
   mr_next(&item, &records);
   if (function->kind == MR_CALL_FOLDED_WINDOW) {
-    mr_emit(context, mr_list(3, key, fold(function, state, records), bounds));
+    state = fold(function, state, records);
+    if (!function->compare) mr_emit(context, mr_list(3, key, state, bounds));
+    else if (!mr_is_null(state)) mr_emit(context, mr_item(state, 0));
     return;
   }
   mr_window times = {mr_as_integer(mr_item(bounds, 0)), mr_as_integer(mr_item(bounds, 1))};
@@ -143,6 +182,9 @@ bool mr_call(int number, mr_value given, mr_buffer *out) {
     case MR_CALL_CUSTOM: mr_call_custom(function->custom, given, out); break;
     case MR_CALL_FOLD_KEPT: mr_put_value(out, fold_kept(function, given)); break;
     case MR_CALL_MERGE: mr_put_value(out, merged(function, given)); break;
+    case MR_CALL_TRIGGER: mr_call_trigger(function, given, out); break;
+    case MR_CALL_OPEN: mr_call_open(function, given, out); break;
+    case MR_CALL_CHECK: mr_call_check(function, given, out); break;
     default: call_each(function, given, out);
   }
   return !mr_failure;

@@ -1,10 +1,19 @@
 /* What a function does with its context: emits records, counts, and sets its key's state and timers. */
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "context.h"
 
+/* A trigger's context has the state and the timers of a window, and nothing else. */
+static bool is_of_trigger(const mr_context *context, const char *user) {
+  if (context->function->kind != MR_CALL_TRIGGER) return false;
+  mr_fail("a trigger cannot %s: leave that to the window's function", user);
+  return true;
+}
+
 static void emit(mr_context *context, mr_value record, const int64_t *timestamp, const char *tag) {
+  if (is_of_trigger(context, "emit")) return;
   mr_puts(context->out, context->has_emitted ? ",[" : "[");
   context->has_emitted = true;
   mr_put_value(context->out, record);
@@ -27,12 +36,15 @@ bool mr_timestamp(const mr_context *context, int64_t *timestamp) {
 }
 
 void mr_accumulate(mr_context *context, mr_accumulator kind, const char *name, double number) {
+  if (is_of_trigger(context, "accumulate")) return;
   int at = 0;
   while (at < context->accumulator_count && strcmp(context->accumulators[at].name, name)) at++;
   accumulated *known = &context->accumulators[at];
   if (at == ACCUMULATORS_MAX) {
     mr_fail("accumulator '%s' exceeds the limit: an operator may have %d", name, ACCUMULATORS_MAX);
-  } else if (at == context->accumulator_count) {
+    return;
+  }
+  if (at == context->accumulator_count) {
     mr_check_utf8(mr_str_of(name));
     *known = (accumulated){mr_copy_of((mr_value){name, strlen(name)}), kind, number, 1};
     context->accumulator_count++;
@@ -44,6 +56,7 @@ void mr_accumulate(mr_context *context, mr_accumulator kind, const char *name, d
     else known->number += number;
     known->count++;
   }
+  if (!isfinite(number) || !isfinite(known->number)) mr_fail("accumulator '%s' needs finite numbers, but got %g", name, number);
 }
 
 static bool has_key(const mr_context *context, const char *user) {
@@ -51,7 +64,10 @@ static bool has_key(const mr_context *context, const char *user) {
   return context->key != NULL;
 }
 
-mr_value mr_key(const mr_context *context) { return has_key(context, "mr_key") ? context->key->key : mr_null(); }
+mr_value mr_key(const mr_context *context) {
+  return !is_of_trigger(context, "read the key") && has_key(context, "mr_key") ? context->key->key : mr_null();
+}
+
 mr_value mr_state(const mr_context *context) { return has_key(context, "mr_state") ? context->key->state : mr_null(); }
 
 void mr_set_state(mr_context *context, mr_value state) {
@@ -64,7 +80,9 @@ static void timer(mr_context *context, int64_t at, mr_clock clock, const char *i
   if (!has_key(context, "a timer")) return;
   const char *name = clock == MR_EVENT_TIME ? "event" : "processing";
   if (context->timers.length) mr_puts(&context->timers, ",");
-  mr_putf(&context->timers, "[%d,\"%s\",%lld,%s]", context->place, name, (long long)at, is_set);
+  mr_puts(&context->timers, "[");
+  if (context->function->kind != MR_CALL_TRIGGER) mr_putf(&context->timers, "%d,", context->place);
+  mr_putf(&context->timers, "\"%s\",%lld,%s]", name, (long long)at, is_set);
 }
 
 void mr_set_timer(mr_context *context, int64_t at, mr_clock clock) { timer(context, at, clock, "true"); }

@@ -56,5 +56,10 @@ void mr_put_accumulated(mr_context *context);
 void mr_free_answers(mr_context *context);
 /* Calls a function that has keys, or two inputs. */
 void mr_call_events(const mr_function *function, mr_value given, mr_buffer *out);
+void mr_call_trigger(const mr_function *function, mr_value given, mr_buffer *out);
+void mr_call_open(const mr_function *function, mr_value given, mr_buffer *out);
+void mr_call_check(const mr_function *function, mr_value given, mr_buffer *out);
+/* Reads a watermark as the core writes it. */
+int64_t mr_watermark_of(mr_value text);
 
 #endif

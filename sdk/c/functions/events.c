@@ -3,7 +3,7 @@
 
 #include "context.h"
 
-static int64_t watermark_of(mr_value text) {
+int64_t mr_watermark_of(mr_value text) {
   if (mr_is_null(text)) return INT64_MIN;
   return *text.json == '"' ? INT64_MAX : mr_as_integer(text);
 }
@@ -62,7 +62,7 @@ static void put_changes(const mr_context *context, const keyed *keys, int count)
 void mr_call_events(const mr_function *function, mr_value given, mr_buffer *out) {
   mr_value rows = mr_member(given, "keys"), events = mr_member(given, "events"), item;
   mr_context context = {.function = function, .out = out, .now = mr_as_integer(mr_member(given, "now"))};
-  context.watermark = watermark_of(mr_member(given, "watermark"));
+  context.watermark = mr_watermark_of(mr_member(given, "watermark"));
   if (function->state_count) context.handles = mr_member(given, "states");
   int count = (int)mr_length(rows);
   keyed *keys = mr_allocate((size_t)count * sizeof *keys);

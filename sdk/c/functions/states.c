@@ -1,4 +1,4 @@
-/* Map, list and broadcast states. Each access is a request (sdk/services/src/states.rs). */
+/* Named states. Each access is a request (sdk/services/src/states.rs). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,7 +7,11 @@
 char *(*mr_services)(mr_str request);
 
 /* Sets of kinds of states. */
-enum { MAPS = 1 << MR_MAP_STATE | 1 << MR_BROADCAST_STATE, LISTS = 1 << MR_LIST_STATE, ALL_STATES = MAPS | LISTS };
+enum {
+  MAPS = 1 << MR_MAP_STATE | 1 << MR_BROADCAST_STATE,
+  LISTS = 1 << MR_LIST_STATE | 1 << MR_OPERATOR_STATE | 1 << MR_UNION_STATE,
+  ALL_STATES = MAPS | LISTS
+};
 
 typedef enum { READS, WRITES } state_access;
 
@@ -22,13 +26,13 @@ int mr_find_state(const mr_function *function, const char *name) {
 static int usable(const mr_context *context, const char *name, int kinds, state_access access) {
   int at = mr_find_state(context->function, name);
   if (at < 0) {
-    mr_fail("the operator has no state '%s': declare it with mr_map_state, mr_list_state or mr_broadcast_state", name);
+    mr_fail("the operator has no state '%s': declare it with mr_map_state, mr_list_state, mr_operator_state or mr_broadcast_state", name);
     return at;
   }
   mr_state_kind kind = context->function->states[at].kind;
   if (!(kinds & 1 << kind)) {
-    mr_fail("state '%s' is a %s", name, kind == MR_LIST_STATE ? "list, but is used as a map" : "map, but is used as a list");
-  } else if (kind != MR_BROADCAST_STATE && !context->key) {
+    mr_fail("state '%s' is a %s", name, kinds == MAPS ? "list, but is used as a map" : "map, but is used as a list");
+  } else if (mr_is_keyed_state(kind) && !context->key) {
     mr_fail("state '%s' belongs to a key, and a broadcast record has none", name);
   } else if (kind == MR_BROADCAST_STATE && access == WRITES && !context->is_broadcast) {
     mr_fail("only a broadcast record may change state '%s': otherwise the subtasks would differ", name);
@@ -42,7 +46,7 @@ static mr_value ask(mr_context *context, const char *name, int kinds, state_acce
   static const mr_value nothing = {"[]", 2};
   int at = usable(context, name, kinds, access);
   if (mr_failure) return nothing;
-  bool is_keyed = context->function->states[at].kind != MR_BROADCAST_STATE;
+  bool is_keyed = mr_is_keyed_state(context->function->states[at].kind);
   mr_value key = is_keyed ? context->key->handle : mr_null();
   const mr_value *operands[] = {&key, first, second, NULL};
   mr_buffer request = {0};

@@ -18,13 +18,18 @@ mr_stream mr_process(mr_stream records, mr_process_function function) {
   return next("process", records, (mr_function){.kind = MR_CALL_PROCESS, .is = {.process = function}});
 }
 
+mr_stream mr_process_with_states(mr_stream records, mr_process_function function) {
+  return next("coProcess", records, (mr_function){.kind = MR_CALL_CONNECTED, .is = {.process = function}});
+}
+
 mr_stream mr_side_output(mr_stream records, const char *tag) {
   mr_put_member(mr_begin_after("side", records), "tag", tag);
   return mr_last_step();
 }
 
 mr_stream mr_union(mr_stream one, mr_stream other) {
-  mr_putf(mr_begin_step("union"), "\"of\":[%d,%d]", one.step, other.step);
+  int first = mr_input(one), second = mr_input(other);
+  mr_putf(mr_begin_step("union"), "\"of\":[%d,%d]", first, second);
   return mr_last_step();
 }
 
@@ -37,14 +42,34 @@ mr_stream mr_rebalance(mr_stream records) { return partition(records, "rebalance
 mr_stream mr_rescale(mr_stream records) { return partition(records, "rescale"); }
 mr_stream mr_broadcast(mr_stream records) { return partition(records, "broadcast"); }
 
+mr_stream mr_partition_custom(mr_stream records, mr_partition_function function) {
+  if (!function) mr_fail("mr_partition_custom needs a function");
+  mr_buffer members = {0};
+  int number = mr_register((mr_function){.kind = MR_CALL_PARTITION, .is = {.partition = function}});
+  mr_putf(&members, "\"of\":%d,\"function\":%d", mr_input(records), number);
+  return mr_route("partitionCustom", members);
+}
+
+static mr_stream end_timestamps(mr_time_function function) {
+  return function ? mr_end_with((mr_function){.kind = MR_CALL_TIME, .is = {.time = function}}) : mr_last_step();
+}
+
+mr_stream mr_timestamps_and_watermarks(mr_stream records, mr_time_function function, mr_watermark_function watermark) {
+  if (!watermark) mr_fail("mr_timestamps_and_watermarks needs a function for the watermarks");
+  int number = mr_register((mr_function){.kind = MR_CALL_WATERMARK, .is = {.watermark = watermark}});
+  mr_putf(mr_begin_after("timestamps", records), ",\"delayMs\":0,\"watermark\":%d", number);
+  return end_timestamps(function);
+}
+
 mr_stream mr_timestamps(mr_stream records, mr_time_function function, int64_t out_of_order_ms) {
   mr_putf(mr_begin_after("timestamps", records), ",\"delayMs\":%lld", (long long)out_of_order_ms);
-  return function ? mr_end_with((mr_function){.kind = MR_CALL_TIME, .is = {.time = function}}) : mr_last_step();
+  return end_timestamps(function);
 }
 
 static mr_stream connected(mr_stream first, mr_stream second, mr_process_function on_first, mr_process_function on_second,
                            bool is_broadcast) {
-  mr_putf(mr_begin_after("coProcess", first), ",\"with\":%d,\"isBroadcast\":%s", second.step, is_broadcast ? "true" : "false");
+  int with = mr_input(second);
+  mr_putf(mr_begin_after("coProcess", first), ",\"with\":%d,\"isBroadcast\":%s", with, is_broadcast ? "true" : "false");
   mr_function function = {.kind = MR_CALL_CONNECTED, .is = {.process = on_first}, .on_second = on_second};
   function.has_broadcast = is_broadcast;
   return mr_end_with(function);

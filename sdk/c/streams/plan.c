@@ -10,14 +10,24 @@ typedef struct {
   const char *uid, *name;
   int parallelism;
   /* -1 if the step has none. */
-  int function;
+  int function, open, check;
+  const char *kind;
 } step;
+
+/* How records reach a reader. Its step takes the reader's settings, so each reader gets a copy. */
+typedef struct {
+  const char *kind;
+  mr_buffer members;
+} route;
 
 /* Grows a list by one and returns the new item. */
 #define GROW(list, count) ((list) = mr_checked(realloc((list), (size_t)((count) + 1) * sizeof *(list))), &(list)[(count)++])
 
 static step *steps;
 static int step_count;
+/* A stream whose step is -1 - n stands for route n. */
+static route *routes;
+static int route_count;
 static mr_function *functions;
 static int function_count;
 static mr_buffer operators;
@@ -42,33 +52,50 @@ static void free_functions(void) {
 
 mr_buffer *mr_begin_step(const char *kind) {
   step *made = GROW(steps, step_count);
-  *made = (step){.function = -1};
+  *made = (step){.function = -1, .open = -1, .check = -1, .kind = kind};
   mr_putf(&made->does, "{\"%s\":{", kind);
   return &made->does;
 }
 
+mr_stream mr_route(const char *kind, mr_buffer members) {
+  *GROW(routes, route_count) = (route){kind, members};
+  return (mr_stream){-route_count};
+}
+
+int mr_input(mr_stream records) {
+  if (records.step >= 0) return records.step;
+  const route *taken = &routes[-1 - records.step];
+  mr_put(mr_begin_step(taken->kind), taken->members.data, taken->members.length);
+  return step_count - 1;
+}
+
 mr_buffer *mr_begin_after(const char *kind, mr_stream records) {
+  int input = mr_input(records);
   mr_buffer *out = mr_begin_step(kind);
-  mr_putf(out, "\"of\":%d", records.step);
+  mr_putf(out, "\"of\":%d", input);
   return out;
 }
 
-static void put_keyed(mr_buffer *out, const char *name, mr_keyed_stream records) {
+void mr_put_keyed(mr_buffer *out, const char *name, mr_keyed_stream records) {
   mr_putf(out, "\"%s\":{\"of\":%d", name, records.step);
   if (records.function >= 0) mr_putf(out, ",\"by\":%d", records.function);
+  if (records.function == MR_ALL_KEYS) mr_puts(out, ",\"all\":true");
   mr_puts(out, "}");
 }
 
 mr_buffer *mr_begin_keyed(const char *kind, mr_keyed_stream records) {
   mr_buffer *out = mr_begin_step(kind);
-  put_keyed(out, "of", records);
+  mr_put_keyed(out, "of", records);
   return out;
 }
 
 mr_buffer *mr_begin_both(const char *kind, mr_keyed_stream first, mr_keyed_stream second) {
+  if (first.function == MR_ALL_KEYS || second.function == MR_ALL_KEYS) {
+    mr_fail("two streams cannot meet after mr_all_keys: use mr_key_by with a constant key");
+  }
   mr_buffer *out = mr_begin_keyed(kind, first);
   mr_puts(out, ",");
-  put_keyed(out, "with", second);
+  mr_put_keyed(out, "with", second);
   return out;
 }
 
@@ -94,21 +121,50 @@ const char *mr_records_name(mr_records records) {
 
 void mr_application_name(const char *name) { application_name = name; }
 
-mr_stream mr_uid(mr_stream operator_, const char *uid) { return steps[operator_.step].uid = uid, operator_; }
-mr_stream mr_name(mr_stream operator_, const char *name) { return steps[operator_.step].name = name, operator_; }
-mr_stream mr_parallelism(mr_stream operator_, int parallelism) {
-  return steps[operator_.step].parallelism = parallelism, operator_;
+/* Returns the step whose settings a function changes. */
+static step *step_of(mr_stream operator_) {
+  static step ignored;
+  if (operator_.step >= 0) return &steps[operator_.step];
+  mr_fail("mr_by_key and mr_partition_custom have no settings: give them to the operator before or after");
+  ignored = (step){.function = -1, .kind = ""};
+  return &ignored;
+}
+
+mr_stream mr_uid(mr_stream operator_, const char *uid) { return step_of(operator_)->uid = uid, operator_; }
+mr_stream mr_name(mr_stream operator_, const char *name) { return step_of(operator_)->name = name, operator_; }
+mr_stream mr_parallelism(mr_stream operator_, int parallelism) { return step_of(operator_)->parallelism = parallelism, operator_; }
+
+/* Returns whether a step is of one of these kinds, which have a space before and after each. */
+static bool is_among(const step *asked, const char *kinds) { return strstr(kinds, mr_c_string(mr_as_str(mr_format(" %s ", asked->kind)))); }
+
+mr_stream mr_open(mr_stream operator_, mr_open_function function) {
+  step *opened = step_of(operator_);
+  if (!function || opened->open >= 0 || is_among(opened, " union partition side input ")) {
+    mr_fail("mr_open needs a function, and an operator that has none yet; a union, a side output and a partitioning are none");
+  }
+  opened->open = mr_register((mr_function){.kind = MR_CALL_OPEN, .is = {.open = function}});
+  return operator_;
+}
+
+mr_stream mr_check_state(mr_stream operator_, mr_check_function function) {
+  step *checked = step_of(operator_);
+  if (!function || checked->check >= 0 || !is_among(checked, " fold processKeyed coProcess window coGroup intervalJoin ")) {
+    mr_fail("mr_check_state needs a function, and an operator with keys or states that has none yet");
+  }
+  checked->check = mr_register((mr_function){.kind = MR_CALL_CHECK, .is = {.check = function}});
+  return operator_;
 }
 
 static mr_stream declare(mr_stream operator_, const char *name, mr_state_kind kind, int64_t ttl_ms) {
-  int number = steps[operator_.step].function;
+  int number = step_of(operator_)->function;
   mr_function *function = number < 0 ? NULL : &functions[number];
   if (!function || (function->kind != MR_CALL_KEYED && function->kind != MR_CALL_CONNECTED)) {
-    mr_fail("state '%s' is declared for an operator that cannot have any: use mr_process_keyed or a connected stream", name);
+    mr_fail("state '%s' is declared for an operator that cannot have any: use mr_process_keyed, mr_process_with_states or a "
+            "connected stream", name);
   } else if (kind == MR_BROADCAST_STATE && !function->has_broadcast) {
     mr_fail("broadcast state '%s' needs mr_connect_broadcast or mr_connect_keyed_broadcast", name);
-  } else if (kind != MR_BROADCAST_STATE && function->kind != MR_CALL_KEYED) {
-    mr_fail("state '%s' needs records with keys: use mr_connect_keyed or mr_connect_keyed_broadcast", name);
+  } else if (mr_is_keyed_state(kind) && function->kind != MR_CALL_KEYED) {
+    mr_fail("state '%s' needs records with keys: use mr_process_keyed, mr_connect_keyed or mr_connect_keyed_broadcast", name);
   } else if (function->kind == MR_CALL_KEYED && !strcmp(name, "state")) {
     mr_fail("the name 'state' belongs to the state of mr_set_state: choose another");
   } else if (mr_find_state(function, name) >= 0) {
@@ -130,9 +186,11 @@ mr_stream mr_list_state(mr_stream operator_, const char *name, int64_t ttl_ms) {
 }
 
 mr_stream mr_broadcast_state(mr_stream operator_, const char *name) { return declare(operator_, name, MR_BROADCAST_STATE, 0); }
+mr_stream mr_operator_state(mr_stream operator_, const char *name) { return declare(operator_, name, MR_OPERATOR_STATE, 0); }
+mr_stream mr_union_state(mr_stream operator_, const char *name) { return declare(operator_, name, MR_UNION_STATE, 0); }
 
 static void put_states(mr_buffer *out, const mr_function *function) {
-  static const char *const kinds[] = {"map", "list", "broadcast"};
+  static const char *const kinds[] = {"map", "list", "broadcast", "operatorList", "unionList"};
   if (!function || !function->state_count) return;
   for (int at = 0; at < function->state_count; at++) {
     const mr_named_state *state = &function->states[at];
@@ -154,6 +212,8 @@ static void put_steps(mr_buffer *out, const step *first, int count) {
     if (written->uid) mr_put_member(out, "uid", written->uid);
     if (written->name) mr_put_member(out, "name", written->name);
     if (written->parallelism) mr_putf(out, ",\"parallelism\":%d", written->parallelism);
+    if (written->open >= 0) mr_putf(out, ",\"open\":%d", written->open);
+    if (written->check >= 0) mr_putf(out, ",\"check\":%d", written->check);
     mr_puts(out, "}");
   }
 }
@@ -173,8 +233,8 @@ void mr_offer_operator_as(const char *name, mr_build_function build, mr_records 
   steps = NULL;
   step_count = 0;
   /* Step 0 stands for the incoming records. */
-  *GROW(steps, step_count) = (step){.function = -1};
-  int output = build((mr_stream){0}).step;
+  *GROW(steps, step_count) = (step){.function = -1, .open = -1, .check = -1, .kind = "input"};
+  int output = mr_input(build((mr_stream){0}));
   mr_puts(&operators, operators.length ? ",{\"name\":" : "{\"name\":");
   mr_put_string(&operators, mr_str_of(name));
   mr_put_member(&operators, "records", mr_records_name(crossing));
@@ -203,6 +263,7 @@ bool mr_build(const char *context, mr_buffer *out) {
   mr_put_member(out, "name", application_name);
   mr_puts(out, "}");
   free(names.data);
+  while (route_count) free(routes[--route_count].members.data);
   free_steps();
   return !mr_failure;
 }

@@ -10,6 +10,15 @@ struct mr_args {
   mr_buffer *asked;
 };
 
+/* The `function` of a keyed stream whose records all have the key null. */
+enum { MR_ALL_KEYS = -2 };
+
+/* Returns a stream whose readers each get a step of this kind before them. Takes over the buffer. */
+mr_stream mr_route(const char *kind, mr_buffer members);
+/* Returns the step that a new reader of a stream reads. It may add one, so call it before mr_begin_step. */
+int mr_input(mr_stream records);
+void mr_put_keyed(mr_buffer *out, const char *name, mr_keyed_stream records);
+
 /* Adds a step. The caller writes its members to the buffer, and then gets its stream from mr_last_step. */
 mr_buffer *mr_begin_step(const char *kind);
 /* Like mr_begin_step, and writes the step's input as its first member. */

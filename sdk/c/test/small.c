@@ -84,7 +84,7 @@ static mr_stream transformed(const char *name, mr_stream in) {
   if (!strcmp(name, "no-count")) return mr_fold_window(keyed, mr_count_windows(0), add);
   if (!strcmp(name, "triggered-join")) return mr_join(keyed, keyed, mr_count_windows(2), add);
   if (!strcmp(name, "no-timestamps")) return mr_timestamps(in, NULL, 0);
-  mr_fail("there is no case '%s'", name);
+  if (!describe_feature(name, &in)) mr_fail("there is no case '%s'", name);
   return in;
 }
 

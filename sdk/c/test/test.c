@@ -106,6 +106,90 @@ static void check_small(void) {
   gives((mr_test){.args = "--case custom", .lines = "1\n2"}, "1\n2\n");
 }
 
+static void check_features(void) {
+  const char *pairs = "[1,5,1]\n[1,3,2]\n[2,4,3]\n[1,3,4]\n[1,5,5]";
+  for (int batch = 0; batch < 2; batch++) {
+    mr_test test = {.lines = pairs, .batch = batch, .discard_instances = (unsigned)batch};
+    static const char *const cases[][2] = {
+        {"--case min-by", "[1,3,2]\n[1,3,2]\n[1,3,2]\n[1,5,1]\n[2,4,3]\n"},
+        {"--case max-by", "[1,5,1]\n[1,5,1]\n[1,5,1]\n[1,5,1]\n[2,4,3]\n"},
+        {"--case min-by-window", "[1,3,2]\n[2,4,3]\n"},
+        {"--case max-by-window", "[1,5,1]\n[2,4,3]\n"},
+        {"--case all-keys", "[null,12,null]\n"},
+        {"--case sliding-count", "[1,11,null]\n[1,8,null]\n"},
+        {"--case operator-state", "[[1,5,1],[1,3,2]]\n[[2,4,3],[1,3,4]]\n"},
+        {"--case union-state", "[[1,5,1],[1,3,2]]\n[[2,4,3],[1,3,4]]\n"},
+    };
+    for (size_t at = 0; at < sizeof cases / sizeof *cases; at++) {
+      test.args = cases[at][0];
+      gives(test, cases[at][1]);
+    }
+  }
+  gives((mr_test){.args = "--case by-key-twice", .lines = "[1]\n[2]", .parallelism = 2}, "[1]\n[1]\n[2]\n[2]\n");
+  gives((mr_test){.args = "--case partition", .lines = "1\n3", .parallelism = 3}, "1\n3\n");
+  gives((mr_test){.args = "--case open", .lines = "7", .parallelism = 3}, "[7,3]\n");
+  gives((mr_test){.args = "--case trigger", .lines = "[1,2]\n[1,3]\n[1,0]\n[1,4]\n[1,0]\n[1,9]"}, "[1,4,null]\n[1,5,null]\n");
+  gives((mr_test){.args = "--case gaps", .lines = "[1,0,20]\n[1,15,2]\n[1,30,5]"}, "[1,15,[0,20]]\n[1,30,[30,35]]\n");
+}
+
+static void expect_new(mr_step step, const char *rows) {
+  check(!step.has_failed && mr_is_text(step.rows, rows), rows, mr_c_string(mr_as_str(step.rows)));
+}
+
+static void start_small(const char *args) { expect_new(mr_start_test(&(mr_test){.args = args, .sink = "out", .records = MR_JSON}), "[]"); }
+
+static void check_steps(void) {
+  start_small("--case remind");
+  mr_step step = mr_push_at("in", "[1,7]", 5);
+  mr_value entry = mr_item(step.state, 0), timer = mr_item(step.timers, 0);
+  mr_value held = mr_list(5, mr_member(entry, "uid"), mr_member(entry, "key"), mr_member(entry, "value"), mr_member(timer, "clock"),
+                          mr_member(timer, "time"));
+  check(mr_is_text(held, "[\"remind\",1,7,\"event\",15]"), "a step shows state and timers", held.json);
+  expect_new(mr_push_watermark(14), "[]");
+  expect_new(mr_push_watermark(15), "[\"7\"]");
+
+  start_small("--case session-trigger");
+  for (int at = 0; at < 3; at++) expect_new(mr_push_at("in", "[1,1]", at * 16 % 24), "[]");
+  expect_new(mr_set_clock(100), "[\"[1,3,[0,26]]\"]");
+  expect_new(mr_push_watermark(24), "[]");
+  expect_new(mr_push_watermark(25), "[\"[1,3,[0,26]]\"]");
+
+  start_small("--case watermarks");
+  expect_new(mr_push("in", "[1,-1]\n[1,25]"), "[]");
+  expect_new(mr_push("in", "[1,21,true]"), "[\"[null,-1,[-10,0]]\"]");
+  expect_new(mr_end_input(), "[\"[null,46,[20,30]]\"]");
+  mr_stop_test();
+}
+
+/* Returns the plan of a case, to be freed. Its functions can then be called. */
+static char *plan_of(const char *name) {
+  mr_buffer plan = {0};
+  mr_build(mr_object(1, "args", mr_object(1, "case", mr_list(1, mr_text(name)))).json, &plan);
+  return plan.data;
+}
+
+/* Calls a check as the core does before an upgrade. `expected` is its answer, or a part of its failure. */
+static void check_stored(int function, const char *input, const char *expected) {
+  mr_buffer out = {0};
+  const char *found = mr_call(function, mr_value_at(input), &out) ? out.data : mr_failure;
+  check(strstr(found, expected) != NULL, expected, found);
+  mr_forget_failure();
+  free(out.data);
+}
+
+static void check_plans(void) {
+  char *plan = plan_of("checked");
+  int function = (int)mr_as_integer(mr_member(mr_item(mr_member(mr_value_at(plan), "steps"), 1), "check"));
+  check_stored(function, "{\"part\":\"keys\",\"name\":null,\"items\":[\"a\",[1]]}", "[\"a\",[1]]");
+  check_stored(function, "{\"part\":\"state\",\"name\":null,\"items\":[1,2]}", "null");
+  check_stored(function, "{\"part\":\"state\",\"name\":null,\"items\":[1,[2]]}", "but got [2]\nThe stored value: [2]");
+  check_stored(function, "{\"part\":\"entryValues\",\"name\":\"seen\",\"items\":[1]}", "cannot take over 'seen'");
+  free(plan);
+  plan = plan_of("by-key");
+  check(strstr(plan, "{\"byKey\":") && strstr(plan, "{\"sink\":{\"of\":1,"), "the sink gets its records by key", plan);
+  free(plan);
+}
+
 static void check_memory(void) {
   gives((mr_test){.args = "--case large-map", .lines = "1\n2\n3"}, "[1]\n[2]\n[3]\n");
   gives((mr_test){.args = "--case large-fold", .lines = "1\n2\n3"}, "[7,[1,2,3]]\n[7,[1,2]]\n[7,[1]]\n");
@@ -162,6 +246,14 @@ static void check_mistakes(void) {
   fails("--case reserved", "1", "belongs to the state of mr_set_state");
   fails("--case no-count", "1", "a window cannot fire every 0");
   fails("--case triggered-join", "1", "neither triggers nor count windows");
+  fails("--case partition", "0", "returned 1, but the subtasks are 0 to 0\nThe record: 0");
+  fails("--case named-route", "[1]", "have no settings");
+  fails("--case closed", "1", "no table for subtask 0 of 1");
+  fails("--case open-union", "1", "mr_open needs");
+  fails("--case trigger", "[1,-1]", "a trigger cannot emit");
+  fails("--case gaps", "[1,0,0]", "at least 1 ms, but is 0");
+  fails("--case min-by-window", "[1,\"a\"]\n[1,2]", "The record: [1,\"a\"]");
+  fails("--case accumulators", "0", "needs finite numbers");
   fails("--case no-timestamps", "1", "no timestamps of their own");
 }
 
@@ -207,6 +299,9 @@ int main(int count, char **arguments) {
   check_surrogates();
   check_lists();
   check_small();
+  check_features();
+  check_steps();
+  check_plans();
   check_memory();
   check_vector(mr_value_at(words), mr_member(mr_value_at(words), "args"));
   check_operators(mr_value_at(operators));
