@@ -1,4 +1,4 @@
-// Operators that read two streams.
+// Operators that read two streams, or have named states without keys.
 
 package millrace
 
@@ -10,7 +10,7 @@ type CoFunction[A, B, U any] struct {
 	First func(record A, c *Context[U])
 	// Second handles a record of the second stream.
 	Second func(record B, c *Context[U])
-	// States lists the broadcast states that the functions use.
+	// States lists the broadcast and operator states that the functions use.
 	States []State
 }
 
@@ -26,12 +26,22 @@ func ConnectBroadcast[A, B, U any](first Stream[A], broadcast Stream[B], f CoFun
 }
 
 func connect[A, B, U any](first Stream[A], second Stream[B], f CoFunction[A, B, U], isBroadcast bool) Stream[U] {
-	p := first.plan
-	onFirst, onSecond := reading(first.reader(), f.First), reading(second.reader(), f.Second)
-	e, named := newEmitter[U](p), declare(p, f.States)
+	more := map[string]any{"with": second.in(first.plan), "isBroadcast": isBroadcast}
+	return withoutKeys(first, f.First, reading(second.reader(), f.Second), f.States, more)
+}
+
+// ProcessWithStates is [Process] for a function that uses [OperatorState].
+func ProcessWithStates[T, U any](s Stream[T], f func(record T, c *Context[U]), states ...State) Stream[U] {
+	return withoutKeys(s, f, nil, states, map[string]any{})
+}
+
+// withoutKeys adds an operator with named states. The map more holds its second input, if it has one.
+func withoutKeys[T, U any](s Stream[T], f func(T, *Context[U]), onSecond func([]byte, *Context[U]), states []State, more map[string]any) Stream[U] {
+	p, onFirst, isBroadcast := s.plan, reading(s.reader(), f), more["isBroadcast"] == true
+	e, named := newEmitter[U](p), declare(p, states)
 	for _, state := range named {
-		if state.Kind != broadcastKind {
-			refuse("the state %q needs keys: use KeyBy and ConnectKeyed", state.Name)
+		if isKeyed(state.Kind) {
+			refuse("the state %q needs keys: use KeyBy, and then ProcessKeyed or ConnectKeyed", state.Name)
 		}
 	}
 	call := func(input []byte) []byte {
@@ -49,7 +59,8 @@ func connect[A, B, U any](first Stream[A], second Stream[B], f CoFunction[A, B, 
 		}
 		return c.reply()
 	}
-	return e.add("coProcess", first.step, call, map[string]any{"with": second.in(p), "isBroadcast": isBroadcast, "states": named})
+	more["states"] = named
+	return e.add("coProcess", s.in(p), call, more).checkedBy(storedTypes{named: named})
 }
 
 // KeyedCoFunction handles the records of two streams with the same keys: Flink's KeyedCoProcessFunction. Its functions
@@ -70,7 +81,7 @@ type KeyedCoFunction[K, A, B, S, U any] struct {
 // ConnectKeyed runs one operator for two streams with the same keys. Their records arrive in no particular order.
 func ConnectKeyed[K, A, B, S, U any](first KeyedStream[K, A], second KeyedStream[K, B], f KeyedCoFunction[K, A, B, S, U]) Stream[U] {
 	h := handlers[K, S, U]{first: reading(readerOf[A](), f.First), second: reading(readerOf[B](), f.Second), timer: f.Timer}
-	return h.addKeyed(first.plan, first.keyed, f.TTL, f.States, map[string]any{"with": second.in(first.plan)})
+	return h.addKeyed(first.sharedWith(second.keying), f.TTL, f.States, map[string]any{"with": second.in(first.plan)})
 }
 
 // KeyedBroadcastFunction handles the records of a keyed stream and of a broadcast stream: Flink's
@@ -91,5 +102,5 @@ type KeyedBroadcastFunction[K, T, B, S, U any] struct {
 // ConnectKeyedBroadcast runs one operator for a keyed stream, and for a stream whose records every subtask gets.
 func ConnectKeyedBroadcast[K, T, B, S, U any](keyed KeyedStream[K, T], broadcast Stream[B], f KeyedBroadcastFunction[K, T, B, S, U]) Stream[U] {
 	h := handlers[K, S, U]{first: reading(readerOf[T](), f.Record), broadcast: reading(broadcast.reader(), f.Broadcast), timer: f.Timer}
-	return h.addKeyed(keyed.plan, keyed.keyed, f.TTL, f.States, map[string]any{"broadcast": broadcast.in(keyed.plan)})
+	return h.addKeyed(keyed.keying, f.TTL, f.States, map[string]any{"broadcast": broadcast.in(keyed.plan)})
 }

@@ -134,5 +134,5 @@ func Lookup[T any](s Stream[T], url string, options map[string]any) Stream[Answe
 	}
 	// An answer contains its record, so a step that reads the answers also reads the records.
 	answers := &outlet{from: []*outlet{s.records()}}
-	return next[Answer[T]](s.plan, "lookup", s.step, nil, answers, map[string]any{"records": records, "options": all})
+	return next[Answer[T]](s.plan, "lookup", s.in(s.plan), nil, answers, map[string]any{"records": records, "options": all})
 }

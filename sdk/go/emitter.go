@@ -44,9 +44,11 @@ func (s sides) write(out []byte, tag string, record any) []byte {
 
 // SideOutput returns a side output: the records emitted with this tag, and the late records sent to this tag.
 func SideOutput[U, T any](s Stream[T], tag string) Stream[U] {
-	known := s.plan.steps[s.in(s.plan)].sides
+	s.records()
+	known := s.plan.steps[s.step].sides
 	if _, ok := known[tag]; !ok {
 		known[tag] = newSide[U](s.plan, tag)
+		known[tag].records.hasForeign = s.plan.steps[s.step].late == tag
 	}
 	return next[U](s.plan, "side", s.step, nil, known[tag].records, map[string]any{"tag": tag})
 }

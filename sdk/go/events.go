@@ -3,6 +3,7 @@
 package millrace
 
 import (
+	"bytes"
 	"encoding/json"
 	"math"
 	"reflect"
@@ -68,13 +69,16 @@ type keyedOperator[K, S, U any] struct {
 	named   declaredStates
 	// hasFlatKeys is set if a function cannot change a key for later events, so that one reading serves them all.
 	hasFlatKeys bool
+	// expires is set if states have a time to live, which each change renews.
+	expires bool
 }
 
 // addKeyed adds the operator's step. The map more holds the step's further inputs.
-func (h handlers[K, S, U]) addKeyed(p *plan, of map[string]any, ttl time.Duration, states []State, more map[string]any) Stream[U] {
-	o := &keyedOperator[K, S, U]{h, newEmitter[U](p), readerOf[K](), newStateCodec[S](p, behindPointer), declare(p, states), isFlat(reflect.TypeFor[K]())}
+func (h handlers[K, S, U]) addKeyed(keyed keying, ttl time.Duration, states []State, more map[string]any) Stream[U] {
+	p := keyed.plan
+	o := &keyedOperator[K, S, U]{h, newEmitter[U](p), readerOf[K](), newStateCodec[S](p, behindPointer), declare(p, states), isFlat(reflect.TypeFor[K]()), ttl > 0}
 	more["ttlMs"], more["states"] = ttlMs(ttl), o.named
-	return o.emitter.add("processKeyed", of, o.call, more)
+	return o.emitter.add("processKeyed", keyed.described, o.call, more).checkedBy(storedTypes{keys: keyed.check, state: valueCheck[S](true), named: o.named})
 }
 
 func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
@@ -95,6 +99,10 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 		c.Key, c.State = o.lend(key)
 		c.states.key = key.inRequests
 		lent := c.State
+		var before []byte
+		if o.expires && !key.isWritten {
+			before = o.textOf(key)
+		}
 		switch {
 		case cause == "":
 			o.first(record, c)
@@ -104,8 +112,9 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 			o.emitter.plan.functions.current = subject{"key of the timer", key.text}
 			o.timer(c, Clock(cause))
 		}
-		key.isWritten = key.isWritten || c.State != lent
 		o.keep(key, c.State)
+		// The core would miss a change that a later event of this call undoes.
+		key.isWritten = key.isWritten || c.State != lent || before != nil && !bytes.Equal(before, o.textOf(key))
 	}
 	// Extends the basic reply: states and timers replace its closing brace.
 	out := c.reply()
@@ -123,7 +132,7 @@ func (o *keyedOperator[K, S, U]) keysOf(texts []json.RawMessage) []remembered[K,
 			key.key = o.readKey(key.text)
 		}
 		if !o.state.isReread {
-			key.state = o.readState(key.stored)
+			key.state = o.state.readPointed(key.stored)
 		}
 	}
 	return keys
@@ -138,7 +147,7 @@ func (o *keyedOperator[K, S, U]) lend(key *remembered[K, S]) (K, *S) {
 		value = o.readKey(key.text)
 	}
 	if o.state.isReread {
-		state = o.readState(key.stored)
+		state = o.state.readPointed(key.stored)
 	}
 	*current = event
 	return value, state
@@ -148,36 +157,22 @@ func (o *keyedOperator[K, S, U]) lend(key *remembered[K, S]) (K, *S) {
 func (o *keyedOperator[K, S, U]) keep(key *remembered[K, S], state *S) {
 	switch {
 	case o.state.isReread:
-		key.stored = o.appendState(nil, state)
-	case state == nil || isNil(reflect.ValueOf(state).Elem()):
+		key.stored = o.state.writePointed(nil, state)
+	case state == nil:
 		key.state = nil
-	case o.emitter.plan.functions.isExact:
+	default:
 		// A copy, because the function may use the same variable for another key.
 		value := o.state.settled(*state)
 		key.state = &value
-	default:
-		key.state = state
 	}
 }
 
-func (o *keyedOperator[K, S, U]) readState(text []byte) *S {
-	if isNull(text) {
-		return nil
+// textOf returns the text of a key's state between two events.
+func (o *keyedOperator[K, S, U]) textOf(key *remembered[K, S]) []byte {
+	if o.state.isReread {
+		return key.stored
 	}
-	value := o.state.read(text)
-	return &value
-}
-
-func (o *keyedOperator[K, S, U]) appendState(out []byte, state *S) []byte {
-	if state == nil {
-		return append(out, null...)
-	}
-	start := len(out)
-	if out = o.state.write(out, *state); o.emitter.plan.functions.isExact && isNull(out[start:]) {
-		// To the core, null means that there is no state.
-		return appendMendedTag(out[:start], null, &mend{})
-	}
-	return out
+	return o.state.writePointed(nil, key.state)
 }
 
 func (o *keyedOperator[K, S, U]) appendStates(out []byte, keys []remembered[K, S]) []byte {
@@ -187,7 +182,7 @@ func (o *keyedOperator[K, S, U]) appendStates(out []byte, keys []remembered[K, S
 		if o.state.isReread {
 			out = append(out, key.stored...)
 		} else {
-			out = o.appendState(out, key.state)
+			out = o.state.writePointed(out, key.state)
 		}
 		if key.isWritten {
 			out = append(out, ",true"...)

@@ -18,15 +18,18 @@ func Join[K, A, B, U any](first WindowedStream[K, A], second KeyedStream[K, B], 
 // CoGroup passes the records of both streams that have the same key, in the same window, to a function. Either list may
 // be empty. The window is nil for [EndOfInput].
 func CoGroup[K, A, B, U any](first WindowedStream[K, A], second KeyedStream[K, B], f func(key K, first []A, second []B, window *Window, c *Context[U])) Stream[U] {
-	if first.windows.trigger != nil {
-		refuse("the windows of a join cannot have a trigger or a count")
+	if w := first.windows; w.trigger != nil || w.kind == countKind || w.gap != nil {
+		refuse("the windows of a join cannot have a trigger, a count, or a gap that depends on the record")
+	}
+	if first.keyed.described["all"] != nil {
+		refuse("a join needs keys on both sides: use KeyBy with a constant instead of WindowAll")
 	}
 	readFirst, readSecond := readerOf[A](), readerOf[B]()
 	with := map[string]any{"with": second.in(first.keyed.plan)}
 	return finish(first, "coGroup", with, newEmitter[U](first.keyed.plan), func(window ended[K], c *Context[U]) {
 		// The core sends the first stream's records in place of a state.
 		f(window.key, listOf(readFirst, window.state), listOf(readSecond, window.records), window.window, c)
-	})
+	}, storedByJoin(first.keyed, second))
 }
 
 // Interval is how far the second record's timestamp may be after the first's. Both bounds are inclusive and may be
@@ -47,9 +50,19 @@ func IntervalJoin[K, A, B, U any](first KeyedStream[K, A], second KeyedStream[K,
 		one := readFirst(records.next())
 		return write(out, f(one, readSecond(records.next())))
 	})
-	more := map[string]any{"with": second.in(first.plan), "fromMs": milliseconds(interval.Earliest), "toMs": milliseconds(interval.Latest)}
+	// Timestamps are whole milliseconds, so the lower bound is rounded up.
+	fromMs := milliseconds(interval.Earliest)
+	if interval.Earliest%time.Millisecond != 0 {
+		fromMs++
+	}
+	more := map[string]any{"with": second.in(first.plan), "fromMs": fromMs, "toMs": milliseconds(interval.Latest)}
 	if interval.LateTo != "" {
 		more["late"] = interval.LateTo
 	}
-	return next[U](first.plan, "intervalJoin", first.keyed, call, results, more)
+	return next[U](first.plan, "intervalJoin", first.described, call, results, more).checkedBy(storedByJoin(first, second))
+}
+
+func storedByJoin[K, A, B any](first KeyedStream[K, A], second KeyedStream[K, B]) storedTypes {
+	keys := first.sharedWith(second.keying).check
+	return storedTypes{keys: keys, records: recordCheck[A](first.records()), secondRecords: recordCheck[B](second.records())}
 }

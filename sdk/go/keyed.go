@@ -8,15 +8,24 @@ import (
 )
 
 // KeyedStream is a stream whose records have keys: Flink's KeyedStream.
-type KeyedStream[K, T any] struct {
-	plan  *plan
-	keyed map[string]any
+type KeyedStream[K, T any] struct{ keying }
+
+// keying is what a step needs of its keyed input.
+type keying struct {
+	plan      *plan
+	step      int
+	described map[string]any
+	// check reads a stored key, and writes it again.
+	check itemCheck
+	// isForeign is set if the keys are records that the application has not written, and could not write again.
+	isForeign bool
 }
 
 // KeyBy gives each record a key: records with the same key go to the same subtask. Two keys are the same if their JSON
 // is, so a key's type must not have unexported fields, unless it has its own marshaller.
 func KeyBy[T, K any](s Stream[T], f func(T) K) KeyedStream[K, T] {
-	return KeyedStream[K, T]{s.plan, map[string]any{"of": s.step, "by": s.plan.register(mapping(s, f, keyWriter[K](s.plan)))}}
+	by := s.plan.register(mapping(s, f, keyWriter[K](s.plan)))
+	return KeyedStream[K, T]{keying{s.plan, s.step, map[string]any{"of": s.step, "by": by}, keyCheck[K](s.plan), false}}
 }
 
 // KeyBySelf makes each record its own key.
@@ -26,16 +35,38 @@ func KeyBySelf[T any](s Stream[T]) KeyedStream[T, T] {
 		return KeyBy(s, func(record T) T { return record })
 	}
 	s.records().demand(readAgain | asKey)
-	return KeyedStream[T, T]{s.plan, map[string]any{"of": s.step}}
+	check, isForeign := valueCheck[T](false), !s.records().isWrittenAs(reflect.TypeFor[T]())
+	if !isForeign {
+		check = keyCheck[T](s.plan)
+	}
+	return KeyedStream[T, T]{keying{s.plan, s.step, map[string]any{"of": s.step}, check, isForeign}}
 }
 
 // in returns the stream as the input of a step of this plan.
-func (k KeyedStream[K, T]) in(p *plan) map[string]any {
+func (k keying) in(p *plan) map[string]any {
 	if k.plan != p {
 		refuse("the streams of an offered operator cannot be combined with others")
 	}
-	return k.keyed
+	return k.described
 }
+
+// sharedWith returns the keying of an operator that also has the keys of a second input. A stored key may be of either.
+func (k keying) sharedWith(other keying) keying {
+	if other.isForeign {
+		k.check = other.check
+	}
+	return k
+}
+
+func (k keying) records() *outlet { return k.plan.steps[k.step].records }
+
+// Stream returns the records for an operator without keys. One of its subtasks gets all records of a key, in order.
+func (k KeyedStream[K, T]) Stream() Stream[T] {
+	return Stream[T]{k.plan, k.step, &route{"byKey", map[string]any{"of": k.described}}}
+}
+
+// Write writes the records to a sink. One of its subtasks gets all records of a key, in order.
+func (k KeyedStream[K, T]) Write(sink Sink[T]) Stream[T] { return k.Stream().Write(sink) }
 
 // Folded is a key with the state that its records were folded into.
 type Folded[K, S any] struct {
@@ -79,6 +110,7 @@ func foldedWriter[K, S any](writeKey func([]byte, K) []byte, writeState func([]b
 // as its zero value.
 func Fold[K, T, S any](keyed KeyedStream[K, T], f func(state S, record T) S) Stream[Folded[K, S]] {
 	states, read, current := newStateCodec[S](keyed.plan, 0), readerOf[T](), &keyed.plan.functions.current
+	mayChange := states.mayChange()
 	call := each(keyed.plan, func(out, group []byte) []byte {
 		parts := itemsOf(group)
 		*current = subject{"state", parts.next()}
@@ -90,7 +122,7 @@ func Fold[K, T, S any](keyed KeyedStream[K, T], f func(state S, record T) S) Str
 			if record == nil {
 				return append(out, ']')
 			}
-			if states.isReread && written != nil {
+			if mayChange && written != nil && !states.isAsStored(state) {
 				state = states.read(written)
 			}
 			current.text = record
@@ -102,5 +134,6 @@ func Fold[K, T, S any](keyed KeyedStream[K, T], f func(state S, record T) S) Str
 			written = out[start:]
 		}
 	})
-	return next[Folded[K, S]](keyed.plan, "fold", keyed.keyed, call, &outlet{}, nil)
+	return next[Folded[K, S]](keyed.plan, "fold", keyed.described, call, &outlet{}, nil).
+		checkedBy(storedTypes{keys: keyed.check, state: valueCheck[S](true)})
 }

@@ -7,7 +7,6 @@ import (
 	"math"
 	"reflect"
 	"strconv"
-	"sync"
 	"time"
 )
 
@@ -23,16 +22,11 @@ type mend struct {
 	IsNegativeZero bool `json:"negative,omitempty"`
 	// Bytes is the content of a slice of bytes, or the binary form of a big.Float.
 	Bytes []byte `json:"bytes,omitempty"`
+	// Aliases are only in the mend of a whole value.
+	Aliases []alias `json:"aliases,omitempty"`
 
 	// refusal says why the part of the value at path cannot be mended.
 	refusal, path string
-}
-
-type zone struct {
-	Name string `json:"name"`
-	// OffsetSeconds is more precise than RFC 3339, which has only minutes.
-	OffsetSeconds int  `json:"offset"`
-	IsFixed       bool `json:"fixed,omitempty"`
 }
 
 // with adds the mend of a part to a mend, which may be nil. A refusal replaces it, and shows the name in this format.
@@ -57,54 +51,6 @@ func (m *mend) allocated() *mend {
 	}
 	m.IsAllocated = true
 	return m
-}
-
-func (o *outlet) inspectTime(t time.Time) *mend {
-	location := t.Location()
-	// The component's local time is UTC, so an instant is one key in both.
-	if !o.mustComeBack() || location == time.UTC || location == time.Local && o.has(asKey) {
-		return nil
-	}
-	abbreviation, offset := t.Zone()
-	start, end := t.ZoneBounds()
-	z := &zone{location.String(), offset, abbreviation == location.String() && start.IsZero() && end.IsZero()}
-	if location == time.Local {
-		// With TZ set, it has the name of another zone.
-		z.Name, z.IsFixed = "Local", false
-	}
-	// A mere offset comes back by itself, unless it is taken for UTC or the local time.
-	_, local := t.Local().Zone()
-	if z.IsFixed && z.Name == "" && offset%60 == 0 && (offset != 0 && offset != local || o.has(asKey)) {
-		return nil
-	}
-	if _, err := z.location(); err != nil {
-		return refused("is in a time zone that cannot be loaded again: %v", err)
-	}
-	return &mend{Zone: z}
-}
-
-// locationsMax is the maximum number of time zones that stay loaded.
-const locationsMax = 1024
-
-var locations = struct {
-	sync.Mutex
-	byName map[string]*time.Location
-}{byName: map[string]*time.Location{}}
-
-func (z *zone) location() (*time.Location, error) {
-	if z.IsFixed {
-		return time.FixedZone(z.Name, z.OffsetSeconds), nil
-	}
-	locations.Lock()
-	defer locations.Unlock()
-	if known := locations.byName[z.Name]; known != nil {
-		return known, nil
-	}
-	loaded, err := time.LoadLocation(z.Name)
-	if err == nil && len(locations.byName) < locationsMax {
-		locations.byName[z.Name] = loaded
-	}
-	return loaded, err
 }
 
 // apply mends a value that encoding/json has read. It skips parts that a later version of the type no longer has.
@@ -143,7 +89,11 @@ func (m *mend) apply(v reflect.Value) {
 		v.Set(reflect.MakeMap(v.Type()))
 	case kind == reflect.Struct:
 		for _, f := range shapeOf(v.Type()).fields {
-			m.Parts[f.Name].apply(v.Field(f.Index[0]))
+			part := m.Parts[f.Name]
+			if part == nil && m.Parts[f.name] != nil && f.wasNamed(f.name, v.Type()) {
+				part = m.Parts[f.name]
+			}
+			part.apply(v.Field(f.Index[0]))
 		}
 	case kind == reflect.Slice || kind == reflect.Array:
 		for at := range v.Len() {

@@ -32,10 +32,28 @@ func Main(build Builder) {
 type Application struct {
 	build     Builder
 	functions *registry
+	// zoneWrites is the count of testZones when the application was created.
+	zoneWrites int64
 }
 
 // NewApplication returns an application for tests that run it themselves.
-func NewApplication(build Builder) *Application { return &Application{build, &registry{}} }
+func NewApplication(build Builder) *Application {
+	return &Application{build, &registry{}, testZones.writes.Load()}
+}
+
+// HasOpen reports whether an operator has a function from [Stream.Open], so that a test needs an application for each
+// instance.
+func (a *Application) HasOpen() bool { return a.functions.hasOpen }
+
+// ReadStored reads a key or a state as Millrace stores it, for tests that look at state.
+func ReadStored[T any](text []byte) (value T, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%v", cause)
+		}
+	}()
+	return readerOf[T]()(text), nil
+}
 
 // AnswerRequests sets the function that answers the requests of named states and connectors, for tests that run the
 // application themselves.
@@ -63,7 +81,10 @@ func (a *Application) Build(context []byte) (plan []byte, err error) {
 	if err := a.build(env, args); err != nil {
 		return nil, err
 	}
-	a.functions = functions
+	// A test builds again for each instance. Stored times may have the *Location of an earlier builder by then.
+	if a.functions.all == nil || functions.hasOpen || testZones.writes.Load() == a.zoneWrites {
+		a.functions = functions
+	}
 	// Without a name, the job gets the default one.
 	var name *string
 	if env.name != "" {
@@ -80,7 +101,9 @@ func (a *Application) Call(number int, input []byte) (output []byte, err error) 
 	called := a.functions.all[number]
 	a.functions.current = subject{what: "record"}
 	defer func() {
-		if cause := recover(); cause != nil {
+		if cause := recover(); cause != nil && called.isCheck {
+			err = fmt.Errorf("%v. Keep the stored type, or give the new one an UnmarshalJSON that reads the old form.%v", cause, &a.functions.current)
+		} else if cause != nil {
 			err = failure(cause, called.added, &a.functions.current)
 		}
 	}()

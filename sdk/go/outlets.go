@@ -5,6 +5,7 @@ package millrace
 import (
 	"fmt"
 	"reflect"
+	"slices"
 )
 
 // use is a set of things that happen to values. It is empty for those that only leave the component as JSON.
@@ -29,6 +30,8 @@ type outlet struct {
 	from    []*outlet
 	uses    use
 	isExact bool
+	// hasForeign is set if values that were written elsewhere pass here too.
+	hasForeign bool
 }
 
 func newOutlet[T any](p *plan, uses use) *outlet {
@@ -38,6 +41,14 @@ func newOutlet[T any](p *plan, uses use) *outlet {
 }
 
 func (o *outlet) has(uses use) bool { return o.uses&uses == uses }
+
+// isWrittenAs reports whether the application writes all values here from this type. Those of a source may have any fields.
+func (o *outlet) isWrittenAs(t reflect.Type) bool {
+	if o.of != nil || len(o.from) == 0 {
+		return o.of == t && !o.hasForeign
+	}
+	return !slices.ContainsFunc(o.from, func(earlier *outlet) bool { return !earlier.isWrittenAs(t) })
+}
 
 // mustComeBack reports whether values have to come back as they went in.
 func (o *outlet) mustComeBack() bool { return o.isExact && o.has(readAgain) }

@@ -13,6 +13,8 @@ type function func(input []byte) []byte
 type registered struct {
 	call  function
 	added stack
+	// isCheck is set for a function that reads stored state, and runs none of the application's.
+	isCheck bool
 }
 
 // registry holds an application's functions, and what they share.
@@ -23,6 +25,8 @@ type registry struct {
 	current subject
 	// request replaces the component's services in a test.
 	request func([]byte) ([]byte, error)
+	// hasOpen is set if the functions of two subtasks may differ.
+	hasOpen bool
 }
 
 type step struct {
@@ -30,10 +34,14 @@ type step struct {
 	UID         string         `json:"uid,omitempty"`
 	Name        string         `json:"name,omitempty"`
 	Parallelism int            `json:"parallelism,omitempty"`
+	Check       *int           `json:"check,omitempty"`
+	Open        *int           `json:"open,omitempty"`
 
 	// records is nil for a sink.
 	records *outlet
 	sides   sides
+	// late is the tag under which the step passes on late records.
+	late string
 }
 
 // plan is the steps of an application, or of an operator that it offers.
@@ -43,12 +51,13 @@ type plan struct {
 }
 
 func (p *plan) register(call function) int {
-	p.functions.all = append(p.functions.all, registered{call, callers()})
+	p.functions.all = append(p.functions.all, registered{call: call, added: callers()})
 	return len(p.functions.all) - 1
 }
 
 func (p *plan) add(does string, what map[string]any, records *outlet) int {
-	p.steps = append(p.steps, &step{Does: map[string]any{does: what}, records: records, sides: sides{}})
+	late, _ := what["late"].(string)
+	p.steps = append(p.steps, &step{Does: map[string]any{does: what}, records: records, sides: sides{}, late: late})
 	return len(p.steps) - 1
 }
 
@@ -74,7 +83,13 @@ func mapping[T, U any](s Stream[T], f func(T) U, write func([]byte, U) []byte) f
 	return each(s.plan, func(out, record []byte) []byte { return write(out, f(read(record))) })
 }
 
-func milliseconds(span time.Duration) int64 { return span.Milliseconds() }
+// milliseconds rounds down, also below zero, as UnixMilli does for a time.
+func milliseconds(span time.Duration) int64 {
+	if span%time.Millisecond < 0 {
+		return span.Milliseconds() - 1
+	}
+	return span.Milliseconds()
+}
 
 // lengthMs converts a span of time that must not be negative.
 func lengthMs(span time.Duration) int64 {
@@ -89,7 +104,7 @@ func ttlMs(ttl time.Duration) any {
 	if ttl <= 0 {
 		return nil
 	}
-	return milliseconds(ttl)
+	return max(milliseconds(ttl), 1)
 }
 
 // positive returns a number of records or subtasks, if it is one.

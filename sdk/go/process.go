@@ -58,5 +58,5 @@ type KeyedFunction[K, T, S, U any] struct {
 // ProcessKeyed runs a function with state and timers for each key.
 func ProcessKeyed[K, T, S, U any](keyed KeyedStream[K, T], f KeyedFunction[K, T, S, U]) Stream[U] {
 	h := handlers[K, S, U]{first: reading(readerOf[T](), f.Record), timer: f.Timer}
-	return h.addKeyed(keyed.plan, keyed.keyed, f.TTL, f.States, map[string]any{})
+	return h.addKeyed(keyed.keying, f.TTL, f.States, map[string]any{})
 }

@@ -58,7 +58,9 @@ func readJSON[T any](text []byte) T {
 		}
 	}
 	if kind == mendedTag {
-		readJSON[*mend](more).apply(reflect.ValueOf(&value).Elem())
+		needed, whole := readJSON[mend](more), reflect.ValueOf(&value).Elem()
+		needed.apply(whole)
+		applyAliases(needed.Aliases, whole)
 	}
 	return value
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"iter"
 	"slices"
+	"time"
 
 	"millrace/internal/component"
 )
@@ -15,7 +16,11 @@ const (
 	mapKind       = "map"
 	listKind      = "list"
 	broadcastKind = "broadcast"
+	operatorKind  = "operatorList"
+	unionKind     = "unionList"
 )
+
+func isKeyed(kind string) bool { return kind == mapKind || kind == listKind }
 
 // declaredState is a named state in a plan.
 type declaredState struct {
@@ -24,6 +29,12 @@ type declaredState struct {
 	TTLMs any    `json:"ttlMs"`
 	// codec is a *entryCodec of the state's types.
 	codec any
+	// keys and values check what is stored.
+	keys, values itemCheck
+}
+
+func describeState[K, V any](p *plan, name, kind string, ttl time.Duration) declaredState {
+	return declaredState{name, kind, ttlMs(ttl), newEntryCodec[K, V](p), keyCheck[K](p), valueCheck[V](true)}
 }
 
 type declaredStates []declaredState
@@ -85,7 +96,7 @@ func entriesOf[K, V any](scope *stateScope, name, kind string) entries[K, V] {
 	if !ok || scope.declared[at].Kind != kind {
 		refuse("the state %q has another type among the States of this operator", name)
 	}
-	if kind == broadcastKind {
+	if !isKeyed(kind) {
 		return entries[K, V]{codec, scope, scope.handles[at], null}
 	}
 	return entries[K, V]{codec, scope, scope.handles[at], scope.key}
@@ -120,6 +131,14 @@ func (e entries[K, V]) get(key K) (value V, ok bool) {
 func (e entries[K, V]) put(key K, value V) {
 	e.ask("put", e.writeKey(nil, key), e.writeValue(nil, value))
 }
+
+func (e entries[K, V]) add(values []V) {
+	for _, value := range values {
+		e.ask("add", e.writeValue(nil, value))
+	}
+}
+
+func (e entries[K, V]) elements() []V { return listOf(e.readValue, e.ask("elements")) }
 
 func (e entries[K, V]) remove(key K) { e.ask("remove", e.writeKey(nil, key)) }
 

@@ -7,72 +7,106 @@ import (
 	"math"
 	"os"
 	"reflect"
+	"slices"
 	"unicode/utf8"
 )
 
 // stateCodec reads and writes a state that a function holds for several records in a row.
 type stateCodec[S any] struct {
-	read  func([]byte) S
-	write func([]byte, S) []byte
-	// isLossy is set if storing drops fields, which only values = "json" allows.
-	isLossy bool
-	// isReread is set if the next record has to get the state from its text.
+	read   func([]byte) S
+	write  func([]byte, S) []byte
+	outlet *outlet
+	// isReread is set if an assignment does not copy a state as storing it does.
 	isReread bool
-	// checked is where check puts a state, which saves an allocation; nil if there is nothing to check.
+	// checked is where isAsStored puts a state, which saves an allocation; nil if there is nothing to check.
 	checked *S
 }
 
 func newStateCodec[S any](p *plan, uses use) *stateCodec[S] {
 	o := newOutlet[S](p, uses|readAgain)
-	flaw := flawOf(o.of, o.isByPointer(), false)
-	if flaw != "" {
+	if flaw := flawOf(o.of, o.isByPointer(), false); flaw != "" {
 		fmt.Fprintf(os.Stderr, "warning: the state %v loses data after each record: %s\n", o.of, flaw)
 	}
-	c := &stateCodec[S]{read: readerOf[S](), write: writerOf[S](o), isLossy: flaw != ""}
-	c.isReread = c.isLossy || o.isExact && !isFlat(o.of)
+	c := &stateCodec[S]{read: readerOf[S](), write: writerOf[S](o), outlet: o, isReread: !isFlat(o.of)}
 	// The kinds up to Uintptr are bool and the integers.
-	if o.isExact && o.of.Kind() > reflect.Uintptr {
+	if o.of.Kind() > reflect.Uintptr {
 		c.checked = new(S)
 	}
 	return c
 }
 
+// readPointed reads a state that a function gets by a pointer, which is nil if there is none.
+func (c *stateCodec[S]) readPointed(text []byte) *S {
+	if isNull(text) {
+		return nil
+	}
+	value := c.read(text)
+	return &value
+}
+
+func (c *stateCodec[S]) writePointed(out []byte, state *S) []byte {
+	if state == nil {
+		return append(out, null...)
+	}
+	start := len(out)
+	if out = c.write(out, *state); !c.outlet.isExact {
+		return out
+	}
+	if isNull(out[start:]) {
+		// To the core, null means that there is no state.
+		return appendMendedTag(out[:start], null, &mend{})
+	}
+	if c.isReread && pointsIntoItself(reflect.ValueOf(state)) {
+		refuse("the state %v has a pointer to one of its own fields, which would come back as a copy; make both pointers", c.outlet.of)
+	}
+	return out
+}
+
+func pointsIntoItself(pointer reflect.Value) bool {
+	if kind := pointer.Elem().Kind(); kind != reflect.Struct && kind != reflect.Array {
+		return false
+	}
+	whole := referenceTo(pointer)
+	return slices.ContainsFunc(referencesIn(pointer.Elem(), false), func(r reference) bool { return r.start < whole.end && whole.start < r.end })
+}
+
 // settled returns a state as the next record would get it, or panics if it is refused.
 func (c *stateCodec[S]) settled(state S) S {
-	if c.isReread {
-		return c.read(c.write(nil, state))
+	if c.isAsStored(state) {
+		return state
 	}
-	c.check(state)
-	return state
+	return c.read(c.write(nil, state))
 }
 
-// check panics if a number or string that the state holds directly is refused. For a flat type, nothing else can be.
-func (c *stateCodec[S]) check(state S) {
-	if c.checked == nil {
-		return
+// mayChange is false for integers. Loops ask once, to spare those a call for each record.
+func (c *stateCodec[S]) mayChange() bool { return c.isReread || c.checked != nil }
+
+// isAsStored reports whether storing a state would neither change nor refuse it, and leave nothing shared.
+func (c *stateCodec[S]) isAsStored(state S) bool {
+	if c.checked == nil || c.isReread {
+		return !c.isReread
 	}
-	if *c.checked = state; !looksWritable(reflect.ValueOf(c.checked).Elem()) {
-		// Writing finds the message.
-		c.write(nil, state)
-	}
+	*c.checked = state
+	return survives(reflect.ValueOf(c.checked).Elem())
 }
 
-// looksWritable reports whether a value has neither NaN, an infinity nor invalid UTF-8. It does not follow references.
-func looksWritable(v reflect.Value) bool {
+// survives reports whether a value of a flat type has neither NaN, an infinity, -0 nor invalid UTF-8.
+func survives(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Float32, reflect.Float64:
-		return !math.IsNaN(v.Float()) && !math.IsInf(v.Float(), 0)
+		number := v.Float()
+		return !math.IsNaN(number) && !math.IsInf(number, 0) && (number != 0 || !math.Signbit(number))
 	case reflect.String:
 		return utf8.ValidString(v.String())
 	case reflect.Struct:
 		for at := range v.NumField() {
-			if !looksWritable(v.Field(at)) {
+			if !survives(v.Field(at)) {
 				return false
 			}
 		}
-	case reflect.Array:
+	case reflect.Array, reflect.Slice:
 		for at := 0; v.Type().Elem().Kind() > reflect.Uintptr && at < v.Len(); at++ {
-			if !looksWritable(v.Index(at)) {
+			if !survives(v.Index(at)) {
 				return false
 			}
 		}
@@ -95,7 +129,7 @@ func isFlat(t reflect.Type) bool {
 				return false
 			}
 		}
-		return true
+		return repeatedName(t, map[string]bool{}, nil) == ""
 	}
 	return t.Kind() <= reflect.Float64 || t.Kind() == reflect.String
 }

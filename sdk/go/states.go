@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// State is a [MapState], a [ListState] or a [BroadcastState]. It only describes the state, so it can be a package
-// variable. A function lists it in its States, and passes its context to the state's methods.
+// State is a [MapState], a [ListState], a [BroadcastState] or an [OperatorState]. It only describes the state, so it can
+// be a package variable. A function lists it in its States, and passes its context to the state's methods.
 //
 // The methods return copies: to change a value, put it again.
 type State interface{ declare(p *plan) declaredState }
@@ -32,7 +32,7 @@ type MapState[K, V any] struct {
 }
 
 func (s MapState[K, V]) declare(p *plan) declaredState {
-	return declaredState{s.Name, mapKind, ttlMs(s.TTL), newEntryCodec[K, V](p)}
+	return describeState[K, V](p, s.Name, mapKind, s.TTL)
 }
 
 func (s MapState[K, V]) in(c AnyKeyedContext) entries[K, V] {
@@ -66,7 +66,7 @@ type ListState[V any] struct {
 }
 
 func (s ListState[V]) declare(p *plan) declaredState {
-	return declaredState{s.Name, listKind, ttlMs(s.TTL), newEntryCodec[int, V](p)}
+	return describeState[int, V](p, s.Name, listKind, s.TTL)
 }
 
 func (s ListState[V]) in(c AnyKeyedContext) entries[int, V] {
@@ -74,18 +74,10 @@ func (s ListState[V]) in(c AnyKeyedContext) entries[int, V] {
 }
 
 // Append adds elements, without reading the others.
-func (s ListState[V]) Append(c AnyKeyedContext, values ...V) {
-	list := s.in(c)
-	for _, value := range values {
-		list.ask("add", list.writeValue(nil, value))
-	}
-}
+func (s ListState[V]) Append(c AnyKeyedContext, values ...V) { s.in(c).add(values) }
 
 // Get returns all elements.
-func (s ListState[V]) Get(c AnyKeyedContext) []V {
-	list := s.in(c)
-	return listOf(list.readValue, list.ask("elements"))
-}
+func (s ListState[V]) Get(c AnyKeyedContext) []V { return s.in(c).elements() }
 
 // IsEmpty reports whether the list has no elements.
 func (s ListState[V]) IsEmpty(c AnyKeyedContext) bool { return s.in(c).isEmpty() }
@@ -100,7 +92,7 @@ type BroadcastState[K, V any] struct {
 }
 
 func (s BroadcastState[K, V]) declare(p *plan) declaredState {
-	return declaredState{s.Name, broadcastKind, nil, newEntryCodec[K, V](p)}
+	return describeState[K, V](p, s.Name, broadcastKind, 0)
 }
 
 func (s BroadcastState[K, V]) in(c AnyContext) entries[K, V] {
@@ -131,3 +123,39 @@ func (s BroadcastState[K, V]) IsEmpty(c AnyContext) bool { return s.in(c).isEmpt
 
 // Clear removes all entries.
 func (s BroadcastState[K, V]) Clear(c AnyContext) { s.toChange(c).ask("clear") }
+
+// OperatorState is a list for each subtask: Flink's operator state. A restore spreads the elements of all subtasks over the
+// new ones.
+type OperatorState[V any] struct {
+	// Name identifies the state within its operator, also in savepoints.
+	Name string
+	// Union gives every subtask the elements of all on a restore.
+	Union bool
+}
+
+func (s OperatorState[V]) kind() string {
+	if s.Union {
+		return unionKind
+	}
+	return operatorKind
+}
+
+func (s OperatorState[V]) declare(p *plan) declaredState {
+	return describeState[int, V](p, s.Name, s.kind(), 0)
+}
+
+func (s OperatorState[V]) in(c AnyContext) entries[int, V] {
+	return entriesOf[int, V](c.scope(), s.Name, s.kind())
+}
+
+// Append adds elements, without reading the others.
+func (s OperatorState[V]) Append(c AnyContext, values ...V) { s.in(c).add(values) }
+
+// Get returns all elements.
+func (s OperatorState[V]) Get(c AnyContext) []V { return s.in(c).elements() }
+
+// IsEmpty reports whether the list has no elements.
+func (s OperatorState[V]) IsEmpty(c AnyContext) bool { return s.in(c).isEmpty() }
+
+// Clear removes all elements.
+func (s OperatorState[V]) Clear(c AnyContext) { s.in(c).ask("clear") }

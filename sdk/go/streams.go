@@ -29,17 +29,33 @@ func (e *Environment) Name(name string) { e.name = name }
 type Stream[T any] struct {
 	plan *plan
 	step int
+	// route is how the step's records reach each reader; nil if that is left to Millrace.
+	route *route
+}
+
+// route describes a step that takes the settings of its reader, so that each reader needs its own.
+type route struct {
+	does string
+	what map[string]any
+}
+
+// operator returns the step whose settings a method changes.
+func (s Stream[T]) operator() *step {
+	if s.route != nil {
+		refuse("a stream that only spreads records has no settings: give them to the operator before or after it")
+	}
+	return s.plan.steps[s.step]
 }
 
 // UID sets the ID by which later versions of the application find the operator's state. Unique in the application.
 func (s Stream[T]) UID(uid string) Stream[T] {
-	s.plan.steps[s.step].UID = uid
+	s.operator().UID = uid
 	return s
 }
 
 // Name sets the operator's display name.
 func (s Stream[T]) Name(name string) Stream[T] {
-	s.plan.steps[s.step].Name = name
+	s.operator().Name = name
 	return s
 }
 
@@ -48,7 +64,35 @@ func (s Stream[T]) SetParallelism(parallelism int) Stream[T] {
 	if parallelism != 0 {
 		positive(parallelism)
 	}
-	s.plan.steps[s.step].Parallelism = parallelism
+	s.operator().Parallelism = parallelism
+	return s
+}
+
+// Subtask describes the instance in which an operator runs.
+type Subtask struct {
+	// Index counts from 0.
+	Index int `json:"subtask"`
+	// Parallelism is the number of the operator's subtasks, and MaxParallelism the most that it can be given.
+	Parallelism, MaxParallelism int
+}
+
+// Open sets a function that runs in each new instance of the operator, before its other functions: Flink's open. It may
+// fill variables that those only read. An error fails the attempt.
+func (s Stream[T]) Open(f func(Subtask) error) Stream[T] {
+	operator := s.operator()
+	for _, does := range []string{"union", "partition", "side"} {
+		if operator.Does[does] != nil {
+			refuse("Open needs an operator, but follows a %s: call it on the operator before or after that", does)
+		}
+	}
+	if f == nil || operator.Open != nil || operator.Does == nil {
+		refuse("Open needs a function, and an operator of this component that has none yet")
+	}
+	number := s.plan.register(func(input []byte) []byte {
+		failOn(f(readJSON[Subtask](input)), "Open")
+		return null
+	})
+	operator.Open, s.plan.functions.hasOpen = &number, true
 	return s
 }
 
@@ -65,7 +109,9 @@ func (s Stream[T]) in(p *plan) int {
 	if s.plan != p {
 		refuse("the streams of an offered operator cannot be combined with others")
 	}
-	s.records()
+	if records := s.records(); s.route != nil {
+		return p.add(s.route.does, s.route.what, records)
+	}
 	return s.step
 }
 
@@ -82,7 +128,7 @@ func next[U any](plan *plan, does string, of any, call function, records *outlet
 		what["function"] = plan.register(call)
 	}
 	maps.Copy(what, more)
-	return Stream[U]{plan, plan.add(does, what, records)}
+	return Stream[U]{plan: plan, step: plan.add(does, what, records)}
 }
 
 // Read adds a source and returns the stream of its records.
@@ -93,7 +139,7 @@ func Read[T any](env *Environment, source Source[T]) Stream[T] {
 		call, records = source.custom(env.plan)
 		what["function"] = env.plan.register(call)
 	}
-	return Stream[T]{env.plan, env.plan.add("source", what, records)}
+	return Stream[T]{plan: env.plan, step: env.plan.add("source", what, records)}
 }
 
 // Write writes the records to a sink. The result is only for setting the sink's name, UID and parallelism.
@@ -111,7 +157,7 @@ func (s Stream[T]) Write(sink Sink[T]) Stream[T] {
 // Map maps each record to one record.
 func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	results := newOutlet[U](s.plan, 0)
-	return next[U](s.plan, "map", s.step, mapping(s, f, writerOf[U](results)), results, nil)
+	return next[U](s.plan, "map", s.in(s.plan), mapping(s, f, writerOf[U](results)), results, nil)
 }
 
 // FlatMap maps each record to any number of records.
@@ -125,12 +171,12 @@ func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
 		}
 		return append(out, ']')
 	})
-	return next[U](s.plan, "flatMap", s.step, call, results, nil)
+	return next[U](s.plan, "flatMap", s.in(s.plan), call, results, nil)
 }
 
 // Filter keeps the records for which the function returns true.
 func (s Stream[T]) Filter(f func(T) bool) Stream[T] {
-	return next[T](s.plan, "filter", s.step, mapping(s, f, strconv.AppendBool), s.records(), nil)
+	return next[T](s.plan, "filter", s.in(s.plan), mapping(s, f, strconv.AppendBool), s.records(), nil)
 }
 
 // Process maps each record to any number of records, with timestamps, side outputs and accumulators.
@@ -149,12 +195,12 @@ func Process[T, U any](s Stream[T], f func(record T, c *Context[U])) Stream[U] {
 			f(read(value), &c)
 		}
 	}
-	return e.add("process", s.step, call, nil)
+	return e.add("process", s.in(s.plan), call, nil)
 }
 
 // Union merges the records of all these streams.
 func (s Stream[T]) Union(others ...Stream[T]) Stream[T] {
-	of, all := []int{s.step}, &outlet{from: []*outlet{s.records()}}
+	of, all := []int{s.in(s.plan)}, &outlet{from: []*outlet{s.records()}}
 	for _, other := range others {
 		of, all.from = append(of, other.in(s.plan)), append(all.from, other.records())
 	}
@@ -174,22 +220,54 @@ func (s Stream[T]) Rescale() Stream[T] { return s.partition("rescale") }
 // Broadcast sends every record to every subtask of the next operator.
 func (s Stream[T]) Broadcast() Stream[T] { return s.partition("broadcast") }
 
+// PartitionCustom sends each record to the subtask of the next operator that the function returns. Subtasks count from 0.
+func (s Stream[T]) PartitionCustom(f func(record T, subtasks int) int) Stream[T] {
+	read, current := s.reader(), &s.plan.functions.current
+	call := each(s.plan, func(out, pair []byte) []byte {
+		parts := itemsOf(pair)
+		current.text = parts.next()
+		subtasks := readInt(parts.next())
+		subtask := f(read(current.text), subtasks)
+		if subtask < 0 || subtask >= subtasks {
+			refuse("the partitioner returned %d, but the subtasks are 0 to %d", subtask, subtasks-1)
+		}
+		return writeInt(out, subtask)
+	})
+	return Stream[T]{s.plan, s.step, &route{"partitionCustom", map[string]any{"of": s.step, "function": s.plan.register(call)}}}
+}
+
 // Timestamps assigns timestamps to the records, and generates watermarks. Timestamps may be up to outOfOrder behind the
 // latest one.
 func (s Stream[T]) Timestamps(f func(T) time.Time, outOfOrder time.Duration) Stream[T] {
 	call := mapping(s, f, func(out []byte, at time.Time) []byte { return writeInt64(out, at.UnixMilli()) })
-	return next[T](s.plan, "timestamps", s.step, call, s.records(), map[string]any{"delayMs": milliseconds(outOfOrder)})
+	return next[T](s.plan, "timestamps", s.in(s.plan), call, s.records(), map[string]any{"delayMs": milliseconds(outOfOrder)})
+}
+
+// TimestampsAndWatermarks is like [Stream.Timestamps], but the records say how far event time has come. watermark gets
+// each with its timestamp, and returns false if the record says nothing. A watermark never goes back.
+func (s Stream[T]) TimestampsAndWatermarks(f func(T) time.Time, watermark func(record T, at time.Time) (time.Time, bool)) Stream[T] {
+	read, current, timed := s.reader(), &s.plan.functions.current, s.Timestamps(f, 0)
+	call := each(s.plan, func(out, pair []byte) []byte {
+		parts := itemsOf(pair)
+		current.text = parts.next()
+		if reached, ok := watermark(read(current.text), time.UnixMilli(readJSON[int64](parts.next()))); ok {
+			return writeInt64(out, reached.UnixMilli())
+		}
+		return append(out, null...)
+	})
+	timed.operator().Does["timestamps"].(map[string]any)["watermark"] = s.plan.register(call)
+	return timed
 }
 
 // SourceTimestamps is like [Stream.Timestamps], but records keep the timestamps that Kafka has given them.
 func (s Stream[T]) SourceTimestamps(outOfOrder time.Duration) Stream[T] {
-	return next[T](s.plan, "timestamps", s.step, nil, s.records(), map[string]any{"delayMs": milliseconds(outOfOrder)})
+	return next[T](s.plan, "timestamps", s.in(s.plan), nil, s.records(), map[string]any{"delayMs": milliseconds(outOfOrder)})
 }
 
 // IdleAfter marks a source split as idle after this long without records, so that the watermark does not wait for it.
 // Without splits, it marks the subtask as idle. Call IdleAfter on the result of Timestamps.
 func (s Stream[T]) IdleAfter(span time.Duration) Stream[T] {
-	what, ok := s.plan.steps[s.step].Does["timestamps"].(map[string]any)
+	what, ok := s.operator().Does["timestamps"].(map[string]any)
 	if !ok {
 		refuse("IdleAfter has to follow Timestamps")
 	}
@@ -210,7 +288,7 @@ func Via[U, T any](s Stream[T], component, operator string, records ...Records) 
 func Operator[T, U any](env *Environment, name string, build func(Stream[T]) Stream[U], records ...Records) {
 	// Step 0 stands for the incoming records.
 	inner := &plan{functions: env.plan.functions, steps: []*step{{records: &outlet{}, sides: sides{}}}}
-	output := build(Stream[T]{inner, 0}).in(inner)
+	output := build(Stream[T]{plan: inner}).in(inner)
 	offered := map[string]any{"name": name, "records": crossing(records), "steps": inner.steps[1:], "output": output}
 	env.operators = append(env.operators, offered)
 }

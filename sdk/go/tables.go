@@ -23,5 +23,5 @@ func LookupPostgres[R, T any](s Stream[T], url, table string, key []string, opti
 	// A result contains its record, so a step that reads the results also reads the records.
 	results := &outlet{from: []*outlet{s.records()}}
 	more := map[string]any{"connector": "postgres-lookup", "records": JSON, "options": all}
-	return next[Found[T, R]](s.plan, "lookup", s.step, nil, results, more)
+	return next[Found[T, R]](s.plan, "lookup", s.in(s.plan), nil, results, more)
 }

@@ -2,6 +2,8 @@
 
 package millrace
 
+import "reflect"
+
 // WindowedStream is the records of each key, grouped in windows: Flink's WindowedStream.
 type WindowedStream[K, T any] struct {
 	keyed   KeyedStream[K, T]
@@ -13,6 +15,23 @@ func (k KeyedStream[K, T]) Window(windows Windows) WindowedStream[K, T] {
 	return WindowedStream[K, T]{k, windows}
 }
 
+// NoKey is the key of the windows of [Stream.WindowAll].
+type NoKey struct{}
+
+// MarshalJSON writes null.
+func (NoKey) MarshalJSON() ([]byte, error) { return []byte("null"), nil }
+
+// WindowAll groups all records in windows, whatever their keys: Flink's windowAll. The operator has one subtask.
+func (s Stream[T]) WindowAll(windows Windows) WindowedStream[NoKey, T] {
+	s.records().demand(readAgain)
+	all := keying{s.plan, s.step, map[string]any{"of": s.step, "all": true}, keyCheck[NoKey](s.plan), false}
+	return KeyedStream[NoKey, T]{all}.Window(windows)
+}
+
+func (w WindowedStream[K, T]) stored(state itemCheck) storedTypes {
+	return storedTypes{keys: w.keyed.check, state: state, records: recordCheck[T](w.keyed.records())}
+}
+
 // ended is a window that has ended: its key, bounds and state, and the records that were not folded into the state.
 type ended[K any] struct {
 	key            K
@@ -21,7 +40,7 @@ type ended[K any] struct {
 }
 
 // finish adds a step that calls f for each window that has ended. The map more holds the step's kind-specific fields.
-func finish[K, T, U any](w WindowedStream[K, T], does string, more map[string]any, e *emitter[U], f func(ended[K], *Context[U])) Stream[U] {
+func finish[K, T, U any](w WindowedStream[K, T], does string, more map[string]any, e *emitter[U], f func(ended[K], *Context[U]), stored storedTypes) Stream[U] {
 	readKey := readerOf[K]()
 	call := func(input []byte) []byte {
 		c := e.context()
@@ -36,8 +55,8 @@ func finish[K, T, U any](w WindowedStream[K, T], does string, more map[string]an
 			f(ended[K]{readKey(key), readJSON[*Window](parts.next()), parts.next(), parts.next()}, &c)
 		}
 	}
-	w.windows.plan(more)
-	return e.add(does, w.keyed.keyed, call, more)
+	stored.triggerState = w.windows.plan(w.keyed.plan, reflect.TypeFor[T](), more)
+	return e.add(does, w.keyed.described, call, more).checkedBy(stored)
 }
 
 // FoldWindow folds the records of each key and window into a state. Emits the key, the state and the window when the
@@ -52,12 +71,21 @@ func FoldWindow[K, T, S any](w WindowedStream[K, T], f func(state S, record T) S
 func AggregateWindow[K, T, S any](w WindowedStream[K, T], add func(state S, record T) S, merge func(one, other S) S) Stream[Folded[K, S]] {
 	p := w.keyed.plan
 	states := newStateCodec[S](p, 0)
+	// Keys and states are always checked, even if only a sink reads the results.
+	writeKey := writerOf[K](&outlet{isExact: p.functions.isExact, uses: readAgain})
+	e := &emitter[Folded[K, S]]{plan: p, records: &outlet{}, write: foldedWriter(writeKey, states.write)}
+	return aggregate(w, states, add, merge, e, func(result Folded[K, S], c *Context[Folded[K, S]]) { c.Emit(result) })
+}
+
+// aggregate adds a step that folds the records of each window, and passes the result to emit.
+func aggregate[K, T, S, U any](w WindowedStream[K, T], states *stateCodec[S], add func(S, T) S, merge func(S, S) S, e *emitter[U], emit func(Folded[K, S], *Context[U])) Stream[U] {
+	p := w.keyed.plan
 	fold := folder(p, states, add)
 	more := map[string]any{"fold": p.register(func(input []byte) []byte {
 		parts := itemsOf(input)
 		return states.write(nil, fold(parts.next(), parts.next()))
 	})}
-	if merge != nil {
+	if merge != nil && w.windows.kind != countKind {
 		more["merge"] = p.register(func(input []byte) []byte {
 			both := itemsOf(input)
 			first, second := itemsOf(both.next()), itemsOf(both.next())
@@ -67,46 +95,36 @@ func AggregateWindow[K, T, S any](w WindowedStream[K, T], add func(state S, reco
 			return states.write(nil, merge(one, other))
 		})
 	}
-	// Keys and states are always checked, even if only a sink reads the results.
-	writeKey := writerOf[K](&outlet{isExact: p.functions.isExact, uses: readAgain})
-	e := &emitter[Folded[K, S]]{plan: p, records: &outlet{}, write: foldedWriter(writeKey, states.write)}
-	return finish(w, "window", more, e, func(window ended[K], c *Context[Folded[K, S]]) {
-		c.Emit(Folded[K, S]{window.key, fold(window.state, window.records), window.window})
-	})
+	return finish(w, "window", more, e, func(window ended[K], c *Context[U]) {
+		emit(Folded[K, S]{window.key, fold(window.state, window.records), window.window}, c)
+	}, w.stored(valueCheck[S](true)))
 }
-
-// rereadBytesMax is the size up to which the state of a window is written and read between two records. Without a limit,
-// a state that grows with each record would take quadratic time.
-const rereadBytesMax = 1024
 
 // folder returns a function that folds a list of records into a state. Its caller writes or settles the result.
 func folder[T, S any](p *plan, states *stateCodec[S], add func(S, T) S) func(state, records []byte) S {
-	read, current := readerOf[T](), &p.functions.current
+	read, current, mayChange := readerOf[T](), &p.functions.current, states.mayChange()
 	return func(text, records []byte) S {
 		*current = subject{"state", text}
-		state, items := states.read(text), itemsOf(records)
+		copies := copier{outlet: states.outlet}
+		state, items := states.load(&copies, text), itemsOf(records)
 		current.what = "record"
 		for record := items.next(); record != nil; {
 			current.text = record
 			state = add(state, read(record))
-			switch record = items.next(); {
-			case record == nil:
-			case states.isLossy || states.isReread && len(text) <= rereadBytesMax:
-				text = states.write(nil, state)
-				state = states.read(text)
-			case states.checked != nil:
-				states.check(state)
+			if record = items.next(); mayChange && record != nil && !states.isAsStored(state) {
+				state = states.renewed(&copies, state)
 			}
 		}
 		return state
 	}
 }
 
-// ProcessWindow passes all records of each key and window to a function, in the order of their arrival. The window is
-// nil for [EndOfInput] and [CountWindows].
+// ProcessWindow passes all records of each key and window to a function, in the order of their arrival. A sliding
+// window has them slide by slide, and a merged session part by part. The window is nil for [EndOfInput] and windows of
+// a count.
 func ProcessWindow[K, T, U any](w WindowedStream[K, T], f func(key K, records []T, window *Window, c *Context[U])) Stream[U] {
 	read := readerOf[T]()
 	return finish(w, "window", map[string]any{}, newEmitter[U](w.keyed.plan), func(window ended[K], c *Context[U]) {
 		f(window.key, listOf(read, window.records), window.window, c)
-	})
+	}, w.stored(nil))
 }

@@ -4,6 +4,7 @@ package millrace
 
 import (
 	"encoding/json"
+	"reflect"
 	"time"
 )
 
@@ -25,6 +26,23 @@ type Windows struct {
 	latenessMs int64
 	late       *string
 	trigger    *Trigger
+	gap        *ofRecords
+}
+
+// countKind is the kind of sliding count windows.
+const countKind = "count"
+
+// ofRecords is a function of the application that is described before its stream is known.
+type ofRecords struct {
+	record reflect.Type
+	create func(p *plan) function
+}
+
+func (f *ofRecords) register(p *plan, record reflect.Type, what string) int {
+	if f.record != record {
+		refuse("%s takes records of the type %v, but the windows have %v", what, f.record, record)
+	}
+	return p.register(f.create(p))
 }
 
 func (w Windows) with(name string, value any) Windows {
@@ -44,6 +62,12 @@ func EndOfInput() Windows { return Windows{kind: "endOfInput", options: map[stri
 // CountWindows groups the records of a key by their number: Flink's countWindow. An incomplete window emits nothing.
 func CountWindows(size int) Windows { return EndOfInput().Trigger(AfterCount(size).Purging()) }
 
+// SlidingCountWindows emits the last size records of a key after every slide records: Flink's countWindow with a slide.
+// The first windows have fewer.
+func SlidingCountWindows(size, slide int) Windows {
+	return Windows{kind: countKind}.with("size", positive(size)).with("slide", positive(slide))
+}
+
 // Tumbling groups records in windows of equal size that do not overlap.
 func Tumbling(size time.Duration) Windows {
 	return Windows{kind: "tumbling"}.with("sizeMs", sizeMs(size))
@@ -59,6 +83,15 @@ func Session(gap time.Duration) Windows {
 	return Windows{kind: "session"}.with("gapMs", sizeMs(gap))
 }
 
+// SessionBy is [Session] with a gap that depends on the record: its session lasts at least this long after it.
+func SessionBy[T any](gap func(T) time.Duration) Windows {
+	create := func(p *plan) function {
+		read := readerOf[T]()
+		return each(p, func(out, record []byte) []byte { return writeInt64(out, sizeMs(gap(read(record)))) })
+	}
+	return Windows{kind: "session", gap: &ofRecords{reflect.TypeFor[T](), create}}.with("gapMs", 0)
+}
+
 // Offset shifts all windows, for example for days that do not start at midnight UTC.
 func (w Windows) Offset(offset time.Duration) Windows {
 	if w.kind != "tumbling" && w.kind != "sliding" {
@@ -69,7 +102,7 @@ func (w Windows) Offset(offset time.Duration) Windows {
 
 // ByProcessingTime groups records by the wall clock instead of their timestamps.
 func (w Windows) ByProcessingTime() Windows {
-	if w.kind == "endOfInput" {
+	if w.kind == "endOfInput" || w.kind == countKind {
 		refuse("only windows of time have a clock")
 	}
 	return w.with("processingTime", true)
@@ -90,30 +123,49 @@ func (w Windows) LateTo(tag string) Windows {
 
 // Trigger makes the windows emit when the trigger says so, instead of at their ends.
 func (w Windows) Trigger(trigger Trigger) Windows {
-	if trigger.fires == nil {
-		refuse("a Trigger has to come from AfterCount or Every")
+	if trigger.fires == nil && trigger.custom == nil {
+		refuse("a Trigger has to come from AfterCount, Every or CustomTrigger")
 	}
 	w.trigger = &trigger
 	return w
 }
 
-// plan adds the fields that describe the windows to a step.
-func (w Windows) plan(step map[string]any) {
-	if w.kind == "" {
+// plan adds the fields that describe the windows to a step. It returns the check of their trigger's states, or nil.
+func (w Windows) plan(p *plan, record reflect.Type, step map[string]any) itemCheck {
+	switch {
+	case w.kind == "":
 		refuse("Windows have to come from a function such as Tumbling")
+	case w.kind == countKind && (w.trigger != nil || w.latenessMs != 0 || w.late != nil):
+		refuse("sliding count windows have neither a trigger nor late records")
+	case w.gap != nil:
+		w = w.with("gap", w.gap.register(p, record, "the gap"))
 	}
-	step["windows"] = map[string]any{w.kind: w.options}
-	step["latenessMs"] = w.latenessMs
-	step["late"] = w.late
-	if w.trigger != nil {
-		step["trigger"] = map[string]any{"fires": w.trigger.fires, "purges": w.trigger.purges}
+	step["windows"], step["latenessMs"] = map[string]any{w.kind: w.options}, w.latenessMs
+	if step["late"] = nil; w.late != nil {
+		step["late"] = *w.late
 	}
+	if w.trigger == nil {
+		return nil
+	}
+	fires := w.trigger.fires
+	if custom := w.trigger.custom; custom != nil {
+		if w.kind == "session" && !w.trigger.merges {
+			refuse("sessions merge, so their trigger needs the function Merge")
+		}
+		fires = map[string]any{"own": custom.register(p, record, "the trigger")}
+	}
+	step["trigger"] = map[string]any{"fires": fires, "purges": w.trigger.purges}
+	return w.trigger.check
 }
 
 // Trigger describes when a window emits its result.
 type Trigger struct {
 	fires  map[string]any
 	purges bool
+	// The other fields are those of a [CustomTrigger].
+	custom *ofRecords
+	merges bool
+	check  itemCheck
 }
 
 // AfterCount emits each time the count is reached, and not at the window's end: Flink's CountTrigger.

@@ -83,6 +83,9 @@ func (o *outlet) write(out []byte, value reflect.Value) []byte {
 	}
 	// encoding/json has refused cycles, so the inspection ends.
 	needed := o.inspect(value)
+	if o.keepsSpelling() && (needed == nil || needed.refusal == "") {
+		needed = needed.withAliases(value)
+	}
 	switch {
 	case needed == nil:
 		return append(out, text...)

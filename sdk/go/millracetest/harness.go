@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -15,10 +16,12 @@ import (
 
 // question is a request of the core, or the result of the run.
 type question struct {
-	Build  *string
-	Call   []json.RawMessage
-	Failed *string
-	Done   *struct{ Sinks map[string][]string }
+	Build *string
+	Call  []json.RawMessage
+	// Instance says which build a call belongs to.
+	Instance int
+	Failed   *string
+	Done     *Step
 }
 
 // call returns the function and the input of a call.
@@ -34,62 +37,81 @@ func (q question) call() (number int, input string, err error) {
 type harness struct {
 	// turn guards all fields. It is free only while a function runs, since the core answers requests only then. Other
 	// goroutines wait for the next call, as they would in a component.
-	turn  sync.Mutex
-	core  *json.Encoder
-	lines *bufio.Reader
+	turn    sync.Mutex
+	process *exec.Cmd
+	input   io.Closer
+	core    *json.Encoder
+	lines   *bufio.Reader
 	// instance counts the instances that have ended.
 	instance int
 }
 
+// replier answers a question of the core.
+type replier func(question) ([]byte, error)
+
 // run starts the program, sends it the first line, and replies to its questions until it has a result.
-func (h *harness) run(first any, reply func(question) ([]byte, error)) (rows map[string][]string, err error) {
-	command := strings.Fields("millrace test-harness")
-	if stated := os.Getenv("MILLRACE_HARNESS"); stated != "" {
-		command = strings.Fields(stated)
-	}
+func (h *harness) run(first any, reply replier) (rows map[string][]string, err error) {
 	line, err := json.Marshal(first)
 	if err != nil {
 		return nil, err
 	}
-	core := exec.Command(command[0], command[1:]...)
-	core.Stderr = os.Stderr
-	input, err := core.StdinPipe()
-	if err != nil {
+	if err := h.start(); err != nil {
 		return nil, err
-	}
-	output, err := core.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := core.Start(); err != nil {
-		return nil, fmt.Errorf("%s has to be on the path: %w", command[0], err)
 	}
 	// Deferred, because t.Fatal in one of the test's functions leaves through here.
-	defer func() { err = errors.Join(err, input.Close(), core.Wait()) }()
-	h.turn.Lock()
-	defer h.turn.Unlock()
-	defer func() { h.instance++ }()
-	h.core, h.lines = json.NewEncoder(input), bufio.NewReader(output)
-	return h.serve(line, reply)
+	defer func() { err = errors.Join(err, h.stop()) }()
+	result, err := h.serve(json.RawMessage(line), reply)
+	return result.Rows, err
 }
 
-func (h *harness) serve(first json.RawMessage, reply func(question) ([]byte, error)) (map[string][]string, error) {
-	for told := any(first); ; {
+// start starts the program, and takes the turn until stop.
+func (h *harness) start() error {
+	command := strings.Fields("millrace test-harness")
+	if stated := os.Getenv("MILLRACE_HARNESS"); stated != "" {
+		command = strings.Fields(stated)
+	}
+	h.process = exec.Command(command[0], command[1:]...)
+	h.process.Stderr = os.Stderr
+	input, err := h.process.StdinPipe()
+	if err != nil {
+		return err
+	}
+	output, err := h.process.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := h.process.Start(); err != nil {
+		return fmt.Errorf("%s has to be on the path: %w", command[0], err)
+	}
+	h.turn.Lock()
+	h.input, h.core, h.lines = input, json.NewEncoder(input), bufio.NewReader(output)
+	return nil
+}
+
+func (h *harness) stop() error {
+	h.instance++
+	h.turn.Unlock()
+	return errors.Join(h.input.Close(), h.process.Wait())
+}
+
+// serve sends a line, and replies to questions until the program has a result.
+func (h *harness) serve(told any, reply replier) (Step, error) {
+	for {
 		var asked question
 		if err := h.exchange(told, &asked); err != nil {
-			return nil, err
+			return Step{}, err
 		}
 		if asked.Done != nil {
-			return asked.Done.Sinks, nil
+			return *asked.Done, nil
 		}
 		if asked.Failed != nil {
-			return nil, errors.New(*asked.Failed)
+			return Step{}, errors.New(*asked.Failed)
 		}
 		told = h.answer(asked, reply)
 	}
 }
 
-func (h *harness) answer(asked question, reply func(question) ([]byte, error)) map[string]string {
+func (h *harness) answer(asked question, reply replier) map[string]string {
 	h.turn.Unlock()
 	defer h.turn.Lock()
 	text, err := reply(asked)

@@ -4,7 +4,11 @@
 // With MILLRACE_TEST_BUILT=1 in the environment, the same tests run the project's built component on a cluster.
 package millracetest
 
-import "millrace"
+import (
+	"cmp"
+
+	"millrace"
+)
 
 // Options are the settings of a run.
 type Options struct {
@@ -35,9 +39,12 @@ type Options struct {
 // Run runs an application until its input ends, and returns the rows of the named sinks as text. Bytes are in
 // base64, and whole Kafka records in JSON.
 func Run(build millrace.Builder, options Options) (rows map[string][]string, err error) {
-	options.Parallelism = max(options.Parallelism, 1)
-	options.Sinks = append([]string{}, options.Sinks...)
-	return rowsOf(build, options)
+	return rowsOf(build, options.completed())
+}
+
+func (o Options) completed() Options {
+	o.Parallelism, o.Sinks = max(o.Parallelism, 1), append([]string{}, o.Sinks...)
+	return o
 }
 
 // Replayed is what a captured call has done.
@@ -56,16 +63,27 @@ func Replay(build millrace.Builder, capture string) (Replayed, error) {
 }
 
 func rowsOf(build millrace.Builder, options any) (map[string][]string, error) {
-	app, h := millrace.NewApplication(build), &harness{}
-	app.AnswerRequests(h.newInstance())
-	return h.run(options, func(asked question) ([]byte, error) {
+	h := &harness{}
+	return h.run(options, h.running(build))
+}
+
+// running returns the replies of an application. Its instances share their functions, unless Open may make them differ.
+func (h *harness) running(build millrace.Builder) replier {
+	request, instances := h.newInstance(), map[int]*millrace.Application{}
+	var latest *millrace.Application
+	return func(asked question) ([]byte, error) {
 		if asked.Build != nil {
-			return app.Build([]byte(*asked.Build))
+			if latest == nil || latest.HasOpen() {
+				latest = millrace.NewApplication(build)
+				latest.AnswerRequests(request)
+			}
+			instances[asked.Instance] = latest
+			return latest.Build([]byte(*asked.Build))
 		}
 		number, input, err := asked.call()
 		if err != nil {
 			return nil, err
 		}
-		return app.Call(number, []byte(input))
-	})
+		return cmp.Or(instances[asked.Instance], latest).Call(number, []byte(input))
+	}
 }

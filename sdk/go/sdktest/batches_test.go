@@ -3,12 +3,14 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"millrace"
 	"millrace/millracetest"
@@ -71,14 +73,14 @@ func TestEachEventGetsItsOwnKey(t *testing.T) {
 // briefly returns pipelines whose state is this value after the line b, and zero after the others.
 func briefly[S any](value S) []func(lines) {
 	next := func(_ S, line string) S { return map[string]S{"b": value}[line] }
-	return []func(lines){inWindow(next), keyedBy(all, func(line string, c *millrace.KeyedContext[string, S, string]) {
+	return []func(lines){inWindow(next), inLargeWindow(next), keyedBy(all, func(line string, c *millrace.KeyedContext[string, S, string]) {
 		state := next(value, line)
 		c.State = &state
 	})}
 }
 
 func TestAStateIsRefusedAfterTheRecordThatSpoilsIt(t *testing.T) {
-	for _, pipeline := range slices.Concat(briefly(math.Inf(1)), briefly(route{User: "\xff"}), briefly([]any{1})) {
+	for _, pipeline := range slices.Concat(briefly(math.Inf(1)), briefly(route{User: "\xff"}), briefly([]any{1}), briefly(map[string]bool{"\xff": true})) {
 		_, err := runLines(pipeline, millracetest.Options{Batch: 1024}, "a", "b", "c")
 		expectError(t, err, "batches_test.go:", `The record: "b"`)
 	}
@@ -88,29 +90,107 @@ func TestAPlainRegexpComesBack(t *testing.T) {
 	atEachBatch(t, inWindow(func(*regexp.Regexp, string) *regexp.Regexp { return regexp.MustCompile("^a|ab") }), "^a|ab")
 }
 
-// tally counts how often it is written.
-type tally struct{}
-
-var tallyWrites int
-
-func (tally) MarshalText() ([]byte, error) {
-	tallyWrites++
-	return nil, nil
+// padded is a large state.
+type padded[S any] struct {
+	Padding string
+	State   S
 }
 
-func (*tally) UnmarshalText([]byte) error { return nil }
+// inLargeWindow is inWindow with a state of several KiB.
+func inLargeWindow[S any](add func(S, string) S) func(lines) {
+	return func(s lines) {
+		states := millrace.FoldWindow(millrace.KeyBy(s, all).Window(millrace.EndOfInput()), func(p padded[S], line string) padded[S] {
+			return padded[S]{strings.Repeat("x", 5000), add(p.State, line)}
+		})
+		write(millrace.Map(states, func(f millrace.Folded[string, padded[S]]) string { return fmt.Sprint(f.State.State) }), "rows")
+	}
+}
+
+// cached stores only its text.
+type cached struct {
+	text string
+	uses int
+}
+
+func (c cached) MarshalText() ([]byte, error) { return []byte(c.text), nil }
+
+func (c *cached) UnmarshalText(text []byte) error {
+	c.text = string(text)
+	return nil
+}
+
+func TestALargeStateIsSettledAfterEachRecordToo(t *testing.T) {
+	buffer, table := []string{""}, map[int]string{}
+	atEachBatch(t, inLargeWindow(func(state []string, line string) []string {
+		buffer[0] = line
+		buffer[0] += strings.Join(state, "")
+		return buffer
+	}), "[caba]")
+	atEachBatch(t, inLargeWindow(func(state map[int]string, line string) map[int]string {
+		table[0] = line
+		table[0] += state[0]
+		return table
+	}), "map[0:caba]")
+	atEachBatch(t, inLargeWindow(func(state cached, _ string) cached { return cached{fmt.Sprint(state.text, state.uses), 1} }), "{0000 0}")
+	atEachBatch(t, inLargeWindow(func(state []int, _ string) []int { return append(state, cap(state)) }), "[0 1 2 3]")
+	type clocked struct {
+		Times []time.Time
+		Kept  int
+	}
+	atEachBatch(t, func(s lines) {
+		states := millrace.FoldWindow(millrace.KeyBy(s, all).Window(millrace.EndOfInput()), func(c clocked, _ string) clocked {
+			return clocked{append(c.Times, time.Now()), c.Kept + strings.Count(fmt.Sprint(c.Times), "m=")}
+		})
+		write(millrace.Map(states, func(f millrace.Folded[string, clocked]) string { return fmt.Sprint(f.State.Kept) }), "rows")
+	}, "0")
+}
+
+// inEachOperator returns pipelines whose last row is the state after the last line.
+func inEachOperator[S any](add func(S, string) S) []func(lines) {
+	return []func(lines){
+		inWindow(add),
+		func(s lines) { write(millrace.Map(millrace.Fold(millrace.KeyBy(s, all), add), showState), "rows") },
+		keyedBy(all, func(line string, c *millrace.KeyedContext[string, S, string]) {
+			state := add(*cmp.Or(c.State, new(S)), line)
+			c.State = &state
+			c.Emit(fmt.Sprint(state))
+		}),
+	}
+}
+
+func TestWithoutExactValuesAStateChangesAfterEachRecord(t *testing.T) {
+	type seen struct {
+		Value any
+		Types string
+	}
+	for _, pipeline := range slices.Concat(
+		inEachOperator(func(s seen, _ string) seen { return seen{1, fmt.Sprintf("%s%T", s.Types, s.Value)} }),
+		inEachOperator(func(s string, _ string) string { return fmt.Sprint(len(s), s, "\xff") }),
+		inEachOperator(func(at time.Time, _ string) time.Time { return at.AddDate(1900, 5, 0).In(berlin) }),
+	) {
+		rows := func(batch int) []string {
+			return must(runLines(pipeline, millracetest.Options{Batch: batch, HasExactValues: &no, Sinks: []string{"rows"}}, "a", "b", "c", "d"))
+		}
+		expectRows(t, "one batch", rows(1024), rows(1))
+	}
+}
+
+func TestATimeInAZoneOfTheBuilderStaysEqualInNewInstances(t *testing.T) {
+	rows := must(runLines(func(s lines) {
+		events := constant(s, event{At: time.Date(2024, 5, 1, 8, 0, 0, 0, time.UTC)})
+		days := millrace.Fold(millrace.KeyBy(events, byUser), visitsIn(must(time.LoadLocation("Asia/Tokyo"))))
+		write(millrace.Map(days, func(f millrace.Folded[string, visits]) string { return fmt.Sprint(f.State.Count) }), "rows")
+	}, millracetest.Options{Batch: 1, DiscardInstances: &one, Sinks: []string{"rows"}}, strings.Fields("a b c d e f g h")...))
+	expectRows(t, "visits", rows, strings.Fields("1 2 3 4 5 6 7 8"))
+}
 
 func TestTheGrowingStateOfAWindowIsNotWrittenForEachRecord(t *testing.T) {
-	type growing struct {
-		Tally tally
-		Lines []string
-	}
-	const records = 1000
-	tallyWrites = 0
-	must(runLines(inWindow(func(state growing, line string) growing {
-		return growing{Lines: append(state.Lines, line)}
-	}), millracetest.Options{}, slices.Repeat([]string{strings.Repeat("a", 50)}, records)...))
-	if tallyWrites > records/2 {
-		t.Errorf("the state was written %d times for %d records", tallyWrites, records)
+	const records = 500
+	app := millrace.NewApplication(ofLines(inWindow(func(state []string, line string) []string { return append(state, line) })))
+	must(app.Build([]byte(`{"hasExactValues":true}`)))
+	input := []byte(`[null,["tea"` + strings.Repeat(`,"tea"`, records-1) + `]]`)
+	// Reading the state would allocate each of its strings.
+	if allocations := testing.AllocsPerRun(1, func() { must(app.Call(1, input)) }); allocations > 20*records {
+		t.Errorf("%d records took %v allocations", records, allocations)
 	}
 }

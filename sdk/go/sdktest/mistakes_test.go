@@ -53,11 +53,15 @@ func expectError(t *testing.T, err error, parts ...string) {
 // runLines runs a pipeline whose source has these lines, and whose sink is named rows.
 func runLines(pipeline func(lines), options millracetest.Options, text ...string) ([]string, error) {
 	options.Built, options.Inputs = &no, map[string]millracetest.Input{"lines": {Text: text}}
-	rows, err := millracetest.Run(func(env *millrace.Environment, _ *millrace.Args) error {
+	rows, err := millracetest.Run(ofLines(pipeline), options)
+	return rows["rows"], err
+}
+
+func ofLines(pipeline func(lines)) millrace.Builder {
+	return func(env *millrace.Environment, _ *millrace.Args) error {
 		pipeline(millrace.Read(env, millrace.ReadLines("in")).Name("lines"))
 		return nil
-	}, options)
-	return rows["rows"], err
+	}
 }
 
 func constant[T any](s lines, value T) millrace.Stream[T] {
@@ -116,7 +120,21 @@ func TestValuesThatWouldChangeAreRefused(t *testing.T) {
 	type optional struct {
 		At *time.Time `json:",omitzero"`
 	}
+	type halves struct {
+		Left, Right int
+		Active      *int
+	}
+	digits := []int{1, 2, 3}
 	check(t, true, map[string]func(lines){
+		"share a part of their memory, at .0 and .1": asRecord([][]int{digits[:2], digits[1:]}),
+		"a pointer to one of its own fields": func(s lines) {
+			millrace.ProcessKeyed(millrace.KeyBySelf(s), millrace.KeyedFunction[string, string, halves, string]{
+				Record: func(_ string, c *millrace.KeyedContext[string, halves, string]) {
+					c.State = &halves{}
+					c.State.Active = &c.State.Right
+				},
+			}).Write(millrace.WriteLines("out"))
+		},
 		`have the name "A"`:                                asRecord(misnamed{}),
 		"is not used where it is embedded":                 asRecord(ambiguous{}),
 		"because of its method IsZero":                     asRecord(optional{&time.Time{}}),
@@ -161,18 +179,29 @@ func TestMistakesAreLoudWithEitherSetting(t *testing.T) {
 
 func TestWrongUsesOfTheAPINameTheirLines(t *testing.T) {
 	check(t, true, map[string]func(lines){
-		"at least 1ms, but is 5ns": func(lines) { millrace.Tumbling(5) },
-		"is negative":              func(lines) { millrace.Tumbling(time.Hour).Lateness(-time.Hour) },
-		"have an offset":           func(lines) { millrace.Session(time.Hour).Offset(time.Minute) },
-		"a count has to be":        func(s lines) { s.SetParallelism(-1) },
-		`"xml" is not possible`:    func(s lines) { s.Write(millrace.NativeSink[string]("file", "xml", nil)) },
-		"Write has no records":     func(s lines) { s.Write(millrace.WriteLines("out")).Rebalance() },
-		`"wall" is not possible`:   inContext(func(c *userContext) { c.SetTimer(1, "wall") }),
-		"needs a finite number":    inContext(func(c *userContext) { c.Sum("sum", math.Inf(1)) }),
-		"is not among the States":  inContext(func(c *userContext) { items.Clear(c) }),
-		"has another type":         inContext(func(c *userContext) { items.Clear(c) }, millrace.MapState[int, int]{Name: "items"}),
-		"needs another name":       inContext(nil, items, items),
-		"can be changed only by":   inContext(func(c *userContext) { prices.Put(c, "tea", 1) }, prices),
+		"at least 1ms, but is 5ns":    func(lines) { millrace.Tumbling(5) },
+		"is negative":                 func(lines) { millrace.Tumbling(time.Hour).Lateness(-time.Hour) },
+		"have an offset":              func(lines) { millrace.Session(time.Hour).Offset(time.Minute) },
+		"a count has to be":           func(s lines) { s.SetParallelism(-1) },
+		`"xml" is not possible`:       func(s lines) { s.Write(millrace.NativeSink[string]("file", "xml", nil)) },
+		"Write has no records":        func(s lines) { s.Write(millrace.WriteLines("out")).Rebalance() },
+		`"wall" is not possible`:      inContext(func(c *userContext) { c.SetTimer(1, "wall") }),
+		"needs a finite number":       inContext(func(c *userContext) { c.Sum("sum", math.Inf(1)) }),
+		"is not among the States":     inContext(func(c *userContext) { items.Clear(c) }),
+		"has another type":            inContext(func(c *userContext) { items.Clear(c) }, millrace.MapState[int, int]{Name: "items"}),
+		"needs another name":          inContext(nil, items, items),
+		"can be changed only by":      inContext(func(c *userContext) { prices.Put(c, "tea", 1) }, prices),
+		"has no settings":             func(s lines) { millrace.KeyBySelf(s).Stream().UID("keyed") },
+		"Open needs an operator":      func(s lines) { s.Rebalance().Open(func(millrace.Subtask) error { return nil }) },
+		"the subtasks are 0 to 0":     func(s lines) { write(s.PartitionCustom(func(string, int) int { return 1 }), "rows") },
+		"needs keys":                  func(s lines) { millrace.ProcessWithStates(s, func(string, *lineContext) {}, items) },
+		"but the windows have string": func(s lines) { millrace.ProcessWindow(s.WindowAll(millrace.SessionBy(gapOf)), showLines) },
+		"needs the function Merge": func(s lines) {
+			sums(constant(s, event{}).WindowAll(millrace.Session(time.Hour).Trigger(atSecondError)))
+		},
+		"neither a trigger nor late records": func(s lines) {
+			millrace.ProcessWindow(s.WindowAll(millrace.SlidingCountWindows(2, 1).LateTo("late")), showLines)
+		},
 		"cannot have a trigger": func(s lines) {
 			millrace.Join(millrace.KeyBySelf(s).Window(millrace.CountWindows(2)), millrace.KeyBySelf(s), both)
 		},

@@ -82,7 +82,9 @@ func dayInBerlin(e event) time.Time {
 
 func randomOf(e event) *sample { return randomSample(e.random()) }
 
-var programs = []program{
+var programs = slices.Concat(valuePrograms, identityPrograms, featurePrograms)
+
+var valuePrograms = []program{
 	mapped("random record", randomOf),
 	mapped("random any", func(e event) any { return randomAny(e.random(), 4) }),
 	mapped("raw", func(e event) json.RawMessage { return randomRaw(e.random()) }),
