@@ -36,7 +36,7 @@ test("popular packages work as in Node.js", { skip: !process.env.MILLRACE_ACCEPT
 
   await context.test("the build refuses a package that fails while it loads", () => {
     mkdirSync("node_modules/greedy");
-    writeFileSync("node_modules/greedy/index.js", "exports.empty = Buffer.alloc(0);");
+    writeFileSync("node_modules/greedy/index.js", "export const empty = Buffer.alloc(0);");
     writeFileSync("app.js", 'export { empty as functions } from "greedy";');
     const { status, stdout, stderr } = spawnSync(MILLRACE, ["build"], { encoding: "utf8" });
     assert.notEqual(status, 0);
