@@ -1,8 +1,11 @@
 //! Records on which user code fails, their captures, and the inspection of state. Most tests run `guest-examples/poison`.
 
+mod connectors;
 mod languages;
 mod model;
 mod policies;
+mod upgrades;
+mod window_model;
 mod windows;
 
 use std::path::Path;
@@ -19,6 +22,10 @@ use serde_json::Value;
 
 const SKIP: (&str, &str) = ("execution.failed-records", "skip");
 const CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "100 ms");
+
+fn is_acceptance() -> bool {
+    std::env::var_os("MILLRACE_ACCEPTANCE").is_some()
+}
 
 /// Starts a cluster whose guests soon reach their limits.
 fn cluster() -> Result<Hosted> {

@@ -89,9 +89,12 @@ pub fn describe(env: &Environment, check: Check) {
         .assign_timestamps_and_watermarks(WatermarkStrategy::bounded_out_of_orderness(0, |line: &String| {
             number(line, 0)
         }));
-    let keyed = || lines.clone().key_by(|line| field(line, 1).to_owned());
-    keyed().process(Total(check)).uid("total").try_map(passing("format")).uid("format").sink_to(out(), "lines");
-    keyed()
+    lines.key_by(|line| field(line, 1).to_owned()).process(Total(check)).uid("total").try_map(passing("format")).uid("format").sink_to(out(), "lines");
+    lines
+        .key_by(move |line| {
+            assert!(check("key", line).is_ok(), "a bad record");
+            field(line, 1).to_owned()
+        })
         .window(TumblingEventTimeWindows::of(Duration::from_secs(1)))
         .aggregate_with(Sum(check), |user, window, sum, ctx: &mut WindowContext<'_, String>| {
             ctx.collect(format!("window,{user},{},{sum}", window.start));

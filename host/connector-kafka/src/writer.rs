@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connectors::formats::Encoder;
-use millrace_connectors::{ConnectorError, Sink, SinkContext, TaskLog, now_ms};
+use millrace_connectors::{BadRecords, ConnectorError, Sink, SinkContext, TaskLog, now_ms};
 use millrace_kafka::{Client, Producer, TopicPartition, Writer, partition_of_key};
 use millrace_types::{CheckpointId, EventTime, SnapshotKind};
 use millrace_wire::{BatchView, Row};
@@ -45,6 +45,7 @@ pub struct KafkaWriter {
     encoder: Option<Encoder>,
     /// Buffer for the encoded value.
     value: Vec<u8>,
+    bad_records: BadRecords,
     log: Arc<dyn TaskLog>,
 }
 
@@ -83,6 +84,7 @@ impl KafkaWriter {
             turn: context.subtask as usize,
             encoder,
             value: Vec::new(),
+            bad_records: BadRecords::default(),
             log: Arc::clone(&context.log),
         };
         if let Err(error) = writer.write_again(&aborted).await {
@@ -153,6 +155,21 @@ impl KafkaWriter {
         chosen % partitions.len().max(1)
     }
 
+    /// Returns the parts of a row's record, whose value may be in the buffer.
+    fn parts<'a>(&self, row: &'a [u8], value: &'a mut Vec<u8>) -> Result<Parts<'a>, ConnectorError> {
+        let mut parts = if self.options.fields.is_empty() {
+            Parts { value: Some(row), ..Parts::default() }
+        } else {
+            columns::read(&self.options.fields, row).map_err(|reason| bad_record(&reason))?
+        };
+        if let Some((encoder, json)) = self.encoder.as_ref().zip(parts.value) {
+            value.clear();
+            encoder.encode(json, value).map_err(|reason| bad_record(&reason))?;
+            parts.value = Some(value);
+        }
+        Ok(parts)
+    }
+
     /// Writes rows up to the first one whose topic is not cached. Returns the number of rows written, and that topic.
     fn write_known<'a>(
         &self,
@@ -174,16 +191,14 @@ impl KafkaWriter {
             return Ok((written, None));
         }
         for row in rows {
-            let mut parts = if self.options.fields.is_empty() {
-                Parts { value: Some(row.payload), ..Parts::default() }
-            } else {
-                columns::read(&self.options.fields, row.payload).map_err(|reason| bad_record(&reason))?
+            let parts = match self.parts(row.payload, value) {
+                Ok(parts) => parts,
+                Err(error) => {
+                    self.bad_records.add(row.payload, None, error)?;
+                    written += 1;
+                    continue;
+                }
             };
-            if let Some((encoder, json)) = self.encoder.as_ref().zip(parts.value) {
-                value.clear();
-                encoder.encode(json, value).map_err(|reason| bad_record(&reason))?;
-                parts.value = Some(value);
-            }
             let topic = parts.topic.or(self.options.topic.as_deref()).unwrap_or_default();
             let known = parts.topic.map_or(usual, |topic| self.topics.get(topic));
             let Some(known) = known else { return Ok((written, Some(topic.to_owned()))) };
@@ -224,6 +239,10 @@ fn bad_record(reason: &str) -> ConnectorError {
 
 #[async_trait]
 impl Sink for KafkaWriter {
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         if batch.is_empty() {
             return Ok(());

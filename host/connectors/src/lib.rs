@@ -13,6 +13,7 @@
 
 mod async_io;
 mod backlog;
+mod bad_records;
 mod blocking;
 mod clock;
 mod connector;
@@ -43,6 +44,7 @@ mod used_secrets;
 
 pub use async_io::{AsyncEvent, AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ResultOrder};
 pub use backlog::{Backlog, EndWatch, Lag};
+pub use bad_records::{BadRecord, BadRecords};
 pub use blocking::{BLOCKING_NS, blocking, thread_processor_ns};
 pub use clock::now_ms;
 pub use connector::{Arrived, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector, SplitOrder};

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use millrace_types::{CheckpointId, CrashPoints, Failure, JobId, NodeId, SnapshotKind, Timestamp};
 use millrace_wire::BatchView;
 
-use crate::{ConnectorError, Reach};
+use crate::{BadRecords, ConnectorError, Reach};
 
 /// The log of a task.
 pub trait TaskLog: Send + Sync {
@@ -97,6 +97,9 @@ pub trait Sink: Send {
     /// # Errors
     /// If the rows cannot be written. The task then aborts the sink.
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError>;
+
+    /// Lets [`Sink::write`] leave out the rows that it refuses for their content, where it would fail.
+    fn skip_bad_records(&mut self, _into: BadRecords) {}
 
     /// Returns whether the sink needs a final checkpoint after the end of input. Such a sink finishes only after it has
     /// committed that checkpoint.

@@ -10,7 +10,7 @@ use millrace_types::{JobId, NodeId};
 use millrace_wire::{BatchBuilder, BatchFlags};
 
 use crate::connector::Arrived;
-use crate::{Backlog, ConnectorError, Reach, TaskLog};
+use crate::{Backlog, BadRecords, ConnectorError, Reach, TaskLog};
 
 /// The context that a task passes to its source.
 #[derive(Clone)]
@@ -81,6 +81,9 @@ pub trait SourceReader: Send {
 
     /// Tells the reader to emit a row that is not of that format, where it would fail: the task will set it aside.
     fn pass_undecodable(&mut self) {}
+
+    /// Lets the reader leave out the records that violate their format, where it would fail.
+    fn skip_bad_records(&mut self, _into: BadRecords) {}
 
     /// Returns the reader's notifier, if it has one. The notifier wakes the task early when an idle split gets input.
     fn arrived(&self) -> Option<Arrived> {

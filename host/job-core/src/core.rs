@@ -184,7 +184,7 @@ impl JobCore {
                 let desired = self.scaling.as_ref().map(Scaling::desired);
                 let allowed = allow_non_restored_state;
                 match self.coordinator.check_upgrade(&self.job, desired, &code, in_place, allowed) {
-                    Ok(graphs) => self.coordinator.begin_upgrade(&self.job, request, *code, graphs, out),
+                    Ok(graphs) => self.coordinator.begin_upgrade(&self.job, request, *code, graphs, allowed, out),
                     Err(failure) => out.push(Command::UpgradeEnded { request, result: Err(failure) }),
                 }
             }

@@ -21,11 +21,21 @@ pub struct FailedRecordSettings {
     pub careful_ms: Option<u64>,
     /// Whether an earlier attempt of the task's vertex has failed in user code, so that this one begins carefully.
     pub is_suspected: bool,
+    /// Whether a stream or topic has to get each skipped record.
+    #[serde(default)]
+    pub has_sink: bool,
 }
 
 impl Default for FailedRecordSettings {
     fn default() -> Self {
-        Self { skips: false, count_max: 10_000, percent_max: 10, careful_ms: Some(5 * 60_000), is_suspected: false }
+        Self {
+            skips: false,
+            count_max: 10_000,
+            percent_max: 10,
+            careful_ms: Some(5 * 60_000),
+            is_suspected: false,
+            has_sink: false,
+        }
     }
 }
 

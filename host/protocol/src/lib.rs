@@ -43,4 +43,6 @@ pub use leader_calls::{CallError, LeaderAnswer, LeaderCall, LeaderRequest, Stage
 pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRequest, PeekedRecord};
 pub use presence::{PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, TaskPresence, split_digest};
 pub use task_manager::{LogRequest, LogWanted, SlotRequest, SplitAssignment, TaskOrder, ToTaskManager};
-pub use upgrade::{DeclaredStates, StateDeclaration, TaskCode, TaskUpgrade, UpgradeAnswer, UpgradeId, UpgradeOrder};
+pub use upgrade::{
+    DeclaredStates, StateDeclaration, StateReaderCode, TaskCode, TaskUpgrade, UpgradeAnswer, UpgradeId, UpgradeOrder,
+};

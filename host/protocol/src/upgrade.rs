@@ -63,6 +63,19 @@ pub struct TaskUpgrade {
     pub states: DeclaredStates,
     /// Code to prepare; `None` if only compatibility is checked.
     pub code: Option<TaskCode>,
+    /// The new code that has to read the task's state first.
+    #[serde(default)]
+    pub reader: Option<StateReaderCode>,
+}
+
+/// The builder of new code, which knows the types of its states.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateReaderCode {
+    pub component: ComponentRef,
+    pub args: Vec<String>,
+    pub default_parallelism: u32,
+    /// Whether it may give records keys of another type, which leaves the state of the old keys behind.
+    pub may_change_keys: bool,
 }
 
 /// A task's answer to a [`TaskUpgrade`].

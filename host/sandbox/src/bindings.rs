@@ -36,3 +36,12 @@ pub mod connectors {
         with: { "millrace:connector/outside.connection": crate::connector_host::Connection },
     });
 }
+
+/// The optional exports. A component may have any of them, so each is looked up alone.
+pub mod diagnostics {
+    wasmtime::component::bindgen!({
+        path: "../../sdk/wit/diagnostics",
+        world: "diagnostics",
+        exports: { default: async },
+    });
+}

@@ -69,6 +69,28 @@ pub(crate) async fn build_again(
     Ok(())
 }
 
+/// Asks a component to describe its application.
+pub(crate) async fn describe(
+    guest: &mut Guest,
+    instance: &Instance,
+    component: &CompiledComponent,
+    args: &[String],
+    limits: &BuilderLimits,
+) -> Result<String, GuestError> {
+    let loaded = component.linked().description.as_ref().map(|indices| indices.load(&mut guest.store, instance));
+    let Some(description) = guest.loaded(loaded)? else {
+        return Err(guest.reject(GuestErrorKind::Contract, "the component exports no description".to_owned()));
+    };
+    let started = guest.begin("describe", None)?;
+    let outcome = started.run(Box::pin(description.call_describe(&mut guest.store, args))).await;
+    let text = guest.end(outcome)?;
+    if text.len() > limits.text_bytes_max {
+        let message = format!("the description has {} bytes, limit {}", text.len(), limits.text_bytes_max);
+        return Err(guest.reject(GuestErrorKind::TooMuch, message));
+    }
+    Ok(text)
+}
+
 /// Returns the splits of a source in the graph that `build` has returned in this instance.
 pub(crate) async fn splits(
     guest: &mut Guest,

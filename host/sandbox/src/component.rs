@@ -5,6 +5,7 @@ use std::sync::Arc;
 use millrace_types::{Digest, TenantId};
 use wasmtime::component::{Component, InstancePre, Linker};
 
+use crate::bindings::diagnostics::exports::millrace::diagnostics::{description, failures, stored_state};
 use crate::bindings::exports::millrace::app::{operator, program};
 use crate::capability;
 use crate::error::ComponentError;
@@ -28,6 +29,9 @@ pub(crate) struct Linked {
     /// `None` for a component without a builder.
     pub(crate) program: Option<program::GuestIndices>,
     pub(crate) operator: operator::GuestIndices,
+    pub(crate) description: Option<description::GuestIndices>,
+    pub(crate) failures: Option<failures::GuestIndices>,
+    pub(crate) stored_state: Option<stored_state::GuestIndices>,
 }
 
 impl CompiledComponent {
@@ -46,7 +50,16 @@ impl CompiledComponent {
         let program =
             if info.exports_program { Some(program::GuestIndices::new(&instance).map_err(link)?) } else { None };
         let operator = operator::GuestIndices::new(&instance).map_err(link)?;
-        Ok(Self { digest, linked: Arc::new(Linked { tenant, info, instance, program, operator }), files: None })
+        let has = |interface| {
+            info.exports.iter().any(|name| name.starts_with(&format!("millrace:diagnostics/{interface}@0.1.")))
+        };
+        let description =
+            has("description").then(|| description::GuestIndices::new(&instance)).transpose().map_err(link)?;
+        let failures = has("failures").then(|| failures::GuestIndices::new(&instance)).transpose().map_err(link)?;
+        let stored_state =
+            has("stored-state").then(|| stored_state::GuestIndices::new(&instance)).transpose().map_err(link)?;
+        let linked = Linked { tenant, info, instance, program, operator, description, failures, stored_state };
+        Ok(Self { digest, linked: Arc::new(linked), files: None })
     }
 
     /// Returns a component that shares this component's code, but has the given digest and files.
@@ -61,6 +74,16 @@ impl CompiledComponent {
     /// Returns the component's imports and exports.
     pub fn info(&self) -> &ComponentInfo {
         &self.linked.info
+    }
+
+    /// Returns whether it exports the interface `failures`.
+    pub fn explains_failures(&self) -> bool {
+        self.linked.failures.is_some()
+    }
+
+    /// Returns whether it exports the interface `stored-state`.
+    pub fn reads_stored_state(&self) -> bool {
+        self.linked.stored_state.is_some()
     }
 
     /// Returns the tenant that owns it.

@@ -1,7 +1,8 @@
 //! An instance and the steps of every call into it: begin, run within limits, end.
 //!
 //! Invariants:
-//! - After a call that failed, or whose future was dropped, the instance is never entered again.
+//! - After a call that failed, or whose future was dropped, the instance is never entered again, except to ask
+//!   for the cause of an error that it has returned.
 //! - When a call ends for any reason, all lines that the guest has written are in the log.
 
 use std::future::{Future, poll_fn};
@@ -175,6 +176,16 @@ impl Guest {
         self.alive = false;
         let call = self.store.data().call;
         error(kind, call.name, call.node, message)
+    }
+
+    /// Returns an interface of the instance, if the component has it.
+    pub(crate) fn loaded<T>(&mut self, loaded: Option<wasmtime::Result<T>>) -> Result<Option<T>, GuestError> {
+        loaded.transpose().map_err(|error| self.reject(GuestErrorKind::Contract, format!("{error:#}")))
+    }
+
+    /// Allows one more call after one that has returned an error. Unlike a trap, that leaves the instance intact.
+    pub(crate) fn revive(&mut self) {
+        self.alive = true;
     }
 
     /// Returns whether it may be called.

@@ -1,5 +1,7 @@
 //! Runs operators in an instance.
 
+mod diagnostics;
+
 use std::any::Any;
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -8,6 +10,8 @@ use bytes::Bytes;
 use millrace_graph::GuestCode;
 use millrace_types::{Digest, EventTime, NodeId, SandboxLimits, StateKind, TimerClock};
 
+pub use crate::bindings::diagnostics::exports::millrace::diagnostics::failures::Care;
+use crate::bindings::diagnostics::exports::millrace::diagnostics::{failures, stored_state};
 use crate::bindings::exports::millrace::app::operator as wit;
 use crate::bindings::millrace::app::host as wit_host;
 use crate::builder::{self, BuildInput};
@@ -105,6 +109,9 @@ pub struct OperatorInstance<H> {
     guest: Guest,
     host: PhantomData<fn() -> H>,
     operator: wit::Guest,
+    failures: Option<failures::Guest>,
+    stored_state: Option<stored_state::Guest>,
+    care: Care,
     names: Vec<(NodeId, String)>,
     states: Vec<StateDescriptor>,
 }
@@ -124,9 +131,22 @@ impl<H: OperatorHost> OperatorInstance<H> {
             Ok(operator) => operator,
             Err(error) => return Err(guest.reject(GuestErrorKind::Contract, format!("{error:#}"))),
         };
+        let loaded = component.linked().failures.as_ref().map(|it| it.load(&mut guest.store, &instance));
+        let failures = guest.loaded(loaded)?;
+        let loaded = component.linked().stored_state.as_ref().map(|it| it.load(&mut guest.store, &instance));
+        let stored_state = guest.loaded(loaded)?;
         guest.begin_operating(&spec.limits);
         let names = spec.operators.iter().map(|operator| (operator.node, operator.name.clone())).collect();
-        let mut opened = Self { guest, host: PhantomData, operator, names, states: Vec::new() };
+        let mut opened = Self {
+            guest,
+            host: PhantomData,
+            operator,
+            failures,
+            stored_state,
+            care: Care::None,
+            names,
+            states: Vec::new(),
+        };
         let started = opened.guest.begin("open", None)?;
         let context = context(&spec);
         let outcome = started.run(Box::pin(opened.operator.call_open(&mut opened.guest.store, &context))).await;

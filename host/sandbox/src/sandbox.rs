@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use millrace_graph::StreamGraph;
-use millrace_types::{Digest, NodeId, TenantId};
+use millrace_types::{Digest, NodeId, SandboxLimits, TenantId};
 use wasmtime::component::Linker;
 
 use crate::builder::{self, BuildInput};
@@ -22,6 +22,7 @@ use crate::instance::{OpenSpec, OperatorInstance};
 use crate::options::SandboxOptions;
 use crate::shared::Shared;
 use crate::shares::Shares;
+use crate::stored_state::StateReader;
 use crate::ticker::Ticker;
 
 /// Returns the number of reserve instances. Tenants with few instances use them if other tenants exhaust the limit.
@@ -127,6 +128,29 @@ impl Sandbox {
         let (mut guest, instance) = Guest::instantiate(&self.0, component, &limits.sandbox, None).await?;
         let program = builder::program(&mut guest, &instance, component)?;
         builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await
+    }
+
+    /// Asks a component for the description of its application, in an instance of its own.
+    ///
+    /// # Errors
+    /// As [`Sandbox::build_graph`], and if the component has no description.
+    pub async fn describe(&self, component: &CompiledComponent, args: &[String]) -> Result<String, GuestError> {
+        let limits = &self.0.options.builder;
+        let (mut guest, instance) = Guest::instantiate(&self.0, component, &limits.sandbox, None).await?;
+        builder::describe(&mut guest, &instance, component, args, limits).await
+    }
+
+    /// Runs a component's builder in an instance that then reads stored state. Returns `None` if the component reads none.
+    ///
+    /// # Errors
+    /// As [`Sandbox::build_graph`].
+    pub async fn open_state_reader(
+        &self,
+        component: &CompiledComponent,
+        (args, parallelism): (&[String], u32),
+        limits: &SandboxLimits,
+    ) -> Result<Option<StateReader>, GuestError> {
+        StateReader::open(&self.0, component, BuildInput { args, parallelism }, limits).await
     }
 
     /// Runs a component's builder and asks it for the splits of a source that runs in `node_parallelism` subtasks.

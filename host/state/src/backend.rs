@@ -134,6 +134,11 @@ impl KeyedBackend {
         })
     }
 
+    /// Returns all states, also those that were restored and that no instance has declared.
+    pub fn states(&self) -> impl Iterator<Item = (StateId, &StateDescriptor)> {
+        self.states.iter().enumerate().map(|(at, state)| (StateId(at), &state.descriptor))
+    }
+
     fn position(&self, wanted: &StateDescriptor) -> Option<usize> {
         let same = |state: &State| state.descriptor.uid == wanted.uid && state.descriptor.name == wanted.name;
         self.states.iter().position(same)

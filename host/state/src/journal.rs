@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView, Change, read_changes, read_values};
 
 use crate::backend::KeyedBackend;
@@ -27,6 +28,8 @@ pub struct Journal {
     /// The value that each changed entry had first.
     before: BTreeMap<(StateId, Vec<u8>), Option<Vec<u8>>>,
     read: Option<EntryKeys>,
+    /// Whether the call sees only what it has written itself.
+    hides_state: bool,
     bytes: usize,
 }
 
@@ -35,8 +38,51 @@ impl Journal {
         Self { read: notes_reads.then(EntryKeys::new), ..Self::default() }
     }
 
+    /// Returns the journal of a call that runs as if there were no state.
+    pub fn hiding_state() -> Self {
+        Self { hides_state: true, ..Self::default() }
+    }
+
+    /// Reads values as the call has to see them.
+    pub fn get(&mut self, backend: &mut KeyedBackend, state: StateId, keys: &BatchView) -> Result<Bytes, StateError> {
+        self.note_read(state, keys);
+        let answer = backend.get(state, keys)?;
+        if !self.hides_state {
+            return Ok(answer);
+        }
+        let (answer, mut seen) = (own_batch(answer), BatchBuilder::new(BatchFlags::default()));
+        for (key, value) in keys.rows().zip(read_values(&answer).into_iter().flatten().flatten()) {
+            seen.push_value(value.filter(|_| self.before.contains_key(&(state, key.key.unwrap_or_default().to_vec()))));
+        }
+        Ok(seen.finish())
+    }
+
+    /// Scans entries as the call has to see them.
+    pub fn scan(
+        &mut self,
+        backend: &mut KeyedBackend,
+        state: StateId,
+        (prefix, after): (&[u8], Option<&[u8]>),
+        bytes_max: u32,
+    ) -> Result<Bytes, StateError> {
+        if !self.hides_state {
+            let found = own_batch(backend.scan(state, prefix, after, bytes_max)?);
+            self.note_read(state, &found);
+            return Ok(found.into_bytes());
+        }
+        let mut seen = BatchBuilder::new(KEYED);
+        let written = self.before.keys().filter(|(of, key)| *of == state && key.starts_with(prefix));
+        for (_, key) in written.filter(|(_, key)| after.is_none_or(|after| **key > *after)) {
+            backend.value(state, key)?.iter().for_each(|value| seen.push(None, Some(key), value));
+            if !seen.is_empty() && seen.byte_len() >= bytes_max as usize {
+                break;
+            }
+        }
+        Ok(seen.finish())
+    }
+
     /// Notes the keys of a batch as read.
-    pub fn note_read(&mut self, state: StateId, rows: &BatchView) {
+    fn note_read(&mut self, state: StateId, rows: &BatchView) {
         let Some(read) = &mut self.read else { return };
         for key in rows.rows().filter_map(|row| row.key) {
             if self.bytes <= BYTES_MAX && read.insert((state, key.to_vec())) {
@@ -122,6 +168,6 @@ impl KeyedBackend {
     }
 }
 
-fn own_batch(bytes: bytes::Bytes) -> BatchView {
+fn own_batch(bytes: Bytes) -> BatchView {
     BatchView::parse(bytes).unwrap_or_else(|error| unreachable!("the backend writes valid batches: {error}"))
 }

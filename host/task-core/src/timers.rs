@@ -148,6 +148,11 @@ impl TimerService {
         })
     }
 
+    /// Returns an operator's timers of one clock, in any order.
+    pub fn all(&self, node: NodeId, clock: TimerClock) -> impl Iterator<Item = Timer> {
+        self.queues.get(&(node, clock)).into_iter().flat_map(Queue::timers)
+    }
+
     fn updates(&mut self, mut take: impl FnMut(&mut Queue) -> Vec<TimerUpdate>) -> BTreeMap<NodeId, Vec<TimerUpdate>> {
         let mut updates = BTreeMap::<_, Vec<_>>::new();
         for ((node, _), queue) in &mut self.queues {

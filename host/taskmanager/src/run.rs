@@ -25,6 +25,7 @@ mod shared;
 mod snapshot;
 mod source;
 mod state;
+mod state_check;
 mod stop;
 mod task;
 mod upgrade;

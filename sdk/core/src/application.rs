@@ -1,23 +1,29 @@
 //! Builds the application that a plan describes.
 
+mod windowed;
+
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use millrace::{Args, Component, Data, Environment, Error, KeyedStream, OutputTag, Result, Stream, WatermarkStrategy};
+use millrace::{
+    Args, Component, Data, Environment, Error, KeyedStream, OutputTag, Result, Stream, Subtask, WatermarkStrategy,
+};
 use millrace_services::values::canonical;
 use serde::Serialize;
 
 use crate::connectors::{Connector, HTTP_LOOKUP};
-use crate::custom;
 use crate::formats::{JsonText, Packed, TAGS_LONG_INTEGERS, Text};
+use crate::functions::keep::Shape;
 use crate::functions::states::Declared;
-use crate::functions::windows::{HasEnded, Keep, Lateness, by_time, finish, time_windows, to_the_end};
-use crate::functions::{connected, joins, keyed, plain};
+use crate::functions::watermarks::OfRecords;
+use crate::functions::{connected, keyed, plain};
 use crate::json::{self, Json};
 use crate::layer::{Function, Layer};
 use crate::plan::{Described, Does, Keyed, Operator, Partitioning, Plan, Records, Step};
 use crate::settings::Test;
+use crate::{custom, stored};
 
 const NO_TIMESTAMP: &str = "the records have no timestamps of their own: give a function that returns them";
 
@@ -39,6 +45,8 @@ enum Built {
     Stream(Stream<Json>),
     /// The output of a window or join function, plus the late records from the preceding operator.
     Joined {
+        /// The operator that has the state. Its records are of another type, so nothing may read this.
+        first: Option<Stream<Json>>,
         records: Stream<Json>,
         late: Option<Late>,
     },
@@ -78,6 +86,7 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
     }
     TAGS_LONG_INTEGERS.set(plan.tags_long_integers);
     let builder = |built| Builder { env, layer, test: settings.test.as_ref(), tags_folds: plan.tags_folds, built };
+    stored::forget_operators();
     for name in &plan.args {
         // Marks the argument as known. The builder itself reports invalid values.
         drop(args.all(name));
@@ -139,6 +148,7 @@ impl Builder<'_> {
         let select = keyed.by.map(|function| plain::keys(self.function(function)));
         let select_tagged = keyed.tagged_by.map(|function| plain::keys(self.function(function)));
         move |records| match (&select, &select_tagged) {
+            _ if keyed.all => Ok(vec!["null".to_owned(); records.len()]),
             (Some(select), _) => select(records),
             (None, Some(select)) => plain::own_keys(records, select),
             (None, None) => records.iter().map(|key| canonical(key)).collect(),
@@ -152,20 +162,30 @@ impl Builder<'_> {
     /// Returns the records of two streams with their keys, as one stream.
     fn connected(&self, first: Keyed, second: Keyed) -> Result<KeyedStream<Json, Json>> {
         let both = self.stream(first.of)?.union(&connected::marked(self.stream(second.of)?));
-        Ok(both.key_by_bulk(connected::keys(Box::new(self.keys(first)), Box::new(self.keys(second)))))
+        Ok(both.key_by_bulk(self.keys_of_both(first, second)))
     }
 
-    /// Adds an operator that calls a function for each window that has ended.
-    fn finished<E: HasEnded + Data>(
-        &self,
-        windows: Stream<E>,
-        late: Option<String>,
-        function: u32,
-        described: &Described,
-    ) -> Built {
-        let windows = described.apply(windows);
-        let records = windows.process_bulk(("window-function", "Window Function"), finish(self.function(function)));
-        Built::Joined { records: described.without_state().apply(records), late: Late::of(&windows, late) }
+    fn keys_of_both(&self, first: Keyed, second: Keyed) -> impl Fn(&[Json]) -> Result<Vec<Json>> + use<> {
+        connected::keys(Box::new(self.keys(first)), Box::new(self.keys(second)))
+    }
+
+    /// Returns what the host may ask about the state of a step, if it has any.
+    fn stored(&self, step: &Step) -> Option<stored::Operator> {
+        let selector = |keyed: Keyed| keyed.by.map(|_| Box::new(self.keys(keyed)) as Box<connected::Keys>);
+        let (selectors, windows) = match step.does {
+            Does::ProcessKeyed { of, with: Some(with), .. } => {
+                (vec![of.by.and(with.by).map(|_| Box::new(self.keys_of_both(of, with)) as _)], None)
+            }
+            Does::Fold { of, .. } | Does::ProcessKeyed { of, .. } => (vec![selector(of)], None),
+            Does::Window { of, windows, trigger, .. } => (vec![selector(of)], Some(Shape::of(windows, trigger))),
+            Does::CoGroup { of, with, windows, .. } => {
+                (vec![selector(of), selector(with)], Some(Shape::of(windows, None)))
+            }
+            Does::IntervalJoin { of, with, .. } => (vec![selector(of), selector(with)], None),
+            Does::CoProcess { .. } => (Vec::new(), None),
+            _ => return None,
+        };
+        Some(stored::Operator { check: step.check.map(|check| self.function(check)), selectors, windows })
     }
 
     fn side(&self, step: usize, tag: String) -> Result<Stream<Json>> {
@@ -176,9 +196,37 @@ impl Builder<'_> {
     }
 
     fn step(&self, step: Step) -> Result<Built> {
-        let Step { does, uid, name, parallelism } = step;
-        let described = Described { uid, name, parallelism };
-        let connector = |name, options| Connector { name, options, described: &described, test: self.test };
+        let stored = self.stored(&step);
+        let Step { does, uid, name, parallelism, open, .. } = step;
+        let is_alone = matches!(
+            does,
+            Does::Window { of, .. } | Does::Fold { of, .. } | Does::ProcessKeyed { of, .. } | Does::CoGroup { of, .. } if of.all
+        );
+        let described = Described { uid, name, parallelism: if is_alone { Some(1) } else { parallelism } };
+        let built = self.operators(does, &described)?;
+        let operators = match &built {
+            Built::Stream(only) => vec![only],
+            Built::Joined { first, records, .. } => first.iter().chain([records]).collect(),
+            Built::End => Vec::new(),
+        };
+        if let Some((uid, stored)) = operators.first().and_then(|first| first.operator_uid()).zip(stored) {
+            stored::add_operator(uid, stored);
+        }
+        // Both operators of a step usually run in one instance.
+        let open = Rc::new(Cell::new(open.map(|open| self.function(open))));
+        for operator in operators.into_iter().filter(|_| step.open.is_some()) {
+            let open = Rc::clone(&open);
+            operator.on_open(move |Subtask { index, parallelism, max_parallelism, .. }| {
+                let input =
+                    format!(r#"{{"subtask":{index},"parallelism":{parallelism},"maxParallelism":{max_parallelism}}}"#);
+                open.take().map_or(Ok(()), |open| open.call(&input).map(drop))
+            });
+        }
+        Ok(built)
+    }
+
+    fn operators(&self, does: Does, described: &Described) -> Result<Built> {
+        let connector = |name, options| Connector { name, options, described, test: self.test };
         let stream = match does {
             Does::Source { connector: name, mut options, records, function } => {
                 if let Some(function) = function {
@@ -199,6 +247,10 @@ impl Builder<'_> {
                 return connector(name, options).sink(self.stream(of)?, records).map(|()| Built::End);
             }
             Does::Partition { of, how } => partitioned(self.stream(of)?, how),
+            Does::ByKey { of } => self.keyed(of)?.partitioned(),
+            Does::PartitionCustom { of, function } => {
+                self.stream(of)?.partition_bulk(plain::subtasks(self.function(function)))
+            }
             Does::Map { of, function } => {
                 self.stream(of)?.process_bulk(("map", "Map"), plain::map(self.function(function)))
             }
@@ -213,16 +265,8 @@ impl Builder<'_> {
             }
             Does::Side { of, tag } => return Ok(Built::Stream(self.side(of, tag)?)),
             Does::Union { of } => return Ok(Built::Stream(self.union(&of)?)),
-            Does::Timestamps { of, function, delay_ms, idle_ms } => {
-                let strategy = WatermarkStrategy::bounded_out_of_orderness(delay_ms, |_: &Json| 0);
-                let mut strategy = match function {
-                    Some(function) => strategy.with_bulk_timestamps(plain::timestamps(self.function(function))),
-                    None => strategy
-                        .with_timestamp_assigner(|_, time| time.unwrap_or_else(|| std::panic::panic_any(NO_TIMESTAMP))),
-                };
-                if let Some(idle_ms) = idle_ms {
-                    strategy = strategy.with_idleness(Duration::from_millis(idle_ms));
-                }
+            Does::Timestamps { of, function, has_times, delay_ms, idle_ms, watermark } => {
+                let strategy = self.strategy((function, has_times), watermark, delay_ms, idle_ms);
                 self.stream(of)?.assign_timestamps_and_watermarks(strategy)
             }
             Does::Fold { of, function } => {
@@ -236,8 +280,13 @@ impl Builder<'_> {
                 keyed.process_bulk(("keyed-process", "KeyedProcess"), function, broadcast)
             }
             Does::CoProcess { of, with, function, is_broadcast, states } => {
-                let second = connected::marked(self.stream(with)?);
-                let both = self.stream(of)?.union(&if is_broadcast { second.broadcast() } else { second });
+                let mut both = self.stream(of)?.clone();
+                if let Some(with) = with {
+                    let second = connected::marked(self.stream(with)?);
+                    // The records reach the mark as they have to reach the function.
+                    let second = if is_broadcast { second.broadcast() } else { second.beside_its_reader() };
+                    both = both.union(&second);
+                }
                 let function = self.function(function);
                 both.process_bulk_with(("co-process", "Co-Process"), move |declared| {
                     Ok(connected::process(function, Declared::open(&states, declared)?, is_broadcast))
@@ -252,47 +301,34 @@ impl Builder<'_> {
                     _ => return Err(cannot_cross()),
                 }
             }
-            windowed => return self.windowed(windowed, &described),
+            windowed => return self.windowed(windowed, described),
         };
         Ok(Built::Stream(described.apply(stream)))
     }
 
-    /// Builds a step that has two operators: one with the state, and one that calls the function.
-    fn windowed(&self, does: Does, described: &Described) -> Result<Built> {
-        match does {
-            Does::Window { of, windows, lateness_ms, late, fold, merge, trigger, function } => {
-                let keyed = self.keyed(of)?;
-                let lateness = Lateness::new(lateness_ms, late.as_deref());
-                let [fold, merge] = [fold, merge].map(|number| number.map(|number| self.function(number)));
-                let keep = Keep { fold, merge };
-                Ok(match time_windows(windows) {
-                    Some(windows) => {
-                        self.finished(by_time(&keyed, windows, &lateness, keep, trigger), late, function, described)
-                    }
-                    None => self.finished(to_the_end(&keyed, keep, trigger), None, function, described),
-                })
+    fn strategy(
+        &self,
+        (timestamps, has_times): (Option<u32>, bool),
+        watermark: Option<u32>,
+        delay_ms: i64,
+        idle_ms: Option<u64>,
+    ) -> WatermarkStrategy<Json> {
+        let strategy = match watermark.map(|number| self.function(number)) {
+            Some(function) => {
+                let generator = move || OfRecords { function: function.clone(), events: Json::new() };
+                WatermarkStrategy::for_generator(generator, |_: &Json| 0)
             }
-            Does::CoGroup { of, with, windows, lateness_ms, late, function } => {
-                let one = self.keyed(of)?;
-                let other = self.keyed(with)?;
-                let lateness = Lateness::new(lateness_ms, late.as_deref());
-                Ok(match time_windows(windows) {
-                    Some(windows) => {
-                        self.finished(joins::by_time(&one, &other, windows, &lateness), late, function, described)
-                    }
-                    None => self.finished(joins::to_the_end(&one, &other), None, function, described),
-                })
+            None => WatermarkStrategy::bounded_out_of_orderness(delay_ms, |_: &Json| 0),
+        };
+        let strategy = match timestamps {
+            Some(function) => strategy.with_bulk_timestamps(plain::timestamps(self.function(function), has_times)),
+            None => {
+                strategy.with_timestamp_assigner(|_, time| time.unwrap_or_else(|| std::panic::panic_any(NO_TIMESTAMP)))
             }
-            Does::IntervalJoin { of, with, from_ms, to_ms, late, function } => {
-                let one = self.keyed(of)?;
-                let other = self.keyed(with)?;
-                let pairs = joins::pairs(&one, &other, (from_ms, to_ms), late.as_deref());
-                let pairs = described.apply(pairs);
-                let records = pairs.process_bulk(("map", "Map"), plain::map(self.function(function)));
-                let records = described.without_state().apply(records);
-                Ok(Built::Joined { records, late: Late::of(&pairs, late) })
-            }
-            other => Err(json::fault(format_args!("{other:?} has no windows"))),
+        };
+        match idle_ms {
+            Some(idle_ms) => strategy.with_idleness(Duration::from_millis(idle_ms)),
+            None => strategy,
         }
     }
 

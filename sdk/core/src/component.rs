@@ -1,6 +1,8 @@
 //! The core as a Wasm component. The application is a second component, which exports `millrace:functions/functions`.
 #![expect(unsafe_code, reason = "calls of the component ABI")]
 
+mod stored_state;
+
 use std::collections::BTreeMap;
 use std::rc::Rc;
 

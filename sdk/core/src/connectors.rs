@@ -109,12 +109,12 @@ impl Connector<'_> {
         };
         let mut handle = match records {
             // A test gets rows as text.
-            Records::Bytes if self.test.is_some() => {
-                self.write::<Json, Text>(&stream.try_map(|record| bytes_of(&record).map(|bytes| to_base64(&bytes))))
-            }
+            Records::Bytes if self.test.is_some() => self.write::<Json, Text>(
+                &stream.try_map(|record| bytes_of(&record).map(|bytes| to_base64(&bytes))).keeping_partitions(),
+            ),
             Records::Kafka(_) | Records::Fields if self.test.is_some() => {
                 let checked = move |record: Json| row(&record).and_then(|_| Ok(plain(&record)?.into_owned()));
-                self.write::<String, Raw>(&stream.try_map(checked))
+                self.write::<String, Raw>(&stream.try_map(checked).keeping_partitions())
             }
             Records::Text | Records::Bytes => self.write::<Json, Text>(stream),
             Records::Json => self.write::<Json, JsonText>(stream),
@@ -124,7 +124,9 @@ impl Connector<'_> {
                     let fields = &kafka::WRITTEN[..kafka::WRITTEN.len() - usize::from(!has_topic)];
                     self.options.insert("fields".to_owned(), fields.into());
                 }
-                self.write::<Vec<u8>, kafka::Joined>(&stream.try_map(move |record| row(&record)).name("Fields"))
+                self.write::<Vec<u8>, kafka::Joined>(
+                    &stream.try_map(move |record| row(&record)).name("Fields").keeping_partitions(),
+                )
             }
             Records::Msgpack => return Err(self.refuse(records)),
         };
@@ -175,8 +177,10 @@ impl Connector<'_> {
 }
 
 fn in_base64<T: Data>(stream: &Stream<T>, encode: fn(&T, &mut Vec<u8>) -> Result<()>) -> Stream<String> {
-    stream.try_map(move |record| {
-        let mut row = Vec::new();
-        encode(&record, &mut row).map(|()| to_base64(&row))
-    })
+    stream
+        .try_map(move |record| {
+            let mut row = Vec::new();
+            encode(&record, &mut row).map(|()| to_base64(&row))
+        })
+        .keeping_partitions()
 }

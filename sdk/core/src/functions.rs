@@ -7,6 +7,10 @@
 //! | filter | `[record, …]` | `[true or false, …]` |
 //! | key | `[record, …]` | `[key, …]` |
 //! | timestamps | `[record, …]` | `[milliseconds since 1970, …]` |
+//! | session gap | `[record, …]` | `[milliseconds, …]` |
+//! | watermark | `[[record, time], …]` | `[watermark or null, …]` |
+//! | partitionCustom | `[[record, number of subtasks], …]` | `[subtask, …]` |
+//! | open | `{"subtask": …, "parallelism": …, "maxParallelism": …}` | `null` |
 //! | process | `[[record, time or null], …]` | a [`Reply`] |
 //! | fold | `[[state or null, [record, …]], …]`, one for each key | the states after each record: `[[state, …], …]` |
 //! | processKeyed | [`KeyedCall`](keyed) | a [`KeyedReply`](keyed) |
@@ -19,10 +23,13 @@
 
 pub(crate) mod connected;
 pub(crate) mod joins;
+pub(crate) mod keep;
 pub(crate) mod keyed;
+mod own_triggers;
 pub(crate) mod plain;
 pub(crate) mod states;
 mod triggers;
+pub(crate) mod watermarks;
 pub(crate) mod windows;
 
 use std::borrow::Cow;

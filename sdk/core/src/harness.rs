@@ -1,21 +1,22 @@
 //! Runs an application for a test in another language. The application's functions stay in the test's process, where a
 //! debugger can reach them; this process does everything else. Both processes write one JSON value per line.
 //!
-//! The test first sends a [`Run`]. This process then sends `{"build": context}` or `{"call": [function, input]}`. The
+//! The test first sends a [`Run`]. This process then sends `{"build": context}` or `{"call": [function, input]}`, each with the number of its `"instance"`. The
 //! test answers each with `{"ok": text}` or `{"error": text}`. Before that it may send `{"request": text}` about a
 //! state or a connection, which this process answers in the same way. Finally, it sends `{"done": …}` or `{"failed": text}`.
 
 mod check;
 mod run;
+mod steps;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io::{BufRead, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
 use millrace::host::Host;
-use millrace::testing::{PipelineOptions, Replayed, replay, run_pipeline};
+use millrace::testing::{PipelineHarness, PipelineOptions, Replayed, replay, run_pipeline};
 use millrace::{Args, Environment, Error, Result};
 use millrace_services::connections::Connections;
 use millrace_services::states::{self, Store};
@@ -35,6 +36,13 @@ pub type Rows = BTreeMap<String, Vec<String>>;
 enum Call<'a> {
     Build(&'a str),
     Call(u32, &'a str),
+}
+
+#[derive(Serialize)]
+struct Question<'a> {
+    #[serde(flatten)]
+    call: Call<'a>,
+    instance: u64,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -75,10 +83,10 @@ impl Store for HostStore {
 }
 
 impl<R: BufRead, W: Write> TestProcess<R, W> {
-    fn ask(&self, call: &Call<'_>) -> Result<String> {
+    fn ask(&self, question: &Question<'_>) -> Result<String> {
         let (replies, calls) = &mut *self.ends.borrow_mut();
         let host = self.host.take().map(HostStore);
-        say(calls, call)?;
+        say(calls, question)?;
         loop {
             let mut line = String::new();
             if replies.read_line(&mut line)? == 0 {
@@ -94,6 +102,15 @@ impl<R: BufRead, W: Write> TestProcess<R, W> {
         }
     }
 
+    /// Reports the outcome of a step, and returns the next one. It is empty once the test has ended.
+    fn next_step(&self, done: &str) -> Result<String> {
+        let ((steps, calls), mut line) = (&mut *self.ends.borrow_mut(), String::new());
+        writeln!(calls, r#"{{"done":{done}}}"#)?;
+        calls.flush()?;
+        steps.read_line(&mut line)?;
+        Ok(line)
+    }
+
     fn answer(&self, request: &str, host: Option<&HostStore>) -> Result<String> {
         if let Ok(request) = serde_json::from_str(request) {
             let missing = |name: &str| Error::msg(format_args!("the test has no secret '{name}': add it to `secrets`"));
@@ -105,21 +122,30 @@ impl<R: BufRead, W: Write> TestProcess<R, W> {
     }
 }
 
-impl<R: BufRead + 'static, W: Write + 'static> Layer for TestProcess<R, W> {
+/// One instance of the application. The test may keep its functions apart from those of others.
+struct Instance<R, W> {
+    process: Rc<TestProcess<R, W>>,
+    number: u64,
+}
+
+impl<R: BufRead + 'static, W: Write + 'static> Layer for Instance<R, W> {
     fn build(&self, context: &str) -> Result<String, String> {
-        self.ask(&Call::Build(context)).map_err(|error| error.to_string())
+        self.process
+            .ask(&Question { call: Call::Build(context), instance: self.number })
+            .map_err(|error| error.to_string())
     }
 
     fn settings(&self) -> Settings {
-        self.settings.clone()
+        self.process.settings.clone()
     }
 
     fn use_host(&self, host: &Rc<dyn Host>) {
-        self.host.replace(Some(Rc::clone(host)));
+        self.process.host.replace(Some(Rc::clone(host)));
     }
 
     fn call(&self, function: u32, input: &str) -> Result<String, String> {
-        self.ask(&Call::Call(function, input)).map_err(|error| error.to_string())
+        let question = Question { call: Call::Call(function, input), instance: self.number };
+        self.process.ask(&question).map_err(|error| error.to_string())
     }
 }
 
@@ -174,19 +200,27 @@ pub fn serve(
         connections: RefCell::default(),
         secrets: run.secrets.clone(),
     });
-    let layer: Rc<dyn Layer> = Rc::clone(&process) as Rc<dyn Layer>;
+    let (shared, instances) = (Rc::clone(&process), Cell::new(0));
+    let new_instance = move || -> Rc<dyn Layer> {
+        Rc::new(Instance { process: Rc::clone(&shared), number: instances.replace(instances.get() + 1) })
+    };
     if let Some(check) = &run.check {
-        let function = Function { layer, number: 0, batch: usize::MAX };
+        let function = Function { layer: new_instance(), number: 0, batch: usize::MAX };
         let checked = check.run(&function, || process.connections.borrow_mut().close_all());
         let outcome = checked.map(|()| Rows::new()).map_err(|error| error.to_string());
         return conclude(&mut process.ends.borrow_mut().1, outcome);
     }
-    let builder = move |env: &Environment, args: &Args| application::build(&layer, env, args);
+    let builder = move |env: &Environment, args: &Args| application::build(&new_instance(), env, args);
     // A fold can report a failure only by panicking.
     let ran = catch_unwind(AssertUnwindSafe(|| {
         if let Some(file) = &run.capture {
             let Replayed { output, state, timers, .. } = replay(builder, file)?;
             return Ok(Rows::from([("output".into(), output), ("state".into(), state), ("timers".into(), timers)]));
+        }
+        if run.stepwise {
+            return steps::serve(PipelineHarness::new(builder, &options_of(run)?)?, &run.sinks, |done| {
+                process.next_step(done)
+            });
         }
         let output = run_pipeline(builder, &options_of(run)?)?;
         run.sinks.iter().map(|sink| Ok((sink.clone(), output.lines(sink)?))).collect()
@@ -195,5 +229,8 @@ pub fn serve(
         let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
         Err(Error::msg(message.unwrap_or("the bridge has panicked: see its output")))
     });
+    if run.stepwise && rows.is_ok() {
+        return Ok(());
+    }
     conclude(&mut process.ends.borrow_mut().1, rows.map_err(|error| error.to_string()))
 }

@@ -88,3 +88,26 @@ mod tests {
         assert_eq!(text_of("{\"a\":1}").unwrap(), "{\"a\":1}");
     }
 }
+
+/// Milliseconds since 1970. A language that has only floats rounds the earliest and the latest time.
+#[derive(Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Time {
+    Exact(i64),
+    Rounded(f64),
+}
+
+impl Time {
+    #[expect(clippy::cast_possible_truncation, reason = "the cast saturates")]
+    pub fn ms(self) -> i64 {
+        match self {
+            Self::Exact(ms) => ms,
+            Self::Rounded(ms) => ms.floor() as i64,
+        }
+    }
+}
+
+/// Returns the values of a comma-separated list.
+pub fn split(values: &str) -> Result<Vec<Json>> {
+    Ok(read::<Vec<Raw<'_>>>(&format!("[{values}]"))?.into_iter().map(|value| value.get().to_owned()).collect())
+}

@@ -44,4 +44,9 @@ impl Function {
     pub fn call(&self, input: &str) -> Result<String> {
         self.layer.call(self.number, input).map_err(Error::msg)
     }
+
+    /// Calls the function where the SDK has no place for an error. The message of the panic becomes the task's failure.
+    pub fn call_or_panic<T>(&self, input: &str, read: impl FnOnce(String) -> Result<T>) -> T {
+        self.call(input).and_then(read).unwrap_or_else(|error| std::panic::panic_any(error.to_string()))
+    }
 }

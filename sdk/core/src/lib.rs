@@ -19,4 +19,5 @@ mod kafka;
 pub mod layer;
 pub mod plan;
 pub mod settings;
+pub mod stored;
 mod test_table;

@@ -63,6 +63,12 @@ pub struct Step {
     pub name: Option<String>,
     #[serde(default)]
     pub parallelism: Option<u32>,
+    /// Called once in each instance of the operator, before its other functions.
+    #[serde(default)]
+    pub open: Option<u32>,
+    /// Reads stored keys and values before an upgrade or a restore ([`crate::stored`]).
+    #[serde(default)]
+    pub check: Option<u32>,
 }
 
 /// The settings of a step's operator.
@@ -105,6 +111,9 @@ pub struct Keyed {
     /// Without `by`: the selector for those records that have tags, since only their language knows which are equal.
     #[serde(default)]
     pub tagged_by: Option<u32>,
+    /// Whether all records have the key `null`. The operator then runs in one subtask.
+    #[serde(default)]
+    pub all: bool,
 }
 
 /// The record format of a connector or of another component.
@@ -161,6 +170,10 @@ pub enum StateKind {
     List,
     /// A map that every subtask has. Only broadcast records may change it; the language sees to that.
     Broadcast,
+    /// A list of the subtask. A restore distributes its elements.
+    OperatorList,
+    /// A list of the subtask. After a restore, each subtask has the elements of all.
+    UnionList,
 }
 
 /// How records are spread over the subtasks of the next operator, by Flink's names.
@@ -193,6 +206,8 @@ pub enum Fires {
     EventTime(u64),
     /// At this interval of processing time, in milliseconds.
     ProcessingTime(u64),
+    /// When this function says so (`functions/own_triggers.rs`).
+    Own(u32),
 }
 
 /// The operation of a step.
@@ -215,12 +230,17 @@ pub enum Does {
     Union { of: Vec<usize> },
     /// Spreads the records over the subtasks of the next operator.
     Partition { of: usize, how: Partitioning },
+    /// Sends all records of a key to one subtask of the next operator, which need not have keys.
+    ByKey { of: Keyed },
+    /// Sends each record to the subtask of the next operator that the function chooses.
+    PartitionCustom { of: usize, function: u32 },
     /// Looks up each record with an operator of the host: `http-lookup` unless another one is named.
     Lookup { of: usize, connector: Option<String>, options: BTreeMap<String, Value>, records: Records },
-    /// A function of two streams without keys. With `is_broadcast`, every subtask gets all records of the second.
+    /// A function with named states, of one or two streams without keys. With `is_broadcast`, every subtask gets all
+    /// records of the second.
     CoProcess {
         of: usize,
-        with: usize,
+        with: Option<usize>,
         function: u32,
         #[serde(default)]
         is_broadcast: bool,
@@ -228,7 +248,17 @@ pub enum Does {
         states: Vec<State>,
     },
     /// Assigns timestamps and generates watermarks. Without a function, records keep the timestamps of their source.
-    Timestamps { of: usize, function: Option<u32>, delay_ms: i64, idle_ms: Option<u64> },
+    /// The function `watermark` takes the place of the delay.
+    Timestamps {
+        of: usize,
+        function: Option<u32>,
+        /// Whether the function gets each record with its earlier timestamp, as that of `process` does.
+        #[serde(default)]
+        has_times: bool,
+        delay_ms: i64,
+        idle_ms: Option<u64>,
+        watermark: Option<u32>,
+    },
     /// Folds the records of each key into a state, and emits the key and the state after every record.
     Fold { of: Keyed, function: u32 },
     /// A function with state and timers for each key.
@@ -322,9 +352,13 @@ pub enum Windows {
         #[serde(default)]
         processing_time: bool,
     },
+    /// After every `slide` records, the last `size`.
+    Count { size: u32, slide: u32 },
     /// Windows that end after `gap_ms` without records.
     Session {
         gap_ms: u64,
+        /// Returns the gap after each record instead.
+        gap: Option<u32>,
         #[serde(default)]
         processing_time: bool,
     },

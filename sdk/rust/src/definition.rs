@@ -8,6 +8,7 @@ pub(crate) mod finish;
 pub(crate) mod ports;
 
 use std::any::Any;
+use std::cell::Cell;
 use std::rc::Rc;
 
 pub(crate) use ports::{InputDef, MAIN_OUTPUT, PortDef, PortKind};
@@ -19,6 +20,17 @@ use crate::runtime::assembly::{NodeCode, OperatorFactory, SideDef};
 
 /// Completes the graph around a node, once the builder has returned.
 pub(crate) type Completion = fn(&mut Definition, u32);
+
+/// What a node that follows its reader needs to know of it.
+#[derive(Clone)]
+pub(crate) enum Following {
+    Parallelism,
+    /// The node sends records to subtasks by number. It gets the parallelism and the number of key groups here.
+    Subtasks(Rc<Cell<(u32, u32)>>),
+}
+
+/// The smallest number of key groups that the host gives an operator.
+const KEY_GROUPS_MIN: u32 = 128;
 
 /// A node and its code.
 pub(crate) struct NodeDef {
@@ -36,6 +48,8 @@ pub(crate) struct NodeDef {
     pub periodic_watermarks: bool,
     pub idle_timeout_ms: Option<u64>,
     pub alignment: Option<WatermarkAlignment>,
+    /// Set if the node takes the parallelism of its reader, so that a partitioning reaches that reader.
+    pub follows_reader: Option<Following>,
     pub inputs: Vec<InputDef>,
     pub ports: Vec<PortDef>,
     pub sides: Vec<SideDef>,
@@ -59,6 +73,7 @@ impl NodeDef {
             periodic_watermarks: false,
             idle_timeout_ms: None,
             alignment: None,
+            follows_reader: None,
             inputs: Vec::new(),
             ports: Vec::new(),
             sides: Vec::new(),
@@ -137,6 +152,9 @@ pub(crate) struct Definition {
     pub errors: Vec<String>,
     /// The sources and sinks that the host opens by name, in instances of their own.
     pub connectors: Factories,
+    /// Whether the host wants a description instead of the graph.
+    pub wants_description: bool,
+    pub description: Option<String>,
 }
 
 impl Definition {
@@ -150,6 +168,8 @@ impl Definition {
             completions: Vec::new(),
             errors: Vec::new(),
             connectors: Factories::default(),
+            wants_description: false,
+            description: None,
         }
     }
 
@@ -194,6 +214,28 @@ impl Definition {
         let partitioning = partitioning.unwrap_or(Partitioning::Rebalance);
         let edge = Edge { source, source_port, target, target_port, partitioning, format };
         self.edges.push(EdgeDef { edge, is_default });
+    }
+
+    /// Gives the nodes that follow their readers their parallelism, once all nodes have theirs.
+    pub fn follow_readers(&mut self) {
+        for node in (0..self.nodes.len()).rev() {
+            let Some(following) = self.nodes[node].follows_reader.clone() else { continue };
+            let edges = self.edges.iter().filter(|known| known.edge.source as usize == node);
+            let readers: Vec<u32> = edges.map(|known| known.edge.target).collect();
+            let Some(&first) = readers.first() else { continue };
+            let parallelism = self.parallelism_of(first);
+            if readers.iter().any(|reader| self.parallelism_of(*reader) != parallelism) {
+                let error = "a partitioned stream has readers of different parallelisms: partition it once for each";
+                self.errors.push(error.to_owned());
+            }
+            let NodeDef { parallelism: stated, mut max_parallelism, .. } = self.nodes[first as usize];
+            if let Following::Subtasks(known) = following {
+                let groups = *max_parallelism.get_or_insert(parallelism.next_power_of_two().max(KEY_GROUPS_MIN));
+                known.set((parallelism, groups));
+                self.nodes[first as usize].max_parallelism = max_parallelism;
+            }
+            (self.nodes[node].parallelism, self.nodes[node].max_parallelism) = (stated, max_parallelism);
+        }
     }
 
     /// Returns the parallelism of a node in this run.

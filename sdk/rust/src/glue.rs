@@ -7,6 +7,7 @@
 mod allocator;
 mod connectors;
 pub(crate) mod convert;
+mod diagnostics;
 mod exports;
 mod imports;
 
@@ -20,11 +21,13 @@ pub mod bindings;
 #[allow(unsafe_code, missing_docs, clippy::all, reason = "generated code of the component ABI")]
 pub mod bindings {
     wit_bindgen::generate!({
-        path: ["../wit", "../wit/connector"],
+        path: ["../wit", "../wit/connector", "../wit/diagnostics"],
         inline: "package millrace:sdk;
             world application {
                 include millrace:app/application@0.4.0;
                 include millrace:connector/connectors@0.1.0;
+            export millrace:diagnostics/description@0.1.0;
+            export millrace:diagnostics/failures@0.1.0;
             }",
         world: "millrace:sdk/application",
         generate_all,

@@ -36,6 +36,22 @@ pub struct Addition<'a> {
     pub added: Accumulated,
 }
 
+/// One of the parallel parts of an operator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Subtask {
+    /// Its number, from 0.
+    pub index: u32,
+    /// The number of the operator's subtasks.
+    pub parallelism: u32,
+    /// The number of the operator's key groups.
+    pub max_parallelism: u32,
+}
+
+impl Subtask {
+    pub(crate) const ONLY: Self = Self { index: 0, parallelism: 1, max_parallelism: 128 };
+}
+
 /// The functions of the interface `host`; `sdk/wit` describes each.
 pub trait Host {
     /// Emits a batch of output.
@@ -45,6 +61,21 @@ pub trait Host {
     fn reject(&self, _node: u32, _row: u32, _reason: &str) -> bool {
         false
     }
+    /// Returns whether ports have to pass their records to [`Self::defer_rows`] before they select keys or encode them.
+    #[doc(hidden)]
+    fn defers_rows(&self) -> bool {
+        false
+    }
+
+    /// Takes such records.
+    #[doc(hidden)]
+    fn defer_rows(&self, _node: u32, _port: u32, _batch: &[u8]) {}
+
+    /// Returns the subtask that the instance belongs to.
+    fn subtask(&self) -> Subtask {
+        Subtask::ONLY
+    }
+
     /// Sets the output watermark of a node.
     fn emit_watermark(&self, node: u32, timestamp: i64);
     /// Reads state by keys.

@@ -42,9 +42,6 @@ mod text;
 #[doc(hidden)]
 pub mod glue;
 #[cfg(not(target_arch = "wasm32"))]
-#[doc(hidden)]
-pub mod inspect;
-#[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
 
 pub use accumulators::{
@@ -65,7 +62,7 @@ pub use fields::{FieldError, Fields, ToFields};
 #[cfg(feature = "message-pack")]
 pub use format::message_pack::MessagePack;
 pub use format::{CsvFields, CsvLine, Decode, Encode, ForeignFormat, Json, Opaque, Raw, RawRecord, Shown};
-pub use host::{Clock, Level};
+pub use host::{Clock, Level, Subtask};
 pub use millrace_macros::{Data, application};
 #[doc(hidden)]
 pub use operator::window::assigner::Shortcut;
@@ -100,6 +97,7 @@ pub use text::Text;
 pub mod bulk {
     pub use crate::operator::bulk::Records;
     pub use crate::operator::keyed::bulk::{Cause, KeyHandle, KeyedBulkFunction, KeyedEvent};
+    pub use crate::runtime::care::{Care, care, set_care};
 }
 
 /// The items that most applications need.

@@ -10,7 +10,7 @@ use crate::definition::{Definition, NodeDef};
 use crate::error::{Error, Result};
 use crate::format::{Decode, Encode};
 use crate::graph::{GuestCode, NativeConnector, NodeKind, Partitioning, StreamGraph};
-use crate::host::{Addition, Clock, Host, Level};
+use crate::host::{Addition, Clock, Host, Level, Subtask};
 use crate::runtime::input::plain_input;
 use crate::runtime::{Instance, OpenContext, StateDescriptor};
 use crate::stream::Stream;
@@ -188,6 +188,10 @@ impl Host for AsNode {
     fn accumulate(&self, additions: &[Addition<'_>]) {
         let additions: Vec<_> = additions.iter().map(|addition| Addition { node: self.node, ..*addition }).collect();
         self.host.accumulate(&additions);
+    }
+
+    fn subtask(&self) -> Subtask {
+        self.host.subtask()
     }
 
     fn now_ms(&self) -> i64 {

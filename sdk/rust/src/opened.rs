@@ -74,6 +74,11 @@ impl Opened {
         }
     }
 
+    /// Emits the records that a port has deferred.
+    pub fn complete_rows(&mut self, node: u32, port: u32, batch: &[u8]) -> Result<()> {
+        self.own.complete_rows(node, port, batch)
+    }
+
     /// Reads from a split of a source.
     pub fn poll(&mut self, node: u32, split: &[u8], offset: &[u8], bytes_max: u32) -> Result<Polled> {
         self.own.poll(node, split, offset, bytes_max)

@@ -48,9 +48,18 @@ impl Program {
         for (node, complete) in std::mem::take(&mut definition.completions) {
             complete(&mut definition, node);
         }
+        definition.follow_readers();
         let own = finish(&definition)?;
         let graph = if own.nodes.is_empty() { Offered::describe(&offered)? } else { own };
         Ok(Self { graph, definition, offered })
+    }
+
+    /// Runs a builder that describes its application if it is asked to: see [`crate::raw::describe`].
+    #[doc(hidden)]
+    pub fn describe(builder: impl FnOnce(&Environment, &Args) -> Result<()>, args: &[String]) -> Result<String> {
+        let definition = Rc::new(RefCell::new(Definition { wants_description: true, ..Definition::new(1) }));
+        builder(&Environment::new(Rc::clone(&definition)), &Args::new(args))?;
+        definition.borrow_mut().description.take().ok_or_else(|| Error::msg("the application has no description"))
     }
 
     /// Returns the graph of the application, or of the operators that this component offers to others.

@@ -72,6 +72,13 @@ pub fn add_edge(env: &Environment, edge: Edge) {
     env.definition.borrow_mut().add_edge(from, to, Some(edge.partitioning), edge.format);
 }
 
+/// Sets the application's description, if the host has asked for that instead of a graph. Returns whether it has.
+pub fn describe(env: &Environment, description: impl FnOnce() -> String) -> bool {
+    let wants_description = env.definition.borrow().wants_description;
+    env.definition.borrow_mut().description = wants_description.then(description);
+    wants_description
+}
+
 /// Returns the bytes that the instance has allocated, or 0 without the SDK's allocator.
 pub fn allocated_bytes() -> usize {
     crate::heap::live_bytes()

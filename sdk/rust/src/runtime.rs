@@ -6,6 +6,7 @@
 
 pub(crate) mod assembly;
 pub(crate) mod calls;
+pub(crate) mod care;
 pub(crate) mod current;
 pub(crate) mod input;
 pub(crate) mod instance;

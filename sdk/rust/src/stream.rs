@@ -5,8 +5,10 @@
 
 mod bulk;
 mod connected;
+mod counted;
 mod interval_join;
 mod keyed;
+mod partitioned;
 mod properties;
 mod sink;
 mod stateful;

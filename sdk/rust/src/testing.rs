@@ -1,7 +1,8 @@
 //! Running operators and whole applications natively, under `cargo test`: Flink's test harnesses.
 //!
-//! [`run_pipeline`] runs an application on rows in memory; [`OperatorHarness`] feeds one operator record by record.
-//! Both run the code that runs in a component, against a host that keeps state and timers in memory. With
+//! [`run_pipeline`] runs an application on rows in memory; [`OperatorHarness`] feeds one operator record by record,
+//! and [`PipelineHarness`] a whole application.
+//! All run the code that runs in a component, against a host that keeps state and timers in memory. With
 //! [`PipelineOptions::discard_instances`], the host flushes and discards instances at random. It also splits the graph
 //! into random segments and uses tiny caches. None of this may change the application's output.
 //!
@@ -32,6 +33,8 @@ mod replay_host;
 mod route;
 mod splits;
 mod stand_ins;
+mod stepper;
+mod stored;
 mod task;
 
 pub use connectors::{CheckOptions, check_sink, check_source};
@@ -39,3 +42,5 @@ pub use operator::OperatorHarness;
 pub use pipeline::{PipelineOptions, PipelineOutput, run_pipeline};
 pub use replay::replay;
 pub use replay_host::{ReplayHost, Replayed};
+pub use stepper::PipelineHarness;
+pub use stored::{StoredEntry, StoredTimer};

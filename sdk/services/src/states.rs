@@ -1,7 +1,7 @@
 //! Map, list and broadcast states. Each request reads or writes the host, so its cost does not depend on the state's size.
 //!
 //! An entry's sub-key is the canonical text of its key. A list stores its length under the empty sub-key, and each element
-//! under its position. In a state with a time to live, each entry expires on its own.
+//! under its position. The list of a subtask has only positions, since the host renumbers them. In a state with a time to live, each entry expires on its own.
 
 use millrace::batch::{BatchReader, BatchWriter, NO_TIMESTAMP};
 use millrace::{Data, Error, Result};
@@ -30,7 +30,7 @@ pub trait Store {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Handle(pub u32, pub Option<i64>);
 
-/// The canonical text of the record's key, which the core gives to the language; `None` for broadcast state.
+/// The canonical text of the record's key, which the core gives to the language; `None` for a state without keys.
 type Key = Option<String>;
 
 /// A request about a state. Those that change it are answered by `null`.
@@ -74,6 +74,10 @@ pub fn answer(store: &dyn Store, request: Request<'_>) -> Result<String> {
         Request::Put(handle, key, entry, value) => of(handle, key).set(&sub_key(entry)?, value.get()),
         Request::Remove(handle, key, entry) => of(handle, key).change(&sub_key(entry)?, &[DELETE]),
         Request::Clear(handle, key) => of(handle, key).change(&[], &[DELETE_ALL]),
+        Request::Add(handle, None, value) => {
+            let list = of(handle, None);
+            list.set(&list.positions()?.to_be_bytes(), value.get());
+        }
         Request::Add(handle, key, value) => {
             let list = of(handle, key);
             let length: u64 = list.get(&[])?.map_or(Ok(0), |length| length.parse())?;
@@ -133,6 +137,20 @@ impl<'a> Entries<'a> {
             Some([SET, stored @ ..]) => Ok(self.visible(stored)?.map(str::to_owned)),
             _ => Ok(None),
         }
+    }
+
+    /// Returns the length of a subtask's list, whose positions have no gaps.
+    fn positions(&self) -> Result<u32> {
+        let has = |count: u32| self.get(&(count - 1).to_be_bytes()).map(|value| value.is_some());
+        let (mut known, mut step) = (0u32, 1u32);
+        while has(known.saturating_add(step))? {
+            (known, step) = (known + step, step * 2);
+        }
+        while step > 1 {
+            step /= 2;
+            known += if has(known + step)? { step } else { 0 };
+        }
+        Ok(known)
     }
 
     /// Passes each sub-key and value to `see`, until it returns false. Leaves out the length of a list.

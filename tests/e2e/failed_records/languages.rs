@@ -19,7 +19,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 
 use super::model::{DISTANT, Model, PLACES, WAYS};
-use super::{CHECKPOINTS, SKIP, cluster, exported, failed, output_with, records};
+use super::{CHECKPOINTS, SKIP, cluster, exported, failed, is_acceptance, output_with, records};
 
 /// Numbers of lines that are posted together. The largest fills more than one batch.
 const POSTS: [usize; 4] = [1, 2, 40, 2_500];
@@ -45,10 +45,6 @@ impl Faults {
             Self::Few | Self::All => (&POSTS, all.collect()),
         }
     }
-}
-
-fn is_acceptance() -> bool {
-    std::env::var_os("MILLRACE_ACCEPTANCE").is_some()
 }
 
 /// Compares two lists in any order, and shows only their difference.

@@ -14,6 +14,7 @@ use millrace_tests::{checkpoints, repository, rows, side_by_side, wait};
 use reqwest::Method;
 use serde_json::{Value, json};
 
+use super::connectors::{a_row_that_a_sink_refuses_is_skipped, broken_lines_of_a_file_are_skipped_once_each};
 use super::{CHECKPOINTS, SKIP, cluster, exported, failed, output_with, start};
 
 const NO_RESTARTS: (&str, &str) = ("restart-strategy.type", "none");
@@ -37,6 +38,9 @@ async fn a_job_skips_only_what_it_may() -> Result<()> {
         a_job_without_checkpoints_repeats_no_output,
         only_developers_of_the_tenant_see_state,
         wrong_options_are_refused,
+        a_key_selector_fails_only_its_own_branch,
+        broken_lines_of_a_file_are_skipped_once_each,
+        a_row_that_a_sink_refuses_is_skipped,
     )
 }
 
@@ -65,7 +69,7 @@ async fn timers_window_functions_and_outages_stay_failures(hosted: &Hosted) -> R
     {
         let failure = user.wait_failed(&job).await?;
         assert!(failure.contains(words), "{failure}");
-        assert_eq!(failed(user, &job).await?.len(), 0);
+        assert!(failed(user, &job).await?.iter().all(|record| !record.skipped));
     }
     Ok(())
 }
@@ -93,6 +97,14 @@ async fn a_second_failure_shows_the_record_and_an_upgrade_gets_past_it(hosted: &
     assert_eq!(state["states"], json!({"total": 19}));
     assert_eq!(state["timers"], json!([{"clock": "event-time", "timestamp": 99}]));
     user.cancel(next).await
+}
+
+async fn a_key_selector_fails_only_its_own_branch(hosted: &Hosted) -> Result<()> {
+    let (user, job) = run(hosted, "selector", &[SKIP], "1,ada,5,99,key!trap\n2,ada,6,99,\n2000,bob,1,9,").await?;
+    let output = output_with(&user, &job, "window,ada,0,6").await?;
+    assert!(output_with(&user, &job, "1,ada,5,99,key!trap").await.is_ok(), "{output:?}");
+    assert_eq!(failed(&user, &job).await?.len(), 1);
+    user.cancel(&job).await
 }
 
 async fn a_job_without_checkpoints_repeats_no_output(hosted: &Hosted) -> Result<()> {

@@ -1,41 +1,170 @@
-//! Bad records that wait in the windows of the SDKs other than Rust's.
+//! Bad records in windows, reduces and key selectors, in the SDKs that are built on `sdk/core`.
 
-use anyhow::Result;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
 use millrace_tests::cluster::Run;
+use millrace_tests::hosted::Hosted;
 use millrace_tests::project::Project;
 use millrace_tests::repository;
+use millrace_tests::user::User;
+use millrace_types::JobStatus;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use serde_json::Value;
 
-use super::{SKIP, cluster, failed, output_with};
+use super::window_model::{input, rows};
+use super::{SKIP, failed, is_acceptance, records, upgrades};
 
-#[tokio::test]
-async fn a_window_loses_its_bad_record_at_any_position_and_no_other() -> Result<()> {
-    let hosted = cluster()?;
-    let project = Project::new(hosted.folder.path(), "python", "windows")?;
-    std::fs::copy(repository::root().join("tests/fixtures/poison/windows.py"), project.folder.join("app.py"))?;
-    let bundle = project.build()?;
-    let input = ["a! a1 a2 a3 a4", "b1 b! b2 b3 b4", "c1 c2 c! c3 c4", "d1 d2 d3 d! d4", "e1 e2 e! e! e3 e4", "z1"];
-    let expected = ["a", "b", "c", "d", "e"].map(|key| "_1 _2 _3 _4".replace('_', key));
-    for function in ["each", "compares", "several", "timed", "ended", "few"] {
-        let user = hosted.tenant(function).await?;
-        let lines = format!("{{no\n\n\"{}\"", input.join(" ").replace(' ', "\"\n\""));
-        user.put("/files/in", lines.clone()).await?.ok()?;
-        user.append("in", lines).await?;
-        let run = Run { args: vec!["--function", function], options: vec![SKIP], ..Run::default() };
-        let job = user.run(&bundle, run).await?;
-        if function == "few" {
-            assert!(user.wait_failed(&job).await?.contains("a bad window"));
-            assert_eq!(failed(&user, &job).await?.len(), 1, "only the line that is not JSON");
-        } else {
-            let mut output = Vec::new();
-            for line in &expected {
-                output = output_with(&user, &job, line).await?;
-            }
-            output.sort();
-            assert_eq!(output[..5], expected, "{function}");
-            let last = if function == "ended" { "z1" } else { "" };
-            let skipped = failed(&user, &job).await?.into_iter().map(|it| it.content.record.replace('"', ""));
-            assert_eq!(skipped.collect::<String>(), format!("{{noa!b!c!d!e!e!{last}"), "{function}");
+/// Whether a job has to find its bad records. No job may skip a good one, or write a wrong row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Finishes,
+    /// It may fail if the first record of a key or window is bad.
+    FinishesAfterAGoodFirst,
+    MayFail,
+    /// The input has no bad record, and the function fails.
+    Fails,
+}
+use Outcome::{Fails, Finishes, FinishesAfterAGoodFirst, MayFail};
+
+/// The kind of window, its function, and the outcomes with today's SDK and with that of 0.3. `+` adds a merge.
+const CASES: [(&str, &str, [Outcome; 2]); 28] = [
+    ("running", "reduce", [FinishesAfterAGoodFirst, FinishesAfterAGoodFirst]),
+    ("tumbling", "reduce", [Finishes, Finishes]),
+    ("session", "fold", [Finishes, MayFail]),
+    ("count", "process", [Finishes, Finishes]),
+    ("running", "fold", [Finishes, Finishes]),
+    ("tumbling", "fold", [Finishes, Finishes]),
+    ("tumbling", "process", [Finishes, Finishes]),
+    ("late", "reduce", [Finishes, Finishes]),
+    ("sliding", "fold", [Finishes, Finishes]),
+    ("sliding", "fold+", [Finishes, Finishes]),
+    ("sliding", "reduce", [Finishes, MayFail]),
+    ("sliding", "reduce+", [Finishes, MayFail]),
+    ("sliding", "process", [Finishes, Finishes]),
+    ("session", "fold+", [Finishes, MayFail]),
+    ("session", "reduce", [Finishes, MayFail]),
+    ("session", "reduce+", [Finishes, MayFail]),
+    ("session", "process", [MayFail, MayFail]),
+    ("count", "fold", [Finishes, Finishes]),
+    ("count", "reduce", [Finishes, Finishes]),
+    ("count", "several", [Finishes, Finishes]),
+    ("end", "fold", [Finishes, Finishes]),
+    ("end", "reduce", [Finishes, Finishes]),
+    ("end", "process", [Finishes, Finishes]),
+    ("tumbling", "alike", [Fails, Fails]),
+    ("tumbling", "ended", [Fails, Fails]),
+    ("count", "few", [Fails, Fails]),
+    ("slidingCount", "fold", [Finishes, MayFail]),
+    ("slidingCount", "reduce", [FinishesAfterAGoodFirst, MayFail]),
+];
+
+/// The gate runs only the first cases with the bundle of 0.3. It has no sliding count windows.
+const RELEASED_CASES: [usize; 2] = [4, 26];
+
+/// Runs a job to its end. Returns whether it has finished, and the records that it has skipped.
+async fn run(user: &User, bundle: &Path, args: Vec<&str>) -> Result<(Result<(), String>, Vec<Value>)> {
+    let options = vec![SKIP, ("restart-strategy.type", "none")];
+    let job = user.run(bundle, Run { args, options, ..Run::default() }).await?;
+    let has_finished = user.wait_for(&job, |job| job.state.is_terminal()).await?.state == JobStatus::Finished;
+    let skipped = failed(user, &job).await?.into_iter().filter(|record| record.skipped);
+    let skipped = skipped.map(|record| serde_json::from_str(&record.content.record)).collect::<Result<_, _>>()?;
+    Ok((if has_finished { Ok(()) } else { Err(user.failure(&job).await?) }, skipped))
+}
+
+async fn follows_the_model(
+    user: &User,
+    bundle: &Path,
+    (kind, function, outcome): (&str, &str, Outcome),
+    seed: u64,
+) -> Result<()> {
+    let has_bad_first = seed.is_multiple_of(2);
+    let mut input = input(
+        &mut StdRng::seed_from_u64(seed),
+        has_bad_first,
+        is_acceptance() || (kind, function) == ("tumbling", "reduce"),
+    );
+    if outcome == Fails {
+        input.retain(|record| record.cents.is_some());
+    }
+    user.put("/files/in", input.iter().map(|record| record.json()).collect::<String>()).await?.ok()?;
+    let merges = function.ends_with('+').to_string();
+    let args = vec!["--kind", kind, "--function", function.trim_end_matches('+'), "--merges", &merges];
+    let (end, skipped) = run(user, bundle, args).await?;
+    let ids: BTreeSet<_> = skipped.iter().filter_map(|record| record["id"].as_u64()).collect();
+    ensure!(skipped.iter().all(|record| record["cents"] == "n/a"), "a good record was skipped: {skipped:?}");
+    ensure!(ids.len() == skipped.len(), "a record was reported twice: {skipped:?}");
+    if let Err(failure) = end {
+        let may_fail = matches!(outcome, MayFail | Fails) || (outcome == FinishesAfterAGoodFirst && has_bad_first);
+        ensure!(
+            may_fail && failure.contains(if outcome == Fails { "a bad window" } else { "a bad record" }),
+            "{failure}"
+        );
+        return Ok(());
+    }
+    ensure!(outcome != Fails, "the job has finished");
+    let mut found = records(user, "out").await?;
+    found.sort();
+    let expected = rows(kind, input.into_iter().filter(|record| !ids.contains(&(record.id as u64))));
+    let difference = found.iter().zip(&expected).find(|(found, expected)| found != expected);
+    ensure!(
+        found == expected,
+        "{} rows for {}, first {difference:?}, after skipping {skipped:?}",
+        found.len(),
+        expected.len()
+    );
+    Ok(())
+}
+
+async fn all_follow_the_model(hosted: &Hosted, bundle: &Path, is_released: bool) -> Result<()> {
+    let count = if is_released { RELEASED_CASES[usize::from(is_acceptance())] } else { CASES.len() };
+    let first = std::env::var("MILLRACE_SEED").map_or(Ok(0), |seed| seed.parse())?;
+    let user = hosted.tenant("windows").await?;
+    let mut faults = Vec::new();
+    for seed in first..first + if is_acceptance() { 4 } else { 1 } {
+        for (kind, function, outcomes) in &CASES[..count] {
+            let case = (*kind, *function, outcomes[usize::from(is_released)]);
+            let result = follows_the_model(&user, bundle, case, seed).await;
+            faults.extend(result.err().map(|error| format!("MILLRACE_SEED={seed}, {kind} {function}: {error:#}")));
+            user.delete("/streams/out").await?;
         }
     }
+    ensure!(faults.is_empty(), "{}", faults.join("\n"));
     Ok(())
+}
+
+async fn only_the_item_without_a_key_is_skipped(hosted: &Hosted, bundle: &Path) -> Result<()> {
+    let user = hosted.tenant("items").await?;
+    let order = r#"{"items":[{"article":"tea","count":10},{"count":1},{"article":"jam","count":2}]}"#;
+    user.put("/files/in", format!("{{no\n{order}\n")).await?.ok()?;
+    let job = user.run(bundle, Run { args: vec!["--kind", "items"], options: vec![SKIP], ..Run::default() }).await?;
+    user.wait_finished(&job).await?;
+    assert_eq!(records(&user, "out").await?, ["TEA 10", "JAM 2"]);
+    let item = failed(&user, &job).await?.into_iter().nth(1).context("too few failed records")?;
+    assert_eq!(
+        (&*item.content.record, item.input.map(|input| input.record)),
+        (r#"{"count":1}"#, Some(order.to_owned()))
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_job_is_as_if_its_bad_records_had_never_come_or_fails() -> Result<()> {
+    let hosted = Hosted::start(&[])?;
+    let project = Project::new(hosted.folder.path(), "javascript", "windows")?;
+    let source = std::fs::read_to_string(repository::root().join("tests/fixtures/poison/windows.js"))?;
+    let build = |source: String| std::fs::write(project.folder.join("app.js"), source).map(|()| project.build());
+    let (bundle, renamed) = (hosted.folder.path().join("windows.mrb"), source.replace("\"Balance\"", "\"Account\""));
+    std::fs::rename(build(source)??, &bundle)?;
+    all_follow_the_model(&hosted, &bundle, false).await?;
+    only_the_item_without_a_key_is_skipped(&hosted, &bundle).await?;
+    upgrades::code_that_cannot_read_the_state_is_refused(&hosted, &bundle, &build(renamed)??).await
+}
+
+#[tokio::test]
+async fn so_is_a_job_that_was_built_by_release_0_3() -> Result<()> {
+    all_follow_the_model(&Hosted::start(&[])?, &repository::root().join("tests/released/f6bced36/windows.mrb"), true)
+        .await
 }

@@ -57,6 +57,7 @@ async fn a_job_keeps_its_state_through_failures_and_refusals() -> Result<()> {
         an_upgrade_inherits_the_admission_of_its_job,
         a_withdrawn_grant_holds_from_the_next_attempt,
         no_error_shows_a_secret_that_a_server_quotes,
+        no_failed_record_shows_a_secret_in_its_error,
         failed_records_count_with_the_files,
     )
 }
@@ -152,6 +153,19 @@ async fn no_error_shows_a_secret_that_a_server_quotes(hosted: &Hosted) -> Result
     let (alert, log) = (user.alert("job.failed", "").await?.message, user.client.log(&job, None, None).await?.log);
     ensure!([&failure, &alert, &log].iter().all(|text| text.contains("Bearer [secret]")), "{failure}\n{alert}\n{log}");
     ensure!(![failure, alert, log, hosted.cluster.log()?].concat().contains("PRIVATE"));
+    Ok(())
+}
+
+async fn no_failed_record_shows_a_secret_in_its_error(hosted: &Hosted) -> Result<()> {
+    let (user, server) = with_server(hosted, "skipped", "PRIVATE-2").await?;
+    user.put("/files/in.csv", "PRIVATE-2\n").await?.ok()?;
+    let from = ("file", "paths = [\"files://in.csv\"], format = \"csv\", header = false, schema = \"id INT\"");
+    let options = webhook(&server, "/prices/tea");
+    let pipe = Pipe { format: "json", ..Pipe::new(from, ("webhook", &options)) };
+    let job = user.start(pipe, with(&[("execution.failed-records", "skip")])).await?;
+    user.wait_finished(&job).await?;
+    let error = user.client.failed_records(&job, 0, 1).await?.records.pop().context("no record")?.error;
+    ensure!(error.contains("[secret]") && !error.contains("PRIVATE"), "{error}");
     Ok(())
 }
 

@@ -28,7 +28,7 @@ const FORBIDDEN: [&str; 10] =
 
 /// The layers, bottom up. A crate may use those of lower layers.
 const LAYERS: [&[&str]; 9] = [
-    &["types", "tls", "http"],
+    &["types", "tls", "http", "inspect"],
     &["graph", "wire", "protocol", "rest-api", "kafka"],
     &["job-core", "resource-core", "metadata-core", "task-core"],
     &["state", "storage", "metadata", "network", "sandbox", "connectors"],
@@ -96,7 +96,16 @@ fn arrows_point_down() -> Result<()> {
     Ok(())
 }
 
-/// Every crate of the workspace is in a layer.
+/// Only the binary has it, for `millrace replay` and the test tools of other languages.
+#[test]
+fn no_part_of_a_cluster_links_the_guest_sdk() -> Result<()> {
+    for package in ["millrace-rest", "millrace-jobmanager", "millrace-taskmanager", "millrace-platforms"] {
+        let found = dependencies(package, true)?.into_iter().find(|name| name == "millrace");
+        ensure!(found.is_none(), "{package} links the SDK: let the guest answer through sdk/wit instead");
+    }
+    Ok(())
+}
+
 #[test]
 fn the_host_links_no_query_engine() -> Result<()> {
     let found = dependencies("millrace-cli", true)?.into_iter().find(|name| name.starts_with("sql-"));
@@ -104,6 +113,7 @@ fn the_host_links_no_query_engine() -> Result<()> {
     Ok(())
 }
 
+/// Every crate of the workspace is in a layer.
 #[test]
 fn no_crate_is_forgotten() -> Result<()> {
     for entry in std::fs::read_dir(repository::root().join("host"))? {

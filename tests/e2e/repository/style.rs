@@ -87,7 +87,8 @@ fn nothing_is_left_unfinished() -> Result<()> {
 #[test]
 fn the_written_bindings_are_of_the_present_contract() -> Result<()> {
     let read = |file: &str| std::fs::read(repository::root().join("sdk/wit").join(file));
-    let contract = [read("millrace.wit")?, read("connector/connector.wit")?].concat();
+    let contract =
+        [read("millrace.wit")?, read("connector/connector.wit")?, read("diagnostics/diagnostics.wit")?].concat();
     let bindings = text_of(&repository::root().join("sdk/rust/src/glue").join(GENERATED))?;
     let digest = hex_of(&contract);
     assert!(bindings.contains(&digest), "sdk/wit has changed: run scripts/bindings");

@@ -5,9 +5,9 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use millrace_connectors::ConnectorError;
 use millrace_connectors::typed::Row;
-use millrace_wire::BatchView;
+use millrace_connectors::{BadRecords, ConnectorError};
+use millrace_wire::{BatchBuilder, BatchView};
 
 use super::layout::{Closed, Layout};
 use super::names::{Names, STAGED};
@@ -32,6 +32,23 @@ struct Part {
     bytes: u64,
     /// The count of all rows at its last row.
     used_at: u64,
+}
+
+impl Layout {
+    /// Returns a batch without the rows that do not fit the schema or have no partition. The writer gets its rows later,
+    /// and also from its journal, when they can no longer be set aside.
+    pub fn without_bad_records(&self, batch: &BatchView, bad: &BadRecords) -> Result<BatchView, ConnectorError> {
+        let (mut kept, mut row, mut key) = (BatchBuilder::new(batch.flags()), Row::default(), Vec::new());
+        for record in batch.rows() {
+            key.clear();
+            let read = self.schema.as_ref().map_or(Ok(()), |schema| row.read(schema, record.payload));
+            match read.and_then(|()| self.partitioner.put_key(&row, record.timestamp, &mut key)) {
+                Ok(()) => kept.push_encoded(record.bytes),
+                Err(reason) => bad.add(record.payload, None, unwritable(self, &reason))?,
+            }
+        }
+        Ok(kept.finish_view())
+    }
 }
 
 fn unwritable(layout: &Layout, reason: &str) -> ConnectorError {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::{ConnectorError, Sink, SinkContext, blocking};
+use millrace_connectors::{BadRecords, ConnectorError, Sink, SinkContext, blocking};
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
 
@@ -27,13 +27,16 @@ pub async fn open(
 ) -> Result<Box<dyn Sink>, ConnectorError> {
     let checkpointed = context.checkpointed;
     let writer = blocking(move || Writer::open(layout(&systems)?, systems, &context)).await?;
+    let (layout, bad_records) = (Arc::clone(&writer.layout), BadRecords::default());
     let (writer, batches, for_committer) = (Arc::new(Mutex::new(writer)), Vec::new(), Vec::new());
-    Ok(Box::new(PartSink { writer, checkpointed, batches, bytes: 0, for_committer }))
+    Ok(Box::new(PartSink { writer, layout, bad_records, checkpointed, batches, bytes: 0, for_committer }))
 }
 
 struct PartSink {
     /// Shared with the blocking thread. Later calls wait for that thread, even if its future was dropped.
     writer: Arc<Mutex<Writer>>,
+    layout: Arc<Layout>,
+    bad_records: BadRecords,
     checkpointed: bool,
     /// The batches that the writer has not got yet, and their length.
     batches: Vec<BatchView>,
@@ -62,9 +65,16 @@ impl PartSink {
 
 #[async_trait]
 impl Sink for PartSink {
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         self.bytes += batch.byte_len();
-        self.batches.push(batch.clone());
+        self.batches.push(match self.bad_records.are_skipped() {
+            true => self.layout.without_bad_records(batch, &self.bad_records)?,
+            false => batch.clone(),
+        });
         if self.bytes >= CHUNK_BYTES { self.with_writer(|_| Ok(())).await } else { Ok(()) }
     }
 

@@ -20,7 +20,7 @@ use crate::file_system::{FileSystems, in_parallel};
 use crate::stored;
 
 pub struct Writer {
-    layout: Arc<Layout>,
+    pub layout: Arc<Layout>,
     names: Names,
     systems: FileSystems,
     checkpointed: bool,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::{ConnectorError, Sink, SinkContext, TaskLog};
+use millrace_connectors::{BadRecords, ConnectorError, Sink, SinkContext, TaskLog};
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
 use serde::{Deserialize, Serialize};
@@ -60,6 +60,7 @@ pub struct Writer {
     context: SinkContext,
     session: Session,
     kinds: Kinds,
+    bad_records: BadRecords,
     /// By the names in the records. The table of the options has an empty name.
     targets: HashMap<TableName, Target>,
     builder: PartBuilder,
@@ -79,6 +80,7 @@ impl Writer {
             options,
             context,
             session,
+            bad_records: BadRecords::default(),
             kinds: Kinds::default(),
             targets: HashMap::new(),
             builder: PartBuilder::default(),
@@ -187,6 +189,9 @@ impl Writer {
     }
 
     fn reject(&self, error: Error, payload: &[u8]) -> Result<()> {
+        if self.options.rejected == Rejected::Fail && self.bad_records.are_skipped() {
+            return Ok(self.bad_records.add(payload, None, error.at(self.session.url()))?);
+        }
         if self.options.rejected == Rejected::Fail {
             return Err(error);
         }
@@ -251,6 +256,10 @@ fn check_types(targets: &HashMap<TableName, Target>, tables: &[Table]) -> Result
 
 #[async_trait]
 impl Sink for Writer {
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         watched(self.context.log.clone(), self.write_batch(batch)).await.map_err(|error| error.at(self.session.url()))
     }

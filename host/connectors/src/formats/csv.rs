@@ -196,6 +196,16 @@ impl CsvParser {
         ends(after) || ends(&after[blanks..])
     }
 
+    /// Forgets a bad line, if the next record surely begins with the next line. Returns whether it does.
+    /// `unparsed` is the line if the parser has not seen it.
+    pub fn forget(&mut self, unparsed: Option<&[u8]>) -> bool {
+        if self.multiline {
+            return !self.is_open() && unparsed.is_none_or(|line| memchr(b'"', line).is_none());
+        }
+        self.open_since = None;
+        true
+    }
+
     /// Fails if the file ends inside a record.
     pub fn finish(&self, path: &str) -> Result<(), ConnectorError> {
         self.open_since.map_or(Ok(()), |position| Err(self.unclosed(path, position)))

@@ -15,7 +15,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use millrace_graph::JobGraph;
-use millrace_protocol::{DeclaredStates, TaskCode, TaskOrder, TaskUpgrade, UpgradeAnswer, UpgradeId, UpgradeOrder};
+use millrace_protocol::{
+    DeclaredStates, StateReaderCode, TaskCode, TaskOrder, TaskUpgrade, UpgradeAnswer, UpgradeId, UpgradeOrder,
+};
 use millrace_types::{CheckpointId, ExecutionState, Failure, FailureKind, SnapshotKind, Timestamp};
 
 use super::coordinator::Coordinator;
@@ -50,11 +52,19 @@ impl Coordinator {
         request: RequestId,
         code: JobCode,
         graphs: Option<Graphs>,
+        allow_non_restored_state: bool,
         out: &mut Vec<Command>,
     ) {
         self.upgrades += 1;
         let id = UpgradeId(self.upgrades);
         let states = code.states.clone();
+        let reader =
+            code.components.values().find(|component| component.has_builder).map(|component| StateReaderCode {
+                component: component.clone(),
+                args: code.args.clone(),
+                default_parallelism: code.default_parallelism,
+                may_change_keys: allow_non_restored_state,
+            });
         let (code, desired) = match graphs {
             Some(Graphs { running, desired }) => {
                 (Some(Arc::new(JobCode { graph: Arc::new(running), ..code })), desired.map(Arc::new))
@@ -63,7 +73,8 @@ impl Coordinator {
         };
         let awaited: BTreeSet<Task> = job.unfinished_tasks().into_iter().collect();
         for task in &awaited {
-            let upgrade = task_upgrade(job, *task, id, &states, code.as_deref());
+            let upgrade =
+                TaskUpgrade { reader: reader.clone(), ..task_upgrade(job, *task, id, &states, code.as_deref()) };
             job.order(*task, TaskOrder::Upgrade(UpgradeOrder::Prepare(Box::new(upgrade))), out);
         }
         let deadline = job.now.plus_ms(job.spec.checkpoints.timeout_ms);
@@ -271,7 +282,7 @@ fn task_upgrade(job: &Job, task: Task, id: UpgradeId, states: &DeclaredStates, c
             vertex,
         }
     });
-    TaskUpgrade { id, states, code }
+    TaskUpgrade { id, states, code, reader: None }
 }
 
 /// Returns the failure of an upgrade that left the job unchanged.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use millrace::inspect::Capture;
+use millrace_inspect::Capture;
 use millrace_rest_api::FailedRecords;
 use millrace_types::JobId;
 

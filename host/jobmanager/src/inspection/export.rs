@@ -1,6 +1,6 @@
 //! All state of an operator, as one line of JSON for each entry and each timer.
 
-use millrace::inspect::ShownEntry;
+use millrace_inspect::ShownEntry;
 use millrace_state::OperatorState;
 use millrace_types::format_bytes;
 use serde_json::Value;

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace::Clock;
-use millrace::inspect::{KeyType, ShownEntry, StateType, show_timer};
+use millrace_inspect::{KeyType, ShownEntry, StateType, show_timer};
 use millrace_job_core::OperatorState;
 use millrace_protocol::StateBlob;
 use millrace_services::values::plain;
@@ -40,7 +39,8 @@ pub(super) struct StoredOperator {
 /// Returns the fingerprints of an operator's states, by name. The host keeps notes of its own among them.
 pub(super) fn fingerprints(state: &OperatorState) -> BTreeMap<&String, &String> {
     let all = state.subtasks.values().flat_map(|snapshot| &snapshot.fingerprints);
-    all.filter(|(name, of)| !matches!(name.as_str(), "#origin" | "lineage") || of.ends_with(['>', ')'])).collect()
+    all.filter(|(name, of)| !matches!(name.as_str(), "#origin" | "#component" | "lineage") || of.ends_with(['>', ')']))
+        .collect()
 }
 
 impl From<SegmentError> for DispatcherError {
@@ -50,8 +50,7 @@ impl From<SegmentError> for DispatcherError {
 }
 
 pub(super) fn timer_json(timer: TimerKey<'_>) -> String {
-    let clock = if timer.clock == TimerClock::EventTime { Clock::EventTime } else { Clock::ProcessingTime };
-    show_timer(clock, timer.timestamp, timer.namespace)
+    show_timer(timer.clock == TimerClock::EventTime, timer.timestamp, timer.namespace)
 }
 
 impl StoredOperator {

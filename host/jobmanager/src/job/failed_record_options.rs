@@ -81,7 +81,8 @@ impl FailedRecordOptions {
     /// to become so.
     pub(crate) fn settings(&self, graph: &JobGraph, is_checkpointed: bool) -> FailedRecordSettings {
         let may_restart = !self.settings.skips || self.has_careful_time || restarts_unseen(graph, is_checkpointed);
-        FailedRecordSettings { careful_ms: self.settings.careful_ms.filter(|_| may_restart), ..self.settings }
+        let has_sink = !matches!(self.sink(graph, is_checkpointed), Ok(None));
+        FailedRecordSettings { has_sink, careful_ms: self.settings.careful_ms.filter(|_| may_restart), ..self.settings }
     }
 
     /// Returns the sink that gets the skipped records, if the run names one.

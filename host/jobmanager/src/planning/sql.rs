@@ -16,9 +16,6 @@ use crate::job::run_settings::RunSettings;
 /// Maximum size of a script with its declarations. It leaves room for the other arguments of a run.
 pub const SCRIPT_BYTES_MAX: usize = 200 * 1024;
 
-/// Makes the builder return a graph whose name is a [`Described`].
-const DESCRIBE: &str = "--sql.describe";
-
 /// Marks the job of a query. Being an argument, it is recorded, and so a new leader knows it too.
 const IDLE_TIMEOUT: &str = "--sql.idle-timeout-ms=";
 const IDLE_TIMEOUT_MS_DEFAULT: u64 = 60_000;
@@ -76,9 +73,8 @@ pub async fn describe_sql(
     runtime: &CompiledComponent,
     args: &[String],
 ) -> Result<SqlDescription, DispatcherError> {
-    let args = [args, &[DESCRIBE.to_owned()]].concat();
-    let graph = sandbox.build_graph(runtime, &args, 1).await.map_err(Failure::from)?;
-    let Described { mut description, places } = serde_json::from_str(&graph.name)
+    let json = sandbox.describe(runtime, args).await.map_err(Failure::from)?;
+    let Described { mut description, places } = serde_json::from_str(&json)
         .map_err(|error| DispatcherError::Internal(format!("the SQL runtime's answer cannot be read: {error}")))?;
     for (key, place) in places {
         let value = description.options.get(&key).cloned().unwrap_or_default();

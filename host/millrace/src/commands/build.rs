@@ -5,6 +5,7 @@
 mod compilers;
 mod component;
 mod files;
+mod loading;
 mod packages;
 mod programs;
 mod runtimes;
@@ -94,7 +95,12 @@ fn component(
     let mut bytes = if let Some(runtime) = spec.runtime {
         let progress = Progress::new(false);
         progress.set_step("building the runtime");
-        runtimes::make(&folder, runtime, &mut files)?
+        let bytes = runtimes::make(&folder, runtime, &mut files)?;
+        if test.is_none() {
+            progress.set_step("loading the packages");
+            loading::check(&folder, runtime, &bytes, &files)?;
+        }
+        bytes
     } else {
         let bytes = std::fs::read(&artifact).with_context(|| {
             format!(

@@ -19,6 +19,12 @@ pub(super) struct SdkRust;
 pub(super) struct SdkRustMacros;
 
 #[derive(RustEmbed)]
+#[folder = "$CARGO_MANIFEST_DIR/../../sdk/inspect"]
+#[include = "Cargo.toml"]
+#[include = "src/*"]
+pub(super) struct SdkInspect;
+
+#[derive(RustEmbed)]
 #[folder = "$CARGO_MANIFEST_DIR/../../sdk/wit"]
 pub(super) struct Wit;
 

@@ -23,6 +23,7 @@ pub(crate) fn run() -> Result<()> {
     let outcome = match prepare(&line, project, &folder) {
         Ok((run, is_exact))
             if run.check.is_some()
+                || run.stepwise
                 || run.capture.is_some()
                 || !run.built.unwrap_or_else(|| std::env::var(BUILT).is_ok_and(|set| !matches!(&*set, "" | "0"))) =>
         {

@@ -61,6 +61,7 @@ fn copy_sdk(language: Language, sdks: &Path) -> Result<()> {
     match language {
         Language::Rust => {
             copy::<embedded::SdkRustMacros>(&sdks.join("rust-macros"), "")?;
+            copy::<embedded::SdkInspect>(&sdks.join("inspect"), "")?;
             copy::<embedded::Wit>(&sdks.join("wit"), "")?;
             copy::<embedded::SdkRust>(&folder, "")
         }

@@ -20,10 +20,16 @@ pub(super) fn sandbox() -> Result<(TempDir, Sandbox)> {
 
 /// As [`sandbox`]. `kept` is a folder that keeps compiled code for later commands.
 pub(super) fn sandbox_with(kept: Option<&Path>) -> Result<(TempDir, Sandbox)> {
+    let (cache, options) = options(kept)?;
+    Ok((cache, Sandbox::new(options)?))
+}
+
+/// Returns the options of such a sandbox.
+pub(super) fn options(kept: Option<&Path>) -> Result<(TempDir, SandboxOptions)> {
     let cache = tempfile::tempdir().context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot determine the path of this program")?;
     let mut compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
     compiler.args.extend(kept.map(|folder| format!("--cache={}", folder.display())));
-    let sandbox = Sandbox::new(SandboxOptions::new(cache.path(), compiler))?;
-    Ok((cache, sandbox))
+    let options = SandboxOptions::new(cache.path(), compiler);
+    Ok((cache, options))
 }

@@ -5,8 +5,8 @@ mod host;
 use anyhow::{Context, Result, anyhow, ensure};
 use bytes::Bytes;
 use millrace_graph::{GuestCode, StreamGraph};
+use millrace_inspect::{Capture, CapturedCall};
 use millrace_sandbox::{GuestError, OpenSpec, OperatorInstance, OperatorSpec};
-use millrace_sdk::inspect::{Capture, CapturedCall};
 use millrace_sdk::testing::{ReplayHost, Replayed};
 use millrace_types::{
     BATCH_BYTES, Digest, Failure, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, SandboxLimits, TenantId, TimerClock,
@@ -20,7 +20,7 @@ use host::Adapter;
 pub(crate) async fn run(options: Replay) -> Result<()> {
     let unreadable = || format!("cannot read {}", options.file.display());
     let file = Bytes::from(std::fs::read(&options.file).with_context(unreadable)?);
-    let (mut capture, component) = Capture::read(&file).map_err(|error| anyhow!("{error}")).with_context(unreadable)?;
+    let (mut capture, component) = Capture::read(&file).with_context(unreadable)?;
     let (digest, bytes) = match &options.bundle {
         Some(path) => {
             let mut components = offline::bundle(path)?.components;

@@ -6,6 +6,7 @@
 //! - Before a split is read, the operators are told which split their records come from ([`Chain::turn`]).
 
 mod answers;
+mod bad_records;
 mod delivery;
 mod periodic;
 mod splits;
@@ -40,6 +41,8 @@ pub(crate) struct Chain {
     generators: Generators,
     /// Whether any operator is asynchronous.
     is_asynchronous: bool,
+    /// Set if the task's connectors leave out bad records.
+    skipping: Option<Box<bad_records::Skipping>>,
     ended: bool,
     metrics: Arc<TaskMetrics>,
     /// Whether a watermark may have advanced since the metrics were updated.
@@ -60,6 +63,7 @@ impl Chain {
             progress,
             generators,
             is_asynchronous: false,
+            skipping: None,
             ended: false,
             metrics,
             watermarks_changed: false,
@@ -108,6 +112,7 @@ impl Chain {
     /// Processes input for an operator.
     pub(crate) async fn process(&mut self, node: NodeId, port: u32, batch: &BatchView) -> Result<(), TaskError> {
         self.metrics.operator_in(node, batch.len(), batch.byte_len());
+        self.count_input(batch.len());
         self.segment(node)?.process(node, port, batch).await?;
         self.settle().await?;
         self.note_watermarks(false)?;
@@ -141,7 +146,7 @@ impl Chain {
                     continue 'next;
                 }
             }
-            return Ok(());
+            return if self.skipping.is_some() { Box::pin(self.set_bad_records_aside()).await } else { Ok(()) };
         }
     }
 
@@ -246,6 +251,7 @@ impl Chain {
                 self.settle().await?;
             }
         }
+        self.skipping.iter_mut().for_each(|skipping| skipping.reporter.last_barrier = barrier.checkpoint);
         let mut parts = BTreeMap::new();
         for segment in &mut self.segments {
             match segment {
@@ -253,7 +259,7 @@ impl Chain {
                     guest.flush().await?;
                     guest.passed(barrier.checkpoint);
                     guest.host().outlet.push_barrier(barrier)?;
-                    parts.append(&mut guest.host().seal().await?);
+                    parts.append(&mut guest.seal().await?);
                 }
                 Segment::Source(source) => {
                     source.snapshot(barrier.checkpoint);

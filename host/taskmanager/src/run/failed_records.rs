@@ -1,4 +1,4 @@
-//! Reports the failed records of a guest segment to the leader, and limits their share.
+//! Reports the failed records of a guest segment, or of a task's connectors, to the leader, and limits their share.
 //!
 //! Invariant: the leader has stored a record before the task goes on without it, and so before a checkpoint covers it.
 
@@ -8,10 +8,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use millrace_connectors::{ConnectorError, LeaderLink};
 use millrace_protocol::{
-    FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, LeaderCall, TaskDeployment, too_many_failed,
+    FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, LeaderCall, OperatorCounter, TaskDeployment,
+    too_many_failed,
 };
-use millrace_rest_api::FailedRecord;
-use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, Timestamp};
+use millrace_rest_api::{FailedRecord, RecordContent};
+use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, NodeId, Timestamp};
+use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
+
+use crate::log::Level;
+use crate::run::shared::{TaskShared, wall_clock};
 
 /// The number of consecutive records whose share of failed ones is limited.
 const WINDOW_RECORDS: u64 = 1_000;
@@ -24,6 +29,28 @@ const SHOWN_CHARS_MAX: usize = 1_000;
 
 /// How long a task that fails waits for the leader to store the record.
 const FAILING_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A record that has failed.
+pub(crate) struct Culprit {
+    pub content: RecordContent,
+    /// As JSON.
+    pub key: Option<String>,
+    pub timestamp: Option<i64>,
+    pub input: Option<RecordContent>,
+    pub origin: Option<String>,
+}
+
+/// Such a record, and where and how it has failed.
+pub(crate) struct Skipped<'a> {
+    pub node: NodeId,
+    pub uid: &'a str,
+    pub name: &'a str,
+    pub culprit: Culprit,
+    pub failure: Failure,
+    pub capture: Option<Bytes>,
+    /// False if the state may be at fault instead. The record is then shown, and the task fails.
+    pub is_to_blame: bool,
+}
 
 pub(crate) struct Reporter {
     pub settings: FailedRecordSettings,
@@ -48,15 +75,49 @@ impl Reporter {
         Ok(Self { settings, last_barrier: restored, seen: 0, skipped_at: VecDeque::new(), leader, attempt })
     }
 
-    /// Returns the record's JSON if the task may go on without it, and otherwise the task's failure.
-    pub async fn report(
+    /// Reports a record. Returns the row for the job's sink of failed records if the task may go on without it, and
+    /// otherwise the task's failure.
+    pub async fn set_aside(&mut self, skipped: Skipped<'_>, shared: &TaskShared) -> Result<BatchView, Failure> {
+        let Skipped { node, uid, name, culprit, failure, capture, is_to_blame } = skipped;
+        let failure = shared.secrets.hide_in(failure);
+        let record = FailedRecord {
+            id: String::new(),
+            job: self.attempt.job.to_string(),
+            failed_at: wall_clock().0,
+            skipped: false,
+            operator: name.to_owned(),
+            uid: uid.to_owned(),
+            subtask: self.attempt.subtask,
+            content: culprit.content,
+            key: culprit.key,
+            timestamp: culprit.timestamp,
+            input: culprit.input,
+            origin: culprit.origin,
+            code: failure.kind.code().to_owned(),
+            error: failure.message.clone(),
+            stack: failure.backtrace.clone(),
+            truncated: false,
+        };
+        let json = self.report(record, &failure, capture, is_to_blame).await?;
+        let code = failure.kind.code();
+        shared.line(Level::Warn, name, &format!("a record was skipped after {code}: `millrace failed` shows it"));
+        if let Some(metrics) = shared.metrics.operator(node) {
+            metrics.add(OperatorCounter::RecordsFailed, 1);
+        }
+        let mut letter = BatchBuilder::new(BatchFlags::default());
+        letter.push(None, None, &json);
+        Ok(letter.finish_view())
+    }
+
+    async fn report(
         &mut self,
         mut record: FailedRecord,
         failure: &Failure,
         capture: Option<Bytes>,
+        is_to_blame: bool,
     ) -> Result<Bytes, Failure> {
-        let failure = showing(failure, &record);
-        let refusal = match self.admit() {
+        let failure = showing(failure, &record, is_to_blame);
+        let refusal = match if is_to_blame { self.admit() } else { Err(None) } {
             Ok(()) => match self.send(&mut record, true, capture.clone()).await {
                 Err(ConnectorError::Refused(limit)) if limit.kind == FailureKind::FailedRecords => Some(*limit),
                 sent => return Ok(sent?),
@@ -137,7 +198,7 @@ fn encoded(record: &mut FailedRecord) -> Vec<u8> {
 }
 
 /// Adds a record to its failure. The text is the same in every attempt, so that the job's history has it once.
-fn showing(failure: &Failure, record: &FailedRecord) -> Failure {
+fn showing(failure: &Failure, record: &FailedRecord, is_to_blame: bool) -> Failure {
     let mut failure = failure.clone();
     let parts = [
         ("The record", Some(record.content.readable())),
@@ -150,9 +211,15 @@ fn showing(failure: &Failure, record: &FailedRecord) -> Failure {
         failure.message = format!("{}\n{label}: {text:.SHOWN_CHARS_MAX$}{cut}", failure.message.trim_end());
     }
     let own = failure.remedy.take().map(|remedy| remedy + ". ").unwrap_or_default();
+    let skipping = match is_to_blame {
+        true => "with -D execution.failed-records=skip a job goes on without such records",
+        false => {
+            "it is never skipped, since it fails only together with the state that earlier records have left: \
+             `millrace state` shows that"
+        }
+    };
     failure.with_remedy(format!(
-        "{own}`millrace capture {}` saves the record and its state for a test; with -D execution.failed-records=skip a \
-         job goes on without such records",
+        "{own}`millrace capture {}` saves the record and its state for a test; {skipping}",
         record.job
     ))
 }

@@ -1,8 +1,11 @@
 //! One guest segment: operators of a component, run in an instance that may be dropped and replaced.
 
+mod blame;
 mod call;
 mod capturing;
 mod careful;
+mod examples;
+mod legacy;
 mod tentative;
 mod windows;
 
@@ -13,8 +16,11 @@ use bytes::Bytes;
 use millrace_connectors::SourceReader;
 use millrace_graph::{Format, StreamEdge};
 use millrace_protocol::{ComponentRef, OperatorCounter, SplitId, TaskCode};
-use millrace_sandbox::{CompiledComponent, GuestError, GuestErrorKind, OpenSpec, OperatorInstance, Polled, Sandbox};
-use millrace_types::{CheckpointId, EventTime, FailureKind, NodeId, Timer, TimerClock};
+use millrace_sandbox::{
+    Care, CompiledComponent, GuestError, GuestErrorKind, OpenSpec, OperatorInstance, OperatorSpec, Polled, Role,
+    Sandbox, StateDescriptor, StoredStateName,
+};
+use millrace_types::{CheckpointId, EventTime, Failure, FailureKind, NodeId, Timer, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -26,7 +32,10 @@ use crate::run::failed_records::Reporter;
 use crate::run::host::SegmentHost;
 use crate::run::poll_size::within_output_limit;
 use crate::run::shared::{TaskError, TaskShared};
+use crate::run::snapshot::OperatorParts;
+use crate::run::state_check::{StoredSegment, WRITTEN_BY};
 use call::Call;
+use examples::Examples;
 
 /// When `GuestPlan::discard` is set, the instance is discarded after one in this many calls, on average.
 const DISCARD_ONE_IN: u32 = 3;
@@ -42,6 +51,8 @@ pub(crate) struct GuestPlan {
     pub edges: Vec<StreamEdge>,
     /// The format of each input port, by node.
     pub formats: BTreeMap<(NodeId, u32), Format>,
+    /// The operator that gets the contents of each window, where that is an operator of its own.
+    pub window_functions: BTreeMap<NodeId, NodeId>,
     /// Whether the job takes periodic checkpoints.
     pub is_checkpointed: bool,
     /// Chooses the calls after which the instance is discarded; `None` to never discard it.
@@ -66,7 +77,29 @@ impl GuestPlan {
 
     /// Returns whether the component is built on `sdk/core`, as those of all SDKs but Rust's are.
     fn has_core(&self) -> bool {
-        self.component.info().imports.iter().any(|name| name.starts_with("millrace:app/files@"))
+        self.component.reads_stored_state() || legacy::has_core(&self.component)
+    }
+
+    fn operator(&self, node: NodeId) -> &OperatorSpec {
+        let found = self.spec.operators.iter().find(|operator| operator.node == node);
+        found.unwrap_or_else(|| unreachable!("a segment is called only for its own operators"))
+    }
+
+    fn stored_name(&self, state: &StateDescriptor) -> StoredStateName {
+        let uid = self.operator(state.node).uid.clone();
+        StoredStateName { uid, name: state.name.clone(), fingerprint: state.fingerprint.clone() }
+    }
+
+    /// Returns a node, and its function if it is a window. A row between the two is a whole window, which must not be
+    /// skipped like a record.
+    fn with_window_function(&self, node: NodeId) -> Vec<NodeId> {
+        [node].into_iter().chain(self.window_functions.get(&node).copied()).collect()
+    }
+
+    /// Returns a record in a form that a node's function sees in the call that delivers it.
+    fn seen_at_once(&self, node: NodeId, payload: &Bytes) -> Bytes {
+        let is_put_off = legacy::has_core(&self.component) && self.window_functions.contains_key(&node);
+        if is_put_off { legacy::padded_to_fold(payload) } else { payload.clone() }
     }
 }
 
@@ -83,6 +116,7 @@ pub(crate) struct GuestSegment {
     /// When user code last failed; `None` unless calls are made carefully.
     careful_since: Option<Instant>,
     reporter: Reporter,
+    examples: Examples,
     /// CPU time of the instance at the last count.
     cpu_counted: Duration,
     shared: Arc<TaskShared>,
@@ -101,12 +135,71 @@ impl GuestSegment {
             plan,
             careful_since,
             reporter,
+            examples: Examples::default(),
             instance: None,
             cpu_counted: Duration::ZERO,
             shared,
         };
         segment.instantiate(Box::new(host)).await?;
+        Box::pin(segment.find_windows()).await?;
         Ok(segment)
+    }
+
+    async fn find_windows(&mut self) -> Result<(), TaskError> {
+        self.plan.window_functions.clear();
+        for StreamEdge { source, source_port, target, .. } in self.plan.edges.clone() {
+            let uid = self.plan.operator(source).uid.clone();
+            let is_window = match self.instance().stored_state() {
+                Some(mut stored) => {
+                    stored.role_of(&uid).await.map_err(|error| self.failed(error))? == Role::Window && source_port == 0
+                }
+                None => {
+                    legacy::has_core(&self.plan.component) && self.plan.operator(target).name == legacy::WINDOW_FUNCTION
+                }
+            };
+            self.plan.window_functions.extend(is_window.then_some((source, target)));
+        }
+        Ok(())
+    }
+
+    async fn set_care(&mut self) -> Result<(), TaskError> {
+        let care = match (self.host().frozen_ms, self.careful_since, self.reporter.settings.skips) {
+            (Some(_), ..) => Care::Searching,
+            (None, Some(_), _) => Care::Careful,
+            (None, None, true) => Care::Skipping,
+            (None, None, false) => Care::None,
+        };
+        self.instance().set_care(care).await.map_err(|error| self.failed(error))
+    }
+
+    /// Returns the row at which a failed call has stopped since it cannot decode it, and the reason.
+    pub(crate) fn stopped_at(&mut self, failure: &Failure) -> Option<(u32, String)> {
+        let is_legacy = !self.plan.component.explains_failures();
+        let reported = self.instance.as_mut().and_then(|instance| instance.host_mut().rejected.stopped_at.take());
+        reported.or_else(|| legacy::stopped_at(failure).filter(|_| is_legacy))
+    }
+
+    /// Returns what new code has to read before it may take over. The host then has all state.
+    pub(crate) async fn stored(&mut self) -> Result<StoredSegment, TaskError> {
+        self.pre_barrier().await?;
+        self.flush().await?;
+        let inputs = self.examples.keyed().collect();
+        Ok(StoredSegment { state: self.host().state.clone(), inputs })
+    }
+
+    /// Returns the state of the operators at a barrier, by uid. The instance must have flushed.
+    pub(crate) async fn seal(&mut self) -> Result<BTreeMap<String, OperatorParts>, Failure> {
+        let mut parts = self.host().seal().await?;
+        let has_states = |parts: &&mut OperatorParts| !parts.fingerprints.is_empty();
+        for parts in parts.values_mut().filter(has_states).filter(|_| self.plan.component.reads_stored_state()) {
+            parts.fingerprints.insert(WRITTEN_BY.to_owned(), self.plan.component.digest().to_string());
+        }
+        Ok(parts)
+    }
+
+    /// Returns whether the fingerprints of its states say nothing of their types.
+    pub(crate) fn has_untyped_state(&mut self) -> bool {
+        self.plan.has_core() && !self.host().declared.is_empty()
     }
 
     async fn instantiate(&mut self, host: Box<SegmentHost>) -> Result<(), TaskError> {
@@ -196,9 +289,10 @@ impl GuestSegment {
         let polled = if self.careful_since.is_some() {
             Box::pin(self.call_carefully(node, call, source)).await?
         } else {
+            self.set_care().await?;
             let result = call.make(self.instance(), node).await;
             self.count(Some(node));
-            self.note_watermark(node, &call);
+            self.note_success(node, &call);
             result.map_err(|error| {
                 let (error, is_in_user_code) = self.failed_in(error);
                 self.shared.suspects_record.store(is_in_user_code, Ordering::Relaxed);
@@ -208,8 +302,11 @@ impl GuestSegment {
         self.discard_at_random().await.map(|()| polled)
     }
 
-    /// Lets the next instance start with the watermark of a call.
-    fn note_watermark(&mut self, node: NodeId, call: &Call) {
+    /// Keeps a call's record as an example, and lets the next instance start with its watermark.
+    fn note_success(&mut self, node: NodeId, call: &Call) {
+        if self.reporter.settings.skips || self.careful_since.is_some() || self.plan.has_core() {
+            self.examples.note(node, call);
+        }
         if let Call::Watermark(timestamp) = call
             && let Some(operator) = self.plan.spec.operators.iter_mut().find(|operator| operator.node == node)
         {
@@ -280,7 +377,9 @@ impl GuestSegment {
         let names = self.plan.spec.operators.iter().map(|operator| (operator.node, operator.name.clone())).collect();
         self.host().rename(&names);
         let host = self.take_host();
-        self.replace(host).await
+        self.replace(host).await?;
+        self.examples = Examples::default();
+        self.find_windows().await
     }
 
     /// Opens an instance that continues where the last one stopped.

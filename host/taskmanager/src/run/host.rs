@@ -158,9 +158,9 @@ impl SegmentHost {
     }
 
     /// Begins a call whose effects [`Self::release`] or [`Self::undo`] decides about.
-    pub(crate) fn hold(&mut self, notes_reads: bool) {
+    pub(crate) fn hold(&mut self, journal: Journal) {
         self.held = Some(HeldEffects::default());
-        self.state.lock().journal = Some(Journal::new(notes_reads));
+        self.state.lock().journal = Some(journal);
     }
 
     /// Lets the call take effect. Returns its output, which the caller has to pass on: node, port and rows.

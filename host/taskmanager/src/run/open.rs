@@ -29,6 +29,7 @@ use crate::run::asynchronous::{AsyncSegment, restored_rows};
 use crate::run::chain::Chain;
 use crate::run::collect::CollectLink;
 use crate::run::disk::{CacheSpace, TaskDisk};
+use crate::run::failed_records::Reporter;
 use crate::run::outlet::{ChainTarget, OpenEdge, Outlet, Reader, Route};
 use crate::run::restore;
 use crate::run::segment::{NativeSink, NativeSource, Segment, SourceProgress};
@@ -199,6 +200,10 @@ impl Opener<'_> {
         for (place, segment) in self.task.vertex.segments.iter().enumerate() {
             let outlet = outlets.remove(&place).unwrap_or_else(|| self.empty_outlet());
             chain.push(self.open_segment(segment, outlet, &mut restored).await?);
+        }
+        if self.task.settings.failed_records.skips {
+            let reporter = Reporter::open(self.task, self.reach().leader).await?;
+            chain.skip_bad_records(&self.task.vertex.nodes, reporter, Arc::clone(self.shared));
         }
         Ok(restored)
     }

@@ -8,9 +8,6 @@ use millrace_wire::BatchView;
 /// The port for reports of rows that cannot be decoded.
 pub(crate) const REJECTED_PORT: u32 = u32::MAX;
 
-/// The text between a row's number and the reason, in the failure of a guest that stops at a row.
-const OF_A_BATCH: &str = " of a batch: ";
-
 /// Collects the rejected rows of one call.
 #[derive(Debug, Default)]
 pub(crate) struct Rejected {
@@ -18,6 +15,8 @@ pub(crate) struct Rejected {
     skippable: Option<usize>,
     /// The reason for each row. The output limit of a call bounds their size.
     reasons: BTreeMap<u32, String>,
+    /// The row at which the guest was stopped, and the reason.
+    pub stopped_at: Option<(u32, String)>,
 }
 
 impl Rejected {
@@ -50,25 +49,14 @@ impl Rejected {
             match self.skippable {
                 Some(rows) if row as usize >= rows => return Err(broken(&format!("names row {row} of {rows}"))),
                 Some(_) => self.reasons.insert(row, reason.into_owned()),
-                None => return Err(Failure::new(FailureKind::GuestError, format!("record {row}{OF_A_BATCH}{reason}"))),
+                None => {
+                    self.stopped_at = Some((row, reason.to_string()));
+                    return Err(Failure::new(FailureKind::GuestError, format!("record {row} of a batch: {reason}")));
+                }
             };
         }
         Ok(())
     }
-}
-
-/// Returns the row at which a guest has stopped, and the reason. Components that do not report rejected rows, but were
-/// built with the Rust SDK or its core, return an error with the same words as [`Rejected::add`].
-pub(crate) fn stopped_at(failure: &Failure) -> Option<(u32, &str)> {
-    let (before, reason) = failure.message.split_once(OF_A_BATCH)?;
-    let (_, row) = before.rsplit_once("record ")?;
-    row.parse().ok().filter(|_| failure.kind == FailureKind::GuestError).map(|row| (row, reason))
-}
-
-/// Leaves the position out of the failure of a guest that has stopped at the only row of a batch.
-pub(crate) fn without_position(mut failure: Failure) -> Failure {
-    failure.message = failure.message.replacen(&format!("record 0{OF_A_BATCH}"), "the record cannot be decoded: ", 1);
-    failure
 }
 
 #[cfg(test)]
@@ -92,15 +80,7 @@ mod tests {
             assert_eq!(rejected.add(&reports(&[wrong])).unwrap_err().kind, FailureKind::Contract);
         }
         assert_eq!(rejected.take(), BTreeMap::from([(2, "even".to_owned()), (7, "odd".to_owned())]));
-        let failure = rejected.add(&reports(&[b"\x03\0\0\0record 9 of a batch: quoted"])).unwrap_err();
-        assert_eq!(stopped_at(&failure), Some((3, "record 9 of a batch: quoted")));
-    }
-
-    #[test]
-    fn the_row_is_found_in_the_error_of_a_released_sdk() {
-        let message = "`process`: operator 'record keeper': record 12 of a batch: a string is not UTF-8";
-        assert_eq!(stopped_at(&Failure::new(FailureKind::GuestError, message)), Some((12, "a string is not UTF-8")));
-        assert_eq!(stopped_at(&Failure::new(FailureKind::Trap, message)), None);
-        assert_eq!(stopped_at(&Failure::new(FailureKind::GuestError, "record 17 is not to my liking")), None);
+        rejected.add(&reports(&[b"\x03\0\0\0odd"])).unwrap_err();
+        assert_eq!(rejected.stopped_at, Some((3, "odd".to_owned())));
     }
 }

@@ -37,6 +37,7 @@ impl Effort {
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct StateAccess {
     state: Arc<Mutex<GuestState>>,
     shared: Arc<TaskShared>,

@@ -1,4 +1,4 @@
-//! Upgrades the code of a running task: checks it first, compiles it in the background, and swaps it after a barrier.
+//! Upgrades the code of a running task: lets it read the state and compiles it in the background, and swaps it after a barrier.
 //!
 //! Invariants:
 //! - Nothing is compiled at the barrier: a task reports that it is ready once its components are compiled.
@@ -19,21 +19,23 @@ use crate::components::Held;
 use crate::run::chain::Chain;
 use crate::run::open::TaskEnvironment;
 use crate::run::shared::{TaskError, TaskShared};
+use crate::run::state_check;
 
 /// Compiled components, by name.
 type Compiled = BTreeMap<String, (Held, CompiledComponent)>;
 
-/// The code of a pending upgrade, which may still be compiling.
+/// The code of a pending upgrade, which may still be compiling or reading the state.
 struct Prepared {
     id: UpgradeId,
-    code: TaskCode,
+    /// `None` if the state is only checked.
+    code: Option<TaskCode>,
     components: oneshot::Receiver<Compiled>,
-    compiling: JoinHandle<()>,
+    preparing: JoinHandle<()>,
 }
 
 impl Drop for Prepared {
     fn drop(&mut self) {
-        self.compiling.abort();
+        self.preparing.abort();
     }
 }
 
@@ -71,43 +73,53 @@ impl Upgrades {
         let attempt = self.shared.attempt;
         let outbound = self.environment.outbound.clone();
         let answer = move |result| ToJobManager::UpgradeAnswered(UpgradeAnswer { attempt, id, result });
-        let code = match (check_states(&upgrade.states, chain), &upgrade.code) {
-            (Ok(()), Some(code)) => code.clone(),
-            (fits, _) => {
-                // If the receiver is gone, nobody needs the answer.
-                let _ = outbound.send(answer(fits)).await;
-                return Ok(());
+        let fits = check_states(&upgrade.states, chain);
+        let mut stored = Vec::new();
+        for segment in chain.segments_in_order() {
+            if let Ok(guest) = segment.guest()
+                && guest.has_untyped_state()
+            {
+                stored.push(guest.stored().await?);
             }
-        };
-        let environment = Arc::clone(&self.environment);
-        let tenant = self.tenant.clone();
-        let wanted = code.clone();
+        }
+        let (environment, tenant) = (Arc::clone(&self.environment), self.tenant.clone());
+        let (wanted, reader) = (upgrade.code.clone(), upgrade.reader.clone().filter(|_| !stored.is_empty()));
         let (sender, components) = oneshot::channel();
-        let compiling = tokio::spawn(async move {
-            let compiled = compile(&environment, &tenant, &wanted).await;
-            let result = compiled.map(|compiled| drop(sender.send(compiled)));
-            let _ = outbound.send(answer(result)).await;
+        let preparing = tokio::spawn(async move {
+            let prepare = async {
+                fits?;
+                if let Some(reader) = reader {
+                    let (_held, component) = environment.components.get(&tenant, reader.component.digest).await?;
+                    state_check::check(&environment.sandbox, &component, &reader, &stored).await?;
+                }
+                if let Some(wanted) = wanted {
+                    drop(sender.send(compile(&environment, &tenant, &wanted).await?));
+                }
+                Ok(())
+            };
+            // If the receiver is gone, nobody needs the answer.
+            let _ = outbound.send(answer(prepare.await)).await;
         });
-        self.prepared = Some(Prepared { id, code, components, compiling });
+        self.prepared = Some(Prepared { id, code: upgrade.code.clone(), components, preparing });
         Ok(())
     }
 
     /// Replaces the instances with instances of the prepared code. The old instances must have flushed at the barrier.
     pub(crate) async fn swap(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
         let prepared = self.prepared.take();
-        let compiled = prepared.and_then(|mut prepared| Some((prepared.components.try_recv().ok()?, prepared)));
-        let Some((compiled, prepared)) = compiled else {
+        let compiled =
+            prepared.and_then(|mut prepared| Some((prepared.components.try_recv().ok()?, prepared.code.take()?)));
+        let Some((compiled, code)) = compiled else {
             let message = "an upgrade barrier reached a task that was not ready for it";
             return Err(Failure::new(FailureKind::Internal, message).into());
         };
-        let code = &prepared.code;
         for (segment, guest) in code.vertex.segments.iter().zip(chain.segments_in_order()) {
             let (Some(name), Ok(guest)) = (&segment.component, guest.guest()) else { continue };
             let (Some(described), Some((_, component))) = (code.components.get(name), compiled.get(name)) else {
                 let message = format!("the upgrade names the component \"{name}\" but does not describe it");
                 return Err(Failure::new(FailureKind::Internal, message).into());
             };
-            guest.run_code(code, described, component.clone()).await?;
+            guest.run_code(&code, described, component.clone()).await?;
         }
         self.running = compiled;
         Ok(())

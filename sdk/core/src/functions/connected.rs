@@ -15,7 +15,7 @@ const MARK: char = '+';
 
 /// Returns the records of the second stream, ready to be merged with the first.
 pub(crate) fn marked(second: &Stream<Json>) -> Stream<Json> {
-    second.map(|record| format!("{MARK}{record}")).name("Second")
+    second.map(|record| format!("{MARK}{record}")).name("Second").beside_its_input().keeping_partitions()
 }
 
 /// Returns a record without its mark, if it is from the second stream.
@@ -23,7 +23,7 @@ pub(crate) fn of_second(record: &str) -> Option<&str> {
     record.strip_prefix(MARK)
 }
 
-type Keys = dyn Fn(&[Json]) -> Result<Vec<Json>>;
+pub(crate) type Keys = dyn Fn(&[Json]) -> Result<Vec<Json>>;
 
 /// Returns a function that gives each record the key that the function of its stream selects.
 pub(crate) fn keys(first: Box<Keys>, second: Box<Keys>) -> impl Fn(&[Json]) -> Result<Vec<Json>> {

@@ -2,7 +2,8 @@
 
 use millrace::{Either, GlobalWindows, KeyedStream, OutputTag, Stream};
 
-use crate::functions::windows::{Ended, EndedInput, Kept, Lateness, TimeWindows};
+use crate::functions::keep::Kept;
+use crate::functions::windows::{Ended, EndedInput, Lateness, TimeWindows};
 use crate::json::{self, Json};
 
 type Keyed = KeyedStream<Json, Json>;

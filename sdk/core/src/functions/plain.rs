@@ -94,16 +94,19 @@ pub(crate) fn filter(function: Function) -> impl Fn(Records<'_, Json>, &mut Cont
     })
 }
 
+fn with_times(records: &Records<'_, Json>) -> Json {
+    json::array_of(records.values.iter().enumerate(), |(index, value), out| {
+        // Writing to a string does not fail.
+        let _ = match records.time(index) {
+            Some(time) => write!(out, "[{value},{time}]"),
+            None => write!(out, "[{value},null]"),
+        };
+    })
+}
+
 pub(crate) fn process(function: Function) -> impl Fn(Records<'_, Json>, &mut Context) -> Result<()> {
     in_batches(function.batch, move |records, context| {
-        let rows = json::array_of(records.values.iter().enumerate(), |(index, value), out| {
-            // Writing to a string does not fail.
-            let _ = match records.time(index) {
-                Some(time) => write!(out, "[{value},{time}]"),
-                None => write!(out, "[{value},null]"),
-            };
-        });
-        let answer = function.call(&rows)?;
+        let answer = function.call(&with_times(&records))?;
         take(json::read(&answer)?, records.values.len(), |index| records.time(index), context)
     })
 }
@@ -121,8 +124,15 @@ pub(crate) fn keys(function: Function) -> impl Fn(&[Json]) -> Result<Vec<Json>> 
 }
 
 /// Wraps a function that returns the timestamp of each record.
-pub(crate) fn timestamps(function: Function) -> impl Fn(&[Json]) -> Result<Vec<i64>> {
-    move |records| json::read(&function.call(&json::array(records))?)
+pub(crate) fn timestamps(function: Function, has_times: bool) -> impl Fn(Records<'_, Json>) -> Result<Vec<i64>> {
+    move |records| {
+        json::read(&function.call(&if has_times { with_times(&records) } else { json::array(records.values) })?)
+    }
+}
+
+/// Wraps a function that returns the subtask of each record.
+pub(crate) fn subtasks(function: Function) -> impl Fn(&[Json], u32) -> Result<Vec<i64>> {
+    move |records, count| json::read(&function.call(&json::array(records.iter().map(|it| format!("[{it},{count}]"))))?)
 }
 
 /// Returns the keys of records that are their own keys. Those with tags go through a selector.

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use millrace::host::Host;
+use millrace::runtime::StateKind as Scope;
 use millrace::{Result, StateTtlConfig, States};
 use millrace_services::states::Handle;
 
@@ -24,13 +25,15 @@ impl Declared {
             if let Some(ttl_ms) = ttl_ms {
                 states.with_ttl(StateTtlConfig::new(*ttl_ms));
             }
-            let shape = match kind {
-                StateKind::Value => "json-value",
-                StateKind::Map => "json-map",
-                StateKind::List => "json-list",
-                StateKind::Broadcast => "json-broadcast",
+            let (shape, scope) = match kind {
+                StateKind::Value => ("json-value", Scope::Keyed),
+                StateKind::Map => ("json-map", Scope::Keyed),
+                StateKind::List => ("json-list", Scope::Keyed),
+                StateKind::Broadcast => ("json-broadcast", Scope::Broadcast),
+                StateKind::OperatorList => ("json-operator-list", Scope::List),
+                StateKind::UnionList => ("json-union-list", Scope::Union),
             };
-            let (id, of_state) = states.uncached(name, shape, *kind != StateKind::Broadcast)?;
+            let (id, of_state) = states.uncached(name, shape, scope)?;
             handles.push(Handle(id, *ttl_ms));
             host = Some(of_state);
         }

@@ -1,4 +1,4 @@
-//! The triggers of a plan in one type, so that their operators are compiled only once.
+//! The ready-made triggers in one type, so that their operators are compiled only once.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ macro_rules! of_clock {
                 let trigger = ContinuousProcessingTimeTrigger::of(Duration::from_millis(ms));
                 millrace::Trigger::<Json, W>::$method(&trigger, $($argument),*)
             }
-            Fires::Count(_) => $counting,
+            Fires::Count(_) | Fires::Own(_) => $counting,
         }
     };
 }

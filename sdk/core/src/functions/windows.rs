@@ -1,31 +1,26 @@
 //! Windows and window functions.
-//!
-//! Windows that never overlap or merge fold their records as they arrive, many at a time. Other windows do so only
-//! if there is a function that merges two states. Otherwise they keep their records.
 
 use std::time::Duration;
 
-use millrace::bulk::Records;
+use millrace::bulk::{Care, Records, care};
 use millrace::{
-    AggregateFunction, Clock, DefaultTrigger, EventTimeSessionWindows, GlobalWindows, KeyedStream, OutputTag,
-    ProcessContext, ProcessingTimeSessionWindows, Result, SlidingEventTimeWindows, SlidingProcessingTimeWindows,
-    Stream, TimeWindow, TumblingEventTimeWindows, TumblingProcessingTimeWindows, WindowAssigner, WindowContext,
+    Clock, DefaultTrigger, Error, EventTimeSessionWindows, GlobalWindows, KeyedStream, OutputTag, ProcessContext,
+    ProcessingTimeSessionWindows, Result, SlidingEventTimeWindows, SlidingProcessingTimeWindows, Stream, TimeWindow,
+    TumblingEventTimeWindows, TumblingProcessingTimeWindows, WindowAssigner, WindowContext,
 };
 
+use crate::functions::keep::{Keep, Kept};
+use crate::functions::own_triggers::OwnTrigger;
 use crate::functions::plain::take;
 use crate::json::{self, Json};
 use crate::layer::Function;
-use crate::plan::{Trigger, Windows};
+use crate::plan::{Fires, Trigger, Windows};
 
-/// Number of record bytes to buffer before a fold call. A window that ends sooner folds fewer. The search for a bad
-/// record relies on this number and on [`Kept`] (`sdk/rust/src/inspect/windows.rs`).
-const FOLDED_BYTES: usize = 4 * 1024;
+/// The name of the state of a sliding count window.
+pub(crate) const COUNT_WINDOW: &str = "core-count-window";
 
 /// Input size of one call. Larger calls would use more memory and save no time.
 const CALL_BYTES: usize = 256 * 1024;
-
-/// A window's contents: the folded state, and the records that are not folded yet, separated by commas.
-pub(crate) type Kept = (Option<Json>, Json);
 
 /// A time window that has ended: its key, its start and end, and its contents.
 pub(crate) type Ended = (Json, (i64, i64), Kept);
@@ -47,58 +42,6 @@ impl HasEnded for Ended {
 impl HasEnded for EndedInput {
     fn parts(&self) -> (&Json, Option<(i64, i64)>, &Kept) {
         (&self.0, None, &self.1)
-    }
-}
-
-/// The aggregate function that collects a window's contents.
-pub(crate) struct Keep {
-    /// Folds records as they come.
-    pub fold: Option<Function>,
-    pub merge: Option<Function>,
-}
-
-fn shown((state, records): &Kept) -> String {
-    format!("[{},[{records}]]", state.as_deref().unwrap_or("null"))
-}
-
-/// Returns the state that a function makes of its input.
-fn folded(function: &Function, input: &str) -> Kept {
-    match function.call(input) {
-        Ok(state) => (Some(state), Json::new()),
-        // An aggregate function can fail only by panicking. The message becomes the task's failure.
-        Err(error) => std::panic::panic_any(error.to_string()),
-    }
-}
-
-impl AggregateFunction<Json> for Keep {
-    type Accumulator = Kept;
-    type Output = Kept;
-
-    fn create(&self) -> Kept {
-        (None, Json::new())
-    }
-
-    fn add(&self, kept: &mut Kept, value: Json) {
-        json::append(&mut kept.1, &value);
-        // A record has at least one byte.
-        if let Some(fold) = self.fold.as_ref().filter(|fold| kept.1.len() >= FOLDED_BYTES.min(fold.batch)) {
-            *kept = folded(fold, &shown(kept));
-        }
-    }
-
-    fn merge(&self, kept: &mut Kept, other: Kept) {
-        match (&self.merge, &other) {
-            (Some(merge), (Some(_), _)) => *kept = folded(merge, &format!("[{},{}]", shown(kept), shown(&other))),
-            (None, (Some(_), _)) => {
-                std::panic::panic_any("the windows have states, and need a function that merges them".to_owned())
-            }
-            (_, (None, more)) if more.is_empty() => {}
-            (_, (None, more)) => json::append(&mut kept.1, more),
-        }
-    }
-
-    fn result(&self, kept: Kept) -> Kept {
-        kept
     }
 }
 
@@ -154,11 +97,25 @@ impl<T: 'static> WindowAssigner<T> for TimeWindows<T> {
     }
 }
 
-/// Returns the assigner of time windows, or `None` if all records of a key form one window.
-pub(crate) fn time_windows<T>(windows: Windows) -> Option<TimeWindows<T>> {
+/// Returns the assigner of time windows, or `None` if they have no times. `json_of` returns a record's JSON, and
+/// `function` the function of a number.
+pub(crate) fn time_windows<T: 'static>(
+    windows: Windows,
+    json_of: fn(&T) -> &Json,
+    function: impl Fn(u32) -> Function,
+) -> Option<TimeWindows<T>> {
     let ms = Duration::from_millis;
     Some(match windows {
-        Windows::EndOfInput {} => return None,
+        Windows::EndOfInput {} | Windows::Count { .. } => return None,
+        Windows::Session { gap: Some(gap), processing_time, .. } => {
+            let function = function(gap);
+            let gap_of =
+                move |record: &T| function.call_or_panic(&format!("[{}]", json_of(record)), |gaps| read_gap(&gaps));
+            match processing_time {
+                true => TimeWindows::SessionProcessing(ProcessingTimeSessionWindows::with_dynamic_gap(gap_of)),
+                false => TimeWindows::Session(EventTimeSessionWindows::with_dynamic_gap(gap_of)),
+            }
+        }
         Windows::Tumbling { size_ms, offset_ms, processing_time: false } => {
             TimeWindows::Tumbling(TumblingEventTimeWindows::of(ms(size_ms)).with_offset_ms(offset_ms))
         }
@@ -174,13 +131,39 @@ pub(crate) fn time_windows<T>(windows: Windows) -> Option<TimeWindows<T>> {
             let windows = SlidingProcessingTimeWindows::of(ms(size_ms), ms(slide_ms));
             TimeWindows::SlidingProcessing(windows.with_offset_ms(offset_ms))
         }
-        Windows::Session { gap_ms, processing_time: false } => {
+        Windows::Session { gap_ms, processing_time: false, .. } => {
             TimeWindows::Session(EventTimeSessionWindows::with_gap(ms(gap_ms)))
         }
-        Windows::Session { gap_ms, processing_time: true } => {
+        Windows::Session { gap_ms, processing_time: true, .. } => {
             TimeWindows::SessionProcessing(ProcessingTimeSessionWindows::with_gap(ms(gap_ms)))
         }
     })
+}
+
+fn read_gap(answer: &str) -> Result<Duration> {
+    match json::read::<[i64; 1]>(answer)? {
+        [ms] if ms > 0 => Ok(Duration::from_millis(ms.unsigned_abs())),
+        [ms] => Err(Error::msg(format_args!("the gap of a session is {ms} ms: return at least 1 ms"))),
+    }
+}
+
+/// What fires a window.
+pub(crate) enum Firing {
+    AtItsEnd,
+    ReadyMade(Trigger),
+    Own(OwnTrigger),
+}
+
+impl Firing {
+    pub fn of(trigger: Option<Trigger>, function: impl Fn(u32) -> Function) -> Self {
+        match trigger {
+            None => Self::AtItsEnd,
+            Some(Trigger { fires: Fires::Own(own), purges }) => {
+                Self::Own(OwnTrigger { function: function(own), purges })
+            }
+            Some(trigger) => Self::ReadyMade(trigger),
+        }
+    }
 }
 
 /// The allowed lateness, and the side output for records that arrive even later.
@@ -200,11 +183,9 @@ pub(crate) fn by_time(
     keyed: &KeyedStream<Json, Json>,
     windows: TimeWindows<Json>,
     lateness: &Lateness,
-    Keep { fold, merge }: Keep,
-    trigger: Option<Trigger>,
+    keep: Keep,
+    firing: Firing,
 ) -> Stream<Ended> {
-    let is_apart = matches!(windows, TimeWindows::Tumbling(_) | TimeWindows::TumblingProcessing(_));
-    let keep = Keep { fold: fold.filter(|_| is_apart || merge.is_some()), merge };
     let mut windowed = keyed.window(windows).allowed_lateness(lateness.allowed);
     if let Some(tag) = &lateness.side {
         windowed = windowed.side_output_late_data(tag);
@@ -213,18 +194,38 @@ pub(crate) fn by_time(
         context.collect((key.clone(), (window.start, window.end), kept));
         Ok(())
     };
-    match trigger {
-        Some(trigger) => windowed.trigger(trigger).aggregate_with(keep, emit),
-        None => windowed.aggregate_with(keep, emit),
+    match firing {
+        Firing::ReadyMade(trigger) => windowed.trigger(trigger).aggregate_with(keep, emit),
+        Firing::Own(trigger) => windowed.trigger(trigger).aggregate_with(keep, emit),
+        Firing::AtItsEnd => windowed.aggregate_with(keep, emit),
     }
 }
 
 /// Gathers the records of each key until the trigger fires, or without one until the input ends.
-pub(crate) fn to_the_end(keyed: &KeyedStream<Json, Json>, keep: Keep, trigger: Option<Trigger>) -> Stream<EndedInput> {
-    match trigger {
-        Some(trigger) => keyed.window(GlobalWindows::create()).trigger(trigger).aggregate(keep),
-        None => keyed.window(GlobalWindows::end_of_stream()).aggregate(keep),
+pub(crate) fn to_the_end(keyed: &KeyedStream<Json, Json>, keep: Keep, firing: Firing) -> Stream<EndedInput> {
+    match firing {
+        Firing::ReadyMade(trigger) => keyed.window(GlobalWindows::create()).trigger(trigger).aggregate(keep),
+        Firing::Own(trigger) => keyed.window(GlobalWindows::create()).trigger(trigger).aggregate(keep),
+        Firing::AtItsEnd => keyed.window(GlobalWindows::end_of_stream()).aggregate(keep),
     }
+}
+
+/// Emits the last records of a key after every `slide` of them.
+pub(crate) fn by_count(
+    keyed: &KeyedStream<Json, Json>,
+    counts: (u32, u32),
+    fold: Option<Function>,
+) -> Stream<EndedInput> {
+    keyed.last_records(COUNT_WINDOW, counts, move |records, ends, context| {
+        // A record cannot be taken out again, since it has pushed an older one out.
+        if let Some(fold) = fold.as_ref().filter(|_| care() != Care::None) {
+            fold.call(&format!("[null,{}]", json::array(records)))?;
+        }
+        if ends {
+            context.collect((context.key().clone(), (None, records.join(","))));
+        }
+        Ok(())
+    })
 }
 
 /// Wraps a window function, which turns ended windows into records.

@@ -33,6 +33,9 @@ pub struct Run {
     pub tables: BTreeMap<String, Vec<serde_json::Value>>,
     /// A file of `millrace capture` to replay instead. The result has the sinks `output`, `state` and `timers`.
     pub capture: Option<String>,
+    /// Whether the test then sends steps (`steps.rs`).
+    #[serde(default)]
+    pub stepwise: bool,
     /// Set to check a connector instead of running an application.
     pub check: Option<Check>,
     /// The secrets of that connector.
@@ -57,7 +60,7 @@ const fn one() -> u32 {
 /// The records of a source.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-enum Input {
+pub(super) enum Input {
     Text(Vec<String>),
     Json(Vec<Box<RawValue>>),
     Csv(Vec<Vec<String>>),
@@ -69,7 +72,7 @@ enum Input {
 /// A string stands for its bytes, and any other value for its JSON.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct KafkaRecord {
+pub(super) struct KafkaRecord {
     key: Option<Box<RawValue>>,
     value: Option<Box<RawValue>>,
     headers: Option<Box<RawValue>>,
@@ -99,14 +102,19 @@ impl Run {
     /// # Errors
     /// If bytes are not in base64.
     pub fn rows(&self) -> Result<BTreeMap<&str, Vec<Vec<u8>>>> {
+        self.inputs.iter().map(|(name, input)| Ok((name.as_str(), input.rows()?))).collect()
+    }
+}
+
+impl Input {
+    pub(super) fn rows(&self) -> Result<Vec<Vec<u8>>> {
         let texts = |row: &Vec<String>| fields(&row.iter().cloned().map(String::into_bytes).collect::<Vec<_>>());
-        let rows = |input: &Input| match input {
-            Input::Text(lines) => Ok(lines.iter().cloned().map(String::into_bytes).collect()),
-            Input::Json(values) => Ok(values.iter().map(|value| value.get().into()).collect()),
-            Input::Csv(rows) => Ok(rows.iter().map(texts).collect()),
-            Input::Bytes(rows) => rows.iter().map(|row| from_base64(row)).collect::<Result<_>>(),
-            Input::Kafka(records) => records.iter().enumerate().map(|(offset, record)| record.row(offset)).collect(),
-        };
-        self.inputs.iter().map(|(name, input)| Ok((name.as_str(), rows(input)?))).collect()
+        match self {
+            Self::Text(lines) => Ok(lines.iter().cloned().map(String::into_bytes).collect()),
+            Self::Json(values) => Ok(values.iter().map(|value| value.get().into()).collect()),
+            Self::Csv(rows) => Ok(rows.iter().map(texts).collect()),
+            Self::Bytes(rows) => rows.iter().map(|row| from_base64(row)).collect(),
+            Self::Kafka(records) => records.iter().enumerate().map(|(offset, record)| record.row(offset)).collect(),
+        }
     }
 }

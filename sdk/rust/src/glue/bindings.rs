@@ -1,5 +1,5 @@
 //! What `wit-bindgen` makes of `sdk/wit`; `scripts/bindings` writes it.
-//! Made from: 09bef8a566b8e0a966b79b9e1b1d3b1bdffcc44fb004e313cc7d18284eb2df1f
+//! Made from: 655175d3286513053bdba4510227fc483a5d3c99eefd5a05ac5b5fff9d7d4e23
 #[allow(dead_code, clippy::all)]
 pub mod millrace {
     pub mod app {
@@ -4564,6 +4564,361 @@ pub mod exports {
                 );
             }
         }
+        pub mod diagnostics {
+            /// Describes an application instead of building it. The SQL runtime describes a script.
+            #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+            pub mod description {
+                #[used]
+                #[doc(hidden)]
+                static __FORCE_SECTION_REF: fn() = super::super::super::super::__link_custom_section_describing_imports;
+                use super::super::super::super::_rt;
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_describe_cabi<T_: Guest>(
+                    arg0: *mut u8,
+                    arg1: usize,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result4 = {
+                            let base3 = arg0;
+                            let len3 = arg1;
+                            let mut result3 = _rt::Vec::with_capacity(len3);
+                            for i in 0..len3 {
+                                let base = base3
+                                    .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                let e3 = {
+                                    let l0 = *base.add(0).cast::<*mut u8>();
+                                    let l1 = *base
+                                        .add(::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>();
+                                    let len2 = l1;
+                                    let bytes2 = _rt::Vec::from_raw_parts(
+                                        l0.cast(),
+                                        len2,
+                                        len2,
+                                    );
+                                    _rt::string_lift(bytes2)
+                                };
+                                result3.push(e3);
+                            }
+                            _rt::cabi_dealloc(
+                                base3,
+                                len3 * (2 * ::core::mem::size_of::<*const u8>()),
+                                ::core::mem::size_of::<*const u8>(),
+                            );
+                            T_::describe(result3)
+                        };
+                        let ptr5 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result4 {
+                            Ok(e) => {
+                                *ptr5.add(0).cast::<u8>() = (0i32) as u8;
+                                let vec6 = (e.into_bytes()).into_boxed_slice();
+                                let ptr6 = vec6.as_ptr().cast::<u8>();
+                                let len6 = vec6.len();
+                                ::core::mem::forget(vec6);
+                                *ptr5
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len6;
+                                *ptr5
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr6.cast_mut();
+                            }
+                            Err(e) => {
+                                *ptr5.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec7 = (e.into_bytes()).into_boxed_slice();
+                                let ptr7 = vec7.as_ptr().cast::<u8>();
+                                let len7 = vec7.len();
+                                ::core::mem::forget(vec7);
+                                *ptr5
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len7;
+                                *ptr5
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr7.cast_mut();
+                            }
+                        };
+                        ptr5
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_describe<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                            _ => {
+                                let l3 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l4 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l3, l4, 1);
+                            }
+                        }
+                    }
+                }
+                pub trait Guest {
+                    /// Runs like `program.build`. The format of the text is the component's own.
+                    #[allow(async_fn_in_trait)]
+                    fn describe(
+                        args: _rt::Vec<_rt::String>,
+                    ) -> ::core::result::Result<_rt::String, _rt::String>;
+                }
+                #[doc(hidden)]
+                #[macro_export]
+                macro_rules! __export_millrace_diagnostics_description_0_1_0_cabi {
+                    ($ty:ident with_types_in $($path_to_types:tt)*) => {
+                        const _ : () = { #[unsafe (export_name =
+                        "millrace:diagnostics/description@0.1.0#describe")] unsafe extern
+                        "C" fn export_describe(arg0 : * mut u8, arg1 : usize,) -> * mut
+                        u8 { unsafe { $($path_to_types)*:: _export_describe_cabi::<$ty >
+                        (arg0, arg1) } } #[unsafe (export_name =
+                        "cabi_post_millrace:diagnostics/description@0.1.0#describe")]
+                        unsafe extern "C" fn _post_return_describe(arg0 : * mut u8,) {
+                        unsafe { $($path_to_types)*:: __post_return_describe::<$ty >
+                        (arg0) } } };
+                    };
+                }
+                #[doc(hidden)]
+                pub use __export_millrace_diagnostics_description_0_1_0_cabi;
+                #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                struct _RetArea(
+                    [::core::mem::MaybeUninit<
+                        u8,
+                    >; 3 * ::core::mem::size_of::<*const u8>()],
+                );
+                static mut _RET_AREA: _RetArea = _RetArea(
+                    [::core::mem::MaybeUninit::uninit(); 3
+                        * ::core::mem::size_of::<*const u8>()],
+                );
+            }
+            /// Helps the host to find the record on which a call fails.
+            #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+            pub mod failures {
+                #[used]
+                #[doc(hidden)]
+                static __FORCE_SECTION_REF: fn() = super::super::super::super::__link_custom_section_describing_imports;
+                use super::super::super::super::_rt;
+                /// How much speed the operators give up to fail at the record that is to blame. Each includes those before it.
+                #[repr(u8)]
+                #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+                pub enum Care {
+                    /// None. This holds until the host calls `set-care`.
+                    None,
+                    /// The job skips failed records. No record may leave a mark that cannot be taken back before user code has seen it.
+                    Skipping,
+                    /// A call has failed. User code sees each record in the call that delivers it.
+                    Careful,
+                    /// The host searches one call. For a port whose rows need a key or another format than `internal`, the guest leaves
+                    /// that work undone. It emits the records in the format `internal` and without keys, on the port's number plus
+                    /// 2147483648.
+                    Searching,
+                }
+                impl ::core::fmt::Debug for Care {
+                    fn fmt(
+                        &self,
+                        f: &mut ::core::fmt::Formatter<'_>,
+                    ) -> ::core::fmt::Result {
+                        match self {
+                            Care::None => f.debug_tuple("Care::None").finish(),
+                            Care::Skipping => f.debug_tuple("Care::Skipping").finish(),
+                            Care::Careful => f.debug_tuple("Care::Careful").finish(),
+                            Care::Searching => f.debug_tuple("Care::Searching").finish(),
+                        }
+                    }
+                }
+                impl Care {
+                    #[doc(hidden)]
+                    pub unsafe fn _lift(val: u8) -> Care {
+                        if !cfg!(debug_assertions) {
+                            return unsafe { ::core::mem::transmute(val) };
+                        }
+                        match val {
+                            0 => Care::None,
+                            1 => Care::Skipping,
+                            2 => Care::Careful,
+                            3 => Care::Searching,
+                            _ => panic!("invalid enum discriminant"),
+                        }
+                    }
+                }
+                #[repr(u8)]
+                #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+                pub enum Cause {
+                    /// User code has failed, or the guest does not know.
+                    Other,
+                    /// A row is longer than `record-bytes-max`.
+                    RowTooLong,
+                }
+                impl ::core::fmt::Debug for Cause {
+                    fn fmt(
+                        &self,
+                        f: &mut ::core::fmt::Formatter<'_>,
+                    ) -> ::core::fmt::Result {
+                        match self {
+                            Cause::Other => f.debug_tuple("Cause::Other").finish(),
+                            Cause::RowTooLong => {
+                                f.debug_tuple("Cause::RowTooLong").finish()
+                            }
+                        }
+                    }
+                }
+                impl Cause {
+                    #[doc(hidden)]
+                    pub unsafe fn _lift(val: u8) -> Cause {
+                        if !cfg!(debug_assertions) {
+                            return unsafe { ::core::mem::transmute(val) };
+                        }
+                        match val {
+                            0 => Cause::Other,
+                            1 => Cause::RowTooLong,
+                            _ => panic!("invalid enum discriminant"),
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_set_care_cabi<T_: Guest>(arg0: i32) {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        { T_::set_care(Care::_lift(arg0 as u8)) };
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_complete_rows_cabi<T_: Guest>(
+                    arg0: i32,
+                    arg1: i32,
+                    arg2: *mut u8,
+                    arg3: usize,
+                ) -> *mut u8 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result1 = {
+                            let len0 = arg3;
+                            T_::complete_rows(
+                                arg0 as u32,
+                                arg1 as u32,
+                                <_ as From<
+                                    _rt::Vec<_>,
+                                >>::from(_rt::Vec::from_raw_parts(arg2.cast(), len0, len0)),
+                            )
+                        };
+                        let ptr2 = (&raw mut _RET_AREA.0).cast::<u8>();
+                        match result1 {
+                            Ok(_) => {
+                                *ptr2.add(0).cast::<u8>() = (0i32) as u8;
+                            }
+                            Err(e) => {
+                                *ptr2.add(0).cast::<u8>() = (1i32) as u8;
+                                let vec3 = (e.into_bytes()).into_boxed_slice();
+                                let ptr3 = vec3.as_ptr().cast::<u8>();
+                                let len3 = vec3.len();
+                                ::core::mem::forget(vec3);
+                                *ptr2
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>() = len3;
+                                *ptr2
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>() = ptr3.cast_mut();
+                            }
+                        };
+                        ptr2
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case)]
+                pub unsafe fn __post_return_complete_rows<T_: Guest>(arg0: *mut u8) {
+                    unsafe {
+                        let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                        match l0 {
+                            0 => {}
+                            _ => {
+                                let l1 = *arg0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l2 = *arg0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                _rt::cabi_dealloc(l1, l2, 1);
+                            }
+                        }
+                    }
+                }
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_last_cause_cabi<T_: Guest>() -> i32 {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        let result0 = { T_::last_cause() };
+                        result0.clone() as i32
+                    }
+                }
+                pub trait Guest {
+                    /// Called between any two calls after `open`.
+                    #[allow(async_fn_in_trait)]
+                    fn set_care(care: Care) -> ();
+                    /// Gives keys or a format to records that a node has emitted while `searching`, and emits them on their port.
+                    #[allow(async_fn_in_trait)]
+                    fn complete_rows(
+                        node: u32,
+                        port: u32,
+                        batch: _rt::Vec<u8>,
+                    ) -> ::core::result::Result<(), _rt::String>;
+                    /// Returns why the last call has returned an error. No other call follows.
+                    #[allow(async_fn_in_trait)]
+                    fn last_cause() -> Cause;
+                }
+                #[doc(hidden)]
+                #[macro_export]
+                macro_rules! __export_millrace_diagnostics_failures_0_1_0_cabi {
+                    ($ty:ident with_types_in $($path_to_types:tt)*) => {
+                        const _ : () = { #[unsafe (export_name =
+                        "millrace:diagnostics/failures@0.1.0#set-care")] unsafe extern
+                        "C" fn export_set_care(arg0 : i32,) { unsafe {
+                        $($path_to_types)*:: _export_set_care_cabi::<$ty > (arg0) } }
+                        #[unsafe (export_name =
+                        "millrace:diagnostics/failures@0.1.0#complete-rows")] unsafe
+                        extern "C" fn export_complete_rows(arg0 : i32, arg1 : i32, arg2 :
+                        * mut u8, arg3 : usize,) -> * mut u8 { unsafe {
+                        $($path_to_types)*:: _export_complete_rows_cabi::<$ty > (arg0,
+                        arg1, arg2, arg3) } } #[unsafe (export_name =
+                        "cabi_post_millrace:diagnostics/failures@0.1.0#complete-rows")]
+                        unsafe extern "C" fn _post_return_complete_rows(arg0 : * mut u8,)
+                        { unsafe { $($path_to_types)*:: __post_return_complete_rows::<$ty
+                        > (arg0) } } #[unsafe (export_name =
+                        "millrace:diagnostics/failures@0.1.0#last-cause")] unsafe extern
+                        "C" fn export_last_cause() -> i32 { unsafe { $($path_to_types)*::
+                        _export_last_cause_cabi::<$ty > () } } };
+                    };
+                }
+                #[doc(hidden)]
+                pub use __export_millrace_diagnostics_failures_0_1_0_cabi;
+                #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                struct _RetArea(
+                    [::core::mem::MaybeUninit<
+                        u8,
+                    >; 3 * ::core::mem::size_of::<*const u8>()],
+                );
+                static mut _RET_AREA: _RetArea = _RetArea(
+                    [::core::mem::MaybeUninit::uninit(); 3
+                        * ::core::mem::size_of::<*const u8>()],
+                );
+            }
+        }
     }
 }
 mod _rt {
@@ -4809,6 +5164,12 @@ macro_rules! __export_application_impl {
     };
     ($ty:ident with_types_in $($path_to_types_root:tt)*) => {
         $($path_to_types_root)*::
+        exports::millrace::diagnostics::description::__export_millrace_diagnostics_description_0_1_0_cabi!($ty
+        with_types_in $($path_to_types_root)*::
+        exports::millrace::diagnostics::description); $($path_to_types_root)*::
+        exports::millrace::diagnostics::failures::__export_millrace_diagnostics_failures_0_1_0_cabi!($ty
+        with_types_in $($path_to_types_root)*::
+        exports::millrace::diagnostics::failures); $($path_to_types_root)*::
         exports::millrace::app::program::__export_millrace_app_program_0_4_0_cabi!($ty
         with_types_in $($path_to_types_root)*:: exports::millrace::app::program);
         $($path_to_types_root)*::
@@ -4820,10 +5181,10 @@ macro_rules! __export_application_impl {
         const _ : () = { #[cfg(target_arch = "wasm32")] #[unsafe (link_section =
         "component-type:wit-bindgen:0.63.0:millrace:sdk:application:imports and exports")]
         #[doc(hidden)] #[allow(clippy::octal_escapes)] pub static
-        __WIT_BINDGEN_COMPONENT_TYPE : [u8; 3394] = *
+        __WIT_BINDGEN_COMPONENT_TYPE : [u8; 3688] = *
         b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc0\x19\x01A\x02\x01\
-A\x0f\x01B\x20\x01m\x02\x0aevent-time\x0fprocessing-time\x04\0\x05clock\x03\0\0\x01\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xe6\x1b\x01A\x02\x01\
+A\x13\x01B\x20\x01m\x02\x0aevent-time\x0fprocessing-time\x04\0\x05clock\x03\0\0\x01\
 o\x02uw\x01q\x05\x0clong-counter\x01x\0\x0edouble-counter\x01u\0\x0edouble-minim\
 um\x01u\0\x0edouble-maximum\x01u\0\x13average-accumulator\x01\x02\0\x04\0\x0bacc\
 umulated\x03\0\x03\x01r\x03\x04nodey\x04names\x05added\x04\x04\0\x08addition\x03\
@@ -4859,44 +5220,51 @@ on.open\x01\x03\x01h\0\x01j\0\x01s\x01@\x02\x04self\x04\x07optionss\0\x05\x04\0\
 self\x04\x09max-bytesy\x0atimeout-msy\0\x0a\x04\0\x1a[method]connection.receive\x01\
 \x0b\x01j\x01s\x01s\x01@\x01\x04names\0\x0c\x04\0\x06secret\x01\x0d\x01@\x01\x02\
 msy\x01\0\x04\0\x05sleep\x01\x0e\x03\0\x20millrace:connector/outside@0.1.0\x05\x02\
-\x02\x03\0\x01\x0cstream-graph\x01B\x0d\x02\x03\x02\x01\x03\x04\0\x0cstream-grap\
-h\x03\0\0\x01ps\x01r\x02\x04args\x02\x0bparallelismy\x04\0\x0dbuild-context\x03\0\
-\x03\x01j\x01\x01\x01s\x01@\x01\x07context\x04\0\x05\x04\0\x05build\x01\x06\x01p\
-}\x01p\x07\x01j\x01\x08\x01s\x01@\x02\x04nodey\x0bparallelismy\0\x09\x04\0\x06sp\
-lits\x01\x0a\x04\0\x1amillrace:app/program@0.4.0\x05\x04\x02\x03\0\x01\x0aguest-\
-code\x02\x03\0\0\x05clock\x01B(\x02\x03\x02\x01\x05\x04\0\x0aguest-code\x03\0\0\x02\
-\x03\x02\x01\x06\x04\0\x05clock\x03\0\x02\x01r\x04\x04nodey\x03uids\x04code\x01\x09\
-watermarkx\x04\0\x0doperator-info\x03\0\x04\x01p\x05\x01ps\x01r\x08\x09operators\
-\x06\x04args\x07\x07subtasky\x0bparallelismy\x0fmax-parallelismy\x0bbatch-bytesy\
-\x10record-bytes-maxy\x11state-cache-bytesy\x04\0\x0copen-context\x03\0\x08\x01m\
-\x04\x05keyed\x04list\x05union\x09broadcast\x04\0\x0astate-kind\x03\0\x0a\x01r\x05\
-\x04nodey\x04names\x0bfingerprints\x04kind\x0b\x07expires\x7f\x04\0\x10state-des\
-criptor\x03\0\x0c\x01q\x03\x04more\0\0\x04idle\x01y\0\x08finished\0\0\x04\0\x0bp\
-oll-status\x03\0\x0e\x01p}\x01r\x02\x06offset\x10\x06status\x0f\x04\0\x06polled\x03\
-\0\x11\x01p\x0d\x01j\x01\x13\x01s\x01@\x01\x07context\x09\0\x14\x04\0\x04open\x01\
-\x15\x01j\0\x01s\x01@\x03\x04nodey\x04porty\x05batch\x10\0\x16\x04\0\x07process\x01\
-\x17\x01j\x01\x12\x01s\x01@\x04\x04nodey\x05split\x10\x06offset\x10\x09max-bytes\
-y\0\x18\x04\0\x04poll\x01\x19\x01@\x03\x04nodey\x05splity\x09watermarkx\0\x16\x04\
-\0\x04turn\x01\x1a\x01@\x02\x04nodey\x09timestampx\0\x16\x04\0\x09watermark\x01\x1b\
-\x01@\x04\x04nodey\x05clock\x03\x09watermarkx\x03due\x10\0\x16\x04\0\x06timers\x01\
-\x1c\x01@\0\0\x16\x04\0\x0bpre-barrier\x01\x1d\x04\0\x05flush\x01\x1d\x01@\x01\x04\
-nodey\0\x16\x04\0\x06finish\x01\x1e\x04\0\x1bmillrace:app/operator@0.4.0\x05\x07\
-\x01B%\x01m\x03\x0aenumerator\x06reader\x06writer\x04\0\x04role\x03\0\0\x01r\x07\
-\x04role\x01\x04names\x07optionss\x07subtasky\x0bparallelismy\x07attempty\x0cche\
-ckpointed\x7f\x04\0\x07context\x03\0\x02\x01q\x03\x04more\0\0\x04idle\x01y\0\x08\
-finished\0\0\x04\0\x0bpoll-status\x03\0\x04\x01p}\x01r\x03\x04rows\x06\x06offset\
-s\x06status\x05\x04\0\x06polled\x03\0\x07\x01j\0\x01s\x01@\x01\x07context\x03\0\x09\
-\x04\0\x04open\x01\x0a\x01@\0\0\x09\x04\0\x04tick\x01\x0b\x01ps\x01j\x01\x0c\x01\
-s\x01@\0\0\x0d\x04\0\x06splits\x01\x0e\x01j\x01\x08\x01s\x01@\x03\x05splits\x06o\
-ffsets\x09max-bytesy\0\x0f\x04\0\x04poll\x01\x10\x01@\x02\x05splits\x06offsets\0\
-\x09\x04\0\x0ccheckpointed\x01\x11\x01kw\x01j\x01\x12\x01s\x01@\x02\x05splits\x06\
-offsets\0\x13\x04\0\x07backlog\x01\x14\x01@\x02\x0btransactions\x04rows\x06\0\x09\
-\x04\0\x05write\x01\x15\x01j\x01s\x01s\x01@\x01\x0btransactions\0\x16\x04\0\x07p\
-repare\x01\x17\x01@\x02\x0btransactions\x08prepareds\0\x09\x04\0\x06commit\x01\x18\
-\x04\0\x07recover\x01\x0e\x01@\x01\x0btransactions\0\x09\x04\0\x05abort\x01\x19\x04\
-\0\"millrace:connector/connector@0.1.0\x05\x08\x04\0\x18millrace:sdk/application\
-\x04\0\x0b\x11\x01\0\x0bapplication\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\
-\x0dwit-component\x070.262.0\x10wit-bindgen-rust\x060.63.0";
+\x01B\x04\x01ps\x01j\x01s\x01s\x01@\x01\x04args\0\0\x01\x04\0\x08describe\x01\x02\
+\x04\0&millrace:diagnostics/description@0.1.0\x05\x03\x01B\x0c\x01m\x04\x04none\x08\
+skipping\x07careful\x09searching\x04\0\x04care\x03\0\0\x01m\x02\x05other\x0crow-\
+too-long\x04\0\x05cause\x03\0\x02\x01@\x01\x04care\x01\x01\0\x04\0\x08set-care\x01\
+\x04\x01p}\x01j\0\x01s\x01@\x03\x04nodey\x04porty\x05batch\x05\0\x06\x04\0\x0dco\
+mplete-rows\x01\x07\x01@\0\0\x03\x04\0\x0alast-cause\x01\x08\x04\0#millrace:diag\
+nostics/failures@0.1.0\x05\x04\x02\x03\0\x01\x0cstream-graph\x01B\x0d\x02\x03\x02\
+\x01\x05\x04\0\x0cstream-graph\x03\0\0\x01ps\x01r\x02\x04args\x02\x0bparallelism\
+y\x04\0\x0dbuild-context\x03\0\x03\x01j\x01\x01\x01s\x01@\x01\x07context\x04\0\x05\
+\x04\0\x05build\x01\x06\x01p}\x01p\x07\x01j\x01\x08\x01s\x01@\x02\x04nodey\x0bpa\
+rallelismy\0\x09\x04\0\x06splits\x01\x0a\x04\0\x1amillrace:app/program@0.4.0\x05\
+\x06\x02\x03\0\x01\x0aguest-code\x02\x03\0\0\x05clock\x01B(\x02\x03\x02\x01\x07\x04\
+\0\x0aguest-code\x03\0\0\x02\x03\x02\x01\x08\x04\0\x05clock\x03\0\x02\x01r\x04\x04\
+nodey\x03uids\x04code\x01\x09watermarkx\x04\0\x0doperator-info\x03\0\x04\x01p\x05\
+\x01ps\x01r\x08\x09operators\x06\x04args\x07\x07subtasky\x0bparallelismy\x0fmax-\
+parallelismy\x0bbatch-bytesy\x10record-bytes-maxy\x11state-cache-bytesy\x04\0\x0c\
+open-context\x03\0\x08\x01m\x04\x05keyed\x04list\x05union\x09broadcast\x04\0\x0a\
+state-kind\x03\0\x0a\x01r\x05\x04nodey\x04names\x0bfingerprints\x04kind\x0b\x07e\
+xpires\x7f\x04\0\x10state-descriptor\x03\0\x0c\x01q\x03\x04more\0\0\x04idle\x01y\
+\0\x08finished\0\0\x04\0\x0bpoll-status\x03\0\x0e\x01p}\x01r\x02\x06offset\x10\x06\
+status\x0f\x04\0\x06polled\x03\0\x11\x01p\x0d\x01j\x01\x13\x01s\x01@\x01\x07cont\
+ext\x09\0\x14\x04\0\x04open\x01\x15\x01j\0\x01s\x01@\x03\x04nodey\x04porty\x05ba\
+tch\x10\0\x16\x04\0\x07process\x01\x17\x01j\x01\x12\x01s\x01@\x04\x04nodey\x05sp\
+lit\x10\x06offset\x10\x09max-bytesy\0\x18\x04\0\x04poll\x01\x19\x01@\x03\x04node\
+y\x05splity\x09watermarkx\0\x16\x04\0\x04turn\x01\x1a\x01@\x02\x04nodey\x09times\
+tampx\0\x16\x04\0\x09watermark\x01\x1b\x01@\x04\x04nodey\x05clock\x03\x09waterma\
+rkx\x03due\x10\0\x16\x04\0\x06timers\x01\x1c\x01@\0\0\x16\x04\0\x0bpre-barrier\x01\
+\x1d\x04\0\x05flush\x01\x1d\x01@\x01\x04nodey\0\x16\x04\0\x06finish\x01\x1e\x04\0\
+\x1bmillrace:app/operator@0.4.0\x05\x09\x01B%\x01m\x03\x0aenumerator\x06reader\x06\
+writer\x04\0\x04role\x03\0\0\x01r\x07\x04role\x01\x04names\x07optionss\x07subtas\
+ky\x0bparallelismy\x07attempty\x0ccheckpointed\x7f\x04\0\x07context\x03\0\x02\x01\
+q\x03\x04more\0\0\x04idle\x01y\0\x08finished\0\0\x04\0\x0bpoll-status\x03\0\x04\x01\
+p}\x01r\x03\x04rows\x06\x06offsets\x06status\x05\x04\0\x06polled\x03\0\x07\x01j\0\
+\x01s\x01@\x01\x07context\x03\0\x09\x04\0\x04open\x01\x0a\x01@\0\0\x09\x04\0\x04\
+tick\x01\x0b\x01ps\x01j\x01\x0c\x01s\x01@\0\0\x0d\x04\0\x06splits\x01\x0e\x01j\x01\
+\x08\x01s\x01@\x03\x05splits\x06offsets\x09max-bytesy\0\x0f\x04\0\x04poll\x01\x10\
+\x01@\x02\x05splits\x06offsets\0\x09\x04\0\x0ccheckpointed\x01\x11\x01kw\x01j\x01\
+\x12\x01s\x01@\x02\x05splits\x06offsets\0\x13\x04\0\x07backlog\x01\x14\x01@\x02\x0b\
+transactions\x04rows\x06\0\x09\x04\0\x05write\x01\x15\x01j\x01s\x01s\x01@\x01\x0b\
+transactions\0\x16\x04\0\x07prepare\x01\x17\x01@\x02\x0btransactions\x08prepared\
+s\0\x09\x04\0\x06commit\x01\x18\x04\0\x07recover\x01\x0e\x01@\x01\x0btransaction\
+s\0\x09\x04\0\x05abort\x01\x19\x04\0\"millrace:connector/connector@0.1.0\x05\x0a\
+\x04\0\x18millrace:sdk/application\x04\0\x0b\x11\x01\0\x0bapplication\x03\0\0\0G\
+\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.262.0\x10wit-bindgen\
+-rust\x060.63.0";
         };
     };
 }

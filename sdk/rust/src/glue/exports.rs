@@ -10,7 +10,7 @@ use super::imports::{Imports, report_panics};
 use crate::args::Args;
 use crate::environment::Environment;
 use crate::error::{Error, Result};
-use crate::host::Host;
+use crate::host::{Host, Subtask};
 use crate::opened::{Opened, Operator};
 use crate::program::Program;
 use crate::runtime::OpenContext;
@@ -30,7 +30,7 @@ thread_local! {
 }
 
 /// Runs a call of the opened instance.
-fn with_instance<T>(call: impl FnOnce(&mut Opened) -> Result<T>) -> Result<T, String> {
+pub(super) fn with_instance<T>(call: impl FnOnce(&mut Opened) -> Result<T>) -> Result<T, String> {
     INSTANCE.with_borrow_mut(|instance| match instance {
         Some(instance) => call(instance).map_err(|error| error.to_string()),
         None => Err("no operator was opened in this instance".to_owned()),
@@ -80,7 +80,8 @@ impl<B: Builder> operator::Guest for Exports<B> {
             record_bytes_max: context.record_bytes_max,
             state_cache_bytes: context.state_cache_bytes,
         };
-        let host: Rc<dyn Host> = Rc::new(Imports);
+        let operator::OpenContext { subtask: index, parallelism, max_parallelism, .. } = context;
+        let host: Rc<dyn Host> = Rc::new(Imports(Subtask { index, parallelism, max_parallelism }));
         let instance = Opened::open(program, &host, &operators, bounds).map_err(|error| error.to_string())?;
         let states = instance.states().iter().map(convert::descriptor).collect();
         INSTANCE.set(Some(instance));

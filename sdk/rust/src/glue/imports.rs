@@ -3,14 +3,18 @@
 use super::bindings::millrace::app::host;
 use super::convert;
 use crate::batch::{BatchWriter, NO_TIMESTAMP};
-use crate::host::{Addition, Clock, Host, Level};
+use crate::host::{Addition, Clock, Host, Level, Subtask};
+use crate::runtime::care::{Care, care};
 use crate::runtime::operator_name;
 
 /// The port for rows that cannot be decoded.
 const REJECTED_PORT: u32 = u32::MAX;
 
+/// Added to the number of a port for records that it defers.
+const DEFERRED_PORTS: u32 = 1 << 31;
+
 /// The host that runs this component.
-pub(super) struct Imports;
+pub(super) struct Imports(pub Subtask);
 
 impl Host for Imports {
     fn emit(&self, node: u32, port: u32, batch: &[u8]) {
@@ -23,6 +27,18 @@ impl Host for Imports {
         // This traps unless the host skips the row.
         host::emit(node, REJECTED_PORT, batch.finish());
         true
+    }
+
+    fn defers_rows(&self) -> bool {
+        care() == Care::Searching
+    }
+
+    fn defer_rows(&self, node: u32, port: u32, batch: &[u8]) {
+        host::emit(node, DEFERRED_PORTS + port, batch);
+    }
+
+    fn subtask(&self) -> Subtask {
+        self.0
     }
 
     fn emit_watermark(&self, node: u32, timestamp: i64) {

@@ -13,6 +13,7 @@ use crate::chunk::Chunk;
 use crate::error::{Error, Result};
 use crate::graph::WatermarkAlignment;
 use crate::host::{Clock, Host};
+use crate::operator::bulk::Records;
 use crate::runtime::assembly::Control;
 use crate::runtime::current::Label;
 use crate::runtime::receiver::{BoxReceiver, Receiver};
@@ -160,9 +161,12 @@ impl<T: 'static> WatermarkStrategy<T> {
     /// Computes the timestamps of several records at once.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_bulk_timestamps(mut self, timestamps_of: impl Fn(&[T]) -> Result<Vec<i64>> + 'static) -> Self {
+    pub fn with_bulk_timestamps(
+        mut self,
+        timestamps_of: impl Fn(Records<'_, T>) -> Result<Vec<i64>> + 'static,
+    ) -> Self {
         self.stamp = Box::new(move |chunk| {
-            let times = timestamps_of(chunk.values())?;
+            let times = timestamps_of(Records { values: chunk.values(), times: chunk.times() })?;
             let records = chunk.values().len();
             if times.len() != records {
                 let what = format_args!("got {} timestamps for {records} records", times.len());

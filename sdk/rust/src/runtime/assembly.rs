@@ -16,10 +16,12 @@ use crate::collector::{Collector, SideOutput, SideOutputs};
 use crate::data::{Data, Fingerprint};
 use crate::definition::ports::{InputDef, MAIN_OUTPUT, PortDef, PortKind};
 use crate::error::{Error, Result};
+use crate::format::Internal;
 use crate::graph::{Edge, Format, Partitioning};
 use crate::host::{Clock, Host};
 use crate::operator::KeyedContext;
 use crate::operator::source::PollSource;
+use crate::runtime::port::deferring::Deferring;
 use crate::state::States;
 use crate::state::backing::Backing;
 use crate::state::registry::Declared;
@@ -70,6 +72,8 @@ pub(crate) struct NodeCode {
 #[derive(Default)]
 pub(crate) struct NodeRuntime {
     pub inputs: BTreeMap<u32, Box<dyn BatchInput>>,
+    /// The inputs for records that output ports have deferred, by port.
+    pub deferred: BTreeMap<u32, Box<dyn BatchInput>>,
     pub control: Option<Rc<RefCell<dyn Control>>>,
     pub source: Option<Box<dyn PollSource>>,
 }
@@ -198,7 +202,7 @@ impl<'a> Assembly<'a> {
         receiver.map(|receiver| *receiver).map_err(|_| internal("an edge's ends differ in type"))
     }
 
-    fn port_receiver<T: 'static>(&mut self, port: usize) -> Result<BoxReceiver<T>> {
+    fn port_receiver<T: Data>(&mut self, port: usize) -> Result<BoxReceiver<T>> {
         let is_keyed = matches!(self.definition().ports[port].kind, PortKind::Keyed(_));
         let buffer = Rc::new(RefCell::new(PortBuffer {
             host: self.host(),
@@ -212,7 +216,14 @@ impl<'a> Assembly<'a> {
         self.ports.push(Rc::clone(&buffer));
         let factory = self.definition().ports[port].factory.downcast_ref::<PortFactory<T>>();
         let factory = factory.ok_or_else(|| internal("a port's ends differ in type"))?;
-        Ok(factory(buffer))
+        let rows = factory(Rc::clone(&buffer));
+        if self.definition().ports[port].kind == PortKind::Plain(TypeId::of::<Internal>()) {
+            return Ok(rows);
+        }
+        let rows = Rc::new(RefCell::new(rows));
+        let deferring = || Box::new(Deferring { port: Rc::clone(&buffer), rows: Rc::clone(&rows) });
+        self.runtime().deferred.insert(port as u32, deferring());
+        Ok(deferring())
     }
 
     /// Returns the receiver of the node's main output.

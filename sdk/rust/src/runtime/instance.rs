@@ -85,6 +85,14 @@ impl Instance {
         self.end_call()
     }
 
+    /// Emits the records that a port has deferred.
+    pub(crate) fn complete_rows(&mut self, node: u32, port: u32, batch: &[u8]) -> Result<()> {
+        let input = self.node(node)?.deferred.get_mut(&port);
+        let input = input.ok_or_else(|| Error::msg(format_args!("port {port} of node {node} defers no rows")))?;
+        input.process(&BatchReader::checked(batch)?)?;
+        self.end_call()
+    }
+
     /// Reads from a split of a source.
     pub fn poll(&mut self, node: u32, split: &[u8], offset: &[u8], bytes_max: u32) -> Result<Polled> {
         let source = self.node(node)?.source.as_mut();

@@ -3,6 +3,7 @@
 
 pub(crate) mod buffer;
 pub(crate) mod bulk;
+pub(crate) mod deferring;
 
 use std::marker::PhantomData;
 use std::rc::Rc;

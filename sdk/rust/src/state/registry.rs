@@ -17,7 +17,7 @@ use super::value::{AggregatingState, CurrentSlot, ReducingState, ValueState, Val
 use crate::accumulators::{Accumulator, Accumulators};
 use crate::data::{Data, Fingerprint};
 use crate::error::{Error, Result};
-use crate::host::Host;
+use crate::host::{Host, Subtask};
 use crate::operator::AggregateFunction;
 use crate::runtime::StateKind;
 
@@ -154,16 +154,19 @@ impl States {
         self.accumulators.get(name)
     }
 
-    /// Declares a state with many entries for each key, and returns its cache. `shape` names its kind in the
-    /// fingerprint: `window`, for example.
+    /// Returns the subtask that runs the operator.
+    pub fn subtask(&self) -> Subtask {
+        self.backing.host.subtask()
+    }
+
     /// Declares a state that the caller reads and writes by its own calls of the host. Returns its id and the host.
     #[doc(hidden)]
-    pub fn uncached(&mut self, name: &str, shape: &str, is_keyed: bool) -> Result<(u32, Rc<dyn Host>)> {
-        let id = if is_keyed {
+    pub fn uncached(&mut self, name: &str, shape: &str, kind: StateKind) -> Result<(u32, Rc<dyn Host>)> {
+        let id = if kind == StateKind::Keyed {
             let expires = self.take_ttl().is_some();
             self.keyed(name, shape, '<', &[String::describe], expires)?
         } else {
-            self.unkeyed(name, shape, &[String::describe], StateKind::Broadcast)?
+            self.unkeyed(name, shape, &[String::describe], kind)?
         };
         Ok((id, Rc::clone(&self.backing.host)))
     }

@@ -80,6 +80,16 @@ impl<K: Data, T: Data> KeyedStream<K, T> {
     pub fn reduce(&self, function: impl Fn(T, T) -> T + 'static) -> Stream<T> {
         self.operator("keyed-reduce", "Keyed Reduce", Reduce(function))
     }
+
+    /// After every record, emits that of its key with the smallest value. In a tie it is the earlier one.
+    pub fn min_by<V: PartialOrd>(&self, value_of: impl Fn(&T) -> V + 'static) -> Stream<T> {
+        self.reduce(move |best, next| if value_of(&next) < value_of(&best) { next } else { best })
+    }
+
+    /// Like [`min_by`](Self::min_by), for the largest value.
+    pub fn max_by<V: PartialOrd>(&self, value_of: impl Fn(&T) -> V + 'static) -> Stream<T> {
+        self.reduce(move |best, next| if value_of(&next) > value_of(&best) { next } else { best })
+    }
 }
 
 impl<K, T> Clone for KeyedStream<K, T> {

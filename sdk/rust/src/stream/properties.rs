@@ -2,7 +2,10 @@
 
 use super::Stream;
 use crate::data::Data;
+use crate::error::Result;
 use crate::graph::{Chaining, Partitioning};
+use crate::host::Subtask;
+use crate::runtime::assembly::OperatorFactory;
 
 impl<T: Data> Stream<T> {
     /// Sets the ID by which later versions of the application find the operator's state. Unique in the application.
@@ -28,6 +31,37 @@ impl<T: Data> Stream<T> {
     /// Sets the slot sharing group: operators of different groups never share a slot.
     pub fn slot_sharing_group(&self, group: impl Into<String>) -> Self {
         self.change("slot_sharing_group()", |node| node.slot_sharing_group = Some(group.into()))
+    }
+
+    /// Calls a function in each new instance of the operator, before its first record. It has no access to state.
+    pub fn on_open(&self, open: impl FnOnce(Subtask) -> Result<()> + 'static) -> Self {
+        let mut is_own = true;
+        self.change("on_open()", |node| {
+            is_own = node.operator.is_some();
+            node.operator = node.operator.take().map(|operator| -> OperatorFactory {
+                Box::new(|assembly| {
+                    open(assembly.host().subtask()).map_err(|error| assembly.label().error(error))?;
+                    operator(assembly)
+                })
+            });
+        });
+        if !is_own {
+            let error = "on_open() has to follow an operator of this component, not a connector";
+            self.definition.borrow_mut().errors.push(error.to_owned());
+        }
+        self.clone()
+    }
+
+    /// Returns a handle for the settings of the operator, whatever the type of its records. Nothing may read it.
+    #[doc(hidden)]
+    pub fn settings<U>(&self) -> Option<Stream<U>> {
+        self.single().map(|(node, _)| Stream::of_node(&self.definition, node))
+    }
+
+    /// Returns the uid of the operator that the stream comes from, as things stand.
+    #[doc(hidden)]
+    pub fn operator_uid(&self) -> Option<String> {
+        self.single().map(|(node, _)| self.definition.borrow().nodes[node as usize].uid_at(node as usize))
     }
 
     /// Never chains the operator with others.

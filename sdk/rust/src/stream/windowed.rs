@@ -108,6 +108,16 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
         })
     }
 
+    /// Emits the record of each key and window with the smallest value. In a tie it is the earlier one.
+    pub fn min_by<V: PartialOrd>(self, value_of: impl Fn(&T) -> V + 'static) -> Stream<T> {
+        self.reduce(move |best, next| if value_of(&next) < value_of(&best) { next } else { best })
+    }
+
+    /// Like [`min_by`](Self::min_by), for the largest value.
+    pub fn max_by<V: PartialOrd>(self, value_of: impl Fn(&T) -> V + 'static) -> Stream<T> {
+        self.reduce(move |best, next| if value_of(&next) > value_of(&best) { next } else { best })
+    }
+
     /// Reduces the records of each key and window to one, and passes it to a function.
     pub fn reduce_with<U: Data>(
         self,
@@ -381,6 +391,16 @@ impl<T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> AllWindowedStream<
     /// Reduces the records of each window to one. The function has to be associative.
     pub fn reduce(self, function: impl Fn(T, T) -> T + 'static) -> Stream<T> {
         alone(self.windowed.reduce(function))
+    }
+
+    /// Emits the record of each window with the smallest value. In a tie it is the earlier one.
+    pub fn min_by<V: PartialOrd>(self, value_of: impl Fn(&T) -> V + 'static) -> Stream<T> {
+        self.reduce(move |best, next| if value_of(&next) < value_of(&best) { next } else { best })
+    }
+
+    /// Like [`min_by`](Self::min_by), for the largest value.
+    pub fn max_by<V: PartialOrd>(self, value_of: impl Fn(&T) -> V + 'static) -> Stream<T> {
+        self.reduce(move |best, next| if value_of(&next) > value_of(&best) { next } else { best })
     }
 
     /// Reduces the records of each window to one, and passes it to a function.

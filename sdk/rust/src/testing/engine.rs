@@ -13,7 +13,7 @@ use crate::accumulators::Accumulated;
 use crate::batch::{BatchReader, BatchWriter};
 use crate::error::{Error, Result};
 use crate::graph::{Edge, NodeKind, StreamGraph};
-use crate::host::Clock;
+use crate::host::{Clock, Subtask};
 use crate::runtime::{OpenContext, PollStatus};
 
 /// A subtask of a node.
@@ -54,7 +54,7 @@ pub(super) struct Engine {
     layout: Layout,
     bounds: Bounds,
     stand_ins: StandIns,
-    tasks: BTreeMap<(usize, u32), Task>,
+    pub tasks: BTreeMap<(usize, u32), Task>,
     queue: VecDeque<Message>,
     turns: BTreeMap<(usize, u32), Turn>,
     /// The watermark of each channel, by edge, producer and target subtask.
@@ -97,7 +97,9 @@ impl Engine {
                     record_bytes_max: engine.bounds.record_bytes_max,
                     state_cache_bytes: engine.bounds.state_cache_bytes,
                 };
-                let task = Task::new(engine.build.clone(), context, engine.bounds.max_parallelism)?;
+                let (parallelism, max_parallelism) = (engine.parallelism(nodes[0]), engine.bounds.max_parallelism);
+                let task =
+                    Task::new(engine.build.clone(), context, Subtask { index: subtask, parallelism, max_parallelism })?;
                 engine.tasks.insert((segment, subtask), task);
             }
         }

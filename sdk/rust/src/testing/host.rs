@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::accumulators::Accumulated;
 use crate::batch::{BatchReader, BatchWriter};
-use crate::host::{Addition, Clock, Host, Level};
+use crate::host::{Addition, Clock, Host, Level, Subtask};
 use crate::runtime::{StateDescriptor, StateKind};
 
 /// Size limit of an answer to `get`, in bytes. It is small so that tests cover partial answers.
@@ -45,6 +45,7 @@ struct Inner {
 /// The host of one subtask.
 pub(crate) struct ToyHost {
     inner: RefCell<Inner>,
+    pub subtask: Subtask,
 }
 
 /// Returns the key group of a key.
@@ -95,7 +96,7 @@ fn expiry(value: &[u8]) -> Option<i64> {
 impl ToyHost {
     pub fn new(max_parallelism: u32) -> Self {
         let inner = Inner { max_parallelism: max_parallelism.max(1).into(), ..Inner::default() };
-        Self { inner: RefCell::new(inner) }
+        Self { inner: RefCell::new(inner), subtask: Subtask { max_parallelism, ..Subtask::ONLY } }
     }
 
     pub fn take_outputs(&self) -> Vec<Output> {
@@ -156,6 +157,13 @@ impl ToyHost {
         let inner = self.inner.borrow();
         let entries = inner.states.get(&state).into_iter().flatten();
         entries.map(|((_, state_key), value)| (state_key.clone(), value.clone())).collect()
+    }
+
+    /// Returns the node, clock, time and key of each timer.
+    pub fn timers(&self) -> Vec<(u32, Clock, i64, Vec<u8>)> {
+        let inner = self.inner.borrow();
+        let all = inner.timers.iter().flat_map(|(of, timers)| timers.iter().map(move |timer| (of, timer)));
+        all.map(|((node, clock), (at, key, _))| (*node, *clock, *at, key.clone())).collect()
     }
 
     /// Returns the numbers of state entries and of timers.
@@ -293,6 +301,10 @@ impl Host for ToyHost {
 
     fn now_ms(&self) -> i64 {
         self.inner.borrow().now_ms
+    }
+
+    fn subtask(&self) -> Subtask {
+        self.subtask
     }
 
     fn log(&self, _: Level, _: &str) {}

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use super::engine::{Bounds, Engine};
 use super::stand_ins::StandIns;
+use super::stored::{self, StoredEntry, StoredTimer};
 use crate::accumulators::Accumulated;
 use crate::batch::{BatchWriter, NO_TIMESTAMP};
 use crate::connector::{NativeSink, NativeSource};
@@ -150,6 +151,16 @@ impl<I: Data, O: Data> OperatorHarness<I, O> {
     pub fn kept(&mut self) -> Result<(usize, usize)> {
         self.engine.flush_all()?;
         Ok(self.engine.kept())
+    }
+
+    /// Returns the entries of all states.
+    pub fn state(&mut self) -> Result<Vec<StoredEntry>> {
+        stored::entries(&mut self.engine)
+    }
+
+    /// Returns all timers that are set.
+    pub fn timers(&mut self) -> Result<Vec<StoredTimer>> {
+        stored::timers(&mut self.engine)
     }
 
     /// Returns the number of `get` calls to the host. The cache skips reads of keys that it knows are absent.

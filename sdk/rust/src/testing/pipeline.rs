@@ -177,10 +177,17 @@ pub fn run_pipeline(
     builder: impl Fn(&Environment, &Args) -> Result<()> + 'static,
     options: &PipelineOptions,
 ) -> Result<PipelineOutput> {
+    run(engine_of(builder, options)?, options)
+}
+
+pub(super) fn engine_of(
+    builder: impl Fn(&Environment, &Args) -> Result<()> + 'static,
+    options: &PipelineOptions,
+) -> Result<Engine> {
     let args = options.args.clone();
     let parallelism = options.bounds.parallelism;
     let build = Rc::new(move || Program::build(&builder, &args, parallelism));
-    run(Engine::new(build, options.bounds.clone(), options.stand_ins.clone(), options.seed)?, options)
+    Engine::new(build, options.bounds.clone(), options.stand_ins.clone(), options.seed)
 }
 
 fn run(mut engine: Engine, options: &PipelineOptions) -> Result<PipelineOutput> {

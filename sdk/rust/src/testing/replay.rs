@@ -8,10 +8,10 @@ use crate::args::Args;
 use crate::environment::Environment;
 use crate::error::{Error, Result};
 use crate::host::{Clock, Host};
-use crate::inspect::{Capture, CapturedCall};
 use crate::opened::{Opened, Operator};
 use crate::program::Program;
 use crate::runtime::OpenContext;
+use millrace_inspect::{Capture, CapturedCall};
 
 /// The sizes that a cluster uses.
 const CONTEXT: OpenContext = OpenContext {

@@ -9,9 +9,9 @@ use super::host::{Output, ToyHost};
 use crate::batch::{BatchReader, BatchWriter, NO_TIMESTAMP};
 use crate::error::{Error, Result};
 use crate::graph::Format;
-use crate::host::{Addition, Clock, Host, Level};
-use crate::inspect::{Capture, KeyType, StateType, show_record, show_timer};
+use crate::host::{Addition, Clock, Host, Level, Subtask};
 use crate::runtime::{StateDescriptor, StateKind};
+use millrace_inspect::{Capture, Format as ShownFormat, KeyType, StateType, show_record, show_timer};
 
 /// What a captured call has done.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -38,6 +38,16 @@ pub struct ReplayHost {
     host: ToyHost,
     states: RefCell<Vec<Restored>>,
     timers: RefCell<Vec<String>>,
+}
+
+const fn shown_format(format: Format) -> ShownFormat {
+    match format {
+        Format::Internal => ShownFormat::Internal,
+        Format::Raw => ShownFormat::Raw,
+        Format::Json => ShownFormat::Json,
+        Format::Msgpack => ShownFormat::Msgpack,
+        Format::Fields => ShownFormat::Fields,
+    }
 }
 
 /// Returns whether a type is the same as another, or has further fields at its end.
@@ -109,7 +119,7 @@ impl ReplayHost {
         for output in self.host.take_outputs() {
             let Output::Batch { node, port, bytes } = output else { continue };
             let is_own = self.capture.operators.iter().any(|operator| operator.node == node && !operator.is_offered());
-            let format = format_of(node, port).filter(|_| is_own).unwrap_or(Format::Raw);
+            let format = format_of(node, port).filter(|_| is_own).map_or(ShownFormat::Raw, shown_format);
             for row in BatchReader::new(&bytes)?.rows() {
                 let shown = show_record(row.key, row.payload, format, self.capture.has_json_strings);
                 replayed
@@ -150,7 +160,7 @@ impl Host for ReplayHost {
         let keys = self.states.borrow().iter().find_map(|state| state.of.key.clone()).unwrap_or_else(KeyType::unknown);
         for row in BatchReader::new(changes).iter().flat_map(BatchReader::rows) {
             let change = if row.payload.starts_with(&[1]) { "set" } else { "deleted" };
-            let timer = show_timer(clock, row.timestamp, row.payload.get(1..).unwrap_or_default());
+            let timer = show_timer(clock == Clock::EventTime, row.timestamp, row.payload.get(1..).unwrap_or_default());
             self.timers.borrow_mut().push(format!(r#"{{"key":{},"{change}":{timer}}}"#, keys.show(row.key)));
         }
     }
@@ -159,6 +169,11 @@ impl Host for ReplayHost {
 
     fn now_ms(&self) -> i64 {
         self.host.now_ms()
+    }
+
+    fn subtask(&self) -> Subtask {
+        let Capture { subtask: index, parallelism, max_parallelism, .. } = self.capture;
+        Subtask { index, parallelism, max_parallelism }
     }
 
     fn log(&self, _: Level, message: &str) {

@@ -7,7 +7,7 @@ use super::host::{Output, ToyHost};
 use crate::accumulators::Accumulated;
 use crate::batch::BatchWriter;
 use crate::error::{Error, Result};
-use crate::host::{Clock, Host};
+use crate::host::{Clock, Host, Subtask};
 use crate::program::Program;
 use crate::runtime::{Instance, OpenContext, Polled, StateDescriptor};
 
@@ -20,9 +20,9 @@ pub(super) type BuildProgram = Rc<dyn Fn() -> Result<Program>>;
 pub(super) struct Task {
     build: BuildProgram,
     context: OpenContext,
-    host: Rc<ToyHost>,
+    pub host: Rc<ToyHost>,
     instance: Instance,
-    descriptors: Vec<StateDescriptor>,
+    pub descriptors: Vec<StateDescriptor>,
     /// The nodes' watermarks, which a new instance receives.
     watermarks: BTreeMap<u32, i64>,
     /// Each node's current split, and that split's watermark when it was selected. A new instance receives both.
@@ -30,8 +30,10 @@ pub(super) struct Task {
 }
 
 impl Task {
-    pub fn new(build: BuildProgram, context: OpenContext, max_parallelism: u32) -> Result<Self> {
-        let host = Rc::new(ToyHost::new(max_parallelism));
+    pub fn new(build: BuildProgram, context: OpenContext, subtask: Subtask) -> Result<Self> {
+        let mut host = ToyHost::new(subtask.max_parallelism);
+        host.subtask = subtask;
+        let host = Rc::new(host);
         let instance = build()?.open(Rc::clone(&host) as Rc<dyn Host>, &context)?;
         let descriptors = instance.states().to_vec();
         host.set_states(&descriptors);

@@ -24,6 +24,8 @@ const OVERHANG_BYTES: u64 = 8 * 1024;
 /// The result of [`LineReader::next`].
 pub enum Next<'a> {
     Line(Line<'a>),
+    /// A line that is not UTF-8.
+    NotUtf8(Line<'a>, ConnectorError),
     /// No complete line is buffered: call [`LineReader::refill`] first.
     NeedMore,
     /// The file ends before its writer has finished the next line.
@@ -121,7 +123,7 @@ impl LineReader {
         &self.bytes[self.begin..self.filled]
     }
 
-    /// Takes the next line, which must be UTF-8.
+    /// Takes the next line.
     pub fn next(&mut self) -> Result<Next<'_>, ConnectorError> {
         let Some(found) = memchr(self.line_end, &self.bytes[self.scanned..self.filled]) else {
             self.scanned = self.filled;
@@ -136,7 +138,7 @@ impl LineReader {
             if self.begin == self.filled {
                 return Ok(Next::End);
             }
-            return self.take(self.filled, self.filled, LineEnd::None).map(Next::Line);
+            return self.take(self.filled, self.filled, LineEnd::None);
         };
         let newline = self.scanned + found;
         let (content_end, end) = if newline > self.begin && self.bytes[newline - 1] == b'\r' {
@@ -144,22 +146,24 @@ impl LineReader {
         } else {
             (newline, self.short_end)
         };
-        self.take(content_end, newline + 1, end).map(Next::Line)
+        self.take(content_end, newline + 1, end)
     }
 
     #[inline]
-    fn take(&mut self, content_end: usize, next: usize, end: LineEnd) -> Result<Line<'_>, ConnectorError> {
+    fn take(&mut self, content_end: usize, next: usize, end: LineEnd) -> Result<Next<'_>, ConnectorError> {
         self.check_length(content_end - self.begin, RECORD_BYTES_MAX as usize)?;
         if next > self.checked {
             self.check_utf8();
         }
-        if next > self.valid {
-            return Err(self.bad_utf8());
-        }
         let position = self.position();
+        if next > self.valid {
+            let (error, begin) = (self.bad_utf8(), self.begin);
+            self.drop_front(next - begin);
+            return Ok(Next::NotUtf8(Line { content: &self.bytes[begin..content_end], position, end }, error));
+        }
         let begin = std::mem::replace(&mut self.begin, next);
         self.scanned = next;
-        Ok(Line { content: &self.bytes[begin..content_end], position, end })
+        Ok(Next::Line(Line { content: &self.bytes[begin..content_end], position, end }))
     }
 
     #[inline]

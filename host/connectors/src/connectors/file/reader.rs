@@ -20,7 +20,7 @@ use super::stamp::FileStamp;
 use super::unread::Unread;
 use super::waiting::{Patience, Wait};
 use crate::blocking::blocking;
-use crate::{Backlog, ConnectorError, PollStatus, Polled, SourceReader, TaskLog};
+use crate::{Backlog, BadRecords, ConnectorError, PollStatus, Polled, SourceReader, TaskLog};
 
 /// An error includes a line number only if the record lies within this many bytes. Otherwise it gives only the offset.
 const COUNTED_BYTES_MAX: u64 = 8 * 1024 * 1024 * 1024;
@@ -43,6 +43,7 @@ pub struct FileReader {
     /// The file of the last poll and the positions of its rows, if they are kept.
     origins: Option<(PathBuf, Vec<u64>)>,
     passes_undecodable: bool,
+    bad_records: BadRecords,
 }
 
 struct Current {
@@ -66,6 +67,7 @@ impl FileReader {
             unread,
             origins: None,
             passes_undecodable: false,
+            bad_records: BadRecords::default(),
         }
     }
 
@@ -90,7 +92,9 @@ impl FileReader {
         let patience = self.woken.remove(split).unwrap_or(Patience::UntilTimeout);
         let patience = if self.is_ending { Patience::None } else { patience };
         let split = FileSplit::decode(split)?;
-        let reader = SplitReader::open(&split, decode_offset(offset)?, &self.reading, patience).await?;
+        let reader =
+            SplitReader::open(&split, decode_offset(offset)?, &self.reading, patience, self.bad_records.clone())
+                .await?;
         if reader.begins_late {
             self.give_up(&format!(
                 "a line of \"{}\" was continued after a pause: if the job had read it by then, the rest of it is \
@@ -201,6 +205,10 @@ impl SourceReader for FileReader {
 
     fn pass_undecodable(&mut self) {
         self.passes_undecodable = true;
+    }
+
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
     }
 
     fn keep_origins(&mut self) {

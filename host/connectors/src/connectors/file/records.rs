@@ -90,6 +90,15 @@ impl Records {
             && !serde_json::from_slice::<IgnoredAny>(line).is_err_and(|error| error.is_eof())
     }
 
+    /// Forgets a bad line, if the next record surely begins with the next line. Returns whether it does.
+    /// `unparsed` is the line if the parser has not seen it.
+    pub fn forget(&mut self, unparsed: Option<&[u8]>) -> bool {
+        match self {
+            Self::Csv(csv) => csv.parser.forget(unparsed),
+            Self::Lines | Self::Json => true,
+        }
+    }
+
     /// Fails if the file ends inside a record.
     pub fn finish(&self, path: &str) -> Result<(), ConnectorError> {
         match self {

@@ -15,8 +15,8 @@ use super::records::Records;
 use super::s3_options::needs_lake;
 use super::split::FileSplit;
 use super::waiting::{Patience, Wait, last_line_timeout};
-use crate::ConnectorError;
-use crate::formats::{COLUMNS_MAX, CsvParser, Fed};
+use crate::formats::{COLUMNS_MAX, CsvParser, Fed, Line};
+use crate::{BadRecords, ConnectorError};
 
 /// An open split.
 pub struct SplitReader {
@@ -35,6 +35,7 @@ pub struct SplitReader {
     pub row_positions: Option<Vec<u64>>,
     /// Whether a line of JSON lines is emitted even if it is not JSON.
     pub passes_undecodable: bool,
+    bad_records: BadRecords,
 }
 
 /// Why reading stopped.
@@ -54,6 +55,7 @@ impl SplitReader {
         resumed: Option<Mark>,
         reading: &Reading,
         patience: Patience,
+        bad_records: BadRecords,
     ) -> Result<Self, ConnectorError> {
         let options = &*reading.options;
         let mut lines = LineReader::open(split, reading).await?;
@@ -86,6 +88,7 @@ impl SplitReader {
             begins_late: false,
             row_positions: None,
             passes_undecodable: false,
+            bad_records,
         };
         match resumed {
             _ if reader.records.is_none() => {}
@@ -122,7 +125,10 @@ impl SplitReader {
         }
         let end = std::mem::replace(&mut self.end, start);
         self.end = loop {
-            match self.read(&mut BatchBuilder::new(BatchFlags::default()), CHUNK_BYTES).await? {
+            let stopped = self.read(&mut BatchBuilder::new(BatchFlags::default()), CHUNK_BYTES).await?;
+            // They belong to an earlier split.
+            self.bad_records.take();
+            match stopped {
                 Stopped::Full => {}
                 Stopped::End => break end,
                 // The unfinished record belongs to an earlier split, and no other begins in this one.
@@ -162,23 +168,35 @@ impl SplitReader {
     /// Appends rows from the buffered text. Returns `None` if it needs more text.
     fn fill(&mut self, out: &mut BatchBuilder, target: usize) -> Result<Option<Stopped>, ConnectorError> {
         let path = self.lines.shared_path();
+        // A poll ends at a bad record, so that its task sets it aside in its turn.
+        let mut has_skipped = false;
         while let Some(records) = &mut self.records {
             if !records.is_open() {
                 self.position = self.lines.position();
                 if self.position >= self.end {
                     return Ok(Some(Stopped::End));
                 }
-                if out.byte_len() >= target {
+                if out.byte_len() >= target || has_skipped {
                     return Ok(Some(Stopped::Full));
                 }
             }
+            let was_open = records.is_open();
+            let mut skip = |records: &mut Records, line: Line<'_>, is_parsed: bool, error| {
+                if was_open || !records.forget((!is_parsed).then_some(line.content)) {
+                    return Err(error);
+                }
+                has_skipped = true;
+                self.bad_records.add(line.content, Some(format!("byte {} of \"{path}\"", line.position)), error)
+            };
             match self.lines.next()? {
+                Next::NotUtf8(line, error) => skip(records, line, false, error)?,
                 Next::Line(line) => {
                     match records.take(&path, line, out) {
                         Err(_) if self.passes_undecodable && matches!(records, Records::Json) => {
                             out.push(None, None, line.content);
                         }
-                        taken => taken?,
+                        Err(error) => skip(records, line, true, error)?,
+                        Ok(()) => {}
                     }
                     if let Some(positions) = &mut self.row_positions {
                         positions.resize(out.rows(), self.position);
@@ -189,7 +207,8 @@ impl SplitReader {
                     let rest = self.lines.rest();
                     // A wrong line is passed on as a whole, or its end would become a record.
                     let is_decided = records.is_decided(rest)
-                        && !(self.passes_undecodable && crate::formats::json::checked(rest).is_err());
+                        && !((self.passes_undecodable || self.bad_records.are_skipped())
+                            && crate::formats::json::checked(rest).is_err());
                     if !self.lines.opened.is_plain || !is_decided {
                         break;
                     }
@@ -222,6 +241,7 @@ async fn read_layout(lines: &mut LineReader, options: &FileSourceOptions) -> Res
                     return CsvLayout::of(&path, &first, options).map(Some);
                 }
             }
+            Next::NotUtf8(_, error) => return Err(error),
             Next::NeedMore => lines.refill().await?,
             Next::Unfinished => return Ok(None),
             Next::End => {

@@ -16,7 +16,7 @@ use super::open::{open, parse_name};
 use crate::connector::SinkConnector;
 use crate::leader::unexpected_answer;
 use crate::options::parse_options;
-use crate::{ConnectorError, LeaderLink, Reach, Sink, SinkContext};
+use crate::{BadRecords, ConnectorError, LeaderLink, Reach, Sink, SinkContext};
 
 /// Size at which buffered records are sent, in bytes.
 const PART_BYTES: usize = 1024 * 1024;
@@ -89,7 +89,18 @@ impl SinkConnector for StreamSink {
             leader.call(LeaderCall::DropEarlier { stream: stream.clone(), writer, parallelism }).await?;
         }
         let (buffer, next, pending, prepared) = Default::default();
-        Ok(Box::new(Writer { leader, stream, writer, checkpointed, takes_json, buffer, next, pending, prepared }))
+        Ok(Box::new(Writer {
+            leader,
+            stream,
+            writer,
+            checkpointed,
+            takes_json,
+            buffer,
+            next,
+            pending,
+            prepared,
+            bad_records: BadRecords::default(),
+        }))
     }
 }
 
@@ -107,6 +118,7 @@ fn by_stream(committables: &[Bytes]) -> Result<Vec<(StreamId, Vec<StagedPart>)>,
 }
 
 struct Writer {
+    bad_records: BadRecords,
     leader: LeaderLink,
     stream: StreamId,
     writer: StreamWriter,
@@ -175,9 +187,13 @@ impl Writer {
 
 #[async_trait]
 impl Sink for Writer {
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         for row in batch.rows() {
-            self.add(row.payload)?;
+            self.add(row.payload).or_else(|error| self.bad_records.add(row.payload, None, error))?;
             if self.buffer.len() >= PART_BYTES {
                 self.flush().await?;
             }

@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result};
 use millrace_storage::ComponentSpec;
+use serde_json::json;
 
-use super::programs;
+use super::{files, programs};
 use crate::commands::toolchain::{TARGET, Toolchain, Workspace};
+
+const SHARED_ZONES: &str = include_str!("../../../../../sdk/go/internal/component/zoneinfo.go.txt");
 
 /// How to run a project's build command.
 #[derive(Debug)]
@@ -54,7 +58,7 @@ pub(super) fn call(folder: &Path, command: &[String], name: &str, spec: &Compone
             })
         }
         // A command that names its output file is complete and runs unchanged.
-        "go" if !names_output => Ok(go(arguments, wasm)),
+        "go" if !names_output => go(folder, arguments, wasm),
         "cc" | "c++" if !names_output => c(program, arguments, wasm),
         "zig" => {
             let (program, first) = zig().context(NO_ZIG)?;
@@ -77,19 +81,43 @@ fn texts(arguments: &[&str]) -> Vec<String> {
 
 /// Go accepts flags only between `build` and the packages. The SDK refers to a function of Go's runtime, which the
 /// linker refuses without `-checklinkname=0`.
-fn go(arguments: &[String], artifact: PathBuf) -> Call {
+fn go(folder: &Path, arguments: &[String], artifact: PathBuf) -> Result<Call> {
     let (build, packages) = arguments.split_at(arguments.len().min(1));
     let output = artifact.display().to_string();
     let flags =
         texts(&["-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-ldflags=-w -checklinkname=0", "-o", &output]);
     let environment = [("GOOS", "wasip1"), ("GOARCH", "wasm")].map(|(name, value)| (name.to_owned(), value.to_owned()));
-    Call {
+    Ok(Call {
         program: "go".into(),
-        arguments: [build, &flags, packages].concat(),
+        arguments: [build, &flags, shared_zones(folder)?.as_slice(), packages].concat(),
         environment: environment.into(),
         removed: &[],
         artifact,
+    })
+}
+
+/// Returns the flag that makes Go's package `time` share one `*Location` for each zone, so that a stored time stays `==`.
+/// Without it, the SDK refuses times in zones.
+fn shared_zones(folder: &Path) -> Result<Option<String>> {
+    // The build itself says so if Go is missing.
+    let Ok(told) = Command::new("go").args(["env", "GOROOT", "GOMODCACHE"]).current_dir(folder).output() else {
+        return Ok(None);
+    };
+    let told = String::from_utf8(told.stdout)?;
+    let [root, cache] = told.lines().collect::<Vec<_>>()[..] else { return Ok(None) };
+    // Go replaces no file of a toolchain that it has downloaded itself.
+    if !cache.is_empty() && Path::new(root).starts_with(cache) {
+        return Ok(None);
     }
+    let original = Path::new(root).join("src/time/zoneinfo.go");
+    let renamed = std::fs::read_to_string(&original)
+        .with_context(|| format!("cannot read {}", original.display()))?
+        .replace("\nfunc LoadLocation(", "\nfunc unsharedLoadLocation(")
+        .replace("\nfunc FixedZone(", "\nfunc unsharedFixedZone(");
+    let (changed, overlay) = (folder.join("target/zoneinfo.go.txt"), folder.join("target/overlay.json"));
+    files::write(&changed, (renamed + SHARED_ZONES).as_bytes())?;
+    files::write(&overlay, json!({ "Replace": { original.display().to_string(): changed } }).to_string().as_bytes())?;
+    Ok(Some(format!("-overlay={}", overlay.display())))
 }
 
 /// Finds Zig on `PATH` or in a Python package. Returns the program and its leading arguments.

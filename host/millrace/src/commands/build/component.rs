@@ -22,11 +22,13 @@ const WORLDS: &str = "package millrace:core;
 world core {
   import millrace:app/files@0.4.0;
   import millrace:functions/functions@0.1.0;
+        export millrace:diagnostics/stored-state@0.1.0;
 }
 world services {
   export millrace:functions/services@0.1.0;
 }";
 const FUNCTIONS_WIT: &str = include_str!("../../../../../sdk/core/wit/functions.wit");
+const DIAGNOSTICS_WIT: &str = include_str!("../../../../../sdk/wit/diagnostics/diagnostics.wit");
 const CONTRACT_WIT: &str = include_str!("../../../../../sdk/wit/millrace.wit");
 
 /// The interface that exports user functions, without its version.
@@ -148,6 +150,6 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
 
 fn shared_component(module: &[u8], world: &str) -> Result<Vec<u8>> {
     let mut module = module.to_vec();
-    embed(&mut module, &[CONTRACT_WIT, FUNCTIONS_WIT, WORLDS], world)?;
+    embed(&mut module, &[CONTRACT_WIT, DIAGNOSTICS_WIT, FUNCTIONS_WIT, WORLDS], world)?;
     ComponentEncoder::default().validate(true).module(&module)?.encode()
 }

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use millrace_types::NodeId;
 
 use super::Chain;
-use crate::run::rejected::stopped_at;
 use crate::run::segment::Segment;
 use crate::run::shared::{TaskError, connector_failed};
 
@@ -22,6 +21,7 @@ impl Chain {
         let mut rejected = BTreeMap::new();
         for (target, batch) in deliveries {
             self.metrics.operator_in(target.node, batch.len(), batch.byte_len());
+            self.count_input(batch.len());
             // A source is the head of its chain.
             let processed = match self.segments.get_disjoint_mut([0, target.segment]) {
                 Ok([Segment::Source(source), Segment::Guest(guest)]) => {
@@ -33,9 +33,11 @@ impl Chain {
                 }
                 _ => self.segments[target.segment].process(target.node, target.port, &batch).await,
             };
-            processed.map_err(|error| self.with_origin(node, error))?;
+            processed.map_err(|error| self.with_origin(node, target.segment, error))?;
             self.settle().await?;
         }
+        // The poll may have had nothing but a bad record.
+        self.settle().await?;
         if let Segment::Source(source) = self.segment(node)? {
             source.reader.delivered(&rejected).await.map_err(|error| connector_failed(&source.name, error))?;
             source.outlet.count_errors(node, source.reader.take_errors());
@@ -44,11 +46,12 @@ impl Chain {
     }
 
     /// Replaces the failure of a guest that has stopped at a row by one that names the row's record.
-    fn with_origin(&mut self, node: NodeId, error: TaskError) -> TaskError {
+    fn with_origin(&mut self, node: NodeId, segment: usize, error: TaskError) -> TaskError {
         if let TaskError::Failed(failure) = &error
-            && let Some((row, reason)) = stopped_at(failure)
+            && let Segment::Guest(guest) = &mut self.segments[segment]
+            && let Some((row, reason)) = guest.stopped_at(failure)
             && let Ok(Segment::Source(source)) = self.segment(node)
-            && let Some(named) = source.reader.explain_rejected(row, reason)
+            && let Some(named) = source.reader.explain_rejected(row, &reason)
         {
             return connector_failed(&source.name, named);
         }

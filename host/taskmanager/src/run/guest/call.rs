@@ -7,10 +7,26 @@ use millrace_wire::{BatchView, Row};
 
 #[derive(Clone)]
 pub(super) enum Call {
-    Process { port: u32, batch: BatchView },
-    Poll { split: Bytes, offset: Bytes, max_bytes: u32 },
+    Process {
+        port: u32,
+        batch: BatchView,
+    },
+    /// Records that an output port has deferred, and that still need their keys or their format.
+    CompleteRows {
+        port: u32,
+        batch: BatchView,
+    },
+    Poll {
+        split: Bytes,
+        offset: Bytes,
+        max_bytes: u32,
+    },
     Watermark(EventTime),
-    Timers { clock: TimerClock, watermark: EventTime, due: BatchView },
+    Timers {
+        clock: TimerClock,
+        watermark: EventTime,
+        due: BatchView,
+    },
     Finish,
 }
 
@@ -22,6 +38,9 @@ impl Call {
     ) -> Result<Option<Polled>, GuestError> {
         match self {
             Self::Process { port, batch } => instance.process(node, *port, batch.as_bytes()).await?,
+            Self::CompleteRows { port, batch } => {
+                Box::pin(instance.complete_rows(node, *port, batch.as_bytes())).await?
+            }
             Self::Poll { split, offset, max_bytes } => {
                 return instance.poll(node, split, offset, *max_bytes).await.map(Some);
             }
@@ -32,16 +51,28 @@ impl Call {
         Ok(None)
     }
 
-    /// Returns the number of records that it delivers.
-    pub fn rows(&self) -> usize {
-        if let Self::Process { batch, .. } = self { batch.len() } else { 0 }
-    }
-
-    /// Returns one of these records, and its port.
-    pub fn row(&self, at: usize) -> Option<(u32, Row<'_>)> {
+    /// Returns the records that it delivers.
+    pub const fn batch(&self) -> Option<&BatchView> {
         match self {
-            Self::Process { port, batch } if at < batch.len() => Some((*port, batch.row(at))),
+            Self::Process { batch, .. } | Self::CompleteRows { batch, .. } => Some(batch),
             _ => None,
         }
+    }
+
+    /// Returns the same call with other records.
+    pub fn with(&self, records: BatchView) -> Self {
+        let mut call = self.clone();
+        if let Self::Process { batch, .. } | Self::CompleteRows { batch, .. } = &mut call {
+            *batch = records;
+        }
+        call
+    }
+
+    pub fn rows(&self) -> usize {
+        self.batch().map_or(0, BatchView::len)
+    }
+
+    pub fn row(&self, at: usize) -> Option<Row<'_>> {
+        self.batch().filter(|batch| at < batch.len()).map(|batch| batch.row(at))
     }
 }

@@ -3,24 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use millrace::graph::Format as SdkFormat;
-use millrace::inspect::{
-    Capture, CapturedCall, CapturedLimits, CapturedOperator, CapturedState, Hex, KeyType, StateType, show_record,
-};
 use millrace_graph::{DEAD_LETTER_PORT, Format};
-use millrace_protocol::OperatorCounter;
-use millrace_rest_api::{FailedRecord, RecordContent};
+use millrace_inspect::{
+    Capture, CapturedCall, CapturedLimits, CapturedOperator, CapturedState, Format as SdkFormat, Hex, KeyType,
+    StateType, show_record,
+};
+use millrace_rest_api::RecordContent;
 use millrace_sandbox::OperatorSpec;
 use millrace_state::{EntryKeys, KeyedBackend, StateError, StateId, state_key};
 use millrace_types::{Failure, NodeId, StateKind, TimerClock};
-use millrace_wire::{BatchBuilder, BatchFlags, Row};
+use millrace_wire::Row;
 
 use super::call::Call;
 use super::tentative::Undone;
 use super::{GuestPlan, GuestSegment};
-use crate::log::Level;
-use crate::run::rejected::without_position;
-use crate::run::shared::{TaskError, wall_clock, wall_clock_ms};
+use crate::run::failed_records::{Culprit, Skipped};
+use crate::run::shared::{TaskError, wall_clock_ms};
 use crate::run::state::Effort;
 
 /// Maximum size of the record and the state in a capture, in bytes.
@@ -32,12 +30,11 @@ const JSON_BYTES_MAX: usize = 12 * 1024 * 1024;
 /// Shorter values of environment variables are no secrets, and would be found in any text.
 const SECRET_BYTES_MIN: usize = 6;
 
-pub(super) struct Culprit<'a> {
-    pub content: RecordContent,
+/// A record on which a call has failed.
+pub(super) struct Suspect<'a> {
+    pub culprit: Culprit,
     pub key: Option<&'a [u8]>,
-    pub timestamp: Option<i64>,
-    pub input: Option<RecordContent>,
-    pub origin: Option<String>,
+    pub is_to_blame: bool,
 }
 
 /// The state for a capture.
@@ -79,8 +76,13 @@ impl Excerpt {
 }
 
 impl GuestPlan {
-    pub(super) fn show(&self, node: NodeId, port: u32, row: &Row<'_>) -> RecordContent {
-        let format = match self.formats.get(&(node, port)) {
+    /// Shows a record of a call.
+    pub(super) fn show(&self, node: NodeId, call: &Call, row: &Row<'_>) -> RecordContent {
+        let format = match call {
+            Call::Process { port, .. } => self.formats.get(&(node, *port)),
+            _ => Some(&Format::Internal),
+        };
+        let format = match format {
             Some(Format::Internal) => SdkFormat::Internal,
             Some(Format::Json) => SdkFormat::Json,
             Some(Format::Msgpack) => SdkFormat::Msgpack,
@@ -89,11 +91,6 @@ impl GuestPlan {
         };
         let shown = show_record(row.key.unwrap_or_default(), row.payload, format, self.has_core());
         RecordContent { record: shown.text, format: shown.format.to_owned(), printable: shown.printable }
-    }
-
-    fn operator(&self, node: NodeId) -> &OperatorSpec {
-        let found = self.spec.operators.iter().find(|operator| operator.node == node);
-        found.unwrap_or_else(|| unreachable!("a segment is called only for its own operators"))
     }
 
     /// Returns the names and values of the guest's environment variables, which may be secrets.
@@ -124,47 +121,24 @@ impl GuestSegment {
         node: NodeId,
         call: &Call,
         undone: &Undone,
-        culprit: Culprit<'_>,
+        Suspect { mut culprit, key, is_to_blame }: Suspect<'_>,
     ) -> Result<(), TaskError> {
-        let failure = self.shared.secrets.hide_in(self.plan.without_secrets(without_position(undone.failure.clone())));
-        let capture = self.capture(node, call, &undone.read, &culprit, &failure).await?;
+        let failure = self.shared.secrets.hide_in(self.plan.without_secrets(undone.failure.clone()));
+        let capture = self.capture(node, call, &undone.read, (&culprit.content, key), &failure).await?;
         let mut states = self.host().declared.values().filter(|state| state.node == node);
         let mut keys = states
             .find_map(|state| StateType::new(&state.name, &state.fingerprint).key)
             .unwrap_or_else(KeyType::unknown);
         keys.is_json = self.plan.has_core();
-        let OperatorSpec { uid, name, .. } = self.plan.operator(node).clone();
-        let record = FailedRecord {
-            id: String::new(),
-            job: self.shared.attempt.job.to_string(),
-            failed_at: wall_clock().0,
-            skipped: false,
-            operator: name.clone(),
-            uid,
-            subtask: self.plan.spec.subtask,
-            content: culprit.content,
-            key: culprit.key.map(|key| keys.show(key)),
-            timestamp: culprit.timestamp,
-            input: culprit.input,
-            origin: culprit.origin,
-            code: failure.kind.code().to_owned(),
-            error: failure.message.clone(),
-            stack: failure.backtrace.clone(),
-            truncated: false,
-        };
-        let json = self.reporter.report(record, &failure, capture).await?;
-        let code = failure.kind.code();
-        self.shared.line(Level::Warn, &name, &format!("a record was skipped after {code}: `millrace failed` shows it"));
-        if let Some(metrics) = self.shared.metrics.operator(node) {
-            metrics.add(OperatorCounter::RecordsFailed, 1);
-        }
+        culprit.key = key.map(|key| keys.show(key));
+        let OperatorSpec { uid, name, .. } = self.plan.operator(node);
+        let skipped = Skipped { node, uid, name, culprit, failure, capture, is_to_blame };
+        let letter = self.reporter.set_aside(skipped, &self.shared).await?;
         let head = self.plan.nodes()[0];
         if !self.host().outlet.has_route(head, DEAD_LETTER_PORT) {
             return Ok(());
         }
-        let mut letter = BatchBuilder::new(BatchFlags { timestamped: false, keyed: false });
-        letter.push(None, None, &json);
-        self.host().outlet.emit(head, DEAD_LETTER_PORT, letter.finish_view()).await
+        self.host().outlet.emit(head, DEAD_LETTER_PORT, letter).await
     }
 
     /// Returns the JSON of a call's capture, unless it is too large or has a secret.
@@ -173,7 +147,7 @@ impl GuestSegment {
         node: NodeId,
         call: &Call,
         read: &EntryKeys,
-        culprit: &Culprit<'_>,
+        (content, key): (&RecordContent, Option<&[u8]>),
         failure: &Failure,
     ) -> Result<Option<Bytes>, Failure> {
         let (bytes, call) = match call {
@@ -192,7 +166,7 @@ impl GuestSegment {
         let nodes = self.plan.downstream_from(node);
         let mut declared = self.host().declared.clone();
         declared.retain(|_, state| nodes.contains(&state.node));
-        let prefix = |kind| if kind == StateKind::Keyed { culprit.key } else { Some(&[][..]) };
+        let prefix = |kind| if kind == StateKind::Keyed { key } else { Some(&[][..]) };
         let prefixes: BTreeSet<_> =
             declared.iter().filter_map(|(id, state)| Some((*id, state_key(prefix(state.kind)?, &[])))).collect();
         let read = read.clone();
@@ -221,7 +195,7 @@ impl GuestSegment {
         });
         let capture = Capture {
             millrace_capture: Capture::VERSION,
-            record: format!("{:.1000}", culprit.content.readable()),
+            record: format!("{:.1000}", content.readable()),
             error: format!("{}: {}", failure.kind.code(), failure.message),
             component: component_name.clone(),
             digest: component.digest().to_string(),

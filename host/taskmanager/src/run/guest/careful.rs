@@ -1,24 +1,28 @@
 //! Finds the record on which a call fails, and does the rest of the call (`docs/decisions/078-failed-records.md`).
 //!
 //! A batch that fails is divided. A single record that fails, or a call without records, is then passed from operator
-//! to operator, each in an instance of its own.
+//! to operator, each in an instance of its own. The key selectors and formats of its output come last, one record at a time.
 //!
 //! Invariants:
-//! - A record is blamed only if it fails alone, at one operator, in a new instance that has met no outage.
+//! - A record is blamed only if it fails alone, at one operator, in a new instance that has met no outage, and if the
+//!   state is not at fault (`blame.rs`).
 //! - Each operator gets its other records once, in their order.
 //! - There is one instance at a time, so the search needs no more of a tenant's quotas than the job does.
 
 use std::time::Duration;
 
 use millrace_sandbox::Polled;
+use millrace_state::Journal;
 use millrace_types::{Failure, FailureKind, NodeId};
 use millrace_wire::{BatchBuilder, BatchView};
 use tokio::time::Instant;
 
 use super::call::Call;
-use super::capturing::Culprit;
+use super::capturing::Suspect;
+use super::examples::{EXAMPLES_MAX, Example};
 use super::tentative::Undone;
 use super::{GuestSegment, Source};
+use crate::run::failed_records::Culprit;
 use crate::run::rejected::Rejected;
 use crate::run::shared::{TaskError, wall_clock_ms};
 
@@ -27,15 +31,20 @@ use crate::run::shared::{TaskError, wall_clock_ms};
 const PART_COST: Duration = Duration::from_micros(200);
 const PARTS_MIN: usize = 16;
 
-/// Part of the error of the SDKs for a row that is too long to emit.
-const RECORD_TOO_LONG: &str = " bytes is longer than the limit of ";
+/// Added to the number of a port for the records that it defers (`sdk/wit/diagnostics`).
+const DEFERRED_PORTS: u32 = 1 << 31;
 
 /// A call that is still to be made.
+#[derive(Clone)]
 struct Step {
     node: NodeId,
     call: Call,
     /// The row of the whole call that this one begins with, or that its rows were made from.
     input_row: usize,
+    /// Whether its rows were made by another step.
+    is_derived: bool,
+    /// The call that has deferred its rows.
+    made_by: Option<Call>,
 }
 
 /// A call from the chain, while it is under way.
@@ -50,25 +59,31 @@ struct Search<'a> {
     /// What the steps have passed on to the chain, in bytes.
     output_bytes: u64,
     /// How operators last failed together.
-    failure: Option<Failure>,
+    failure: Option<Undone>,
     /// The number of good records that were found waiting in windows.
     passed_in_windows: usize,
 }
 
 impl Search<'_> {
     fn divide(&mut self, step: &Step, cost: Duration) {
-        let Call::Process { port, batch } = &step.call else { return };
+        let Some(batch) = step.call.batch() else { return };
         let size = batch.len().div_ceil(PARTS_MIN.max(cost.div_duration_f64(PART_COST) as usize));
         for first in (0..batch.len()).step_by(size).rev() {
             let mut part = BatchBuilder::new(batch.flags());
             (first..batch.len().min(first + size)).for_each(|row| part.push_encoded(batch.row(row).bytes));
-            let input_row = step.input_row + if step.node == self.node { first } else { 0 };
-            self.steps.push(Step {
-                node: step.node,
-                call: Call::Process { port: *port, batch: part.finish_view() },
-                input_row,
-            });
+            let input_row = step.input_row + if step.is_derived { 0 } else { first };
+            self.steps.push(Step { call: step.call.with(part.finish_view()), input_row, ..step.clone() });
         }
+    }
+
+    /// Returns records that the operator of a step is still to get.
+    fn upcoming(&self, step: &Step) -> Vec<Example> {
+        let is_alike = |other: &&Step| {
+            other.node == step.node
+                && matches!((&other.call, &step.call), (Call::Process { port: a, .. }, Call::Process { port: b, .. }) if a == b)
+        };
+        let batches = self.steps.iter().rev().filter(is_alike).filter_map(|other| other.call.batch());
+        batches.flat_map(BatchView::rows).take(EXAMPLES_MAX).map(|row| Example::of(&row)).collect()
     }
 }
 
@@ -79,7 +94,7 @@ impl GuestSegment {
         call: Call,
         source: Source<'_>,
     ) -> Result<Option<Polled>, TaskError> {
-        let steps = vec![Step { node, call: call.clone(), input_row: 0 }];
+        let steps = vec![Step { node, call: call.clone(), input_row: 0, is_derived: false, made_by: None }];
         let rejected = std::mem::take(&mut self.host().rejected);
         let mut search = Search {
             node,
@@ -93,14 +108,14 @@ impl GuestSegment {
             passed_in_windows: 0,
         };
         while let Some(step) = search.steps.pop() {
-            let is_derived = step.node != node;
+            let is_derived = step.is_derived;
             let nodes = if is_derived { self.plan.downstream_from(step.node) } else { self.plan.nodes() };
             // A single record that was made from a suspect is one, too.
             if !is_derived || step.call.rows() > 1 {
                 self.run_only(nodes.clone()).await?;
                 let began = Instant::now();
                 let Some(undone) = self.take_step(&step, false, &mut search).await? else { continue };
-                search.failure = Some(undone.failure);
+                search.failure = Some(undone);
                 if step.call.rows() > 1 {
                     self.run_only(nodes).await?;
                     search.divide(&step, began.elapsed());
@@ -113,7 +128,7 @@ impl GuestSegment {
             self.host().frozen_ms = None;
         }
         if !self.reporter.settings.skips {
-            search.failure.map_or(Ok(()), Err)?;
+            search.failure.map_or(Ok(()), |undone| Err(undone.failure))?;
             if !self.plan.is_checkpointed {
                 self.relax();
             }
@@ -131,25 +146,35 @@ impl GuestSegment {
             return Err(undone.failure.into());
         }
         // Rows between fused operators have no limit. Here they pass the host.
-        let is_too_much =
-            |failure: &Failure| failure.kind == FailureKind::OutputLimit || failure.message.contains(RECORD_TOO_LONG);
-        if let Some(failure) = search.failure.take_if(|fused| !is_too_much(fused) && is_too_much(&undone.failure)) {
-            return Err(failure.into());
+        if let Some(fused) = search.failure.take_if(|fused| !fused.is_too_large && undone.is_too_large) {
+            return Err(fused.failure.into());
         }
-        if Box::pin(self.skip_waiting_record(step.node, &step.call, &undone, &mut search.passed_in_windows)).await? {
-            search.steps.push(step);
-            return Ok(());
-        }
-        let Some((port, row)) = step.call.row(0) else { return Err(undone.failure.into()) };
-        let input = search.call.row(step.input_row).filter(|_| step.node != search.node);
+        let (node, call, mut examples) = (step.node, &step.call, search.upcoming(&step));
+        examples.extend(self.examples.of(node, call));
+        let is_to_blame = match Box::pin(self.search_windows(node, call, &undone, &mut examples)).await? {
+            Some(found) if found.is_waiting() => {
+                Box::pin(self.take_out(found, &mut search.passed_in_windows)).await?;
+                search.steps.push(step);
+                return Ok(());
+            }
+            Some(_) => true,
+            None => Box::pin(self.is_to_blame(node, call, &undone, examples)).await?,
+        };
+        let Some(row) = call.row(0) else { return Err(undone.failure.into()) };
+        let input = search.call.row(step.input_row).filter(|_| step.is_derived);
+        let (content, input) =
+            (self.plan.show(node, call, &row), input.map(|row| self.plan.show(search.node, &search.call, &row)));
         let culprit = Culprit {
-            content: self.plan.show(step.node, port, &row),
-            key: row.key,
+            input: input.filter(|input| *input != content || node != search.node),
+            content,
+            key: None,
             timestamp: row.timestamp,
-            input: input.map(|(port, row)| self.plan.show(search.node, port, &row)),
             origin: search.source.as_mut().and_then(|reader| reader.origin(step.input_row as u32)),
         };
-        self.set_aside(step.node, &step.call, &undone, culprit).await
+        // The call that has made a deferred record fails in the same way, unless the operator's state has changed since.
+        let has_state = self.host().declared.values().any(|state| state.node == node);
+        let captured = step.made_by.as_ref().filter(|_| !has_state).unwrap_or(call);
+        self.set_aside(node, captured, &undone, Suspect { culprit, key: row.key, is_to_blame }).await
     }
 
     /// Makes a call, and lets it take effect unless it fails.
@@ -159,10 +184,10 @@ impl GuestSegment {
         notes_reads: bool,
         search: &mut Search<'_>,
     ) -> Result<Option<Undone>, TaskError> {
-        if step.node == search.node && search.rejected.is_allowed() {
+        if !step.is_derived && search.rejected.is_allowed() {
             self.host().rejected.allow(step.call.rows());
         }
-        self.host().hold(notes_reads);
+        self.host().hold(Journal::new(notes_reads));
         let tried = self.try_call(step.node, &step.call).await?;
         let rejected = self.host().rejected.take();
         match tried {
@@ -170,7 +195,7 @@ impl GuestSegment {
             Err(undone) => return Ok(Some(undone)),
         }
         search.rejected.add_part(step.input_row as u32, rejected);
-        self.note_watermark(step.node, &step.call);
+        self.note_success(step.node, &step.call);
         let output = self.host().release().await?;
         self.flush().await?;
         self.pass_on(step, output, search).await.map(|()| None)
@@ -186,12 +211,25 @@ impl GuestSegment {
         let mut next = Vec::new();
         let mut emitted = 0;
         for (node, port, batch) in output.into_iter().filter(|(.., batch)| !batch.is_empty()) {
-            let known = next.len();
+            let (known, input_row) = (next.len(), step.input_row);
+            if let Some(port) = port.checked_sub(DEFERRED_PORTS).filter(|_| self.host().frozen_ms.is_some()) {
+                let made_by = Some(step.call.clone()).filter(|_| node == step.node);
+                next.push(Step {
+                    node,
+                    call: Call::CompleteRows { port, batch },
+                    input_row,
+                    is_derived: true,
+                    made_by,
+                });
+                continue;
+            }
             let edges = self.plan.edges.iter().filter(|edge| edge.source == node && edge.source_port == port);
             next.extend(edges.filter(|edge| !self.opened.contains(&edge.target)).map(|edge| Step {
                 node: edge.target,
                 call: Call::Process { port: edge.target_port, batch: batch.clone() },
-                input_row: step.input_row,
+                input_row,
+                is_derived: true,
+                made_by: None,
             }));
             if next.len() == known || self.host().outlet.has_route(node, port) {
                 emitted += batch.len();

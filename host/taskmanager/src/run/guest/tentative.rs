@@ -4,11 +4,11 @@
 
 use millrace_sandbox::Polled;
 use millrace_state::EntryKeys;
-use millrace_types::{Failure, NodeId};
+use millrace_types::{Failure, FailureKind, NodeId};
 use tokio::time::Instant;
 
-use super::GuestSegment;
 use super::call::Call;
+use super::{GuestSegment, legacy};
 use crate::run::shared::TaskError;
 
 /// A call that has failed in user code, and was undone.
@@ -16,6 +16,8 @@ pub(super) struct Undone {
     pub failure: Failure,
     /// Whether the instance had lacked a service or memory, so that its input may be innocent.
     pub has_met_outage: bool,
+    /// Whether it has emitted too much, or too long a row.
+    pub is_too_large: bool,
     /// The state that the call has read, if that was noted.
     pub read: EntryKeys,
 }
@@ -43,21 +45,47 @@ impl GuestSegment {
         node: NodeId,
         call: &Call,
     ) -> Result<Result<Option<Polled>, Undone>, TaskError> {
+        self.set_care().await?;
         let result = match call.make(self.instance(), node).await {
             // An operator may have put off some of the work.
             Ok(polled) => self.instance().pre_barrier().await.map(|()| polled),
             failed => failed,
         };
         self.count(Some(node));
-        let failure = match result.map_err(|error| self.failed_in(error)) {
+        let is_too_long = match &result {
+            Err(error) if self.plan.component.explains_failures() => self.instance().was_row_too_long(error).await,
+            Err(error) => legacy::is_row_too_long(error),
+            Ok(_) => false,
+        };
+        let mut failure = match result.map_err(|error| self.failed_in(error)) {
             Ok(polled) => return Ok(Ok(polled)),
             Err((TaskError::Failed(failure), true)) => failure,
             Err((error, _)) => return Err(error),
         };
+        if let Some((_, reason)) = self.stopped_at(&failure) {
+            failure.message = format!("the record cannot be decoded: {reason}");
+        }
+        let is_too_large = is_too_long || failure.kind == FailureKind::OutputLimit;
         self.careful_since = Some(Instant::now());
         let has_met_outage = self.instance().has_met_outage();
         let read = self.undo(&failure).await?;
-        Ok(Err(Undone { failure, has_met_outage, read }))
+        Ok(Err(Undone { failure, has_met_outage, is_too_large, read }))
+    }
+
+    /// Makes a call after [`SegmentHost::hold`], and undoes it. Returns how it has failed, if it has.
+    ///
+    /// [`SegmentHost::hold`]: crate::run::host::SegmentHost::hold
+    pub(super) async fn experiment(
+        &mut self,
+        node: NodeId,
+        call: &Call,
+        first: &Failure,
+    ) -> Result<Option<Failure>, TaskError> {
+        match self.try_call(node, call).await? {
+            Ok(_) => self.undo(first).await.map(|_| None),
+            Err(undone) if undone.has_met_outage => Err(undone.failure.into()),
+            Err(undone) => Ok(Some(undone.failure)),
+        }
     }
 
     /// Undoes a call. If that is impossible, the task fails as `failure` says.

@@ -1,9 +1,10 @@
 //! Opens the guest segments of a task, with their state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_graph::Segment as SegmentPlan;
+use millrace_protocol::StateReaderCode;
 use millrace_sandbox::{OpenSpec, OperatorSpec};
 use millrace_state::BackendOptions;
 use millrace_types::{
@@ -19,6 +20,7 @@ use crate::run::restore;
 use crate::run::segment::Segment;
 use crate::run::shared::TaskError;
 use crate::run::state::GuestState;
+use crate::run::state_check::{self, StoredSegment, WRITTEN_BY};
 use crate::run::uploads::Chains;
 
 impl Opener<'_> {
@@ -74,14 +76,27 @@ impl Opener<'_> {
             spec,
             edges,
             formats,
+            window_functions: BTreeMap::new(),
             is_checkpointed: self.task.settings.checkpoints.periodic,
             discard,
         };
         let reporter = Reporter::open(self.task, self.reach().leader).await?;
         let (state, mut chains) = self.restored_state(&names).await?;
         restored.append(&mut chains);
+        let uids: BTreeSet<_> = state.backend.states().map(|(_, state)| state.uid.clone()).collect();
         let mut host = SegmentHost::new(outlet, state, names, Arc::clone(self.shared));
         host.account_for_state().await?;
+        let restored_operators = self.task.restore.iter().flat_map(|restore| &restore.operators);
+        let mut writers = restored_operators
+            .filter(|(uid, _)| uids.contains(*uid))
+            .map(|(_, operator)| operator.fingerprints.get(WRITTEN_BY));
+        if described.has_builder && writers.any(|digest| digest != Some(&described.digest.to_string())) {
+            let (args, default_parallelism) = (self.task.args.clone(), self.task.default_parallelism);
+            let code =
+                StateReaderCode { component: described.clone(), args, default_parallelism, may_change_keys: true };
+            let stored = [StoredSegment { state: host.state.clone(), inputs: Vec::new() }];
+            Box::pin(state_check::check(&self.environment.sandbox, compiled, &code, &stored)).await?;
+        }
         Ok(Segment::Guest(Box::new(GuestSegment::open(plan, host, reporter, Arc::clone(self.shared)).await?)))
     }
 

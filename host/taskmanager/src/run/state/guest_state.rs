@@ -48,10 +48,10 @@ impl GuestState {
     }
 
     pub fn get(&mut self, state: StateId, keys: &BatchView) -> Result<Bytes, StateError> {
-        if let Some(journal) = &mut self.journal {
-            journal.note_read(state, keys);
+        match &mut self.journal {
+            Some(journal) => journal.get(&mut self.backend, state, keys),
+            None => self.backend.get(state, keys),
         }
-        self.backend.get(state, keys)
     }
 
     pub fn scan(
@@ -61,13 +61,10 @@ impl GuestState {
         after: Option<&[u8]>,
         bytes_max: u32,
     ) -> Result<Bytes, StateError> {
-        let found = self.backend.scan(state, prefix, after, bytes_max)?;
-        if let Some(journal) = &mut self.journal
-            && let Ok(rows) = BatchView::parse(found.clone())
-        {
-            journal.note_read(state, &rows);
+        match &mut self.journal {
+            Some(journal) => journal.scan(&mut self.backend, state, (prefix, after), bytes_max),
+            None => self.backend.scan(state, prefix, after, bytes_max),
         }
-        Ok(found)
     }
 
     pub fn put(&mut self, state: StateId, changes: &BatchView) -> Result<(), StateError> {
@@ -141,6 +138,22 @@ impl GuestState {
             Some(disk) => Ok(disk.due_timers(&self.uids[&node], clock, upto, count_max)?),
             None => Ok(self.timers.due(node, clock, upto, count_max)),
         }
+    }
+
+    /// Returns up to so many timers of an operator for each clock, and leaves them set.
+    pub fn some_timers(&mut self, node: NodeId, count_max: usize) -> Result<Vec<Timer>, Failure> {
+        let mut found = Vec::new();
+        for clock in [TimerClock::EventTime, TimerClock::ProcessingTime] {
+            if self.backend.disk().is_none() {
+                found.extend(self.timers.all(node, clock).take(count_max));
+                continue;
+            }
+            for timer in self.due_timers(node, clock, EventTime::MAX, count_max)? {
+                self.change_timer(node, TimerKey::of(&timer), true)?;
+                found.push(timer);
+            }
+        }
+        Ok(found)
     }
 
     /// Returns when to ask for processing-time timers next, and of which operator.

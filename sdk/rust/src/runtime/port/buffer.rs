@@ -121,6 +121,7 @@ impl PortBuffer {
             return Ok(());
         }
         if row_bytes > self.record_bytes_max {
+            crate::runtime::care::IS_ROW_TOO_LONG.set(true);
             return Err(self.label.error(format_args!(
                 "a record of {row_bytes} bytes is longer than the limit of {} bytes",
                 self.record_bytes_max

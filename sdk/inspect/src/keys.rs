@@ -6,15 +6,15 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
-use super::hex::{Hex, opaque};
-use super::types::{Field, Form, Type};
-use super::values::{decode, quoted};
-use crate::data::{Data, encode_length};
+use crate::codec::{Stored, write_length};
+use crate::hex::{Hex, opaque};
+use crate::types::{Field, Form, Type};
+use crate::values::{decode, quoted};
 
 /// The type of an operator's keys.
 #[derive(Debug, Clone)]
 pub struct KeyType {
-    pub(super) of: Type,
+    pub(crate) of: Type,
     /// Whether the keys are JSON texts, as in all languages but Rust.
     pub is_json: bool,
 }
@@ -49,7 +49,7 @@ impl KeyType {
 
 fn length(number: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
-    encode_length(number, &mut bytes);
+    write_length(number, &mut bytes);
     bytes
 }
 
@@ -97,7 +97,7 @@ fn record(fields: &[Field], json: &str) -> Option<Vec<u8>> {
     }
 }
 
-fn scalar<T: Data + DeserializeOwned>(json: &str) -> Option<Vec<u8>> {
+fn scalar<T: Stored + DeserializeOwned>(json: &str) -> Option<Vec<u8>> {
     serde_json::from_str::<T>(json).ok().map(|value| value.to_bytes())
 }
 

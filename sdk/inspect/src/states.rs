@@ -1,12 +1,13 @@
 //! Shows the entries of states, and timers, as JSON.
 
-use super::hex::opaque;
-use super::keys::KeyType;
-use super::types::Type;
-use super::values::{as_json, decode};
-use super::windows::CONTENTS;
-use crate::data::Data;
-use crate::host::Clock;
+use crate::codec::Stored;
+use crate::hex::opaque;
+use crate::keys::KeyType;
+use crate::types::Type;
+use crate::values::{as_json, decode};
+
+/// The fingerprint of what a window of `sdk/core` holds: its folded state, and the records that wait.
+pub const WINDOW_CONTENTS: &str = "tuple<option<string>,string>";
 
 /// How the entries of one key make up its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,8 +48,9 @@ fn is_of_core(name: &str, fingerprint: &str) -> bool {
     let Some(value) = fingerprint.strip_prefix("value<string,") else { return fingerprint.starts_with("json-") };
     match name {
         "state" => value == "string>",
+        "core-count-window" => true,
         "left-buffer" | "right-buffer" => value == "list(tuple<i64,string>)>",
-        "window-contents" => value.contains(CONTENTS) || value.contains("tuple<list(string),list(string)>"),
+        "window-contents" => value.contains(WINDOW_CONTENTS) || value.contains("tuple<list(string),list(string)>"),
         _ => false,
     }
 }
@@ -69,6 +71,7 @@ impl StateType {
             }
             ("map", [key, entry, value]) => (Layout::Map, Some(key), Some(entry), Some(value.clone())),
             ("broadcast", [entry, value]) => (Layout::Map, None, Some(entry), Some(value.clone())),
+            ("json-operator-list" | "json-union-list", _) => (Layout::List, None, None, None),
             ("operator-list" | "union-list", [value]) => (Layout::List, None, None, Some(value.clone())),
             ("json-list", [key, _]) => (Layout::List, Some(key), None, None),
             ("json-map", [key, _]) => (Layout::Map, Some(key), None, None),
@@ -108,12 +111,12 @@ impl StateType {
 }
 
 /// Returns a timer as a JSON object.
-pub fn show_timer(clock: Clock, timestamp: i64, namespace: &[u8]) -> String {
-    let clock = if clock == Clock::EventTime { "event-time" } else { "processing-time" };
+pub fn show_timer(is_event_time: bool, timestamp: i64, namespace: &[u8]) -> String {
+    let clock = if is_event_time { "event-time" } else { "processing-time" };
     let namespace = match <(i64, i64)>::from_bytes(namespace) {
-        Ok((start, end)) => format!(r#","window":{{"start":{start},"end":{end}}}"#),
-        Err(_) if namespace.is_empty() => String::new(),
-        Err(_) => format!(r#","namespace":{}"#, opaque(namespace)),
+        Some((start, end)) => format!(r#","window":{{"start":{start},"end":{end}}}"#),
+        None if namespace.is_empty() => String::new(),
+        None => format!(r#","namespace":{}"#, opaque(namespace)),
     };
     format!(r#"{{"clock":"{clock}","timestamp":{timestamp}{namespace}}}"#)
 }

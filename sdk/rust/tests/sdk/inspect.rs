@@ -6,9 +6,9 @@ use proptest::prelude::*;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::*;
-use crate::Data;
-use crate::data::fingerprint;
+use millrace::data::fingerprint;
+use millrace::{Data, Fields};
+use millrace_inspect::{ShownEntry, StateType};
 
 #[derive(Debug, Clone, Data, Serialize)]
 struct Id(u64);
@@ -74,6 +74,11 @@ proptest! {
 fn values_that_json_lacks_stay_exact() {
     let value = (u128::MAX, f32::NAN, f64::NEG_INFINITY, BTreeMap::from([((1u8, 2u8), 0.1f32)]));
     assert_eq!(shown(&value), format!(r#"[{},"NaN","-Infinity",[[[1,2],0.1]]]"#, u128::MAX));
+}
+
+#[test]
+fn a_row_of_fields_is_a_list() {
+    assert_eq!(shown(&(Fields::new(["é", "", "b"]), 7u8)), r#"[["é","","b"],7]"#);
 }
 
 #[test]

@@ -5,9 +5,8 @@ use std::fmt::Display;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::types::{Field, Form, Type};
-use crate::data::{Data, Reader};
-use crate::fields::Fields;
+use crate::codec::{self, Reader, Stored};
+use crate::types::{Field, Form, Type};
 
 /// Maximum nesting of a value.
 const DEPTH_MAX: usize = 100;
@@ -16,22 +15,22 @@ const DEPTH_MAX: usize = 100;
 const JSON_BYTES_MAX: usize = 64 * 1024 * 1024;
 const GROWTH_MAX: usize = 1024;
 
-pub(super) fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     Value::from(text).to_string()
 }
 
 /// Returns a text on one line if it is JSON. There, a line end can only stand between tokens.
-pub(super) fn as_json(text: &str) -> Option<String> {
+pub(crate) fn as_json(text: &str) -> Option<String> {
     serde_json::from_str::<IgnoredAny>(text).ok().map(|_| text.replace(['\r', '\n'], " "))
 }
 
 /// Decodes a value that fills the bytes. With `has_json_strings`, a string stands for the JSON value in it.
-pub(super) fn decode(of: &Type, bytes: &[u8], has_json_strings: bool) -> Option<String> {
+pub(crate) fn decode(of: &Type, bytes: &[u8], has_json_strings: bool) -> Option<String> {
     let bytes_max = (bytes.len() + 1).saturating_mul(GROWTH_MAX).min(JSON_BYTES_MAX);
     let mut decoder =
-        Decoder { input: Reader::new(bytes), out: String::new(), bytes_max, open: Vec::new(), has_json_strings };
+        Decoder { input: Reader(bytes), out: String::new(), bytes_max, open: Vec::new(), has_json_strings };
     decoder.value(of)?;
-    decoder.input.end().ok().map(|()| decoder.out)
+    decoder.input.0.is_empty().then_some(decoder.out)
 }
 
 struct Decoder<'a> {
@@ -44,8 +43,8 @@ struct Decoder<'a> {
 }
 
 impl<'a> Decoder<'a> {
-    fn read<T: Data>(&mut self) -> Option<T> {
-        T::decode(&mut self.input).ok()
+    fn read<T: Stored>(&mut self) -> Option<T> {
+        T::read(&mut self.input)
     }
 
     fn put(&mut self, text: &str) -> Option<()> {
@@ -53,12 +52,12 @@ impl<'a> Decoder<'a> {
         (self.out.len() <= self.bytes_max).then_some(())
     }
 
-    fn show<T: Data>(&mut self, show: impl FnOnce(T) -> String) -> Option<()> {
+    fn show<T: Stored>(&mut self, show: impl FnOnce(T) -> String) -> Option<()> {
         let text = show(self.read()?);
         self.put(&text)
     }
 
-    fn plain<T: Data + Display>(&mut self) -> Option<()> {
+    fn plain<T: Stored + Display>(&mut self) -> Option<()> {
         self.show(|value: T| value.to_string())
     }
 
@@ -92,7 +91,7 @@ impl<'a> Decoder<'a> {
     }
 
     fn variant(&mut self, variants: &'a [Type]) -> Option<()> {
-        let Type { name, form: Form::Struct(fields) } = variants.get(self.input.length().ok()?)? else { return None };
+        let Type { name, form: Form::Struct(fields) } = variants.get(self.input.length()?)? else { return None };
         if fields.is_empty() {
             return self.put(&quoted(name));
         }
@@ -109,7 +108,7 @@ impl<'a> Decoder<'a> {
         };
         self.put(open)?;
         for Field { name, is_added, of } in fields {
-            if *is_added && self.input.remaining() == 0 {
+            if *is_added && self.input.0.is_empty() {
                 break;
             }
             if open == "{" {
@@ -128,17 +127,17 @@ impl<'a> Decoder<'a> {
                 false => self.put("null"),
             },
             ("list" | "set", [of]) => {
-                let count = self.input.count(1).ok()?;
+                let count = self.input.count()?;
                 self.list(0..count, |decoder, _| decoder.value(of))
             }
             ("map", [_, _]) => {
-                let count = self.input.count(1).ok()?;
+                let count = self.input.count()?;
                 self.list(0..count, |decoder, _| decoder.list(parameters, Self::value))
             }
             // A list state has its elements back to back.
             ("elements", [of]) => {
                 self.put("[")?;
-                while self.input.remaining() > 0 {
+                while !self.input.0.is_empty() {
                     self.value(of)?;
                     self.put(",")?;
                 }
@@ -178,7 +177,7 @@ impl<'a> Decoder<'a> {
                 self.show(|text: String| as_json(&text).unwrap_or_else(|| quoted(&text)))
             }
             "string" => self.show(|text: String| quoted(&text)),
-            "fields" => self.show(|fields: Fields| Value::from_iter(fields.iter()).to_string()),
+            "fields" => codec::fields(&mut self.input).and_then(|fields| self.put(&Value::from(fields).to_string())),
             "unit" => self.put("null"),
             _ => None,
         }

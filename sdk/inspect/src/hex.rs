@@ -23,7 +23,7 @@ impl TryFrom<String> for Hex {
     }
 }
 
-pub(super) fn digits(bytes: &[u8]) -> String {
+pub(crate) fn digits(bytes: &[u8]) -> String {
     bytes
         .iter()
         .flat_map(|byte| [byte >> 4, byte & 15])
@@ -31,11 +31,11 @@ pub(super) fn digits(bytes: &[u8]) -> String {
         .collect()
 }
 
-pub(super) fn printable(bytes: &[u8]) -> String {
+pub(crate) fn printable(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| if matches!(byte, b' '..=b'~') { char::from(*byte) } else { '.' }).collect()
 }
 
 /// Returns the JSON of a value whose type is unknown.
-pub(super) fn opaque(bytes: &[u8]) -> String {
+pub(crate) fn opaque(bytes: &[u8]) -> String {
     serde_json::json!({ "bytes": digits(bytes), "printable": printable(bytes) }).to_string()
 }

@@ -1,16 +1,16 @@
-//! Parses fingerprints, as [`crate::data::Fingerprint`] and the derive macro write them.
+//! Parses fingerprints, as the SDK's `Fingerprint` and its derive macro write them.
 
 /// Maximum nesting of a type.
 const DEPTH_MAX: usize = 64;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Type {
+pub(crate) struct Type {
     pub name: String,
     pub form: Form,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Form {
+pub(crate) enum Form {
     /// A type of the SDK, with its parameters.
     Generic(Vec<Type>),
     Struct(Vec<Field>),
@@ -21,7 +21,7 @@ pub(super) enum Form {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Field {
+pub(crate) struct Field {
     /// Empty in a tuple struct.
     pub name: String,
     /// Whether older values end before this field.

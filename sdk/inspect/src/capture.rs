@@ -2,8 +2,19 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::hex::Hex;
-use crate::error::{Error, Result};
+use crate::hex::Hex;
+
+/// Why a capture cannot be used.
+#[derive(Debug)]
+pub struct CaptureError(String);
+
+impl std::fmt::Display for CaptureError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for CaptureError {}
 
 /// A call that has failed, with all that it takes to make the call again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,31 +96,30 @@ impl Capture {
     pub const VERSION: u32 = 1;
 
     /// Reads a file. Also returns its component, which may be empty.
-    pub fn read(file: &[u8]) -> Result<(Self, &[u8])> {
+    pub fn read(file: &[u8]) -> Result<(Self, &[u8]), CaptureError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Version {
             millrace_capture: u32,
         }
-        let wrong = |error| Error::msg(format_args!("it is not a whole file of `millrace capture`: {error}"));
+        let wrong = |error| CaptureError(format!("it is not a whole file of `millrace capture`: {error}"));
         let mut values = serde_json::Deserializer::from_slice(file).into_iter::<Version>();
-        let version = values.next().ok_or_else(|| Error::msg("it is empty"))?.map_err(wrong)?.millrace_capture;
+        let version =
+            values.next().ok_or_else(|| CaptureError("it is empty".to_owned()))?.map_err(wrong)?.millrace_capture;
         if version != Self::VERSION {
-            return Err(Error::msg(format_args!(
-                "it has version {version}: use the release of Millrace that wrote it"
-            )));
+            return Err(CaptureError(format!("it has version {version}: use the release of Millrace that wrote it")));
         }
         let (json, component) = file.split_at(values.byte_offset());
         let capture: Self = serde_json::from_slice(json).map_err(wrong)?;
         if capture.operators.is_empty() {
-            return Err(Error::msg("it names no operator"));
+            return Err(CaptureError("it names no operator".to_owned()));
         }
         Ok((capture, component.trim_ascii_start()))
     }
 
     /// Finds the operators in a graph, whose nodes are given by uid and name. The code may have changed since the
     /// capture, so those after the first may be gone.
-    pub fn locate(&mut self, nodes: &[(&str, &str)]) -> Result<()> {
+    pub fn locate(&mut self, nodes: &[(&str, &str)]) -> Result<(), CaptureError> {
         let find = |operator: &CapturedOperator| {
             if operator.is_offered() {
                 return Some(operator.node);
@@ -121,9 +131,7 @@ impl Capture {
         };
         if let Some(lost) = self.operators.first().filter(|first| find(first).is_none()) {
             let CapturedOperator { uid, name, .. } = lost;
-            return Err(Error::msg(format_args!(
-                "the application has no operator '{name}': give it the uid \"{uid}\""
-            )));
+            return Err(CaptureError(format!("the application has no operator '{name}': give it the uid \"{uid}\"")));
         }
         let mut taken = std::collections::BTreeSet::new();
         self.operators.retain_mut(|operator| {

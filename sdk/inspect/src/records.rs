@@ -2,10 +2,18 @@
 
 use serde_json::Value;
 
-use super::hex::{digits, printable};
-use crate::data::Data;
-use crate::fields::Fields;
-use crate::graph::Format;
+use crate::codec::{self, Reader, Stored};
+use crate::hex::{digits, printable};
+
+/// The format of an edge, as the contract names it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    Internal,
+    Raw,
+    Json,
+    Msgpack,
+    Fields,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShownRecord {
@@ -24,15 +32,13 @@ pub fn show_record(key: &[u8], payload: &[u8], format: Format, has_json_strings:
     let (format, text) = match format {
         Format::Raw => ("text", text()),
         Format::Json => ("json", text()),
-        Format::Fields => {
-            ("fields", Fields::read(bytes).ok().map(|fields| Value::from_iter(fields.iter()).to_string()))
-        }
+        Format::Fields => ("fields", codec::fields(&mut Reader(bytes)).map(|fields| Value::from(fields).to_string())),
         Format::Internal if has_json_strings => {
             // The core marks the records of a second input with `+`.
-            ("json", String::from_bytes(bytes).ok().map(|json| json.trim_start_matches('+').to_owned()))
+            ("json", String::from_bytes(bytes).map(|json| json.trim_start_matches('+').to_owned()))
         }
         // A small number can look like a string of zeros.
-        Format::Internal => ("text", String::from_bytes(bytes).ok().filter(|text| !text.contains('\0'))),
+        Format::Internal => ("text", String::from_bytes(bytes).filter(|text| !text.contains('\0'))),
         Format::Msgpack => ("bytes", None),
     };
     match text {

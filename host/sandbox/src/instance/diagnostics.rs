@@ -1,0 +1,55 @@
+//! The optional interfaces of an instance that runs operators (`sdk/wit/diagnostics`).
+
+use millrace_types::NodeId;
+
+use super::{Care, OperatorInstance, failures};
+use crate::error::{GuestError, GuestErrorKind};
+use crate::host::OperatorHost;
+use crate::stored_state::StoredState;
+
+impl<H: OperatorHost> OperatorInstance<H> {
+    /// Tells the operators how much care to take, if they can be told.
+    ///
+    /// # Errors
+    /// See [`OperatorInstance::process`].
+    pub async fn set_care(&mut self, care: Care) -> Result<(), GuestError> {
+        let Some(failures) = self.failures.as_ref().filter(|_| care != self.care) else { return Ok(()) };
+        self.care = care;
+        let started = self.guest.begin("set-care", None)?;
+        let outcome = started.run(Box::pin(failures.call_set_care(&mut self.guest.store, care))).await;
+        self.end(outcome.map(|done| done.map(Ok)))
+    }
+
+    /// Gives a node the records back that one of its ports has deferred.
+    ///
+    /// # Errors
+    /// See [`OperatorInstance::process`].
+    pub async fn complete_rows(&mut self, node: NodeId, port: u32, batch: &[u8]) -> Result<(), GuestError> {
+        let Some(failures) = &self.failures else {
+            return Err(self
+                .guest
+                .reject(GuestErrorKind::Contract, format!("node {node} has emitted on an unknown port")));
+        };
+        let started = self.guest.begin("complete-rows", Some(node))?;
+        let outcome =
+            started.run(Box::pin(failures.call_complete_rows(&mut self.guest.store, node.0, port, batch))).await;
+        self.end(outcome)
+    }
+
+    /// Returns whether the guest says that the last call has failed for the length of a row.
+    pub async fn was_row_too_long(&mut self, error: &GuestError) -> bool {
+        let Some(failures) = self.failures.as_ref().filter(|_| error.kind == GuestErrorKind::Returned) else {
+            return false;
+        };
+        self.guest.revive();
+        let Ok(started) = self.guest.begin("last-cause", None) else { return false };
+        // Without `end`, the instance stays discarded.
+        let cause = started.run(Box::pin(failures.call_last_cause(&mut self.guest.store))).await;
+        matches!(cause, Ok(Ok(failures::Cause::RowTooLong)))
+    }
+
+    /// Returns the interface `stored-state`, if the component has it.
+    pub fn stored_state(&mut self) -> Option<StoredState<'_>> {
+        Some(StoredState { guest: &mut self.guest, exports: self.stored_state.as_ref()? })
+    }
+}

@@ -1,0 +1,154 @@
+//! Lets an application's code read what other code has stored.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use millrace::batch::BatchReader;
+use millrace::{Data, Error, Result};
+use millrace_services::values::{MARKER, canonical};
+use serde_json::Value;
+
+use super::windows::Windows;
+use crate::functions::check_count;
+use crate::functions::connected::Keys;
+use crate::functions::keep::Kept;
+use crate::functions::windows::COUNT_WINDOW;
+use crate::json::{self, Json, Raw};
+use crate::layer::Function;
+
+/// Maximum length of a key in an error, in characters.
+const SHOWN_CHARS_MAX: usize = 200;
+
+/// Stored JSON, by the part of the state that it is.
+#[derive(Default)]
+struct Items(BTreeMap<&'static str, BTreeSet<Json>>);
+
+impl Items {
+    fn add(&mut self, part: &'static str, items: impl IntoIterator<Item = Json>) {
+        self.0.entry(part).or_default().extend(items);
+    }
+
+    fn add_value(&mut self, (name, fingerprint): (&str, &str), value: &[u8]) -> Result<()> {
+        let buffered = || Ok::<_, Error>(Vec::<(i64, Json)>::from_bytes(value)?.into_iter().map(|(_, record)| record));
+        match name {
+            "state" => self.add("state", [Json::from_bytes(value)?]),
+            "left-buffer" => self.add("records", buffered()?),
+            "right-buffer" => self.add("secondRecords", buffered()?),
+            COUNT_WINDOW => self.add("records", <(u32, Vec<Json>)>::from_bytes(value)?.1),
+            _ => {
+                for window in Windows::<Kept>::read(fingerprint, value)?.into_iter().flat_map(|windows| windows.all) {
+                    let (folded, records) = window.contents.unwrap_or_default();
+                    self.add("state", folded);
+                    self.add("records", json::split(&records)?);
+                    self.add("triggerState", window.own);
+                }
+                let joined = Windows::<(Vec<Json>, Vec<Json>)>::read(fingerprint, value)?;
+                for (first, second) in joined.into_iter().flat_map(|windows| windows.all).filter_map(|it| it.contents) {
+                    self.add("records", first);
+                    self.add("secondRecords", second);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check(self, function: &Function, name: &str) -> Result<()> {
+        for (part, items) in self.0.into_iter().filter(|(_, items)| !items.is_empty()) {
+            let name = if part.starts_with("entry") { Value::from(name) } else { Value::Null };
+            let answer =
+                function.call(&format!(r#"{{"part":"{part}","name":{name},"items":{}}}"#, json::array(&items)))?;
+            if matches!(part, "keys" | "entryKeys") {
+                let written: Vec<Raw<'_>> = json::read(&answer)?;
+                check_count(written.len(), items.len())?;
+                for (old, new) in items.iter().zip(written) {
+                    let new = canonical(new.get())?;
+                    if new != *old {
+                        return Err(other_key(old, &new));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn other_key(old: &str, new: &str) -> Error {
+    Error::msg(format_args!(
+        "the key {old:.SHOWN_CHARS_MAX$} is now {new:.SHOWN_CHARS_MAX$}, and would no longer find its state"
+    ))
+}
+
+pub(super) fn entries(function: &Function, state: (&str, &str), entries: &BatchReader<'_>) -> Result<()> {
+    let named = state.1.trim_start_matches("expiring-").strip_prefix("json-");
+    let (is_map, is_list) = (
+        named.is_some_and(|of| of.starts_with("map") || of.starts_with("broadcast")),
+        named.is_some_and(|of| of.starts_with("list")),
+    );
+    let mut items = Items::default();
+    for row in entries.rows() {
+        let parts = row
+            .key
+            .split_first_chunk()
+            .and_then(|(length, rest)| rest.split_at_checked(u32::from_le_bytes(*length) as usize));
+        let (key, sub_key) = parts.ok_or_else(|| Error::msg("a state key is malformed"))?;
+        items.add("keys", (!key.is_empty()).then(|| Json::from_bytes(key)).transpose()?);
+        if named.is_none() {
+            items.add_value(state, row.payload)?;
+        // A list stores its length under the empty sub-key.
+        } else if !(is_list && sub_key.is_empty()) {
+            items.add("entryKeys", is_map.then(|| Json::from_utf8(sub_key.to_vec())).transpose()?);
+            items.add("entryValues", [Json::from_utf8(row.payload.to_vec())?]);
+        }
+    }
+    items.check(function, state.0)
+}
+
+pub(super) fn timers(function: &Function, timers: &BatchReader<'_>) -> Result<()> {
+    let mut items = Items::default();
+    items.add("keys", timers.rows().map(|row| Json::from_bytes(row.key)).collect::<Result<Vec<_>, _>>()?);
+    items.check(function, "")
+}
+
+/// Returns the kind of a tag, and the name of its class if it has one.
+fn type_of_tag(value: &Value) -> [&Value; 2] {
+    let tag = &value[MARKER.to_string()];
+    [
+        &tag[0],
+        if matches!(tag[0].as_str(), Some("class" | "dataclass" | "namedtuple" | "enum")) {
+            &tag[2]
+        } else {
+            &Value::Null
+        },
+    ]
+}
+
+/// Returns whether two values are of different types. A missing value may be of any.
+fn differ_in_type(one: &Value, other: &Value) -> bool {
+    let is_missing = |value: &Value| value.is_null() || value[MARKER.to_string()][0] == "undefined";
+    match (one, other) {
+        _ if is_missing(one) || is_missing(other) => false,
+        _ if type_of_tag(one) != type_of_tag(other) => true,
+        (Value::Array(one), Value::Array(other)) => {
+            one.len() != other.len() || one.iter().zip(other).any(|(one, other)| differ_in_type(one, other))
+        }
+        (Value::Object(one), Value::Object(other)) => {
+            one.len() != other.len()
+                || one.iter().any(|(name, one)| other.get(name).is_none_or(|other| differ_in_type(one, other)))
+        }
+        _ => std::mem::discriminant(one) != std::mem::discriminant(other),
+    }
+}
+
+pub(super) fn input(select: &Keys, rows: &BatchReader<'_>) -> Result<()> {
+    for row in rows.rows() {
+        let (old, record) = (Json::from_bytes(row.key)?, Json::from_bytes(row.payload)?);
+        // The new code may make other records than this one, so its selector need not work on it.
+        for new in select(&[record]).unwrap_or_default() {
+            if let (Ok(one), Ok(other)) = (serde_json::from_str(&old), serde_json::from_str(&new))
+                && differ_in_type(&one, &other)
+            {
+                return Err(other_key(&old, &new));
+            }
+        }
+    }
+    Ok(())
+}

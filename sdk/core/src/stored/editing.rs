@@ -1,0 +1,99 @@
+//! Shows the host the records that wait in windows, and changes them for its search for a bad one.
+
+use millrace::batch::{BatchReader, BatchWriter, NO_TIMESTAMP};
+use millrace::{Data, Error, Result};
+
+use super::windows::{Form, Window, Windows};
+use crate::functions::keep::{Kept, Shape};
+use crate::json::{self, Json};
+use crate::plan::Fires;
+
+fn records_of(window: &Window<Kept>) -> Result<Vec<Json>> {
+    window.contents.as_ref().map_or(Ok(Vec::new()), |(_, records)| json::split(records))
+}
+
+/// Sets the records that wait in a window.
+fn set_records(window: &mut Window<Kept>, records: &[Json]) {
+    let folded = window.contents.take().and_then(|(folded, _)| folded);
+    window.contents = (folded.is_some() || !records.is_empty()).then(|| (folded, records.join(",")));
+}
+
+fn rows(fingerprint: &str, value: &[u8], of: impl Fn(&Window<Kept>) -> Result<Vec<Json>>) -> Result<Vec<u8>> {
+    let mut batch = BatchWriter::new(false, false);
+    for window in Windows::read(fingerprint, value)?.iter().flat_map(|windows| &windows.all) {
+        of(window)?.iter().for_each(|record| batch.row(NO_TIMESTAMP, &[], &record.to_bytes()));
+    }
+    Ok(batch.finish().to_vec())
+}
+
+fn read(fingerprint: &str, value: &[u8]) -> Result<Windows<Kept>> {
+    Windows::read(fingerprint, value)?.ok_or_else(|| Error::msg("no records wait in this state"))
+}
+
+pub fn waiting_records(fingerprint: &str, value: &[u8]) -> Result<Vec<u8>> {
+    rows(fingerprint, value, records_of)
+}
+
+pub fn accumulators(fingerprint: &str, value: &[u8]) -> Result<Vec<u8>> {
+    rows(fingerprint, value, |window| Ok(window.contents.iter().filter_map(|(folded, _)| folded.clone()).collect()))
+}
+
+pub fn keep_records(fingerprint: &str, value: &[u8], kept: &[u8]) -> Result<Vec<u8>> {
+    let (mut windows, mut kept) = (read(fingerprint, value)?, kept.iter());
+    for window in &mut windows.all {
+        let mut records = records_of(window)?;
+        records.retain(|_| kept.next() == Some(&1));
+        set_records(window, &records);
+    }
+    Ok(windows.into_bytes())
+}
+
+pub fn replace_records(fingerprint: &str, value: &[u8], batch: &[u8]) -> Result<Vec<u8>> {
+    let records: Vec<Json> =
+        BatchReader::new(batch)?.rows().map(|row| Json::from_bytes(row.payload)).collect::<Result<_, _>>()?;
+    let mut windows = read(fingerprint, value)?;
+    for window in &mut windows.all {
+        window.contents = None;
+        set_records(window, &records);
+    }
+    Ok(windows.into_bytes())
+}
+
+/// Returns why a window would not be as if a record had never come. `later` is the number of records after it.
+fn mark_left(form: Form, shape: Shape, window: &Window<Kept>, later: usize, is_alone: bool) -> Option<&'static str> {
+    const FIRED: &str = "a window has already fired with it";
+    let (start, end) = window.bounds.unwrap_or((i64::MIN, i64::MAX));
+    match (form, shape.fires) {
+        (Form::Single, _) => None,
+        (Form::Panes { fired_end }, _) => (start < fired_end).then_some(FIRED),
+        _ if shape.overlaps => Some("it is in several windows"),
+        _ if shape.merges && (!is_alone || shape.fires.is_some()) => Some("it has shaped a session"),
+        (_, None) => window.timers.iter().all(|(_, at)| *at != end - 1).then_some(FIRED),
+        (_, Some(Fires::Count(_))) => (window.number.unwrap_or(0) <= later as i64).then_some(FIRED),
+        (_, Some(_)) => Some("a trigger has seen it"),
+    }
+}
+
+pub(super) fn remove_record(fingerprint: &str, value: &[u8], mut index: usize, shape: Shape) -> Result<Vec<u8>> {
+    let mut windows = read(fingerprint, value)?;
+    for at in 0..windows.all.len() {
+        let window = &mut windows.all[at];
+        let mut records = records_of(window)?;
+        if index >= records.len() {
+            index -= records.len();
+            continue;
+        }
+        records.remove(index);
+        set_records(window, &records);
+        let is_alone = window.contents.is_none();
+        if let Some(why) = mark_left(windows.form, shape, window, records.len() - index, is_alone) {
+            return Err(Error::msg(why));
+        }
+        window.number = window.number.map(|count| count - 1).filter(|count| *count > 0);
+        if is_alone && shape.merges {
+            windows.all.remove(at);
+        }
+        return Ok(windows.into_bytes());
+    }
+    Err(Error::msg("no such record waits"))
+}
