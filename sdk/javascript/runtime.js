@@ -44,9 +44,9 @@ function evaluated(script) {
     // oxlint-disable-next-line no-eval -- the script is the application, and the sandbox is around it
     return (0, eval)(script);
   } catch (error) {
-    const name = error instanceof Error && map.packageIn(error.stack ?? "");
+    const name = error instanceof Error && map.packageOf(error, script);
     if (!name) throw error;
-    throw `the package ${name} fails while the application loads. If it needs Node.js or a browser, use another\n${told(error)}`;
+    throw `the package ${name} fails while the application loads. If it needs Node.js or a browser, use another: ${error}`;
   }
 }
 

@@ -25,6 +25,18 @@ function numbers(part) {
 
 const folderOf = (/** @type {string} */ path) => path.slice(0, path.lastIndexOf("/") + 1);
 
+/**
+ * Returns the position of a variable that is not defined. The engine gives that of the last call before it.
+ * @param {string} name @param {string} frame @param {string} script
+ */
+function nextUse(name, frame, script) {
+  const first = Number(PLACE.exec(frame)?.[1]) - 1;
+  const uses = (/** @type {string} */ line) => line.split(/[^\w$]+/).includes(name) && !line.includes(`typeof ${name}`);
+  const lines = script.split("\n");
+  const row = lines.findIndex((line, at) => at >= first && uses(line));
+  return row < 0 ? frame : `(<input>:${row + 1}:${lines[row].indexOf(name) + 1})`;
+}
+
 export class SourceMap {
   #text;
   /** @type {{ sources: string[], lines: string[], starts: Segment[], sdk?: string } | undefined} */
@@ -79,9 +91,11 @@ export class SourceMap {
     return this.#own(this.#segments(line).find((segment) => segment.column === column));
   }
 
-  /** Returns the innermost npm package among the stack frames of an error. @param {string} stack */
-  packageIn(stack) {
-    const sources = stack.split("\n").map((line) => this.#map.sources[this.#segmentAt(line)?.source ?? -1] ?? "");
+  /** Returns the innermost npm package in which an error has happened. @param {Error} error @param {string} script */
+  packageOf(error, script) {
+    const frames = (error.stack ?? "").split("\n");
+    if (error instanceof ReferenceError) frames[0] = nextUse(error.message.split(" ")[0], frames[0], script);
+    const sources = frames.map((frame) => this.#map.sources[this.#segmentAt(frame)?.source ?? -1] ?? "");
     return sources.map((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1]).find(Boolean);
   }
 
