@@ -61,7 +61,7 @@ public final class Partitions {
     public static DataStream<String> keyByOnOneOfTwoStreams(StreamExecutionEnvironment env) {
         DataStream<Event> events = Io.events(env);
         return events.keyBy(Event::user)
-                .connect(events)
+                .connect(events.broadcast())
                 .map(
                         new RichCoMapFunction<Event, Event, String>() {
                             @Override
@@ -74,7 +74,37 @@ public final class Partitions {
 
                             @Override
                             public String map2(Event event) {
-                                return event.item();
+                                return "@"
+                                        + getRuntimeContext().getTaskInfo().getIndexOfThisSubtask()
+                                        + " all";
+                            }
+                        })
+                .setParallelism(3);
+    }
+
+    public static DataStream<String> ownPartitionerAndKeyByOnTwoStreams(
+            StreamExecutionEnvironment env) {
+        DataStream<Event> events = Io.events(env);
+        DataStream<Event> spread =
+                events.partitionCustom(
+                        (Integer amount, int subtasks) -> Math.floorMod(amount, subtasks),
+                        Event::amount);
+        return spread.connect(events.keyBy(Event::user))
+                .map(
+                        new RichCoMapFunction<Event, Event, String>() {
+                            @Override
+                            public String map1(Event event) {
+                                return getRuntimeContext().getTaskInfo().getIndexOfThisSubtask()
+                                        + " "
+                                        + event.item();
+                            }
+
+                            @Override
+                            public String map2(Event event) {
+                                return "@"
+                                        + getRuntimeContext().getTaskInfo().getIndexOfThisSubtask()
+                                        + " "
+                                        + event.user();
                             }
                         })
                 .setParallelism(3);
