@@ -206,7 +206,9 @@ impl Replacer {
         let (now, timeout_ms) = (turn.now, trial.version.timeout_ms);
         let (began, restarts) = *self.began.get_or_insert((now, job.restarts));
         let why = match job.restarts.saturating_sub(restarts) {
-            _ if job.has_proved_itself() => return Next::Over(Some(Box::new(trial.clone())), None),
+            _ if job.has_proved_itself(turn.is_in_place(trial)) => {
+                return Next::Over(Some(Box::new(trial.clone())), None);
+            }
             _ if job.status.is_terminal() => format!("is {}", job.status),
             restarts @ RESTARTS_MAX.. => format!("has restarted {restarts} times"),
             _ if now.since_ms(began) >= timeout_ms => format!("has run out of time after {} s", timeout_ms / 1_000),
@@ -223,6 +225,10 @@ impl Replacer {
 }
 
 impl Turn<'_> {
+    fn is_in_place(&self, trial: &Run) -> bool {
+        self.declared.current.as_ref().is_some_and(|run| run.job == trial.job)
+    }
+
     /// Decides what starts, once no job of the declaration runs.
     fn begin(&self) -> Next {
         let Some(to) = &self.change.to else { return Next::Over(None, None) };
@@ -266,7 +272,7 @@ impl Turn<'_> {
             return Next::Over(Some(Box::new(trial)), Some(error));
         }
         // A checkpoint may have completed at the last moment. Its output is visible, so there is no way back.
-        if job.has_proved_itself() {
+        if job.has_proved_itself(self.is_in_place(&trial)) {
             return match trial.successor(self.change.spare, trial.version.clone()) {
                 Some(run) if job.status != JobStatus::Finished => enter(Stage::Resuming { run, error: None }),
                 _ => Next::Over(Some(Box::new(trial)), None),

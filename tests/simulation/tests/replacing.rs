@@ -303,3 +303,20 @@ fn whatever_breaks_a_replacement_loses_and_repeats_nothing() {
         }
     }
 }
+
+#[test]
+fn a_trial_that_has_committed_at_an_upgrade_of_its_own_is_not_taken_back() {
+    let (mut cluster, mut declaration) = begin(Verb::ApplyByRestart, Code::Good);
+    let mut replacer = Replacer::default();
+    for number in 0..STEPS_MAX {
+        let step = replacer.step(Timestamp(number as u64 * STEP_MS), &mut declaration, None, &cluster);
+        cluster.execute(&step).unwrap();
+        if let Ok(trial) = cluster.checkpoint(NEW, SnapshotKind::Upgrade) {
+            trial.status = JobStatus::Failed;
+        }
+        if declaration.change.is_none() {
+            break;
+        }
+    }
+    assert_eq!(declaration.current.map(|run| code_of(&run.version)), Some(Code::Good));
+}

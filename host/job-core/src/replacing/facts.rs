@@ -33,10 +33,10 @@ pub struct JobFacts {
 
 impl JobFacts {
     /// Returns whether the job's newest code has completed a checkpoint, or its whole input. The checkpoint of an
-    /// upgrade has the state of the code before.
-    pub(super) fn has_proved_itself(&self) -> bool {
+    /// upgrade has the state of the code before, which is not the trial's if that came `in_place`.
+    pub(super) fn has_proved_itself(&self, in_place: bool) -> bool {
         self.status == JobStatus::Finished
-            || self.newest.as_ref().is_some_and(|(kind, _)| *kind != SnapshotKind::Upgrade)
+            || self.newest.as_ref().is_some_and(|(kind, _)| !in_place || *kind != SnapshotKind::Upgrade)
     }
 }
 

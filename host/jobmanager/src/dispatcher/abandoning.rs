@@ -11,12 +11,17 @@ use crate::error::DispatcherError;
 /// How long a client waits for the job to end.
 const END_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// How often the request is repeated meanwhile.
+const ASK_INTERVAL: Duration = Duration::from_secs(1);
+
 impl TenantDispatcher {
     /// Tells a job to fail and to keep its checkpoints. The request is not durable, and a job that a new leader is
     /// adopting ignores it.
     pub(crate) async fn ask_to_abandon(&self, job: JobId, why: &str) {
-        let failure = Failure::new(FailureKind::Checkpoint, why)
-            .with_remedy("start it from its last checkpoint, if it has one: `millrace savepoints list` shows it");
+        let failure = Failure::new(FailureKind::Checkpoint, why).with_remedy(
+            "unless an upgrade or `apply` has started a job in its place (`millrace list`), start it from its last \
+             checkpoint, if it has one: `millrace savepoints list` shows it",
+        );
         if let Some(master) = self.services.registry.master(job) {
             master.apply(Input::Abandon(failure)).await;
         }
@@ -28,8 +33,15 @@ impl TenantDispatcher {
     /// [`DispatcherError::Unavailable`] unless it has ended.
     pub async fn abandon(&self, job: JobId) -> Result<(), DispatcherError> {
         self.job(job)?;
-        self.ask_to_abandon(job, "the job was ended on request, and has kept its checkpoints").await;
+        let asking = async {
+            loop {
+                self.ask_to_abandon(job, "the job was ended on request, and has kept its checkpoints").await;
+                if let Ok(ended) = tokio::time::timeout(ASK_INTERVAL, self.wait_until_ended(job)).await {
+                    return ended;
+                }
+            }
+        };
         let late = |_| DispatcherError::Unavailable(format!("job {job} has not ended yet: ask again"));
-        tokio::time::timeout(END_TIMEOUT, self.wait_until_ended(job)).await.map_err(late)?.map(drop)
+        tokio::time::timeout(END_TIMEOUT, asking).await.map_err(late)?.map(drop)
     }
 }

@@ -11,7 +11,7 @@ use millrace_job_core::{
 use millrace_metadata_core::JobRecord;
 use millrace_protocol::{ComponentRef, TaskSettings};
 use millrace_storage::StorageLocation;
-use millrace_types::{Failure, TenantId};
+use millrace_types::{Failure, SnapshotKind, TenantId};
 
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
@@ -56,9 +56,13 @@ pub(crate) fn job_spec(
     let failed_records = settings.failed_records.settings(&graph, checkpoints.interval_ms.is_some());
     let job_options = settings.job_options(options)?;
     let is_periodic = checkpoints.interval_ms.is_some();
-    let repeats_output = !is_periodic
-        && job_options.restart_strategy == RestartStrategy::None
-        && has_sink(&graph, |sink| sink.keeps_partial_output());
+    let repeats_output = repeats_output(options, &settings, &graph)?;
+    // A leader of release 0.3 notes no progress.
+    let has_stopped = record
+        .checkpoints
+        .last()
+        .is_some_and(|newest| matches!(newest.kind, SnapshotKind::Move | SnapshotKind::Savepoint { stop: true }));
+    let has_progressed = record.has_progressed || !(is_new || has_stopped || records.state().spares_jobs());
     let journals_rows = is_periodic && has_sink(&graph, |sink| sink.journals_rows());
     Ok(JobSpec {
         job: submission.id,
@@ -87,8 +91,19 @@ pub(crate) fn job_spec(
         lost,
         start_from,
         recorded_checkpoint: record.highest_checkpoint.max(begun_at),
-        options: JobOptions { repeats_output, journals_rows, has_progressed: record.has_progressed, ..job_options },
+        options: JobOptions { repeats_output, journals_rows, has_progressed, ..job_options },
     })
+}
+
+/// Returns whether a job would write output again if it started over, and its user has not asked for that.
+pub(crate) fn repeats_output(
+    options: &JobManagerOptions,
+    settings: &RunSettings,
+    graph: &JobGraph,
+) -> Result<bool, DispatcherError> {
+    Ok(settings.checkpoint_options(options)?.interval_ms.is_none()
+        && settings.job_options(options)?.restart_strategy == RestartStrategy::None
+        && has_sink(graph, |sink| sink.keeps_partial_output()))
 }
 
 fn has_sink(graph: &JobGraph, is_wanted: impl Fn(&dyn SinkConnector) -> bool) -> bool {

@@ -1,5 +1,7 @@
 //! Finds a tenant's savepoints, and the checkpoints that its ended jobs have left, in the cluster's folders.
 
+use std::os::unix::fs::MetadataExt;
+
 use millrace_metadata_core::MetadataState;
 use millrace_storage::{CheckpointStore, METADATA_FILE, StorageLocation, StoredObject};
 use millrace_types::{JobId, TenantId, Timestamp, stored_bytes};
@@ -38,6 +40,18 @@ pub(crate) struct Found {
     pub(crate) unfinished: Vec<(StorageLocation, Timestamp)>,
     /// The ended jobs whose folders have files and no checkpoint.
     pub(crate) without_checkpoint: Vec<(JobId, StorageLocation)>,
+}
+
+/// Returns when a local file has last got into its place. `mv` and `cp -a` keep the time of its last write.
+async fn last_arrival(root: &StorageLocation, objects: &[StoredObject]) -> Timestamp {
+    let mut last = Timestamp(0);
+    for object in objects {
+        if let StorageLocation::Local(path) = root.join(&object.path) {
+            let seconds = tokio::fs::metadata(path).await.ok().and_then(|file| u64::try_from(file.ctime()).ok());
+            last = last.max(seconds.map_or_else(clock::now, |seconds| Timestamp(seconds.saturating_mul(1_000))));
+        }
+    }
+    last
 }
 
 /// Returns whether a name has the form `savepoint-JOB-RANDOM`.
@@ -127,8 +141,10 @@ impl Found {
             self.bytes += bytes;
             let metadata = objects.iter().find(|object| object.path == format!("{id}/{METADATA_FILE}"));
             let newest = objects.iter().max_by_key(|object| object.modified_at);
-            self.unfinished
-                .extend(newest.filter(|_| metadata.is_none()).map(|it| (store.location().join(&id), it.modified_at)));
+            if let Some(newest) = newest.filter(|_| metadata.is_none()) {
+                let written_at = newest.modified_at.max(last_arrival(store.location(), &objects).await);
+                self.unfinished.push((store.location().join(&id), written_at));
+            }
             let abandoned = newest.filter(|newest| clock::now().since_ms(newest.modified_at) > UNFINISHED_AFTER_MS);
             if let Some(last) = metadata.or(abandoned) {
                 let (location, created_at) = (store.location().join(&id), last.modified_at);
@@ -169,5 +185,20 @@ impl Found {
             self.without_checkpoint.push((job, store.location().join(&job.to_string())));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[tokio::test]
+    async fn an_old_file_that_was_just_moved_in_is_new() {
+        let (folder, began) = (tempfile::tempdir().unwrap(), clock::now());
+        std::fs::File::create(folder.path().join("state")).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+        let objects = [StoredObject { path: "state".to_owned(), bytes: 0, modified_at: Timestamp(0) }];
+        let arrived_at = last_arrival(&StorageLocation::Local(folder.path().to_owned()), &objects).await;
+        assert!(arrived_at.plus_ms(2_000) >= began);
     }
 }

@@ -49,6 +49,7 @@ pub(crate) async fn run(options: Cancel) -> Result<()> {
             ));
         }
         println_stdout(&format!("`millrace run -s {location} BUNDLE` goes on from its last checkpoint."));
+        println_stdout("If the job is declared in a file, `millrace apply` does that instead.");
         println_stdout(&format!("`millrace savepoints remove {id}` deletes that."));
     }
     Ok(())

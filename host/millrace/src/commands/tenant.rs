@@ -77,7 +77,13 @@ pub(crate) async fn run(options: Tenant) -> Result<()> {
         }
         TenantAction::Resume(NamedTenant { name, cluster }) => {
             client(&cluster)?.suspend_tenant(&name, false).await?;
-            (format!("The tokens of {name} are accepted again. Its jobs have to be started again."), name, cluster)
+            (
+                format!(
+                    "The tokens of {name} are accepted again. Those of its jobs that have ended have to be started again."
+                ),
+                name,
+                cluster,
+            )
         }
         TenantAction::Remove(NamedTenant { name, cluster }) => {
             client(&cluster)?.remove_tenant(&name).await?;

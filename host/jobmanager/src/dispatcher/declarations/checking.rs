@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use millrace_job_core::declared::{Action, Declaration, Plan, Run, TIMEOUT_MS, Version};
+use millrace_graph::JobGraph;
+use millrace_job_core::declared::{Action, Declaration, End, Plan, Run, TIMEOUT_MS, Version};
 use millrace_job_core::{CompletedCheckpoint, fit_graph};
-use millrace_types::SnapshotKind;
+use millrace_types::{JobStatus, SnapshotKind};
 
 use crate::checkpoints::checkpoint_folders;
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
+use crate::job::job_spec::repeats_output;
 use crate::job::run_settings::{DECLARATION, RECOVERY_PATH, RunSettings};
 
 impl TenantDispatcher {
@@ -39,6 +41,9 @@ impl TenantDispatcher {
         };
         if self.bundle(&to.bundle).is_ok() {
             let graph = self.plan(&to.bundle, &request).await?.job_graph;
+            if let Some(run) = declaration.current.as_ref().filter(|_| plan.action == Action::Resume) {
+                self.check_repeats_nothing(run, &graph)?;
+            }
             if let Some(state) = &state {
                 fit_graph(&graph, state, to.allow_non_restored_state)?;
             }
@@ -48,6 +53,22 @@ impl TenantDispatcher {
             Some(run) => self.check_way_back(name, run).await.map(|()| plan),
             None => Ok(plan),
         }
+    }
+
+    /// Refuses to resume a job that has failed after it wrote output which no checkpoint covers.
+    fn check_repeats_nothing(&self, run: &Run, graph: &JobGraph) -> Result<(), DispatcherError> {
+        if matches!(run.end, Some(End::Interrupted { status: JobStatus::Failed, .. }))
+            && self.job(run.job).ok().is_none_or(|job| job.record.has_progressed)
+            && repeats_output(&self.services.options, &RunSettings::parse(&run.version.options)?, graph)?
+        {
+            return Err(DispatcherError::Conflict(format!(
+                "job {} has failed without periodic checkpoints, so a new job would repeat its output: set generation = {} \
+                 to accept that, with start-from if `millrace savepoints list` shows a state to begin with",
+                run.job,
+                run.version.generation.saturating_add(1)
+            )));
+        }
+        Ok(())
     }
 
     /// Every later change of the job needs a savepoint.

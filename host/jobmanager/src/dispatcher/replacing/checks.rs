@@ -35,7 +35,7 @@ fn check_types(code: &JobCode, checkpoint: &CompletedCheckpoint) -> Result<(), D
             if !fingerprint_accepts(old, new) {
                 return Err(DispatcherError::Conflict(format!(
                     "the state \"{}\" of \"{uid}\" has the type {old}, and the new code declares {new}: keep the type, or \
-                     give the state another name",
+                     give the state another name, or the operator another uid",
                     state.name
                 )));
             }

@@ -101,7 +101,8 @@ impl TenantDispatcher {
         let Ok(state) = restore_folder(options, &self.tenant, from).await else { return Ok(()) };
         for other in self.job_records() {
             let JobSubmission { id, settings, submitted_at, .. } = &other.submission;
-            let may_have_written = !other.status.is_terminal() || !other.checkpoints.is_empty();
+            // A cancel deletes a job's checkpoints, and not what they have committed.
+            let may_have_written = other.status != JobStatus::Failed || !other.checkpoints.is_empty();
             let is_rival = may_have_written && ![ended, heir].contains(id) && Some(*submitted_at) >= ended_at;
             if let Some(path) = settings.get(RECOVERY_PATH).filter(|_| is_rival)
                 && let Ok(began) = restore_folder(options, &self.tenant, path).await
