@@ -26,6 +26,9 @@ const DISTINCT_BYTES_MIN: usize = 6;
 /// Number of backslashes before a character that was escaped four times.
 const BACKSLASHES_MAX: usize = 16;
 
+/// Length of `&#x10FFFF;`.
+const ENTITY_BYTES_MAX: usize = 10;
+
 /// The values that were read, each with the ways to write it. Clones share them.
 #[derive(Clone, Default)]
 pub struct UsedSecrets(Arc<RwLock<VecDeque<Vec<String>>>>);
@@ -80,6 +83,10 @@ fn spellings(text: &str) -> Vec<String> {
     for part in parts_of_url(text).into_iter().filter(|part| part.len() >= DISTINCT_BYTES_MIN) {
         all.extend([part.to_owned(), percent_encoding::percent_decode_str(part).decode_utf8_lossy().into_owned()]);
     }
+    all.extend(credentials(text).filter(|part| part.len() >= DISTINCT_BYTES_MIN));
+    // Some servers read headers as Latin-1.
+    let misread: Vec<String> = all.iter().map(|text| text.bytes().map(char::from).collect()).collect();
+    all.extend(misread.into_iter().filter(|misread| misread != text));
     // In `Basic USER:PASSWORD`, the digits of the password depend on the length of what is before it.
     for skipped in (0..3).filter(|_| text.len() >= DISTINCT_BYTES_MIN) {
         let rest = &text.as_bytes()[skipped..];
@@ -88,6 +95,32 @@ fn spellings(text: &str) -> Vec<String> {
     all[1..].sort_unstable();
     all.dedup();
     all
+}
+
+/// Returns what follows the scheme in `Bearer TOKEN`, and the password in `USER:PASSWORD`, also if that is in Base64.
+fn credentials(text: &str) -> impl Iterator<Item = String> {
+    let token = text.rsplit(char::is_whitespace).next().filter(|_| !text.contains(['\n', '{'])).unwrap_or_default();
+    let decoded = STANDARD_NO_PAD.decode(token.trim_end_matches('=')).ok().and_then(|it| String::from_utf8(it).ok());
+    let password = |pair: &str| pair.split_once(':').map(|(_, it)| it.to_owned()).filter(|it| !it.starts_with("//"));
+    [Some(token.to_owned()), password(token), decoded.as_deref().and_then(password)].into_iter().flatten()
+}
+
+/// Returns the length of a character at the start of a text, if it is escaped as in HTML.
+fn length_in_html(wanted: char, text: &str) -> Option<usize> {
+    let end = text.bytes().take(ENTITY_BYTES_MAX).position(|byte| byte == b';')?;
+    let found = match text[..end].strip_prefix('&')? {
+        "amp" => '&',
+        "lt" => '<',
+        "gt" => '>',
+        "quot" => '"',
+        "apos" => '\'',
+        other => {
+            let number = other.strip_prefix('#')?;
+            let (digits, radix) = number.strip_prefix(['x', 'X']).map_or((number, 10), |digits| (digits, 16));
+            char::from_u32(u32::from_str_radix(digits, radix).ok()?)?
+        }
+    };
+    (found == wanted).then_some(end + 1)
 }
 
 /// Returns a URL's password, path and query, the values in the query, and the segments that are no short words.
@@ -103,7 +136,7 @@ fn parts_of_url(text: &str) -> Vec<&str> {
     password.into_iter().chain([path, query]).chain(segments).chain(values).collect()
 }
 
-/// Returns the length of a character at the start of a text, where it may be escaped as in a URL or in JSON.
+/// Returns the length of a character at the start of a text, where it may be escaped as in a URL, JSON or HTML.
 fn length_of(wanted: char, text: &str) -> Option<usize> {
     let after_escape = |text: &'_ str, mark: char, digits: usize, unit: u16| {
         let found = text.strip_prefix(mark)?.get(..digits)?;
@@ -118,7 +151,7 @@ fn length_of(wanted: char, text: &str) -> Option<usize> {
     };
     let escaped = wanted.encode_utf8(&mut [0; 4]).bytes().try_fold(0, in_url);
     let escaped = escaped.or_else(|| wanted.encode_utf16(&mut [0; 2]).iter().try_fold(0, in_json));
-    escaped.or_else(|| match (wanted, text[backslashes(0)..].chars().next()) {
+    escaped.or_else(|| length_in_html(wanted, text)).or_else(|| match (wanted, text[backslashes(0)..].chars().next()) {
         ('\\', _) => Some(backslashes(0)),
         (' ', Some('+')) | ('\n', Some('n')) | ('\r', Some('r')) | ('\t', Some('t')) => Some(backslashes(0) + 1),
         (_, found) => (found == Some(wanted)).then(|| backslashes(0) + wanted.len_utf8()),
@@ -128,7 +161,7 @@ fn length_of(wanted: char, text: &str) -> Option<usize> {
 /// Returns the start and end of each place in a text that has a spelling, or a long beginning of it.
 fn places<'a>(text: &'a str, spelling: &'a str) -> impl Iterator<Item = (usize, usize)> + 'a {
     let first = spelling.chars().next();
-    text.match_indices(move |found| Some(found) == first || matches!(found, '%' | '\\')).filter_map(
+    text.match_indices(move |found| Some(found) == first || matches!(found, '%' | '\\' | '&')).filter_map(
         move |(start, _)| {
             let (mut end, mut matched) = (start, 0);
             for wanted in spelling.chars() {
@@ -165,8 +198,20 @@ mod tests {
         assert_eq!(hidden("PRIVATE-1\n", "401: bad key 'Bearer PRIVATE-1'"), "401: bad key 'Bearer [secret]'");
         assert_eq!(hidden("sk_live_0123456789", "bad key sk_live_012345… (cut)"), "bad key [secret]… (cut)");
         assert_eq!(hidden("a b/c+d", "GET /?key=a%20b%2Fc%2Bd&form=a+b%2Fc%2Bd"), "GET /?key=[secret]&form=[secret]");
+        assert_eq!(hidden("tok5é-9", "bad key tok5Ã©-9"), "bad key [secret]");
         assert_eq!(hidden("or", "error: or"), "error: [secret]");
         assert_eq!(hidden("", "nothing"), "nothing");
+    }
+
+    #[test]
+    fn a_server_that_quotes_a_part_of_a_header_or_writes_html_does_not_show_it() {
+        for secret in
+            ["Bearer Tr0ub&dor<'9", "ada:Tr0ub&dor<'9", &format!("Basic {}", STANDARD.encode("ada:Tr0ub&dor<'9"))]
+        {
+            for quoted in ["Tr0ub&dor<'9", "Tr0ub&amp;dor&lt;&#39;9", "&#x54;r0ub&amp;dor&lt;&apos;9"] {
+                assert_eq!(hidden(secret, &format!("Bearer of {quoted}!")), "Bearer of [secret]!");
+            }
+        }
     }
 
     #[test]

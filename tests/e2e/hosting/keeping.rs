@@ -54,10 +54,11 @@ async fn a_job_keeps_its_state_through_failures_and_refusals() -> Result<()> {
         &hosted,
         a_failed_job_goes_on_from_its_checkpoint_even_beyond_the_quota,
         a_cancel_says_that_it_keeps_the_checkpoint_of_a_restarting_job,
+        apply_does_not_repeat_the_output_of_a_job_without_checkpoints,
         an_upgrade_inherits_the_admission_of_its_job,
         a_withdrawn_grant_holds_from_the_next_attempt,
         no_error_shows_a_secret_that_a_server_quotes,
-        no_failed_record_shows_a_secret_in_its_error,
+        no_failed_record_shows_a_secret,
         failed_records_count_with_the_files,
     )
 }
@@ -84,7 +85,27 @@ async fn a_failed_job_goes_on_from_its_checkpoint_even_beyond_the_quota(hosted: 
     let (is_done, said) =
         user.command(&["upgrade", "--from-checkpoint", &job, &bundle(hosted, "failing", COPY)?]).await?;
     ensure!(!is_done && said.contains(&format!("job {heir} has gone on")), "{said}");
-    has_output(&user, &["a", "b", "c"]).await
+    has_output(&user, &["a", "b", "c"]).await?;
+    user.cancel(&heir).await?;
+    let (is_done, said) =
+        user.command(&["upgrade", "--from-checkpoint", &job, &bundle(hosted, "failing", COPY)?]).await?;
+    ensure!(!is_done && said.contains(&format!("job {heir} has gone on")), "{said}");
+    Ok(())
+}
+
+async fn apply_does_not_repeat_the_output_of_a_job_without_checkpoints(hosted: &Hosted) -> Result<()> {
+    let (user, file) = (hosted.tenant("declaring").await?, hosted.folder.path().join("jobs.toml"));
+    user.append("in", "a").await?;
+    std::fs::write(&file, format!("owner = \"me\"\n[jobs.copy]\nbundle = {:?}", bundle(hosted, "declaring", COPY)?))?;
+    let apply = ["apply", "-f", file.to_str().context("the path is no text")?];
+    let (is_done, said) = user.command(&apply).await?;
+    ensure!(is_done, "{said}");
+    let job = user.unfinished().await?.pop().context("nothing runs")?;
+    user.delete("/streams/in").await?.ok()?;
+    user.wait_failed(&job).await?;
+    let (is_done, said) = user.command(&apply).await?;
+    ensure!(!is_done && said.contains("would repeat its output"), "{said}");
+    Ok(())
 }
 
 async fn a_cancel_says_that_it_keeps_the_checkpoint_of_a_restarting_job(hosted: &Hosted) -> Result<()> {
@@ -156,7 +177,7 @@ async fn no_error_shows_a_secret_that_a_server_quotes(hosted: &Hosted) -> Result
     Ok(())
 }
 
-async fn no_failed_record_shows_a_secret_in_its_error(hosted: &Hosted) -> Result<()> {
+async fn no_failed_record_shows_a_secret(hosted: &Hosted) -> Result<()> {
     let (user, server) = with_server(hosted, "skipped", "PRIVATE-2").await?;
     user.put("/files/in.csv", "PRIVATE-2\n").await?.ok()?;
     let from = ("file", "paths = [\"files://in.csv\"], format = \"csv\", header = false, schema = \"id INT\"");
@@ -164,8 +185,8 @@ async fn no_failed_record_shows_a_secret_in_its_error(hosted: &Hosted) -> Result
     let pipe = Pipe { format: "json", ..Pipe::new(from, ("webhook", &options)) };
     let job = user.start(pipe, with(&[("execution.failed-records", "skip")])).await?;
     user.wait_finished(&job).await?;
-    let error = user.client.failed_records(&job, 0, 1).await?.records.pop().context("no record")?.error;
-    ensure!(error.contains("[secret]") && !error.contains("PRIVATE"), "{error}");
+    let record = user.client.failed_records(&job, 0, 1).await?.records.pop().context("no record")?;
+    ensure!(record.error.contains("[secret]") && !format!("{record:?}").contains("PRIVATE"), "{record:?}");
     Ok(())
 }
 
@@ -195,7 +216,8 @@ async fn the_next_leader_takes_back_an_upgrade_that_reaches_no_checkpoint() -> R
     let outcome =
         wait::until("the outcome", async || Ok(user.client.upgrade_status(&old, &trigger).await?.operation)).await?;
     ensure!(
-        outcome.failure_cause.is_some() && user.unfinished().await? == Vec::from_iter(outcome.job_id.clone()),
+        outcome.failure_cause.is_some()
+            && user.unfinished().await? == [outcome.job_id.clone().context("nothing runs")?],
         "{outcome:?}"
     );
     let rescue = serde_json::from_value(json!({ "jarId": bundle, "parallelism": 1, "fromCheckpoint": true }))?;

@@ -2,6 +2,7 @@
 //!
 //! Invariant: the leader has stored a record before the task goes on without it, and so before a checkpoint covers it.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -52,6 +53,7 @@ pub(crate) struct Skipped<'a> {
     pub is_to_blame: bool,
 }
 
+#[derive(Clone)]
 pub(crate) struct Reporter {
     pub settings: FailedRecordSettings,
     pub last_barrier: CheckpointId,
@@ -80,7 +82,7 @@ impl Reporter {
     pub async fn set_aside(&mut self, skipped: Skipped<'_>, shared: &TaskShared) -> Result<BatchView, Failure> {
         let Skipped { node, uid, name, culprit, failure, capture, is_to_blame } = skipped;
         let failure = shared.secrets.hide_in(failure);
-        let record = FailedRecord {
+        let mut record = FailedRecord {
             id: String::new(),
             job: self.attempt.job.to_string(),
             failed_at: wall_clock().0,
@@ -98,6 +100,23 @@ impl Reporter {
             stack: failure.backtrace.clone(),
             truncated: false,
         };
+        // A server may have answered with a secret, and its answer may be the record.
+        let mut has_secret = false;
+        let contents = [&mut record.content].into_iter().chain(&mut record.input);
+        let texts = contents.flat_map(|content| [&mut content.record].into_iter().chain(&mut content.printable));
+        for text in texts.chain(&mut record.key).chain(&mut record.origin) {
+            if let Cow::Owned(hidden) = shared.secrets.hide(text) {
+                (*text, has_secret) = (hidden, true);
+            }
+        }
+        // Such a record must not be fed in again, and its bytes in hexadecimal would still show the secret.
+        record.truncated = has_secret;
+        for content in [&mut record.content].into_iter().chain(&mut record.input).filter(|_| has_secret) {
+            if content.printable.is_some() {
+                content.record.clear();
+            }
+        }
+        let capture = capture.filter(|_| !has_secret);
         let json = self.report(record, &failure, capture, is_to_blame).await?;
         let code = failure.kind.code();
         shared.line(Level::Warn, name, &format!("a record was skipped after {code}: `millrace failed` shows it"));
