@@ -172,7 +172,8 @@ impl StateError {
             return match self {
                 Self::Fingerprint { .. } => (
                     FailureKind::InvalidApplication,
-                    "Rename the state if its type has to change, or go back to its previous type.",
+                    "Rename the state if its type has to change, or go back to its previous type. To change a window, give it \
+                     another uid and add --allow-non-restored-state.",
                 ),
                 Self::DuplicateState { .. } => (FailureKind::InvalidApplication, "Give each state a name of its own."),
                 Self::TooManyStates { .. } => {

@@ -171,10 +171,17 @@ impl Builder<'_> {
 
     /// Returns what the host may ask about the state of a step, if it has any.
     fn stored(&self, step: &Step) -> Option<stored::Operator> {
-        let selector = |keyed: Keyed| keyed.by.map(|_| Box::new(self.keys(keyed)) as Box<connected::Keys>);
+        let selector = |keyed: Keyed| -> Box<connected::Keys> {
+            // Its key is `null`, which a check takes for a missing value of any type.
+            if keyed.all {
+                Box::new(|_| Ok(vec![r#"{"all keys":true}"#.to_owned()]))
+            } else {
+                Box::new(self.keys(keyed))
+            }
+        };
         let (selectors, windows) = match step.does {
             Does::ProcessKeyed { of, with: Some(with), .. } => {
-                (vec![of.by.and(with.by).map(|_| Box::new(self.keys_of_both(of, with)) as _)], None)
+                (vec![Box::new(self.keys_of_both(of, with)) as Box<connected::Keys>], None)
             }
             Does::Fold { of, .. } | Does::ProcessKeyed { of, .. } => (vec![selector(of)], None),
             Does::Window { of, windows, trigger, .. } => (vec![selector(of)], Some(Shape::of(windows, trigger))),
@@ -185,7 +192,15 @@ impl Builder<'_> {
             Does::CoProcess { .. } => (Vec::new(), None),
             _ => return None,
         };
-        Some(stored::Operator { check: step.check.map(|check| self.function(check)), selectors, windows })
+        let named_states = match &step.does {
+            Does::ProcessKeyed { states, .. } | Does::CoProcess { states, .. } => {
+                states.iter().map(|state| state.name.clone()).collect()
+            }
+            _ => Vec::new(),
+        };
+        let (check, keeps_records) =
+            (step.check.map(|check| self.function(check)), matches!(step.does, Does::Window { fold: None, .. }));
+        Some(stored::Operator { check, selectors, windows, named_states, keeps_records })
     }
 
     fn side(&self, step: usize, tag: String) -> Result<Stream<Json>> {

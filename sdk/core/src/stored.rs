@@ -30,7 +30,10 @@ use crate::layer::Function;
 pub(crate) struct Operator {
     pub check: Option<Function>,
     /// The key selector of each input port that has one.
-    pub selectors: Vec<Option<Box<Keys>>>,
+    pub selectors: Vec<Box<Keys>>,
+    pub named_states: Vec<String>,
+    /// Whether it is a window without a fold.
+    pub keeps_records: bool,
     pub windows: Option<Shape>,
 }
 
@@ -72,8 +75,7 @@ pub fn role_of(uid: &str) -> Role {
 }
 
 pub fn check_entries(state: State<'_>, entries: &[u8]) -> Result<()> {
-    let check = operator(state.uid)?.check.clone();
-    check.map_or(Ok(()), |check| check::entries(&check, (state.name, state.fingerprint), &BatchReader::new(entries)?))
+    check::entries(&*operator(state.uid)?, (state.name, state.fingerprint), &BatchReader::new(entries)?)
 }
 
 pub fn check_keys(uid: &str, keys: &[u8]) -> Result<()> {
@@ -82,7 +84,7 @@ pub fn check_keys(uid: &str, keys: &[u8]) -> Result<()> {
 
 pub fn check_input(uid: &str, port: u32, batch: &[u8]) -> Result<()> {
     let operator = operator(uid)?;
-    let selector = operator.selectors.get(port as usize).and_then(Option::as_deref);
+    let selector = operator.selectors.get(port as usize);
     selector.map_or(Ok(()), |select| check::input(select, &BatchReader::new(batch)?))
 }
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Result, ensure};
+use millrace_tests::checkpoints;
 use millrace_tests::cluster::Run;
 use millrace_tests::hosted::Hosted;
 
@@ -50,4 +51,20 @@ pub(super) async fn code_that_cannot_read_the_state_is_refused(
     let failure = user.wait_failed(&next).await?;
     ensure!(failure.contains("cannot go on with the state \"state\""), "{failure}");
     Ok(())
+}
+
+pub(super) async fn a_window_that_would_lose_its_records_is_refused(hosted: &Hosted, bundle: &Path) -> Result<()> {
+    let user = hosted.tenant("resized").await?;
+    let args = |size, function| vec!["--kind", "open", "--size", size, "--function", function];
+    // More than wait for their fold.
+    user.append("in", format!("{PAYMENT}\n").repeat(500)).await?;
+    let job =
+        user.run(bundle, Run { args: args("1000", "fold"), options: vec![CHECKPOINTS], ..Run::default() }).await?;
+    checkpoints::wait_for(&user, &job, |counts| counts.completed > 2).await?;
+    for (args, words) in [(args("3000", "fold"), "size-1000"), (args("1000", "process"), "has folded the records")] {
+        let (is_done, said) =
+            user.command(&[&["upgrade", &job, &bundle.to_string_lossy(), "--"][..], &args].concat()).await?;
+        ensure!(!is_done && said.contains(words), "{args:?}: {said}");
+    }
+    user.cancel(&job).await
 }

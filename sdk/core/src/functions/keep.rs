@@ -15,6 +15,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use millrace::AggregateFunction;
 use millrace::bulk::{Care, care};
 
+use crate::functions::windows::ALREADY_FOLDED;
 use crate::json::{self, Json};
 use crate::layer::Function;
 use crate::plan::{Fires, Trigger, Windows};
@@ -151,6 +152,9 @@ impl AggregateFunction<Json> for Keep {
     }
 
     fn result(&self, kept: Kept) -> Kept {
+        if self.fold.is_none() && kept.0.is_some() {
+            std::panic::panic_any(format!("{ALREADY_FOLDED}: go back to the fold, or give the window another uid"));
+        }
         kept
     }
 }

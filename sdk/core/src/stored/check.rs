@@ -7,11 +7,12 @@ use millrace::{Data, Error, Result};
 use millrace_services::values::{MARKER, canonical};
 use serde_json::Value;
 
+use super::Operator;
 use super::windows::Windows;
 use crate::functions::check_count;
 use crate::functions::connected::Keys;
 use crate::functions::keep::Kept;
-use crate::functions::windows::COUNT_WINDOW;
+use crate::functions::windows::{ALREADY_FOLDED, COUNT_WINDOW};
 use crate::json::{self, Json, Raw};
 use crate::layer::Function;
 
@@ -77,12 +78,16 @@ fn other_key(old: &str, new: &str) -> Error {
     ))
 }
 
-pub(super) fn entries(function: &Function, state: (&str, &str), entries: &BatchReader<'_>) -> Result<()> {
+pub(super) fn entries(operator: &Operator, state: (&str, &str), entries: &BatchReader<'_>) -> Result<()> {
     let named = state.1.trim_start_matches("expiring-").strip_prefix("json-");
     let (is_map, is_list) = (
         named.is_some_and(|of| of.starts_with("map") || of.starts_with("broadcast")),
         named.is_some_and(|of| of.starts_with("list")),
     );
+    // New code may do without a state of the old one.
+    if named.is_some() && !operator.named_states.iter().any(|name| name == state.0) {
+        return Ok(());
+    }
     let mut items = Items::default();
     for row in entries.rows() {
         let parts = row
@@ -99,7 +104,10 @@ pub(super) fn entries(function: &Function, state: (&str, &str), entries: &BatchR
             items.add("entryValues", [Json::from_utf8(row.payload.to_vec())?]);
         }
     }
-    items.check(function, state.0)
+    if operator.keeps_records && items.0.get("state").is_some_and(|folded| !folded.is_empty()) {
+        return Err(Error::msg(ALREADY_FOLDED));
+    }
+    operator.check.as_ref().map_or(Ok(()), |function| items.check(function, state.0))
 }
 
 pub(super) fn timers(function: &Function, timers: &BatchReader<'_>) -> Result<()> {

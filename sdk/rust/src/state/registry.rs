@@ -86,6 +86,11 @@ impl States {
         }
     }
 
+    /// Declares a state that stays empty. Its fingerprint has settings that later code must not change, so hosts refuse that.
+    pub(crate) fn pin(&mut self, name: &str, settings: &str) -> Result<()> {
+        self.keyed(name, settings, '<', &[], false).map(drop)
+    }
+
     /// Declares a state with a list for each key.
     pub fn list<T: Data>(&mut self, name: &str) -> Result<ListState<T>> {
         let ttl = self.take_ttl();

@@ -213,8 +213,10 @@ where
         let second_of = |row: &Row<'_>| -> Result<_> { Ok(Either::Second(row.decode_payload::<B>()?)) };
         let assemble: OperatorFactory = match grid {
             Some(grid) => Box::new(move |assembly| {
-                let ((panes, passed), context) =
-                    assembly.keyed::<K, U, _>(|states| Ok((states.value_table(CONTENTS)?, passed(states)?)))?;
+                let ((panes, passed), context) = assembly.keyed::<K, U, _>(|states| {
+                    let declared = (states.value_table(CONTENTS)?, passed(states)?);
+                    grid.pin(states).map(|()| declared)
+                })?;
                 lateness.passed = passed;
                 let label = assembly.label();
                 let timers = HeldTimers::default();

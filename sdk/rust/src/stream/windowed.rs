@@ -206,7 +206,10 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
             "window",
             self.assigner.name(),
             Box::new(move |assembly| {
-                let (panes, context) = assembly.keyed::<K, U, _>(|states| states.value_table(CONTENTS))?;
+                let (panes, context) = assembly.keyed::<K, U, _>(|states| {
+                    let panes = states.value_table(CONTENTS)?;
+                    grid.pin(states).map(|()| panes)
+                })?;
                 let emit = move |key: &K, window: &TimeWindow, kept, ctx: &mut WindowContext<'_, U>| {
                     let window = A::Window::of_time(*window);
                     emit(key, &window.ok_or_else(|| Error::msg("only time windows can have panes"))?, kept, ctx)

@@ -1,6 +1,7 @@
 //! Windows, and the arithmetic of windows on a grid.
 
 use crate::data::{Data, DecodeError, Fingerprint, Reader};
+use crate::state::States;
 
 /// A group of a key's records: Flink's `Window`.
 pub trait Window: Data + Ord + std::fmt::Debug {
@@ -104,6 +105,12 @@ impl Grid {
         let size = size.max(1);
         let slide = slide.max(1);
         Self { size, slide, offset: offset.rem_euclid(slide) }
+    }
+
+    /// Keeps later code from going on with these panes on another grid, where they would belong to other windows.
+    pub fn pin(&self, states: &mut States) -> crate::Result<()> {
+        let Self { size, slide, offset } = self;
+        states.pin("window-size", &format!("size-{size}-slide-{slide}-offset-{offset}"))
     }
 
     /// Returns the start of the last window that begins at or before a timestamp.
