@@ -46,6 +46,10 @@ impl OperatorMetrics {
         self.counters[usize::from(counter)].fetch_add(more, Ordering::Relaxed);
     }
 
+    pub(crate) fn total(&self, counter: OperatorCounter) -> u64 {
+        self.counters[usize::from(counter)].load(Ordering::Relaxed)
+    }
+
     pub(crate) fn memory(&self, bytes: u64) {
         self.memory_bytes.store(bytes, Ordering::Relaxed);
     }

@@ -30,7 +30,7 @@ enum Outcome {
 use Outcome::{Fails, Finishes, FinishesAfterAGoodFirst, MayFail};
 
 /// The kind of window, its function, and the outcomes with today's SDK and with that of 0.3. `+` adds a merge.
-const CASES: [(&str, &str, [Outcome; 2]); 28] = [
+const CASES: [(&str, &str, [Outcome; 2]); 30] = [
     ("running", "reduce", [FinishesAfterAGoodFirst, FinishesAfterAGoodFirst]),
     ("tumbling", "reduce", [Finishes, Finishes]),
     ("session", "fold", [Finishes, MayFail]),
@@ -59,6 +59,8 @@ const CASES: [(&str, &str, [Outcome; 2]); 28] = [
     ("count", "few", [Fails, Fails]),
     ("slidingCount", "fold", [Finishes, MayFail]),
     ("slidingCount", "reduce", [FinishesAfterAGoodFirst, MayFail]),
+    ("pairs", "marked", [Fails, Fails]),
+    ("growing", "several", [Fails, Fails]),
 ];
 
 /// The gate runs only the first cases with the bundle of 0.3. It has no sliding count windows.
@@ -150,6 +152,20 @@ async fn only_the_item_without_a_key_is_skipped(hosted: &Hosted, bundle: &Path) 
     Ok(())
 }
 
+/// Without state, each payment fails too, but in another way.
+async fn a_record_that_needs_state_is_not_skipped_for_a_fault_of_that(hosted: &Hosted, bundle: &Path) -> Result<()> {
+    let user = hosted.tenant("accounts").await?;
+    let input = [
+        r#"{"user":"a","opens":true,"limits":{"day":5}}"#,
+        r#"{"user":"b","opens":true}"#,
+        r#"{"user":"b","cents":1}"#,
+    ];
+    user.put("/files/in", input.join("\n")).await?.ok()?;
+    let (end, skipped) = run(&user, bundle, vec!["--kind", "accounts"]).await?;
+    ensure!(skipped.is_empty() && end.is_err_and(|failure| failure.contains("never skipped")), "{skipped:?}");
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_job_is_as_if_its_bad_records_had_never_come_or_fails() -> Result<()> {
     let hosted = Hosted::start(&[])?;
@@ -160,6 +176,8 @@ async fn a_job_is_as_if_its_bad_records_had_never_come_or_fails() -> Result<()> 
     std::fs::rename(build(source)??, &bundle)?;
     all_follow_the_model(&hosted, &bundle, false).await?;
     only_the_item_without_a_key_is_skipped(&hosted, &bundle).await?;
+    a_record_that_needs_state_is_not_skipped_for_a_fault_of_that(&hosted, &bundle).await?;
+    upgrades::a_window_that_would_lose_its_records_is_refused(&hosted, &bundle).await?;
     upgrades::code_that_cannot_read_the_state_is_refused(&hosted, &bundle, &build(renamed)??).await
 }
 

@@ -198,8 +198,8 @@ impl CsvParser {
 
     /// Forgets a bad line, if the next record surely begins with the next line. Returns whether it does.
     /// `unparsed` is the line if the parser has not seen it.
-    pub fn forget(&mut self, unparsed: Option<&[u8]>) -> bool {
-        if self.multiline {
+    pub fn forget(&mut self, unparsed: Option<&[u8]>, has_single_lines: bool) -> bool {
+        if !has_single_lines {
             return !self.is_open() && unparsed.is_none_or(|line| memchr(b'"', line).is_none());
         }
         self.open_since = None;

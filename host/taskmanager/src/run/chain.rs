@@ -112,7 +112,6 @@ impl Chain {
     /// Processes input for an operator.
     pub(crate) async fn process(&mut self, node: NodeId, port: u32, batch: &BatchView) -> Result<(), TaskError> {
         self.metrics.operator_in(node, batch.len(), batch.byte_len());
-        self.count_input(batch.len());
         self.segment(node)?.process(node, port, batch).await?;
         self.settle().await?;
         self.note_watermarks(false)?;
@@ -251,7 +250,7 @@ impl Chain {
                 self.settle().await?;
             }
         }
-        self.skipping.iter_mut().for_each(|skipping| skipping.reporter.last_barrier = barrier.checkpoint);
+        self.skipping.iter_mut().for_each(|skipping| skipping.note_barrier(barrier.checkpoint));
         let mut parts = BTreeMap::new();
         for segment in &mut self.segments {
             match segment {

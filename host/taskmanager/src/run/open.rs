@@ -203,7 +203,7 @@ impl Opener<'_> {
         }
         if self.task.settings.failed_records.skips {
             let reporter = Reporter::open(self.task, self.reach().leader).await?;
-            chain.skip_bad_records(&self.task.vertex.nodes, reporter, Arc::clone(self.shared));
+            chain.skip_bad_records(&self.task.vertex.nodes, &reporter, Arc::clone(self.shared));
         }
         Ok(restored)
     }

@@ -235,6 +235,11 @@ impl FileSourceOptions {
     pub fn multiline(&self) -> bool {
         self.multiline.unwrap_or(MULTILINE)
     }
+
+    /// Returns whether the user has said that each record of CSV has one line. The default only assumes it.
+    pub fn rules_out_multiline(&self) -> bool {
+        self.multiline == Some(false)
+    }
 }
 
 #[cfg(test)]

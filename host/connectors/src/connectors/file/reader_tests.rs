@@ -26,7 +26,7 @@ use super::options::FileSourceOptions;
 use super::reader::FileReader;
 use super::reading::Reading;
 use super::source::FileSourcePlan;
-use crate::{ConnectorError, FileRoots, PollStatus, SourceReader, TaskLog};
+use crate::{BadRecords, ConnectorError, FileRoots, PollStatus, SourceReader, TaskLog};
 
 /// Stores what a reader logs.
 #[derive(Default)]
@@ -47,6 +47,7 @@ struct Case {
     max_bytes: usize,
     runtime: Runtime,
     log: Arc<Log>,
+    bad_records: BadRecords,
 }
 
 type Rows = Vec<Vec<u8>>;
@@ -69,6 +70,7 @@ impl Case {
             max_bytes: 1 << 16,
             runtime,
             log: Arc::default(),
+            bad_records: BadRecords::default(),
         }
     }
 
@@ -88,7 +90,9 @@ impl Case {
             roots: FileRoots::unrestricted(),
             chunk_bytes: self.chunk_bytes,
         };
-        FileReader::new(reading, Arc::clone(&self.log) as Arc<dyn TaskLog>)
+        let mut reader = FileReader::new(reading, Arc::clone(&self.log) as Arc<dyn TaskLog>);
+        reader.skip_bad_records(self.bad_records.clone());
+        reader
     }
 
     /// Returns the lines that readers have logged since the last call.

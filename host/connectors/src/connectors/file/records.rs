@@ -23,6 +23,10 @@ pub struct CsvRecords {
     /// Buffer for a row.
     row: Vec<u8>,
     typed: Option<Typed>,
+    /// Whether a line with an open quote is surely a whole record.
+    has_single_lines: bool,
+    /// False if the number of fields is merely that of the first record, which may be the bad one.
+    has_named_columns: bool,
 }
 
 /// Turns the fields of a record into a typed row.
@@ -57,7 +61,14 @@ impl Records {
     pub fn csv(layout: CsvLayout, options: &FileSourceOptions) -> Self {
         let parser = CsvParser::new(options.delimiter(), options.multiline(), layout.fields);
         let typed = |schema| Typed { schema, null_literal: options.null_literal.clone(), values: Row::default() };
-        Self::Csv(Box::new(CsvRecords { parser, layout, row: Vec::new(), typed: options.schema.clone().map(typed) }))
+        Self::Csv(Box::new(CsvRecords {
+            parser,
+            layout,
+            row: Vec::new(),
+            typed: options.schema.clone().map(typed),
+            has_single_lines: options.rules_out_multiline(),
+            has_named_columns: options.header() || options.columns.is_some(),
+        }))
     }
 
     /// Returns whether a record has begun but not ended.
@@ -94,7 +105,8 @@ impl Records {
     /// `unparsed` is the line if the parser has not seen it.
     pub fn forget(&mut self, unparsed: Option<&[u8]>) -> bool {
         match self {
-            Self::Csv(csv) => csv.parser.forget(unparsed),
+            Self::Csv(csv) if !csv.has_named_columns && unparsed.is_none() => false,
+            Self::Csv(csv) => csv.parser.forget(unparsed, csv.has_single_lines),
             Self::Lines | Self::Json => true,
         }
     }

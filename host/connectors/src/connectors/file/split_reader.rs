@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use millrace_wire::{BatchBuilder, BatchFlags};
+use serde::de::IgnoredAny;
 
 use super::CHUNK_BYTES;
 use super::csv_layout::CsvLayout;
@@ -126,8 +127,12 @@ impl SplitReader {
         let end = std::mem::replace(&mut self.end, start);
         self.end = loop {
             let stopped = self.read(&mut BatchBuilder::new(BatchFlags::default()), CHUNK_BYTES).await?;
-            // They belong to an earlier split.
-            self.bad_records.take();
+            // They belong to an earlier split. That has not reported a line whose beginning it has emitted.
+            let is_json = options.format == FileFormat::JsonLines;
+            if let Some(bad) = self.bad_records.take().into_iter().find(|bad| is_json && begins_with_value(&bad.bytes))
+            {
+                return Err(bad.error);
+            }
             match stopped {
                 Stopped::Full => {}
                 Stopped::End => break end,
@@ -225,6 +230,14 @@ impl SplitReader {
         }
         Ok(Some(Stopped::Waits(Wait::new(&self.lines.opened.found, self.lines.is_truncated, self.timeout))))
     }
+}
+
+fn begins_with_value(line: &[u8]) -> bool {
+    matches!(line.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'))
+        && serde_json::Deserializer::from_slice(line)
+            .into_iter::<IgnoredAny>()
+            .next()
+            .is_some_and(|value| value.is_ok())
 }
 
 /// Reads the columns from the first record of the file. A file without records has no columns. Returns `None` if the

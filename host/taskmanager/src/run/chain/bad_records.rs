@@ -7,8 +7,9 @@ use std::sync::Arc;
 use millrace_connectors::{BadRecord, BadRecords};
 use millrace_graph::{DEAD_LETTER_PORT, StreamNode};
 use millrace_inspect::{Format, show_record};
+use millrace_protocol::OperatorCounter;
 use millrace_rest_api::RecordContent;
-use millrace_types::NodeId;
+use millrace_types::{CheckpointId, NodeId};
 
 use super::Chain;
 use crate::run::failed_records::{Culprit, Reporter, Skipped};
@@ -17,12 +18,26 @@ use crate::run::segment::Segment;
 use crate::run::shared::{TaskError, TaskShared};
 
 pub(super) struct Skipping {
-    pub reporter: Reporter,
-    /// The uid and name of each connector, and its records.
-    connectors: Vec<(String, String, BadRecords)>,
-    /// The number of input rows that the reporter has not counted yet.
-    uncounted: u64,
+    connectors: Vec<Connector>,
     shared: Arc<TaskShared>,
+}
+
+struct Connector {
+    uid: String,
+    name: String,
+    records: BadRecords,
+    /// Each connector has a share of its own.
+    reporter: Reporter,
+    /// A sink's input has its bad rows, and a source's output does not.
+    counter: OperatorCounter,
+    /// The value of the counter that the reporter knows.
+    counted: u64,
+}
+
+impl Skipping {
+    pub fn note_barrier(&mut self, checkpoint: CheckpointId) {
+        self.connectors.iter_mut().for_each(|connector| connector.reporter.last_barrier = checkpoint);
+    }
 }
 
 impl Chain {
@@ -39,7 +54,7 @@ impl Chain {
     pub(crate) fn skip_bad_records(
         &mut self,
         nodes: &[(NodeId, StreamNode)],
-        reporter: Reporter,
+        reporter: &Reporter,
         shared: Arc<TaskShared>,
     ) {
         if reporter.settings.has_sink && self.dead_letters().is_none() {
@@ -48,32 +63,34 @@ impl Chain {
         let mut connectors = Vec::new();
         for (id, node) in nodes {
             let records = BadRecords::of(*id);
-            match self.segment(*id) {
-                Ok(Segment::Source(source)) => source.reader.skip_bad_records(records.clone()),
-                Ok(Segment::Sink(sink)) => sink.sink.skip_bad_records(records.clone()),
+            let counter = match self.segment(*id) {
+                Ok(Segment::Source(source)) => {
+                    source.reader.skip_bad_records(records.clone());
+                    OperatorCounter::RecordsOut
+                }
+                Ok(Segment::Sink(sink)) => {
+                    sink.sink.skip_bad_records(records.clone());
+                    OperatorCounter::RecordsIn
+                }
                 _ => continue,
-            }
-            connectors.push((node.uid.clone(), node.name.clone(), records));
+            };
+            let (uid, name, reporter) = (node.uid.clone(), node.name.clone(), reporter.clone());
+            connectors.push(Connector { uid, name, records, reporter, counter, counted: 0 });
         }
-        self.skipping =
-            (!connectors.is_empty()).then(|| Box::new(Skipping { reporter, connectors, uncounted: 0, shared }));
-    }
-
-    pub(super) fn count_input(&mut self, rows: usize) {
-        self.skipping.iter_mut().for_each(|skipping| skipping.uncounted += rows as u64);
+        self.skipping = (!connectors.is_empty()).then(|| Box::new(Skipping { connectors, shared }));
     }
 
     pub(super) async fn set_bad_records_aside(&mut self) -> Result<(), TaskError> {
-        let Some(Skipping { reporter, connectors, uncounted, shared }) = self.skipping.as_deref_mut() else {
-            return Ok(());
-        };
+        let Some(Skipping { connectors, shared }) = self.skipping.as_deref_mut() else { return Ok(()) };
         let mut letters = Vec::new();
-        for (uid, name, records) in connectors.iter() {
+        for Connector { uid, name, records, reporter, counter, counted } in connectors {
             let records = records.take();
             for (left, BadRecord { node, bytes, origin, error }) in (1..=records.len() as u64).rev().zip(records) {
                 // They have come among the other rows, not in a row.
-                let share = *uncounted / left;
-                (reporter.seen, *uncounted) = (reporter.seen + share.saturating_sub(1), *uncounted - share);
+                let total = shared.metrics.operator(node).map_or(0, |metrics| metrics.total(*counter));
+                let share = total.saturating_sub(*counted) / left;
+                *counted += share;
+                reporter.seen += share.saturating_sub(u64::from(*counter == OperatorCounter::RecordsIn));
                 let shown = show_record(&[], &bytes, Format::Raw, false);
                 let content =
                     RecordContent { record: shown.text, format: shown.format.to_owned(), printable: shown.printable };

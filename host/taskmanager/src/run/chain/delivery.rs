@@ -21,7 +21,6 @@ impl Chain {
         let mut rejected = BTreeMap::new();
         for (target, batch) in deliveries {
             self.metrics.operator_in(target.node, batch.len(), batch.byte_len());
-            self.count_input(batch.len());
             // A source is the head of its chain.
             let processed = match self.segments.get_disjoint_mut([0, target.segment]) {
                 Ok([Segment::Source(source), Segment::Guest(guest)]) => {

@@ -209,10 +209,16 @@ impl GuestSegment {
         search: &mut Search<'_>,
     ) -> Result<(), TaskError> {
         let mut next = Vec::new();
-        let mut emitted = 0;
+        let (mut emitted, mut deferred_bytes) = (0, 0);
         for (node, port, batch) in output.into_iter().filter(|(.., batch)| !batch.is_empty()) {
             let (known, input_row) = (next.len(), step.input_row);
             if let Some(port) = port.checked_sub(DEFERRED_PORTS).filter(|_| self.host().frozen_ms.is_some()) {
+                // Or a guest could keep the search going for ever.
+                if matches!(step.call, Call::CompleteRows { .. }) && node == step.node {
+                    let message = "the code has deferred records that it was asked to complete";
+                    return Err(Failure::new(FailureKind::Contract, message).into());
+                }
+                deferred_bytes += batch.byte_len() as u64;
                 let made_by = Some(step.call.clone()).filter(|_| node == step.node);
                 next.push(Step {
                     node,
@@ -244,8 +250,9 @@ impl GuestSegment {
         search.steps.extend(next.into_iter().rev());
         // The chain queues all of it until the whole call has ended.
         let limit = self.plan.spec.limits.output_bytes_per_call_max;
-        if search.output_bytes > limit {
-            let message = format!("the records of one call output {} bytes, limit {limit}", search.output_bytes);
+        let bytes = search.output_bytes.max(deferred_bytes);
+        if bytes > limit {
+            let message = format!("the records of one call output {bytes} bytes, limit {limit}");
             let remedy = "emit less for one input, or raise taskmanager.sandbox.output-per-call";
             return Err(Failure::new(FailureKind::OutputLimit, message).with_remedy(remedy).into());
         }

@@ -226,7 +226,7 @@ impl GuestSegment {
         let value = self.edited(windows, edit).await?;
         self.host().hold(Journal::new(false));
         self.store(&windows.entry, value).await?;
-        let call = self.delivering(*node, call, &Example { key: None, payload: last.clone() }, 1);
+        let call = self.delivering(*node, call, &[&Example { key: None, payload: last.clone() }]);
         self.experiment(*node, &call, failure).await
     }
 

@@ -3,10 +3,10 @@
 use std::fs;
 use std::time::{Duration, SystemTime};
 
-use millrace_types::{Failure, FailureKind, RECORD_BYTES_MAX};
+use millrace_types::{Failure, FailureKind, NodeId, RECORD_BYTES_MAX};
 
 use super::{Case, fields, texts};
-use crate::{ConnectorError, PollStatus};
+use crate::{BadRecords, ConnectorError, PollStatus};
 
 /// Returns where and why a record was refused.
 fn bad_record(case: &Case) -> (u64, String, &'static str) {
@@ -195,4 +195,20 @@ fn an_abandoned_poll_loses_nothing() {
     let polled = case.runtime.block_on(reader.poll(split, &offset, &mut out, 1)).unwrap();
     assert!(finished || polled.status == PollStatus::Finished);
     assert!(out.is_empty());
+}
+
+#[test]
+fn a_line_of_csv_is_skipped_only_if_it_is_surely_one_bad_record() {
+    for (content, options, rows_and_skipped) in [
+        ("a,b\n1,\"x\n2,y\n", r#""multiline": false"#, Some((1, 1))),
+        ("a,b\n1,\"x\n2,y\nz\"\n", r#""header": true"#, None),
+        ("a,b\n1\n2,y\n", r#""header": true"#, Some((1, 1))),
+        ("1\n2,y\n3,z\n", r#""header": false"#, None),
+        ("2,y\n1\n3,z\n", r#""header": false, "columns": ["a", "b"]"#, Some((2, 1))),
+    ] {
+        let mut case = Case::new("t", content.as_bytes(), &format!(r#", "format": "csv", {options}"#));
+        case.bad_records = BadRecords::of(NodeId(0));
+        let found = case.read().ok().map(|rows| (rows.len(), case.bad_records.take().len()));
+        assert_eq!(found, rows_and_skipped, "{content:?} with {options}");
+    }
 }
