@@ -199,7 +199,7 @@ _lint-python:
     cd sdk/python && ../../scripts/python -m mypy
     scripts/python -m mypy --strict --scripts-are-modules scripts/check scripts/docs tests/bench/languages/{measure,skipping}.py tests/platforms
     scripts/python -m mypy --strict tests/bench/state
-    scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql
+    scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
     scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables
 
 _lint-go:

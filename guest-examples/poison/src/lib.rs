@@ -89,7 +89,13 @@ pub fn describe(env: &Environment, check: Check) {
         .assign_timestamps_and_watermarks(WatermarkStrategy::bounded_out_of_orderness(0, |line: &String| {
             number(line, 0)
         }));
-    lines.key_by(|line| field(line, 1).to_owned()).process(Total(check)).uid("total").try_map(passing("format")).uid("format").sink_to(out(), "lines");
+    lines
+        .key_by(|line| field(line, 1).to_owned())
+        .process(Total(check))
+        .uid("total")
+        .try_map(passing("format"))
+        .uid("format")
+        .sink_to(out(), "lines");
     lines
         .key_by(move |line| {
             assert!(check("key", line).is_ok(), "a bad record");

@@ -1,9 +1,11 @@
 package sdktest;
 
+import millrace.api.AggregateFunction;
+import millrace.api.GlobalWindows;
 import millrace.api.StreamExecutionEnvironment;
 import millrace.values.Tuple2;
 
-/** A reduce function that returns the same object for every key. */
+/** Functions whose results share objects: between keys, and within an accumulator. */
 final class Sharing {
     private Sharing() {}
 
@@ -21,5 +23,33 @@ final class Sharing {
                                 })
                         .map(pair -> pair.f0 + pair.f1),
                 "reused");
+        Tests.write(
+                Tests.lines(env, "tallied")
+                        .keyBy(number -> "all")
+                        .window(GlobalWindows.createWithEndOfStreamTrigger())
+                        .aggregate(new Tallying()),
+                "tally");
+    }
+
+    private static final class Tallying implements AggregateFunction<String, Tally, String> {
+        @Override
+        public Tally createAccumulator() {
+            return Tally.create(1);
+        }
+
+        @Override
+        public Tally add(String number, Tally tally) {
+            return tally.add(Integer.parseInt(number));
+        }
+
+        @Override
+        public String getResult(Tally tally) {
+            return tally.result();
+        }
+
+        @Override
+        public Tally merge(Tally a, Tally b) {
+            throw new UnsupportedOperationException();
+        }
     }
 }

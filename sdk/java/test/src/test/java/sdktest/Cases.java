@@ -50,6 +50,11 @@ final class Cases {
                 case "sharing" -> {
                     run.text("letters", List.of("a", "a", "b", "b", "b", "a"));
                     expected.put("reused", List.of("a1", "a2", "a3", "b1", "b2", "b3"));
+                    List<Integer> numbers = new Random(SEED).ints(60, 0, 1000).boxed().toList();
+                    Tally tally = Tally.create(1);
+                    numbers.forEach(tally::add);
+                    run.text("tallied", numbers.stream().map(String::valueOf).toList());
+                    expected.put("tally", List.of(tally.result()));
                 }
                 default -> {}
             }
