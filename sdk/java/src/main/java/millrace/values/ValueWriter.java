@@ -12,8 +12,8 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * Writes values as JSON. What JSON lacks becomes a tag ({@code sdk/services/src/values.rs}), and
- * what could not come back is refused. Internal to the SDK.
+ * Writes values as JSON. What JSON lacks becomes a tag ({@code sdk/inspect/src/tags.rs}), and what
+ * could not come back is refused. Internal to the SDK.
  */
 public final class ValueWriter {
     /** The name of a tag's only field. */
