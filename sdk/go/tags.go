@@ -1,4 +1,4 @@
-// Tags, which carry what JSON lacks through the core. sdk/services/src/values.rs defines them.
+// Tags, which carry what JSON lacks through the core. sdk/inspect/src/tags.rs defines them.
 
 package millrace
 

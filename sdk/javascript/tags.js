@@ -1,4 +1,4 @@
-// Tags: the forms of values that JSON lacks (`sdk/services/src/values.rs`), and how they are read. Savepoints hold them, so
+// Tags: the forms of values that JSON lacks (`sdk/inspect/src/tags.rs`), and how they are read. Savepoints hold them, so
 // a form that was released must stay readable.
 
 import { fromBase64 } from "./base64.js";

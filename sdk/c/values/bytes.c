@@ -1,4 +1,4 @@
-/* Bytes, which JSON lacks. They travel as base64 in a tag (sdk/services/src/values.rs). */
+/* Bytes, which JSON lacks. They travel as base64 in a tag (sdk/inspect/src/tags.rs). */
 #include <stdlib.h>
 #include <string.h>
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use millrace::{
     Args, Component, Data, Environment, Error, KeyedStream, OutputTag, Result, Stream, Subtask, WatermarkStrategy,
 };
-use millrace_services::values::canonical;
+use millrace_inspect::tags::canonical;
 use serde::Serialize;
 
 use crate::connectors::{Connector, HTTP_LOOKUP};
@@ -151,7 +151,7 @@ impl Builder<'_> {
             _ if keyed.all => Ok(vec!["null".to_owned(); records.len()]),
             (Some(select), _) => select(records),
             (None, Some(select)) => plain::own_keys(records, select),
-            (None, None) => records.iter().map(|key| canonical(key)).collect(),
+            (None, None) => records.iter().map(|key| Ok(canonical(key)?)).collect(),
         }
     }
 

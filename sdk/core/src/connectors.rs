@@ -6,7 +6,7 @@ use millrace::{
     CsvFields, Data, Decode, DiscardSink, Encode, Environment, Error, Fields, LongCounter, NativeOperator, NativeSink,
     NativeSource, Raw, Result, SinkHandle, Stream,
 };
-use millrace_services::values::plain;
+use millrace_inspect::tags::plain;
 use serde_json::Value;
 
 use crate::formats::{Bytes, Csv, JsonText, Text, bytes_of, from_base64, row_of, to_base64};

@@ -1,4 +1,4 @@
-//! The formats in which records enter and leave the component. Tags (`millrace_services::values`) exist only inside.
+//! The formats in which records enter and leave the component. Tags (`millrace_inspect::tags`) exist only inside.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use millrace::data::DecodeError;
 use millrace::graph::Format;
 use millrace::{CsvLine, Decode, Encode, Error, Fields, ForeignFormat, MessagePack, Result};
-use millrace_services::values::{self, Level, has_integer_beyond_64_bits, plain};
+use millrace_inspect::tags::{self, Level, has_integer_beyond_64_bits, plain};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -65,15 +65,15 @@ impl Encode<Json> for Text {
 /// Returns the bytes that [`Text`] writes.
 pub fn bytes_of(value: &str) -> Result<Cow<'_, [u8]>> {
     if value.starts_with('"') {
-        return Ok(match values::unquote(value)? {
+        return Ok(match tags::unquote(value)? {
             Cow::Borrowed(text) => text.as_bytes().into(),
             Cow::Owned(text) => text.into_bytes().into(),
         });
     }
-    if value.contains(values::MARKER)
+    if value.contains(tags::MARKER)
         && let Some(("bytes", parts)) = Level::of(value)?.tag()
     {
-        return Ok(from_base64(&values::unquote(parts[0].get())?)?.into());
+        return Ok(from_base64(&tags::unquote(parts[0].get())?)?.into());
     }
     Ok(json::text_of(&plain(value)?)?.into_owned().into_bytes().into())
 }
@@ -94,7 +94,7 @@ impl Decode<Json> for Bytes {
     const FORMAT: Format = Format::Raw;
 
     fn decode(bytes: &[u8]) -> Result<Json, DecodeError> {
-        Ok(format!("{}\"{}\"]}}", values::tag_start("bytes"), to_base64(bytes)))
+        Ok(format!("{}\"{}\"]}}", tags::tag_start("bytes"), to_base64(bytes)))
     }
 }
 
@@ -108,7 +108,7 @@ impl Decode<Json> for JsonText {
     fn decode(bytes: &[u8]) -> Result<Json, DecodeError> {
         let value: &RawValue =
             serde_json::from_slice(bytes).map_err(|error| refused(format_args!("it is not JSON: {error}")))?;
-        values::imported(value.get(), TAGS_LONG_INTEGERS.get()).map(Cow::into_owned).map_err(refused)
+        tags::imported(value.get(), TAGS_LONG_INTEGERS.get()).map(Cow::into_owned).map_err(refused)
     }
 }
 

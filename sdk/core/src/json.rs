@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Display;
 
 use millrace::{Error, Result};
-use millrace_services::values::unquote;
+use millrace_inspect::tags::unquote;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -30,7 +30,7 @@ pub fn quote(text: &str, out: &mut String) {
 
 /// Returns the content of a JSON string, or the JSON text of any other value.
 pub fn text_of(json: &str) -> Result<Cow<'_, str>> {
-    if json.starts_with('"') { unquote(json) } else { Ok(Cow::Borrowed(json)) }
+    if json.starts_with('"') { Ok(unquote(json)?) } else { Ok(Cow::Borrowed(json)) }
 }
 
 /// Appends a value to a comma-separated list.

@@ -9,7 +9,7 @@ use std::marker::PhantomData;
 use millrace::data::DecodeError;
 use millrace::graph::Format;
 use millrace::{Decode, Encode, Error, ExactKafkaFields, ExactKafkaRecord, Result};
-use millrace_services::values::{Level, MARKER, plain};
+use millrace_inspect::tags::{Level, MARKER, plain};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use millrace::{Decode, Error, Result};
-use millrace_services::values::plain;
+use millrace_inspect::tags::plain;
 use serde_json::Value;
 
 use crate::formats::JsonText;

@@ -55,7 +55,7 @@ func (r KafkaRecord) MarshalJSON() ([]byte, error) {
 	})
 }
 
-// part puts bytes into their tag (sdk/services/src/values.rs).
+// part puts bytes into their tag (sdk/inspect/src/tags.rs).
 func part(value any) any {
 	if bytes, ok := value.([]byte); ok && bytes != nil {
 		return map[string][]string{"\ufdd0": {"bytes", base64.StdEncoding.EncodeToString(bytes)}}

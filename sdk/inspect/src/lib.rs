@@ -10,6 +10,7 @@ mod hex;
 mod keys;
 mod records;
 mod states;
+pub mod tags;
 mod types;
 mod values;
 

@@ -1,4 +1,4 @@
-"""Converts values to JSON for the core, and back. ``sdk/services/src/values.rs`` describes the tags.
+"""Converts values to JSON for the core, and back. ``sdk/inspect/src/tags.rs`` describes the tags.
 
 To *freeze* a value is to make a private copy that ``json`` can write. That happens as soon as a function returns or
 emits the value, so that later changes do not show in it.

@@ -6,4 +6,3 @@
 
 pub mod connections;
 pub mod states;
-pub mod values;

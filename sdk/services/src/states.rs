@@ -8,7 +8,7 @@ use millrace::{Data, Error, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::values::canonical;
+use millrace_inspect::tags::canonical;
 
 /// The operations of the host's `put`.
 const DELETE: u8 = 0;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use millrace_inspect::tags::plain;
 use millrace_inspect::{KeyType, ShownEntry, StateType, show_timer};
 use millrace_job_core::OperatorState;
 use millrace_protocol::StateBlob;
-use millrace_services::values::plain;
 use millrace_state::{SegmentError, SegmentInput, SegmentSource, SnapshotReader, TimerKey};
 use millrace_storage::CheckpointStore;
 use millrace_types::{TimerClock, Timestamp};

@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::time::{Duration, Instant};
 
+use millrace_inspect::tags::canonical;
 use millrace_inspect::{Layout, ShownEntry};
 use millrace_rest_api::{JsonText, KeySize, StateReport};
-use millrace_services::values::canonical;
 use serde_json::value::RawValue;
 
 use super::operator::{StoredOperator, timer_json};

@@ -15,7 +15,6 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use millrace::AggregateFunction;
 use millrace::bulk::{Care, care};
 
-use crate::functions::windows::ALREADY_FOLDED;
 use crate::json::{self, Json};
 use crate::layer::Function;
 use crate::plan::{Fires, Trigger, Windows};
@@ -28,6 +27,9 @@ const REMEMBERED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// How many bytes at each end of a window's records identify them.
 const SAMPLE_BYTES: usize = 256;
+
+pub(crate) const ALREADY_FOLDED: &str =
+    "earlier code has folded the records of a window, so a function of whole windows would not get them";
 
 /// A window's contents: the folded state, and the records that are not folded yet, separated by commas.
 pub(crate) type Kept = (Option<Json>, Json);

@@ -14,7 +14,7 @@ use std::fmt::Write;
 
 use millrace::bulk::{Cause, KeyHandle, KeyedBulkFunction, KeyedEvent};
 use millrace::{BroadcastContext, Clock, KeyedContext, OutputTag, Result, StateTtlConfig, States, ValueState};
-use millrace_services::values::tag_start;
+use millrace_inspect::tags::tag_start;
 use serde::Deserialize;
 
 use super::connected::of_second;

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use millrace::bulk::Records;
 use millrace::{OutputTag, ProcessContext, Result};
-use millrace_services::values::{MARKER, canonical};
+use millrace_inspect::tags::{MARKER, canonical};
 
 use super::{Accumulators, Emitted, Reply, accumulate, check_count};
 use crate::json::{self, Json, Raw};
@@ -119,7 +119,7 @@ pub(crate) fn keys(function: Function) -> impl Fn(&[Json]) -> Result<Vec<Json>> 
         }
         let answer = function.call(&json::array(records))?;
         let keys: Vec<Raw<'_>> = json::read(&answer)?;
-        keys.into_iter().map(|key| canonical(key.get())).collect()
+        keys.into_iter().map(|key| Ok(canonical(key.get())?)).collect()
     }
 }
 
@@ -140,6 +140,6 @@ pub(crate) fn own_keys(records: &[Json], select: impl Fn(&[Json]) -> Result<Vec<
     let is_tagged = |record: &Json| !record.starts_with('"') && record.contains(MARKER);
     let tagged: Vec<Json> = records.iter().filter(|record| is_tagged(record)).cloned().collect();
     let mut selected = if tagged.is_empty() { Vec::new() } else { select(&tagged)? }.into_iter();
-    let key = |record| is_tagged(record).then(|| selected.next()).flatten().map_or_else(|| canonical(record), Ok);
+    let key = |record| is_tagged(record).then(|| selected.next()).flatten().map_or_else(|| Ok(canonical(record)?), Ok);
     records.iter().map(key).collect()
 }

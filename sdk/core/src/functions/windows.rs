@@ -19,9 +19,6 @@ use crate::plan::{Fires, Trigger, Windows};
 /// The name of the state of a sliding count window.
 pub(crate) const COUNT_WINDOW: &str = "core-count-window";
 
-pub(crate) const ALREADY_FOLDED: &str =
-    "earlier code has folded the records of a window, so a function of whole windows would not get them";
-
 /// Input size of one call. Larger calls would use more memory and save no time.
 const CALL_BYTES: usize = 256 * 1024;
 

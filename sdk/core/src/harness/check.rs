@@ -7,7 +7,7 @@ use std::rc::Rc;
 use millrace::custom::{ConnectorContext, Polled, SourceReader};
 use millrace::testing::{CheckOptions, check_sink, check_source};
 use millrace::{Decode, Result};
-use millrace_services::values::{canonical, plain, tag_start};
+use millrace_inspect::tags::{canonical, plain, tag_start};
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use millrace::batch::BatchReader;
 use millrace::{Data, Error, Result};
-use millrace_services::values::{MARKER, canonical};
+use millrace_inspect::tags::{MARKER, canonical};
 use serde_json::Value;
 
 use super::Operator;
 use super::windows::Windows;
 use crate::functions::check_count;
 use crate::functions::connected::Keys;
-use crate::functions::keep::Kept;
-use crate::functions::windows::{ALREADY_FOLDED, COUNT_WINDOW};
+use crate::functions::keep::{ALREADY_FOLDED, Kept};
+use crate::functions::windows::COUNT_WINDOW;
 use crate::json::{self, Json, Raw};
 use crate::layer::Function;
 

@@ -21,7 +21,6 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use millrace::{Error, Result};
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -38,6 +37,32 @@ const WHOLE_MAX: u64 = 1 << 53;
 
 /// Maximum depth of a value that is taken apart.
 const DEPTH_MAX: usize = 200;
+
+/// Why a text is no such value, or has no such form.
+#[derive(Debug)]
+pub struct Error(String);
+
+type Result<T, E = Error> = std::result::Result<T, E>;
+
+impl Error {
+    fn msg(message: impl std::fmt::Display) -> Self {
+        Self(message.to_string())
+    }
+}
+
+impl std::fmt::Display for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<serde_json::Error> for Error {
+    fn from(error: serde_json::Error) -> Self {
+        Self::msg(error)
+    }
+}
 
 /// The outermost level of a JSON value. Unlike [`Value`], it keeps long numbers and halves of surrogate pairs.
 pub enum Level<'a> {
@@ -245,7 +270,7 @@ fn plain_at(json: &str, depth: usize) -> Result<Cow<'_, str>> {
         (None, Level::List(values)) => joined('[', values.into_iter().map(inner), ']')?,
         (None, Level::Object(fields)) => {
             let field = |(name, value)| {
-                let value = inner(value).map_err(|error| error.context(format_args!("in the field {name}")))?;
+                let value = inner(value).map_err(|error| Error::msg(format_args!("in the field {name}: {error}")))?;
                 Ok(format!("{name}:{value}"))
             };
             joined('{', fields.into_iter().map(field), '}')?
@@ -322,5 +347,5 @@ fn may_have_long_integer(json: &str) -> bool {
 }
 
 #[cfg(test)]
-#[path = "values_tests.rs"]
+#[path = "tags_tests.rs"]
 mod tests;
