@@ -241,7 +241,7 @@ chaos *ARGS: guests
 
 # Run all benchmarks of throughput, latency and memory, or the named ones. `just bench peers` compares with Apache Flink and other engines.
 bench *ARGS: guests
-    cargo build {{beside_binary}} --package millrace-bench --bin millrace-bench --package millrace-connector-lake --example parquet_rate
+    cargo build {{beside_binary}} --package millrace-bench --bin millrace-bench --package millrace-connector-file --example parquet_rate
     cargo build {{beside_binary}} --package millrace-test-servers --bin millrace-test-server
     target/release/millrace-bench {{ARGS}}
 

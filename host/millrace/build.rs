@@ -54,8 +54,20 @@ const PROJECTS: [Project; 2] = [
 
 fn main() -> Result<()> {
     // Watch only parts of the SDKs whose tools write to other folders in them.
-    let whole =
-        ["c", "connectors", "core", "go", "inspect", "javascript", "modules", "rust", "rust-macros", "services", "wit"];
+    let whole = [
+        "c",
+        "connectors",
+        "core",
+        "formats",
+        "go",
+        "inspect",
+        "javascript",
+        "modules",
+        "rust",
+        "rust-macros",
+        "services",
+        "wit",
+    ];
     for part in
         whole.into_iter().chain(["java/src", "python/millrace", "python/runtime", "python/build", "python/wheels"])
     {

@@ -1,7 +1,7 @@
 //! Finds connectors by name, and parses their options.
 
+use millrace_connector_api::{ConnectorError, Entry, OperatorConnector, SinkConnector, SourceConnector};
 use millrace_connector_guest::JobComponents;
-use millrace_connectors::{ConnectorError, Entry, OperatorConnector, SinkConnector, SourceConnector};
 use millrace_graph::NativeConnector;
 
 use crate::list::entries;
@@ -77,7 +77,7 @@ pub async fn sink_with_code(
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use millrace_connectors::{Endpoints, FileRoots, Reach};
+    use millrace_connector_api::{Endpoints, FileRoots, Reach};
     use millrace_graph::Format;
     use millrace_types::{Failure, FailureKind};
 

@@ -3,6 +3,7 @@
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::Rejection;
 use millrace_storage::{ArchiveError, CheckpointStoreError};
+use millrace_streams::StreamError;
 use millrace_types::{Failure, FailureKind, Quota};
 
 /// Why the Dispatcher refused or failed a request. REST maps each variant to a status code.
@@ -50,6 +51,21 @@ impl DispatcherError {
 impl From<CheckpointStoreError> for DispatcherError {
     fn from(error: CheckpointStoreError) -> Self {
         Self::Unavailable(format!("the cluster's storage has failed: {error}"))
+    }
+}
+
+impl From<StreamError> for DispatcherError {
+    fn from(error: StreamError) -> Self {
+        match error {
+            StreamError::Gone(text) => Self::Gone(text),
+            StreamError::Invalid(text) => Self::Invalid(text),
+            StreamError::OverQuota(limit) => {
+                Self::over_quota(Quota::StreamBytes, limit, "shorten a retention, delete a stream")
+            }
+            StreamError::Unavailable(text) => Self::Unavailable(text),
+            StreamError::Internal(text) => Self::Internal(text),
+            StreamError::Catalog(own) => own.downcast_ref().cloned().unwrap_or_else(|| Self::Internal(own.to_string())),
+        }
     }
 }
 

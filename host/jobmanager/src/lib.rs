@@ -27,7 +27,6 @@ mod leadership;
 mod monitoring;
 mod options;
 mod planning;
-mod processes;
 mod records;
 mod resources;
 mod secret_keys;
@@ -66,6 +65,7 @@ pub use millrace_metadata::{GroupStatus, MemberAddresses, MemberId, MemberRole, 
 pub use millrace_resource_core::{
     SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOption, WorkerOptionError, WorkerOptions,
 };
+pub use millrace_streams::{Appended, Stream, StreamError};
 pub use monitoring::figures::ClusterFigures;
 pub use monitoring::flame_graphs::{FlameGraph, FlameOptions, FlameSample, SubtaskSamples};
 pub use monitoring::traces::TraceOptions;
@@ -73,10 +73,8 @@ pub use options::JobManagerOptions;
 pub use planning::instance_quotas::InstanceQuotas;
 pub use planning::planner::{Plan, PlanInput, Planner};
 pub use planning::sql::{SCRIPT_BYTES_MAX, describe_sql};
-pub use processes::{MemberNote, MemberSupervisor, ProcessDriver, ProcessOptions};
-pub use resources::driver::{DriverError, ResourceDriver};
+pub use resources::driver::{DriverError, ResourceDriver, Supervisor};
 pub use resources::gateway::{GatewayError, TaskManagerGateway};
 pub use resources::notes::WorkerStatus;
 pub use secret_keys::SecretKeys;
-pub use streams::stream::{Appended, Stream};
 pub use tenancy::savepoint_list::StoredSavepoint;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use millrace_connectors::Reach;
+use millrace_connector_api::Reach;
 use millrace_job_core::{CheckpointOptions, RestartOptions, SchedulerOptions};
 use millrace_metadata_core::JobRetention;
 use millrace_protocol::CheckpointSettings;
@@ -17,8 +17,7 @@ use millrace_types::{
 use crate::admin_token::AdminToken;
 use crate::monitoring::flame_graphs::FlameOptions;
 use crate::monitoring::traces::TraceOptions;
-use crate::processes::MemberSupervisor;
-use crate::resources::driver::ResourceDriver;
+use crate::resources::driver::{ResourceDriver, Supervisor};
 use crate::secret_keys::SecretKeys;
 
 #[derive(Debug, Clone)]
@@ -82,7 +81,7 @@ pub struct JobManagerOptions {
     /// Starts and stops TaskManagers as `resources.workers` specifies; `None`: they are managed externally.
     pub driver: Option<Arc<dyn ResourceDriver>>,
     /// Restarts dead JobManagers on this machine; `None`: they are managed externally.
-    pub supervisor: Option<Arc<MemberSupervisor>>,
+    pub supervisor: Option<Arc<dyn Supervisor>>,
     /// How long a new leader waits for reports of tasks that survived the previous leader, in milliseconds. `None` if
     /// no tasks survive, because TaskManagers end with their leader.
     pub adoption_timeout_ms: Option<u64>,

@@ -7,6 +7,7 @@ use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use millrace_jobmanager::DispatcherError;
+use millrace_jobmanager::StreamError;
 use millrace_rest_api::Errors;
 
 /// A status and error messages.
@@ -50,6 +51,12 @@ impl RestError {
 
     pub(crate) fn not_found(error: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, error)
+    }
+}
+
+impl From<StreamError> for RestError {
+    fn from(error: StreamError) -> Self {
+        DispatcherError::from(error).into()
     }
 }
 

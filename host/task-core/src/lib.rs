@@ -17,9 +17,13 @@ mod aligner;
 mod error;
 mod gates;
 mod orders;
+mod presence_tracker;
 mod progress;
 mod protocol;
+mod slots;
+pub mod split_queue;
 mod splits;
+mod stale;
 mod timers;
 mod topology;
 mod uploads;
@@ -29,9 +33,12 @@ pub use aligner::{AlignerCommand, BarrierAligner, CHECKPOINTS_TRACKED_MAX};
 pub use error::{ProgressError, TimerError};
 pub use gates::{GatedBody, Gates, Signal};
 pub use orders::{ORDERED_CHECKPOINTS_MAX, Orders};
+pub use presence_tracker::PresenceTracker;
 pub use progress::{ChainProgress, Command, Input};
 pub use protocol::{Alignment, SourceBody, TaskBody, TaskProtocol};
+pub use slots::{EpochFence, Grant, SlotTable};
 pub use splits::{SplitProgress, SplitWatermarks};
+pub use stale::{StaleCounts, StaleReason};
 pub use timers::{TIMER_CHUNK_BYTES_MAX, TimerLimits, TimerService};
 pub use uploads::{
     BlobContent, ChainSegment, Chains, Folder, LINEAGE, Merge, MergePolicy, MergeTicket, OperatorParts,

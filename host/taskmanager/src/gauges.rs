@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use millrace_network::{DataPlane, Exchange};
 use millrace_sandbox::{ProcessLoad, Sandbox, process_use};
 use millrace_storage::{LocalCopies, LocalFigures};
+use millrace_task_core::StaleCounts;
 use millrace_types::{BATCH_BYTES, LogTail};
 
 use crate::inquiry::LiveTasks;
 use crate::log::TaskLogs;
-use crate::stale::StaleCounts;
 
 /// A TaskManager's current resources, and its counts of dropped messages, frames and log lines.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,12 +3,11 @@
 //! Invariant: the task updates them once per batch or call, never per record, and waits for nobody.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-use millrace_connectors::Backlog;
+use millrace_connector_api::Backlog;
 use millrace_protocol::{Counts, OperatorCounter, OperatorDetail, TaskCounter, TaskDetail, TaskFigures, TaskGauge};
 use millrace_types::{
     Accumulated, AccumulatorError, Accumulators, AttemptId, EventTime, MIN_EVENT_TIME, NodeId, TaskAccumulators, Usage,

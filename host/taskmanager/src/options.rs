@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use millrace_connectors::Reach;
+use millrace_connector_api::Reach;
 use millrace_network::{BufferBudget, CONNECT_TIMEOUT, DataPlaneOptions};
 use millrace_state::StateLimits;
 use millrace_storage::{LocalCopies, StorageAccess};

@@ -15,10 +15,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::Leader;
+use millrace_connector_api::Leader;
 use millrace_network::control::{ComponentClient, ControlEvent};
 use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest, ToJobManager, ToTaskManager};
 use millrace_sandbox::Sandbox;
+use millrace_task_core::PresenceTracker;
 use millrace_types::{Digest, Failure, FailureKind, LeaderEpoch, TaskManagerId, TenantId};
 use tokio::sync::mpsc;
 
@@ -28,7 +29,6 @@ use crate::error::TaskManagerError;
 use crate::handle::{Inbound, TaskManagerHandle};
 use crate::leaders::{Connection, Leaders, OUTBOUND_MAX};
 use crate::options::{RemoteOptions, TaskManagerOptions};
-use crate::presence_tracker::PresenceTracker;
 use crate::service::TaskManager;
 
 /// Maximum size of a component, in bytes. The JobManagers' limit for bundles is lower.

@@ -11,7 +11,7 @@ use millrace_protocol::{
 };
 use millrace_sandbox::{ProcessLoad, Sandbox};
 use millrace_state::{DiskOptions, StateLimits};
-use millrace_task_core::TimerLimits;
+use millrace_task_core::{EpochFence, SlotTable, StaleCounts, StaleReason, TimerLimits};
 use millrace_types::{AllocationId, ExecutionState, Failure, FailureKind, LeaderEpoch};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior};
@@ -27,8 +27,6 @@ use crate::machine;
 use crate::options::TaskManagerOptions;
 use crate::prefetch::Prefetches;
 use crate::run::{CacheSpace, TaskEnvironment, task_report};
-use crate::slots::{EpochFence, SlotTable};
-use crate::stale::{StaleCounts, StaleReason};
 use crate::task_table::{EndedTask, TaskTable};
 use crate::threads::{DataLink, Threads};
 use crate::usage::UsageMeter;

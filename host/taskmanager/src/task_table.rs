@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use millrace_graph::NodeKind;
 use millrace_protocol::{SplitAssignment, TaskDeployment, TaskFigures, TaskOrder};
+use millrace_task_core::StaleReason;
 use millrace_types::{
     AllocationId, AttemptId, ExecutionState, Failure, FailureKind, JobId, NodeId, TaskAccumulators, Usage,
 };
@@ -17,7 +18,6 @@ use crate::metrics::TaskMetrics;
 use crate::run::{
     ASSIGNMENTS_MAX, OrderBox, Stop, Stopper, TaskEnd, TaskEnvironment, TaskLinks, run_task, stop_signal,
 };
-use crate::stale::StaleReason;
 use crate::threads::Threads;
 
 /// A running task.

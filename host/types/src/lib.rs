@@ -7,6 +7,7 @@
 
 mod access;
 mod accumulator;
+mod backoff;
 mod blob;
 mod checkpoint;
 mod crash;
@@ -29,11 +30,11 @@ mod takeover;
 mod time;
 mod timer;
 mod usage;
-pub mod varint;
 mod version;
 
 pub use access::{Role, RoleError};
 pub use accumulator::{Accumulated, AccumulatorError, Accumulators, TaskAccumulators};
+pub use backoff::Backoff;
 pub use blob::{BlobKey, BlobKind};
 pub use checkpoint::{
     Alignment, Barrier, CheckpointId, SAVEPOINT_FOLDER_BYTES_MAX, SnapshotKind, StateBackendKind, StateKind,

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use chrono::{Datelike, NaiveDate};
 use serde::{Deserialize, Serialize};
 
 /// A point on the wall clock: milliseconds since 1970-01-01T00:00:00Z. Pure code receives it as an argument.
@@ -28,18 +29,11 @@ impl Timestamp {
         format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
     }
 
-    /// Returns year, month and day in the Gregorian calendar, in UTC. Source: Howard Hinnant, "chrono-Compatible
-    /// Low-Level Date Algorithms". That algorithm starts each year in March, so that the leap day comes last.
+    /// Returns year, month and day in the Gregorian calendar, in UTC.
     pub fn date(self) -> (u64, u64, u64) {
-        let days = self.0 / 86_400_000 + 719_468;
-        let era = days / 146_097;
-        let day_of_era = days % 146_097;
-        let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-        let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-        let shifted_month = (5 * day_of_year + 2) / 153;
-        let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-        let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-        (year_of_era + era * 400 + u64::from(month <= 2), month, day)
+        let days = i32::try_from(self.0 / 86_400_000).ok();
+        let date = days.and_then(NaiveDate::from_epoch_days).unwrap_or(NaiveDate::MAX);
+        (date.year().unsigned_abs().into(), date.month().into(), date.day().into())
     }
 }
 

@@ -1,6 +1,6 @@
 //! The connectors that Millrace includes as guest code. They use nothing that an application's own connectors lack.
 //!
-//! The host has checked their options, and has filled in defaults and secrets (`host/connector-guest/src/included`).
+//! The host has checked their options, and has filled in defaults and secrets (`host/connectors/guest/src/included`).
 //! A connector whose connection breaks fails, and the job's restart connects again from the last checkpoint.
 #![deny(unsafe_code)]
 

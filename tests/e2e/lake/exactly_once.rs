@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use millrace_connectors::Reach;
+use millrace_connector_api::Reach;
 use millrace_types::SnapshotKind;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

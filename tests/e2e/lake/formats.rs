@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use millrace_connectors::Reach;
+use millrace_connector_api::Reach;
 use serde_json::{Value, json};
 
 use super::harness::{Oracle, read, refused, seeds, with};

@@ -6,11 +6,11 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, Result, bail};
-use millrace_connector_lake::CONNECTORS;
-use millrace_connectors::{
+use millrace_connector_api::{
     CollectSender, ConnectorError, Entry, PollStatus, Reach, Secrets, SinkConnector, SourceConnector, SourceContext,
     TaskLog,
 };
+use millrace_connector_file::CONNECTORS;
 use millrace_test_servers::S3Server;
 use millrace_tests::repository;
 use millrace_types::{JobId, NodeId};
@@ -153,7 +153,10 @@ pub fn source(options: &Value) -> Result<Box<dyn SourceConnector>> {
 
 /// Returns the sink `iceberg` if the options have a table, and otherwise the sink `file`.
 pub fn sink(options: &Value) -> Result<Box<dyn SinkConnector>> {
-    parse(CONNECTORS.sinks, if options["table"].is_null() { "file" } else { "iceberg" }, options)
+    match options["table"].is_null() {
+        true => parse(CONNECTORS.sinks, "file", options),
+        false => parse(millrace_connector_iceberg::CONNECTORS.sinks, "iceberg", options),
+    }
 }
 
 pub fn source_context(reach: &Reach, log: &Arc<Log>) -> SourceContext {

@@ -197,7 +197,8 @@ async fn what_cannot_be_known_is_an_error(lake: &mut Lake) -> Result<()> {
     job.start(1, None).await?;
     job.write(0, &numbered(0..1)).await?;
     let old = job.complete(ROLLING).await?;
-    let later = |number| (format!("millrace.committed.other.{number}"), format!("1@{}", millrace_connectors::now_ms()));
+    let later =
+        |number| (format!("millrace.committed.other.{number}"), format!("1@{}", millrace_connector_api::now_ms()));
     lake.oracle.call("iceberg.set_properties", json!([name, (0..999).map(later).collect::<Value>()]))?;
     job.start(1, Some(&old)).await?;
     job.write(0, &numbered(1..2)).await?;

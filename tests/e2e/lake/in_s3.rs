@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
-use millrace_connectors::Saved;
+use millrace_connector_api::Saved;
 use millrace_types::SnapshotKind;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use bytes::Bytes;
-use millrace_connectors::{Reach, RestoredSink, Sink, SinkContext};
+use millrace_connector_api::{Reach, RestoredSink, Sink, SinkContext};
 use millrace_types::{CheckpointId, CrashPoints, JobId, NodeId, SnapshotKind, Timestamp};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use serde_json::Value;

@@ -1,8 +1,8 @@
 //! Schemas, and the values that their types take or refuse.
 
 use anyhow::{Error, Result, ensure};
-use millrace_connectors::Reach;
-use millrace_connectors::typed::{Row, RowType};
+use millrace_connector_api::Reach;
+use millrace_formats::typed::{Row, RowType};
 use serde_json::json;
 
 use super::harness::{read, refused};

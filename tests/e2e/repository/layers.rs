@@ -10,7 +10,8 @@ use anyhow::{Result, ensure};
 use millrace_tests::repository;
 
 /// Crates with control logic or plain data.
-const CORES: [&str; 9] = [
+const CORES: [&str; 10] = [
+    "millrace-formats",
     "millrace-types",
     "millrace-graph",
     "millrace-wire",
@@ -27,12 +28,14 @@ const FORBIDDEN: [&str; 10] =
     ["tokio", "wasmtime", "openraft", "redb", "tonic", "axum", "hyper", "rand", "object_store", "async-std"];
 
 /// The layers, bottom up. A crate may use those of lower layers.
-const LAYERS: [&[&str]; 9] = [
-    &["types", "tls", "http", "inspect"],
+const LAYERS: [&[&str]; 11] = [
+    &["types", "tls", "http", "inspect", "formats"],
     &["graph", "wire", "protocol", "rest-api", "kafka"],
     &["job-core", "resource-core", "metadata-core", "task-core"],
-    &["state", "storage", "metadata", "network", "sandbox", "connectors"],
-    &["connector-guest", "connector-kafka", "connector-lake", "connector-postgres"],
+    &["state", "storage", "metadata", "network", "sandbox", "connector-api"],
+    &["connector-net", "streams"],
+    &["connector-basic", "connector-file", "connector-guest", "connector-kafka", "connector-postgres"],
+    &["connector-iceberg"],
     &["catalog"],
     &["jobmanager", "taskmanager"],
     &["rest", "client", "platforms"],
@@ -116,10 +119,12 @@ fn the_host_links_no_query_engine() -> Result<()> {
 /// Every crate of the workspace is in a layer.
 #[test]
 fn no_crate_is_forgotten() -> Result<()> {
-    for entry in std::fs::read_dir(repository::root().join("host"))? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
-        let name = if name == "millrace" { "cli" } else { &name };
-        assert!(LAYERS.iter().any(|layer| layer.contains(&name)), "host/{name} is in no layer");
+    for (parent, prefix) in [("host", ""), ("host/connectors", "connector-")] {
+        for entry in std::fs::read_dir(repository::root().join(parent))? {
+            let name = format!("{prefix}{}", entry?.file_name().to_string_lossy());
+            let name = if name == "millrace" { "cli" } else { &name };
+            assert!(name == "connectors" || LAYERS.iter().any(|layer| layer.contains(&name)), "{name} is in no layer");
+        }
     }
     Ok(())
 }
@@ -231,7 +236,7 @@ fn circular(imports: &BTreeMap<String, BTreeSet<String>>) -> Vec<&String> {
 #[test]
 fn files_do_not_import_each_other_in_circles() -> Result<()> {
     let mut found = BTreeMap::new();
-    for parent in ["host", "sdk", "sdk/sql"] {
+    for parent in ["host", "host/connectors", "sdk", "sdk/sql"] {
         for entry in fs::read_dir(repository::root().join(parent))? {
             let folder = entry?.path();
             if !folder.join("Cargo.toml").exists() || !folder.join("src").exists() {

@@ -2,8 +2,8 @@
 //! checks and which bugs it has found.
 //!
 //! `JobCore`, `ResourceCore` and `MetadataState` run unchanged, as do `TaskProtocol`, `Gates`, `ChainProgress`,
-//! `TimerService` and `UploadCore` from `task-core`. So do the TaskManager's slot table and split queue, which do no
-//! IO. The network, the blob store, the output and the tasks are simulated. Tasks are small interpreters.
+//! `TimerService`, `UploadCore`, `SlotTable`, `SplitQueue` and `PresenceTracker` from `task-core`.
+//! The network, the blob store, the output and the tasks are simulated. Tasks are small interpreters.
 //!
 //! Invariants:
 //! - A seed decides everything: no clock, no threads, no iteration over hash maps.
@@ -18,21 +18,9 @@ mod next_release;
 mod oracle;
 mod output;
 mod plane;
-#[path = "../../../host/taskmanager/src/presence_tracker.rs"]
-#[allow(dead_code, unreachable_pub, reason = "a file of the TaskManager, as it is")]
-mod presence_tracker;
 mod rng;
 mod rows;
 mod scenario;
-#[path = "../../../host/taskmanager/src/slots.rs"]
-#[allow(dead_code, unreachable_pub, reason = "a file of the TaskManager, as it is")]
-mod slots;
-#[path = "../../../host/taskmanager/src/splits.rs"]
-#[allow(dead_code, reason = "a file of the TaskManager, as it is")]
-mod splits;
-#[path = "../../../host/taskmanager/src/stale.rs"]
-#[allow(dead_code, reason = "a file of the TaskManager, as it is")]
-mod stale;
 mod store;
 mod task;
 mod task_manager;

@@ -7,13 +7,12 @@ use millrace_protocol::{
     Draining, TaskDeployment, TaskManagerHeartbeat, TaskManagerRegistration, TaskOrder, ToJobManager, ToTaskManager,
     UpgradeOrder,
 };
+use millrace_task_core::{EpochFence, PresenceTracker, SlotTable};
 use millrace_types::{
     AttemptId, ExecutionState, Failure, FailureKind, LeaderEpoch, TaskManagerId, Timestamp, VersionRange,
 };
 
 use crate::oracle::Facts;
-use crate::presence_tracker::PresenceTracker;
-use crate::slots::{EpochFence, SlotTable};
 use crate::task::{Env, Outcome, Task, report};
 
 #[derive(Debug)]

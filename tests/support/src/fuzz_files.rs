@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use millrace_connectors::{ConnectorError, PollStatus, Reach, SourceContext, TaskLog};
+use millrace_connector_api::{ConnectorError, PollStatus, Reach, SourceContext, TaskLog};
 use millrace_graph::NativeConnector;
 use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::{BatchBuilder, BatchFlags};

@@ -4,8 +4,9 @@
 
 use std::sync::Arc;
 
-use millrace_connectors::Reach;
-use millrace_connectors::formats::{Decoder, Form, Language, ReadOptions, Schema, ValueFormat, WriteOptions};
+use millrace_connector_api::Reach;
+use millrace_connector_net::{Decoder, ReadOptions, ValueFormat};
+use millrace_formats::{Form, Language, Schema, WriteOptions};
 
 /// Converts Avro.
 pub fn avro(bytes: &[u8]) {

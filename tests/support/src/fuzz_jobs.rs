@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use millrace_catalog::{connectors, operator, sink, source};
 use millrace_client::api;
-use millrace_connectors::{Endpoints, Reach};
+use millrace_connector_api::{Endpoints, Reach};
 use millrace_graph::{GraphContext, GraphLimits, JobGraph, NativeConnector, SlotSharing, StreamGraph};
 use millrace_types::Quota;
 

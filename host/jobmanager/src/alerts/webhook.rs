@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
-use millrace_connectors::{ConnectorError, Permit, Reach, SecretName};
+use millrace_connector_api::{ConnectorError, Permit, Reach, SecretName};
 use millrace_http::{Proxies, PublicNames, Tls};
 use millrace_metadata_core::{Alert, Webhook};
 use millrace_types::{TenantId, Timestamp};

@@ -9,7 +9,7 @@
 
 use std::path::Path;
 
-use millrace_connectors::{Contents, FileRoots};
+use millrace_connector_api::{Contents, FileRoots};
 use millrace_storage::{METADATA_FILE, StorageLocation};
 use millrace_types::{JobId, SAVEPOINT_FOLDER_BYTES_MAX, TenantId};
 
@@ -174,7 +174,7 @@ fn check_length(location: StorageLocation) -> Result<StorageLocation, Dispatcher
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use millrace_connectors::{Reach, Reserved};
+    use millrace_connector_api::{Reach, Reserved};
     use millrace_storage::S3Roots;
 
     use super::*;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use millrace_catalog::JobComponents;
-use millrace_connectors::{ConnectorError, Reach, Revision, Saved, SourceConnector};
+use millrace_connector_api::{ConnectorError, Reach, Revision, Saved, SourceConnector};
 use millrace_graph::{JobGraph, NativeConnector, NodeKind, StreamNode};
 use millrace_job_core::{CompletedCheckpoint, SourceState, SplitListing, SplitState, StartFrom, counted};
 use millrace_protocol::SplitId;

@@ -10,7 +10,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use millrace_connectors::{ConnectorError, FileRoots, OWN_FOLDER_SCHEME};
+use millrace_connector_api::{ConnectorError, FileRoots, OWN_FOLDER_SCHEME};
 use millrace_types::{Timestamp, stored_bytes};
 use tokio::io::AsyncWriteExt;
 

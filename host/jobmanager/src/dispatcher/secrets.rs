@@ -1,6 +1,6 @@
 //! The secrets that a tenant stores. Nothing here returns a value.
 
-use millrace_connectors::SecretName;
+use millrace_connector_api::SecretName;
 use millrace_metadata_core::{SealedSecret, TenantChange};
 use millrace_types::Timestamp;
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use millrace_metadata_core::{Rejection, StreamRecord, TenantChange};
+use millrace_streams::Stream;
 use millrace_types::{StreamId, StreamName};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::streams::stream::Stream;
 
 impl TenantDispatcher {
     fn stream_id(&self, name: &StreamName) -> Result<StreamId, DispatcherError> {

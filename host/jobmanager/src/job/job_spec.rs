@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_connectors::SinkConnector;
+use millrace_connector_api::SinkConnector;
 use millrace_graph::{JobGraph, NodeKind};
 use millrace_job_core::{
     AdoptionOptions, JobOptions, JobSpec, ParallelismBounds, RestartStrategy, StartFrom, StoredCheckpoint,

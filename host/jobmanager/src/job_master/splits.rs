@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_connectors::{Listing, Reach};
+use millrace_connector_api::{Listing, Reach};
 use millrace_graph::NodeKind;
 use millrace_job_core::{Input, JobSpec, SplitListing};
 use millrace_types::{Failure, FailureKind, NodeId};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use millrace_connectors::Leader;
+use millrace_connector_api::Leader;
 use millrace_metadata::{MetadataHandle, PEER_PATH, PeerEndpoint};
 use millrace_network::control::{ControlServer, ControlServerOptions, Mounted};
 use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest, ToJobManager};

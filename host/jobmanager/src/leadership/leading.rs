@@ -46,7 +46,7 @@ use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
 use crate::resources::warming::Warming;
 use crate::services::{Monitoring, Services};
-use crate::streams::registry::Streams;
+use crate::streams::Streams;
 use crate::tenancy::calls::Calls;
 use crate::tenancy::file_meter::FileMeter;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_catalog::{operator, sink, source};
-use millrace_connectors::{ConnectorError, Reach};
+use millrace_connector_api::{ConnectorError, Reach};
 use millrace_graph::{
     GraphContext, GraphLimits, JobGraph, NativeConnector, NodeKind, StreamEdge, StreamGraph, StreamNode,
 };

@@ -1,7 +1,7 @@
 //! Native mode: connects the ResourceManager to the driver that starts, stops and watches TaskManagers.
 //!
 //! The ResourceManager's core decides which workers should exist; a [`ResourceDriver`] starts and stops them, on this
-//! machine ([`crate::ProcessDriver`]), on Kubernetes or on YARN. One loop per leader runs between them.
+//! machine, on Kubernetes or on YARN. One loop per leader runs between them.
 //!
 //! Invariants:
 //! - The loop runs on its leader's runtime: a leader that has been replaced gives no more orders, and the workers that
@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use millrace_metadata::MetadataHandle;
 use millrace_resource_core::{Input, WorkerId};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -45,6 +46,13 @@ const REPLACEMENT_DELAY: Duration = Duration::from_secs(10);
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct DriverError(pub String);
+
+/// Restarts the other JobManagers of the group when they die.
+#[async_trait]
+pub trait Supervisor: std::fmt::Debug + Send + Sync {
+    /// Watches the other members while this one leads.
+    async fn run(self: Arc<Self>, metadata: MetadataHandle);
+}
 
 /// Starts, stops and watches workers, such as processes or pods, each with one TaskManager.
 ///

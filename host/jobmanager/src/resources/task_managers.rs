@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::Leader;
+use millrace_connector_api::Leader;
 use millrace_network::control::{ControlHandler, LeaderHandler, TaskManagerLink};
 use millrace_protocol::{
     Answer, CallError, LeaderAnswer, LeaderRequest, LogRequest, Question, ToJobManager, ToTaskManager,

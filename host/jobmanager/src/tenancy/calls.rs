@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::{Leader, Reach, SecretName};
+use millrace_connector_api::{Leader, Reach, SecretName};
 use millrace_graph::NodeKind;
 use millrace_protocol::{CallError, LeaderAnswer, LeaderCall, LeaderRequest};
+use millrace_streams::Stream;
 use millrace_types::{Failure, FailureKind, JobId, TenantId, VertexId};
 use tokio::runtime::Handle;
 
@@ -19,8 +20,7 @@ use crate::job::failed_record_store::FailedRecordStore;
 use crate::job::registry::JobRegistry;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
-use crate::streams::registry::Streams;
-use crate::streams::stream::Stream;
+use crate::streams::Streams;
 
 /// Serves connectors for one tenure; cheap to clone.
 #[derive(Clone)]
@@ -65,10 +65,10 @@ impl Calls {
             LeaderCall::OpenStream { name } => return bounds(&*self.streams.open_or_create(&tenant, &name).await?),
             LeaderCall::Bounds { stream } => return bounds(&*open(stream).await?),
             LeaderCall::Read { stream, from } => {
-                return open(stream).await?.wait_and_read(from).await.map(LeaderAnswer::Records);
+                return Ok(LeaderAnswer::Records(open(stream).await?.wait_and_read(from).await?));
             }
             LeaderCall::Stage { stream, writer, number, lines } => {
-                return open(stream).await?.stage(writer, number, lines).await.map(LeaderAnswer::Staged);
+                return Ok(LeaderAnswer::Staged(open(stream).await?.stage(writer, number, lines).await?));
             }
             LeaderCall::AddFailedRecord(report) => self.failed_records.add(&tenant, *report).await?,
             LeaderCall::RewindFailedRecords { attempt, restored } => {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use millrace_connectors::FileRoots;
+use millrace_connector_api::FileRoots;
 use millrace_metadata_core::MetadataState;
 use millrace_protocol::{OwnFolder, TenantSettings};
 use millrace_storage::{CheckpointStore, CheckpointStoreError, StorageAccess, StorageLocation};

@@ -6,7 +6,7 @@ use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use millrace_connectors::FileRoots;
+use millrace_connector_api::FileRoots;
 
 /// Calls `visit` for each entry below a folder, which returns whether to enter it. A missing folder is empty.
 pub(crate) fn walk(

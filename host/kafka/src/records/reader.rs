@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use millrace_types::varint;
+use millrace_formats::varint;
 
 use super::{
     ATTRIBUTES_AT, COMPRESSION_MASK, CONTROL, COUNT_AT, CRC_AT, Compression, FIRST_TIMESTAMP_AT, HEADER_BYTES,

@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
-use millrace_types::varint::{self, Short};
+use millrace_formats::varint::{self, Short};
 
 use super::{
     ATTRIBUTES_AT, COUNT_AT, CRC_AT, Compression, FIRST_TIMESTAMP_AT, HEADER_BYTES, LAST_OFFSET_AT, LENGTH_AT,

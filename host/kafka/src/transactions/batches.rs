@@ -7,7 +7,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::{AbortedTransaction, PartitionData};
 use kafka_protocol::messages::{BrokerId, FetchRequest};
-use millrace_types::varint;
+use millrace_formats::varint;
 
 use super::model::Transaction;
 use crate::client::{Client, TopicPartition};

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use millrace_client::api::PlanResponse;
-use millrace_connectors::Reach;
+use millrace_connector_api::Reach;
 use millrace_graph::{JobGraph, NodeKind, SlotSharing};
 use millrace_jobmanager::{InstanceQuotas, PlanInput, Planner};
 use millrace_protocol::OwnFolder;

@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use millrace_connectors::Reach;
-use millrace_jobmanager::{Dispatcher, JobManager, Lead, MemberNote, MemberSupervisor};
+use millrace_connector_api::Reach;
+use millrace_jobmanager::{Dispatcher, JobManager, Lead};
 use millrace_metadata::{MetadataHandle, MetadataService};
+use millrace_platforms::processes::{MemberNote, MemberSupervisor};
 use millrace_rest::{RestOptions, RestServer};
 use millrace_sandbox::Sandbox;
 use millrace_storage::BlobStore;
@@ -153,7 +154,7 @@ impl Core {
         options.restore_marker = Some(millrace_metadata::restore_marker(&of_metadata.path));
         options.crash_points = start.crash_points;
         native::install(&mut options, start.driver.as_ref());
-        options.supervisor = start.supervisor;
+        options.supervisor = start.supervisor.map(|supervisor| supervisor as _);
         if start.adopts {
             options.adoption_timeout_ms = Some(configuration.duration_ms(config::ADOPTION_TIMEOUT)?);
         } else {

@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use millrace_jobmanager::{
-    JobManagerOptions, MemberSupervisor, ProcessDriver, ProcessOptions, ResourceDriver, WorkerOptions,
-};
+use millrace_jobmanager::{JobManagerOptions, ResourceDriver, WorkerOptions};
+use millrace_platforms::processes::{MemberSupervisor, ProcessDriver, ProcessOptions};
 use millrace_platforms::yarn::YarnDriver;
 
 use crate::cli::JobManagerArgs;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use millrace_connectors::{Contents, FileRoots, Reserved};
+use millrace_connector_api::{Contents, FileRoots, Reserved};
 use millrace_rest::AuditLog;
 use millrace_storage::StorageLocation;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
-use millrace_connectors::{Endpoints, FileRoots, Reach, Secrets};
+use millrace_connector_api::{Endpoints, FileRoots, Reach, Secrets};
 use millrace_jobmanager::{JobManagerOptions, inline_bytes, state_backend};
 use millrace_rest::RestOptions;
 use millrace_sandbox::Sandbox;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::{Endpoints, Reach};
+use millrace_connector_api::{Endpoints, Reach};
 use millrace_jobmanager::{GatewayError, TaskManagerGateway};
 use millrace_protocol::{Answer, LogRequest, LogWanted, Question, ToTaskManager};
 use millrace_storage::BlobStore;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use millrace_connectors::Reach;
+use millrace_connector_api::Reach;
 use millrace_taskmanager::{DataPlaneOptions, DrainOptions, RemoteOptions, StopRequest, serve};
 use millrace_types::{CrashPoint, TaskManagerId};
 use tokio::signal::unix::{SignalKind, signal};

@@ -31,7 +31,7 @@ pub(super) async fn append(
     let body = body.at_most(STREAM_APPEND_BYTES_MAX as u64, "send the records in several requests")?;
     let (body, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
     let lines = lines(body, is_json(&headers))?;
-    match tenant.stream_to_write(&name).await?.append(key, lines.into()).await {
+    match tenant.stream_to_write(&name).await?.append(key, lines.into()).await.map_err(DispatcherError::from) {
         Ok(jobmanager::Appended::Records { first, next, is_repeated }) => {
             Ok(Json(Appended { first, next, repeated: is_repeated }))
         }

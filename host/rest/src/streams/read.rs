@@ -16,6 +16,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use millrace_jobmanager::StreamError;
 use millrace_jobmanager::{DispatcherError, Stream, TenantDispatcher};
 use millrace_protocol::StreamRecords;
 use millrace_types::StreamName;
@@ -105,7 +106,7 @@ pub(super) async fn read(
     if let Some(stream) = &stream {
         next = from.unwrap_or(stream.record()?.start.record);
         stream.check_position(next).await.map_err(|error| match error {
-            DispatcherError::Invalid(text) => RestError::new(StatusCode::RANGE_NOT_SATISFIABLE, text),
+            StreamError::Invalid(text) => RestError::new(StatusCode::RANGE_NOT_SATISFIABLE, text),
             error => error.into(),
         })?;
         stored = stream.end().record;

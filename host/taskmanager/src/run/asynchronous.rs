@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use millrace_connectors::{AsyncEvent, AsyncRequests, AsyncRow, ConnectorError};
+use millrace_connector_api::{AsyncEvent, AsyncRequests, AsyncRow, ConnectorError};
 use millrace_protocol::TaskDeployment;
 use millrace_state::{OperatorState, SubtaskState};
 use millrace_storage::StorageAccess;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use millrace_connectors::{CollectSender, ConnectorError};
+use millrace_connector_api::{CollectSender, ConnectorError};
 use millrace_protocol::{CollectedRows, ToJobManager};
 use millrace_types::NodeId;
 use tokio::sync::{Mutex, mpsc, watch};

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_connectors::{ConnectorError, LeaderLink};
+use millrace_connector_api::{ConnectorError, LeaderLink};
 use millrace_protocol::{
     FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, LeaderCall, OperatorCounter, TaskDeployment,
     too_many_failed,

@@ -11,10 +11,14 @@ mod tentative;
 mod windows;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_connectors::SourceReader;
+use call::Call;
+use examples::Examples;
+use millrace_connector_api::SourceReader;
 use millrace_graph::{Format, StreamEdge};
 use millrace_protocol::{ComponentRef, OperatorCounter, SplitId, TaskCode};
 use millrace_sandbox::{
@@ -25,8 +29,6 @@ use millrace_types::{CheckpointId, EventTime, Failure, FailureKind, NodeId, Time
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use rand::RngExt;
 use rand::rngs::StdRng;
-use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::run::failed_records::Reporter;
@@ -34,8 +36,6 @@ use crate::run::host::SegmentHost;
 use crate::run::poll_size::within_output_limit;
 use crate::run::shared::{TaskError, TaskShared};
 use crate::run::state_check::StoredSegment;
-use call::Call;
-use examples::Examples;
 
 /// When `GuestPlan::discard` is set, the instance is discarded after one in this many calls, on average.
 const DISCARD_ONE_IN: u32 = 3;

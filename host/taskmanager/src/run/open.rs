@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_catalog::{JobComponents, operator, sink_with_code, source_with_code};
-use millrace_connectors::{AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, SourceReader, TaskLog};
+use millrace_connector_api::{AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, SourceReader, TaskLog};
 use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
 use millrace_protocol::{OperatorCounter, OutputChannel, OutputEdge, Rerouting, TaskDeployment, ToJobManager};
@@ -363,7 +363,7 @@ impl Opener<'_> {
         node: &StreamNode,
         connector: &NativeConnector,
         to_committer: Option<Outlet>,
-    ) -> Result<Segment, millrace_connectors::ConnectorError> {
+    ) -> Result<Segment, millrace_connector_api::ConnectorError> {
         let shared = Arc::clone(self.shared);
         // Without acknowledgements the link stops when its window is full.
         let acknowledged = self.acknowledged.get(&id).cloned().unwrap_or_else(|| watch::channel(0).1);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_connectors::blocking;
+use millrace_connector_api::blocking;
 use millrace_protocol::{OperatorRestore, StateBlob, StateSegment, TaskDeployment, TaskRestore};
 use millrace_state::{KeyedRestore, OperatorState, SegmentInput, SegmentSource};
 use millrace_storage::{CheckpointStoreError, StorageAccess};

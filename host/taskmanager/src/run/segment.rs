@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use millrace_connectors::{PollStatus, Sink, SourceReader};
+use millrace_connector_api::{PollStatus, Sink, SourceReader};
 use millrace_sandbox::PollStatus as GuestPollStatus;
+use millrace_task_core::split_queue::{ReadStatus, Split};
 use millrace_types::{Barrier, CheckpointId, CrashPoint, CrashPoints, EventTime, Failure, FailureKind, NodeId};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 
@@ -12,7 +13,6 @@ use crate::run::asynchronous::AsyncSegment;
 use crate::run::guest::GuestSegment;
 use crate::run::outlet::{NATIVE_PORT, Outlet};
 use crate::run::shared::{TaskError, connector_failed};
-use crate::splits::{ReadStatus, Split};
 
 /// Maximum number of incomplete checkpoints whose offsets are kept. Older ones were aborted.
 const BARRIERS_MAX: usize = 100;

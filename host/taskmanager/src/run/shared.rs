@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use millrace_connectors::{ConnectorError, UsedSecrets};
+use millrace_connector_api::{ConnectorError, UsedSecrets};
 use millrace_network::{ChannelClosed, ExchangeError, GateError};
 use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, Quota, SteadyClock, Timestamp};
 use tokio::sync::watch;

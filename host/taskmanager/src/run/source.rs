@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_connectors::{Arrived, SplitOrder};
+use millrace_connector_api::{Arrived, SplitOrder};
 use millrace_graph::{NodeKind, StreamNode};
 use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
+use millrace_task_core::split_queue::{ReadStatus, Reading, SplitQueue, Step};
 use millrace_task_core::{self as task_core, Input, SourceBody, TaskBody};
 use millrace_types::{Barrier, CheckpointId, EventTime, Failure, FailureKind, NodeId};
 use tokio::sync::mpsc;
@@ -17,7 +18,6 @@ use crate::run::generators::EXPECTED_SPLITS;
 use crate::run::input::sleep_until;
 use crate::run::poll_size::PollSize;
 use crate::run::shared::{TaskError, TaskShared};
-use crate::splits::{ReadStatus, Reading, SplitQueue, Step};
 use crate::time_account::Activity;
 
 /// Capacity of the queue of split assignments for a source task. Each request gets one answer, and there is one request

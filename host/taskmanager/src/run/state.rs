@@ -9,12 +9,13 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use millrace_connectors::blocking;
+use millrace_connector_api::blocking;
 use millrace_types::Failure;
 use tokio::time::{Instant, timeout};
 
 use crate::log::Level;
 use crate::run::shared::TaskShared;
+
 pub(crate) use guest_state::{GuestState, Overflow};
 
 /// A call for at most this many keys takes less time than the change of threads.

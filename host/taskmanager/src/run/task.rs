@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use millrace_connectors::{BLOCKING_NS, thread_processor_ns};
+use millrace_connector_api::{BLOCKING_NS, thread_processor_ns};
 use millrace_protocol::{ChannelId, SplitAssignment, TaskDeployment, TaskFigures, TaskReport, ToJobManager};
 use millrace_task_core::{ChainProgress, TaskProtocol};
 use millrace_types::{AttemptId, CheckpointId, ExecutionState, Failure, FailureKind, NodeId, TaskManagerId};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::Reach;
+use millrace_connector_api::Reach;
 use millrace_protocol::{
     SlotRequest, SplitAssignment, SplitId, TaskDeployment, TaskFigures, TaskReport, ToJobManager, ToTaskManager,
 };

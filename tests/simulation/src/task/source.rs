@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
+use millrace_task_core::split_queue::{ReadStatus, Reading, SplitQueue, Step};
 use millrace_task_core::{Alignment, Input, Orders, SourceBody, TaskBody, TaskProtocol};
 use millrace_types::{AttemptId, Barrier, CheckpointId, Failure, FailureKind, NodeId};
 
@@ -11,7 +12,6 @@ use super::body::{Operators, at_once};
 use super::chain::Chain;
 use super::{Env, TaskError};
 use crate::rows::{Record, Row, Split, decode_offset, encode_offset};
-use crate::splits::{ReadStatus, Reading, SplitQueue, Step};
 
 /// The source of a task.
 #[derive(Debug)]

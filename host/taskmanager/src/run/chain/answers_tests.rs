@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connectors::{AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ConnectorError, ResultOrder, Sink};
+use millrace_connector_api::{
+    AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ConnectorError, ResultOrder, Sink,
+};
 use millrace_graph::{JobVertex, NativeConnector, NodeKind, Partitioning, StreamEdge, StreamNode};
 use millrace_state::OperatorState;
 use millrace_task_core::{ChainProgress, Command, Input};

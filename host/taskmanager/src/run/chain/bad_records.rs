@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use millrace_connectors::{BadRecord, BadRecords};
+use millrace_connector_api::{BadRecord, BadRecords};
 use millrace_graph::{DEAD_LETTER_PORT, StreamNode};
 use millrace_inspect::{Format, show_record};
 use millrace_protocol::OperatorCounter;

@@ -1,8 +1,9 @@
 //! Reads the splits of a chain's source, and tracks which split the operators' watermarks belong to.
 
 use bytes::Bytes;
-use millrace_connectors::Arrived;
+use millrace_connector_api::Arrived;
 use millrace_protocol::SplitId;
+use millrace_task_core::split_queue::{ReadStatus, Split};
 use millrace_types::{EventTime, NodeId};
 use tokio::time::Instant;
 
@@ -10,7 +11,6 @@ use super::Chain;
 use crate::run::generators::{EXPECTED_SPLITS, Generators};
 use crate::run::segment::Segment;
 use crate::run::shared::TaskError;
-use crate::splits::{ReadStatus, Split};
 
 impl Chain {
     /// Reads about `bytes` from a split of a source.

@@ -1,0 +1,54 @@
+//! The traits of native sources, sinks and operators, their options, and the rules for what they may access.
+//!
+//! A connector is checked when the application is submitted. The JobMaster then lists a source's splits, and each task
+//! opens its connectors. `entry.rs` explains how to add a connector.
+//!
+//! Invariants:
+//! - Connectors only open what [`Reach`] covers: no path outside the file roots, even through symbolic links or `..`,
+//!   and no endpoint that was not granted.
+//! - File IO runs in blocking threads, in big chunks, so that a disk never holds up an async worker.
+//! - Memory is limited to one chunk, or the longest allowed record.
+//! - Reading a split can resume from every offset that a reader returned, and gives the same rows.
+//! - Output becomes visible only when it is complete; with checkpoints, when the checkpoint that covers it is complete.
+
+mod async_io;
+mod backlog;
+mod bad_records;
+mod blocking;
+mod clock;
+mod connector;
+mod endpoints;
+mod entry;
+mod error;
+mod leader;
+mod operator;
+pub mod options;
+mod origins;
+mod reach;
+mod reserved;
+mod roots;
+pub mod secret_text;
+mod secrets;
+mod sink;
+mod source;
+mod used_secrets;
+
+pub use async_io::{AsyncEvent, AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ResultOrder};
+pub use backlog::{Backlog, EndWatch, Lag};
+pub use bad_records::{BadRecord, BadRecords};
+pub use blocking::{BLOCKING_NS, blocking, thread_processor_ns};
+pub use clock::now_ms;
+pub use connector::{Arrived, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector, SplitOrder};
+pub use endpoints::{Endpoints, Permit};
+pub use entry::{Connectors, Entry};
+pub use error::ConnectorError;
+pub use leader::{Leader, LeaderLink, unexpected_answer};
+pub use operator::AsyncOperator;
+pub use origins::Origin;
+pub use reach::Reach;
+pub use reserved::{Contents, Reserved};
+pub use roots::{FileRoots, OWN_FOLDER_SCHEME};
+pub use secrets::{PLACEHOLDER, SecretName, Secrets};
+pub use sink::{CollectSender, RestoredSink, Sink, SinkContext, TaskLog};
+pub use source::{PollStatus, Polled, SourceContext, SourceReader};
+pub use used_secrets::UsedSecrets;

@@ -1,0 +1,207 @@
+//! The options of the `http-lookup` operator.
+
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use millrace_connector_api::options::{ByteSize, parse_options};
+use millrace_connector_api::{AsyncSettings, ConnectorError, ResultOrder};
+use millrace_connector_net::http_headers::Headers;
+use millrace_connector_net::tls_options::TlsOptions;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::record::RecordFormat;
+use super::template::UrlTemplate;
+
+/// The connector's name.
+pub const NAME: &str = "http-lookup";
+
+/// Default maximum number of records in flight, as in Flink.
+const CAPACITY: usize = 100;
+
+/// Maximum capacity, since each request may hold a connection and a response.
+const CAPACITY_MAX: usize = 10_000;
+
+/// Default time limit of a request, in milliseconds.
+const TIMEOUT_MS: u64 = 10_000;
+
+/// Maximum time limit of a request, in milliseconds.
+const TIMEOUT_MS_MAX: u64 = 3_600_000;
+
+/// Default number of retries of a failed GET.
+const GET_RETRIES: u32 = 2;
+
+/// Maximum number of retries.
+const RETRIES_MAX: u32 = 100;
+
+/// Default maximum length of a response's body, in bytes.
+const BODY_BYTES: u64 = 256 * 1024;
+
+/// Highest body limit that a user can set, in bytes. The body has to fit into a record after JSON encoding.
+const BODY_BYTES_MAX: u64 = 2 * 1024 * 1024;
+
+/// Method of the requests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+pub enum Method {
+    /// the record is used in the URL only
+    #[default]
+    #[serde(rename = "GET")]
+    Get,
+    /// the record is sent as the body
+    #[serde(rename = "POST")]
+    Post,
+}
+
+#[derive(Debug, Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Mode {
+    /// in the order of the records
+    #[default]
+    Ordered,
+    /// as they arrive, but never after a later watermark
+    Unordered,
+}
+
+/// Sends an HTTP request for each record, and emits the response as JSON: `{"input": …, "status": 200, "body": "…"}`.
+///
+/// The cluster has to allow the service, by `--http-origin https://HOST` at its start or `millrace tenant allow`
+/// for one tenant. Responses may be compressed with gzip or deflate. Redirects are not followed.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Options {
+    /// `https://HOST/…` or `http://HOST:PORT/…`, where `{}` stands for the record and `{name}` for one of its fields.
+    url: String,
+    /// Method of the requests.
+    #[serde(default)]
+    method: Method,
+    /// Format of the records.
+    #[serde(default)]
+    format: RecordFormat,
+    /// Order of the results.
+    #[serde(default)]
+    mode: Mode,
+    /// Maximum number of concurrent requests of a subtask, up to 10000.
+    #[schemars(extend("default" = CAPACITY))]
+    capacity: Option<usize>,
+    /// Time limit for a record, including all attempts, in milliseconds. At most an hour.
+    #[schemars(extend("default" = TIMEOUT_MS))]
+    timeout_ms: Option<u64>,
+    /// Number of retries of a GET if the service is unavailable or responds with 429, at most 100. A POST is not retried.
+    #[schemars(extend("default" = GET_RETRIES))]
+    retries: Option<u32>,
+    /// Maximum size of a response's body after decompression, up to 2 MiB.
+    #[schemars(extend("default" = ByteSize(BODY_BYTES)))]
+    body_max: Option<ByteSize>,
+    /// Further headers of the requests, such as `{ Authorization = "Bearer ${secret:token}" }`.
+    headers: Option<Headers>,
+    /// Certificates for `https://`.
+    tls: Option<TlsOptions>,
+}
+
+/// A `http-lookup` operator with parsed options.
+#[derive(Debug, Clone)]
+pub struct HttpLookupPlan {
+    pub(super) url: UrlTemplate,
+    pub(super) method: Method,
+    pub(super) format: RecordFormat,
+    pub(super) retries: u32,
+    pub(super) body_bytes_max: usize,
+    pub(super) headers: Headers,
+    pub(super) tls: TlsOptions,
+    pub(super) settings: AsyncSettings,
+}
+
+impl HttpLookupPlan {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        let options: Options = parse_options("operator", NAME, text)?;
+        let refuse = |reason: String| ConnectorError::Options { kind: "operator", connector: NAME, reason };
+        let range = |option: &str, max: u64| refuse(format!("option \"{option}\": it has to be from 1 to {max}"));
+        let url = UrlTemplate::parse(&options.url).map_err(|reason| refuse(format!("option \"url\": {reason}")))?;
+        if options.format == RecordFormat::Raw
+            && let Some(field) = url.fields().next()
+        {
+            return Err(refuse(format!("option \"url\": raw records have no field \"{field}\"; {{}} is the record")));
+        }
+        let capacity = NonZeroUsize::new(options.capacity.unwrap_or(CAPACITY)).filter(|at| at.get() <= CAPACITY_MAX);
+        let capacity = capacity.ok_or_else(|| range("capacity", CAPACITY_MAX as u64))?;
+        let timeout_ms = options.timeout_ms.unwrap_or(TIMEOUT_MS);
+        if !(1..=TIMEOUT_MS_MAX).contains(&timeout_ms) {
+            return Err(range("timeout-ms", TIMEOUT_MS_MAX));
+        }
+        let body_max = options.body_max.map_or(BODY_BYTES, |size| size.0);
+        if body_max > BODY_BYTES_MAX {
+            return Err(range("body-max", BODY_BYTES_MAX));
+        }
+        let retries = match (options.method, options.retries) {
+            (Method::Post, Some(1..)) => {
+                let reason = "option \"retries\": a POST is not retried, since the first attempt may have taken effect";
+                return Err(refuse(reason.to_owned()));
+            }
+            (Method::Post, _) => 0,
+            (Method::Get, None) => GET_RETRIES,
+            (Method::Get, Some(retries)) if retries <= RETRIES_MAX => retries,
+            (Method::Get, Some(_)) => {
+                return Err(refuse(format!("option \"retries\": at most {RETRIES_MAX} are allowed")));
+            }
+        };
+        let order = match options.mode {
+            Mode::Ordered => ResultOrder::Ordered,
+            Mode::Unordered => ResultOrder::Unordered,
+        };
+        let settings = AsyncSettings { order, capacity, timeout: Some(Duration::from_millis(timeout_ms)) };
+        let body_bytes_max = usize::try_from(body_max).unwrap_or(usize::MAX);
+        let headers = options.headers.unwrap_or_default();
+        let tls = options.tls.unwrap_or_default();
+        Ok(Self {
+            url,
+            method: options.method,
+            format: options.format,
+            retries,
+            body_bytes_max,
+            headers,
+            tls,
+            settings,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn what_is_not_stated_is_as_in_flink() {
+        let plan = HttpLookupPlan::parse(r#"{"url": "http://a/{}"}"#).unwrap();
+        assert_eq!((plan.method, plan.retries, plan.format), (Method::Get, GET_RETRIES, RecordFormat::Raw));
+        let AsyncSettings { order, capacity, timeout } = plan.settings;
+        assert_eq!((order, capacity.get(), timeout), (ResultOrder::Ordered, 100, Some(Duration::from_secs(10))));
+        let plan = HttpLookupPlan::parse(
+            r#"{"url": "http://a/{id}", "method": "POST", "format": "json", "mode": "unordered", "body-max": "1 kb"}"#,
+        );
+        let plan = plan.unwrap();
+        assert_eq!((plan.retries, plan.settings.order, plan.body_bytes_max), (0, ResultOrder::Unordered, 1024));
+    }
+
+    #[test]
+    fn wrong_options_are_named() {
+        for (options, named) in [
+            ("{}", "url"),
+            (r#"{"url": "ftp://a"}"#, "https"),
+            (r#"{"url": "http://a/{id}"}"#, "id"),
+            (r#"{"url": "http://a", "capacity": 0}"#, "capacity"),
+            (r#"{"url": "http://a", "capacity": 10001}"#, "capacity"),
+            (r#"{"url": "http://a", "timeout-ms": 0}"#, "timeout-ms"),
+            (r#"{"url": "http://a", "method": "PUT"}"#, "method"),
+            (r#"{"url": "http://a", "mode": "any"}"#, "mode"),
+            (r#"{"url": "http://a", "method": "POST", "retries": 1}"#, "retries"),
+            (r#"{"url": "http://a", "retries": 101}"#, "retries"),
+            (r#"{"url": "http://a", "body-max": "1 gb"}"#, "body-max"),
+            (r#"{"url": "http://a", "header": "x"}"#, "header"),
+        ] {
+            let error = HttpLookupPlan::parse(options).unwrap_err();
+            assert!(matches!(error, ConnectorError::Options { .. }));
+            assert!(error.to_string().contains(named), "{options}: {error}");
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! The `http-poll` source: requests a document at an interval.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use http::{Request, StatusCode};
+use millrace_connector_api::options::{ByteSize, Span, parse_options};
+use millrace_connector_api::{
+    ConnectorError, Listing, PollStatus, Polled, Reach, SourceConnector, SourceContext, SourceReader, now_ms,
+};
+use millrace_connector_net::http_client::HttpClient;
+use millrace_connector_net::http_headers::Headers;
+use millrace_connector_net::tls_options::TlsOptions;
+use millrace_graph::Format;
+use millrace_wire::{BatchBuilder, BatchFlags};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use tokio::time::Instant;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Time limit for a response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Maximum wait that a reader reports, in milliseconds. A cancelled job may take that long to end.
+const IDLE_MS_MAX: u32 = 1_000;
+
+/// The only split.
+const SPLIT: &[u8] = b"1";
+
+/// Requests a document at regular intervals. Each document that differs from the previous one becomes a record, with
+/// the time of its arrival.
+///
+/// The cluster has to allow the server, by `--http-origin https://HOST` at its start or `millrace tenant allow` for
+/// one tenant. If a request fails or its status is not 200, the job logs the failure and tries again after the
+/// interval. Redirects are not followed.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Options {
+    /// `https://HOST/…` or `http://HOST:PORT/…`.
+    url: String,
+    /// Interval between requests.
+    #[serde(default = "default_interval")]
+    interval: Span,
+    /// Whether the document has to be JSON.
+    #[serde(default)]
+    json: bool,
+    /// Maximum size of the document.
+    #[serde(default = "default_body_max")]
+    body_max: ByteSize,
+    /// Further headers of the requests, such as `{ Authorization = "Bearer ${secret:token}" }`.
+    headers: Option<Headers>,
+    /// Certificates for `https://`.
+    tls: Option<TlsOptions>,
+}
+
+fn default_interval() -> Span {
+    Span::from_secs(60)
+}
+
+fn default_body_max() -> ByteSize {
+    ByteSize(1024 * 1024)
+}
+
+impl Options {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        let options: Self = parse_options("source", "http-poll", text)?;
+        let refuse = |reason: &str| {
+            Err(ConnectorError::Options { kind: "source", connector: "http-poll", reason: reason.into() })
+        };
+        if options.interval.0.is_zero() {
+            return refuse("option \"interval\": it must not be 0");
+        }
+        if options.body_max.0 > u64::from(millrace_types::RECORD_BYTES_MAX) {
+            return refuse("option \"body-max\": a record has at most 16 MiB");
+        }
+        Ok(options)
+    }
+
+    fn client(&self, reach: &Reach) -> HttpClient {
+        let headers = self.headers.clone().unwrap_or_default();
+        HttpClient::new(reach, headers, self.tls.clone().unwrap_or_default(), self.body_max.0 as usize)
+    }
+}
+
+#[async_trait]
+impl SourceConnector for Options {
+    fn format(&self) -> Format {
+        if self.json { Format::Json } else { Format::Raw }
+    }
+
+    fn is_endless(&self) -> bool {
+        true
+    }
+
+    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        reach.endpoints.check_url(&self.url)
+    }
+
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        self.client(reach).check().await
+    }
+
+    async fn splits(&self, _seen: Option<&[u8]>, _readers: u32, _reach: &Reach) -> Result<Listing, ConnectorError> {
+        Ok(vec![SPLIT.to_vec()].into())
+    }
+
+    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        context.reach.endpoints.check_url(&self.url)?;
+        let requests = self.client(&context.reach);
+        Ok(Box::new(Poller { options: *self, context, requests, due: Instant::now() }))
+    }
+}
+
+struct Poller {
+    options: Options,
+    context: SourceContext,
+    requests: HttpClient,
+    due: Instant,
+}
+
+impl Poller {
+    /// Requests the document. Returns `None` and logs the reason if there is none.
+    async fn ask(&self) -> Option<Bytes> {
+        let response =
+            self.requests.send_within(Request::get(&self.options.url).body(Bytes::new()), REQUEST_TIMEOUT).await;
+        let wrong = match response.map(|response| (response.status(), response.into_body())) {
+            Ok((StatusCode::OK, body)) if self.options.json => match serde_json::from_slice::<IgnoredAny>(&body) {
+                Ok(_) => return Some(body),
+                Err(error) => format!("its response is not JSON: {error}"),
+            },
+            Ok((StatusCode::OK, body)) => return Some(body),
+            Ok((status, _)) => format!("it responded with {status}"),
+            Err(error) => error.to_string(),
+        };
+        self.context.log.line(&format!("polling {} failed and will be retried: {wrong}", self.options.url));
+        None
+    }
+}
+
+#[async_trait]
+impl SourceReader for Poller {
+    fn flags(&self) -> BatchFlags {
+        BatchFlags { timestamped: true, keyed: false }
+    }
+
+    /// The offset is the checksum of the last document.
+    async fn poll(
+        &mut self,
+        _split: &[u8],
+        offset: &[u8],
+        out: &mut BatchBuilder,
+        _max_bytes: usize,
+    ) -> Result<Polled, ConnectorError> {
+        let mut offset = offset.to_vec();
+        if Instant::now() >= self.due {
+            let found = self.ask().await;
+            self.due = Instant::now() + self.options.interval.0;
+            if let Some(document) = found {
+                let checksum = xxh3_64(&document).to_le_bytes();
+                if offset != checksum {
+                    out.push(Some(now_ms()), None, &document);
+                    offset = checksum.to_vec();
+                }
+            }
+        }
+        let left = self.due.saturating_duration_since(Instant::now()).as_millis();
+        let wait_ms = u32::try_from(left).unwrap_or(IDLE_MS_MAX).clamp(1, IDLE_MS_MAX);
+        Ok(Polled { offset, status: PollStatus::Idle { wait_ms } })
+    }
+}
+
+#[cfg(test)]
+#[path = "http_poll_tests.rs"]
+mod tests;

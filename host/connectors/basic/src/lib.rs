@@ -1,0 +1,27 @@
+//! The small connectors: generated rows, HTTP, the cluster's own streams, and sinks for the client.
+
+mod datagen;
+mod http;
+mod http_poll;
+mod rows;
+mod stream;
+
+use millrace_connector_api::{Connectors, Entry};
+
+/// The connectors of this crate.
+pub const CONNECTORS: Connectors = Connectors {
+    sources: &[
+        Entry::new::<datagen::Options>("datagen", |options| Ok(Box::new(datagen::Datagen::parse(options)?))),
+        Entry::new::<http_poll::Options>("http-poll", |options| Ok(Box::new(http_poll::Options::parse(options)?))),
+        Entry::new::<stream::SourceOptions>("stream", |options| Ok(Box::new(stream::StreamSource::parse(options)?))),
+    ],
+    operators: &[Entry::new::<http::Options>("http-lookup", |options| {
+        Ok(Box::new(http::HttpLookupPlan::parse(options)?))
+    })],
+    sinks: &[
+        Entry::new::<rows::CollectOptions>("collect", |options| Ok(Box::new(rows::CollectOptions::parse(options)?))),
+        Entry::new::<rows::DiscardOptions>("discard", |options| Ok(Box::new(rows::DiscardOptions::parse(options)?))),
+        Entry::new::<rows::PrintOptions>("print", |options| Ok(Box::new(rows::PrintOptions::parse(options)?))),
+        Entry::new::<stream::SinkOptions>("stream", |options| Ok(Box::new(stream::StreamSink::parse(options)?))),
+    ],
+};

@@ -1,0 +1,243 @@
+//! The `stream` sink. With checkpoints it stages parts at the leader, which appends them when they are committed.
+//!
+//! Invariant: the leader deletes a part as it appends it, so a second commit finds nothing to do.
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use millrace_connector_api::options::parse_options;
+use millrace_connector_api::{
+    BadRecords, ConnectorError, LeaderLink, Reach, Sink, SinkConnector, SinkContext, unexpected_answer,
+};
+use millrace_graph::Format;
+use millrace_protocol::{LeaderAnswer, LeaderCall, StagedPart, StreamWriter};
+use millrace_types::{CheckpointId, STREAM_RECORD_BYTES_MAX, SnapshotKind, StreamId, StreamName};
+use millrace_wire::BatchView;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+
+use super::open::{open, parse_name};
+
+/// Size at which buffered records are sent, in bytes.
+const PART_BYTES: usize = 1024 * 1024;
+
+/// Maximum number of parts of a subtask that wait for a checkpoint.
+const PENDING_MAX: usize = 100_000;
+
+/// Maximum number of parts in one call, so that the leader answers in time.
+const PARTS_PER_CALL: usize = 16;
+
+const UNREADABLE: ConnectorError = ConnectorError::BadCommittable { connector: "stream" };
+
+/// Appends text or JSON to a stream that the cluster stores. With checkpoints, each record appears exactly once, when
+/// its checkpoint completes. Without them, records appear at once, and again if the job starts over.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SinkOptions {
+    /// The stream. It is created if there is none.
+    name: String,
+}
+
+/// Checkpoints store this, so add new forms only at the end.
+#[derive(Serialize, Deserialize)]
+enum Committable {
+    V1(StreamId, StagedPart),
+}
+
+/// A `stream` sink with parsed options.
+pub struct StreamSink(StreamName);
+
+impl StreamSink {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        let SinkOptions { name } = parse_options("sink", "stream", text)?;
+        parse_name("sink", &name).map(Self)
+    }
+}
+
+#[async_trait]
+impl SinkConnector for StreamSink {
+    fn accepts(&self, format: Format) -> bool {
+        matches!(format, Format::Raw | Format::Json)
+    }
+
+    fn repeats_without_checkpoints(&self) -> bool {
+        true
+    }
+
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        open(&reach.leader, &self.0).await.map(drop)
+    }
+
+    async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        let SinkContext { job, subtask, attempt, parallelism, checkpointed, takes_json, .. } = context;
+        let leader = context.reach.leader;
+        let stream = open(&leader, &self.0).await?.stream;
+        let restored = context.restored.map(|restored| restored.committables).unwrap_or_default();
+        for (target, parts) in by_stream(&restored)? {
+            match leader.call(LeaderCall::Commit { stream: target.clone(), parts }).await {
+                Err(ConnectorError::Refused(failure)) if target != stream => context.log.line(&format!(
+                    "the restored state has output for a stream \"{}\" that was deleted or belongs to another cluster; \
+                     it is there only if it was committed there ({})",
+                    target.name, failure.message
+                )),
+                answer => drop(answer?),
+            }
+        }
+        let sink = xxh3_64(format!("{}-{}", context.submitted_at.0, context.node).as_bytes());
+        let writer = StreamWriter { job, sink, subtask, attempt };
+        if checkpointed {
+            leader.call(LeaderCall::DropEarlier { stream: stream.clone(), writer, parallelism }).await?;
+        }
+        let (buffer, next, pending, prepared) = Default::default();
+        Ok(Box::new(Writer {
+            leader,
+            stream,
+            writer,
+            checkpointed,
+            takes_json,
+            buffer,
+            next,
+            pending,
+            prepared,
+            bad_records: BadRecords::default(),
+        }))
+    }
+}
+
+/// Groups committables into calls, in their order.
+fn by_stream(committables: &[Bytes]) -> Result<Vec<(StreamId, Vec<StagedPart>)>, ConnectorError> {
+    let mut calls: Vec<(StreamId, Vec<StagedPart>)> = Vec::new();
+    for committable in committables {
+        let Committable::V1(stream, part) = postcard::from_bytes(committable).map_err(|_| UNREADABLE)?;
+        match calls.last_mut() {
+            Some((last, parts)) if *last == stream && parts.len() < PARTS_PER_CALL => parts.push(part),
+            _ => calls.push((stream, vec![part])),
+        }
+    }
+    Ok(calls)
+}
+
+struct Writer {
+    bad_records: BadRecords,
+    leader: LeaderLink,
+    stream: StreamId,
+    writer: StreamWriter,
+    checkpointed: bool,
+    takes_json: bool,
+    buffer: Vec<u8>,
+    /// The number of the next part.
+    next: u64,
+    /// The parts that are staged and not committed, in order.
+    pending: Vec<StagedPart>,
+    /// A checkpoint may refer to the parts before this number.
+    prepared: u64,
+}
+
+impl Writer {
+    fn add(&mut self, record: &[u8]) -> Result<(), ConnectorError> {
+        let refuse = |what: String, remedy| {
+            let message = format!("a record for the stream \"{}\" {what}", self.stream.name);
+            Err(ConnectorError::Service { message, remedy })
+        };
+        if record.len() > STREAM_RECORD_BYTES_MAX {
+            let what = format!("has {} bytes, but the limit is {STREAM_RECORD_BYTES_MAX}", record.len());
+            return refuse(what, "split it, or write it to a file");
+        }
+        if let Err(error) = std::str::from_utf8(record) {
+            return refuse(format!("is not UTF-8: {error}"), "write text or JSON");
+        }
+        match memchr::memchr(b'\n', record) {
+            None => self.buffer.extend_from_slice(record),
+            // In JSON, a line end can only stand between tokens.
+            Some(_) if self.takes_json => self.buffer.extend(record.iter().filter(|byte| !b"\r\n".contains(byte))),
+            Some(at) => {
+                return refuse(format!("has a line break at byte {at}"), "write JSON, or one record for each line");
+            }
+        }
+        self.buffer.push(b'\n');
+        Ok(())
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        if self.buffer.is_empty() {
+            return Ok(());
+        }
+        if self.pending.len() >= PENDING_MAX {
+            let what = format!("too much output for the stream \"{}\" waits for a checkpoint", self.stream.name);
+            return Err(ConnectorError::Limit {
+                what,
+                limit: PENDING_MAX as u64,
+                remedy: "check that checkpoints complete",
+            });
+        }
+        let (stream, lines) = (self.stream.clone(), Bytes::from(std::mem::take(&mut self.buffer)));
+        let (writer, number) = (self.writer, self.next);
+        self.next += 1;
+        if !self.checkpointed {
+            let key = xxh3_128(&postcard::to_stdvec(&(writer, number)).map_err(|_| UNREADABLE)?);
+            return self.leader.call(LeaderCall::Append { stream, key, lines }).await.map(drop);
+        }
+        match self.leader.call(LeaderCall::Stage { stream, writer, number, lines }).await? {
+            LeaderAnswer::Staged(part) => self.pending.push(part),
+            _ => return Err(unexpected_answer()),
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Sink for Writer {
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
+    async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
+        for row in batch.rows() {
+            self.add(row.payload).or_else(|error| self.bad_records.add(row.payload, None, error))?;
+            if self.buffer.len() >= PART_BYTES {
+                self.flush().await?;
+            }
+        }
+        if self.checkpointed { Ok(()) } else { self.flush().await }
+    }
+
+    fn transactional(&self) -> bool {
+        self.checkpointed
+    }
+
+    async fn prepare(&mut self, _checkpoint: CheckpointId, kind: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
+        self.flush().await?;
+        self.prepared = self.next;
+        if let Some(&upto) = self.pending.last().filter(|_| kind.is_savepoint()) {
+            self.leader.call(LeaderCall::Keep { stream: self.stream.clone(), upto }).await?;
+        }
+        let encode = |part: &StagedPart| postcard::to_stdvec(&Committable::V1(self.stream.clone(), *part));
+        self.pending.iter().map(|part| encode(part).map(Bytes::from).map_err(|_| UNREADABLE)).collect()
+    }
+
+    async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
+        for (stream, mut parts) in by_stream(committables)? {
+            parts.retain(|part| self.pending.binary_search(part).is_ok());
+            if !parts.is_empty() {
+                self.leader.call(LeaderCall::Commit { stream, parts: parts.clone() }).await?;
+                self.pending.retain(|part| !parts.contains(part));
+            }
+        }
+        Ok(())
+    }
+
+    async fn finish(&mut self) -> Result<(), ConnectorError> {
+        if self.pending.is_empty() && self.buffer.is_empty() {
+            return Ok(());
+        }
+        Err(ConnectorError::Uncommitted { path: format!("stream {}", self.stream.name) })
+    }
+
+    async fn abort(&mut self) {
+        let parts: Vec<_> = self.pending.iter().copied().filter(|part| part.number >= self.prepared).collect();
+        if !parts.is_empty() {
+            let call = LeaderCall::Discard { stream: self.stream.clone(), parts };
+            let _left_to_the_next_attempt = self.leader.call_within(call, std::time::Duration::ZERO).await;
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Checks the options of the `stream` source, and decides where it begins.
+
+use async_trait::async_trait;
+use millrace_connector_api::options::parse_options;
+use millrace_connector_api::{
+    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+};
+use millrace_graph::Format;
+use millrace_types::StreamName;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::Deserialize;
+use serde::de::Error as _;
+use serde_json::Value;
+
+use super::open::{Opened, open, parse_name};
+use super::reader::StreamReader;
+use super::split::Split;
+
+/// Reads a stream that the cluster stores, as text or as JSON. A record's timestamp is the time of its append. JSON
+/// skips blank lines.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct SourceOptions {
+    /// The stream. It is created if there is none.
+    name: String,
+    /// Where a job begins that has no state, or whose next record has expired; by default with the oldest record.
+    start: Option<Start>,
+    /// Whether the source ends with the last record that the stream has when the job is submitted.
+    #[serde(default)]
+    bounded: bool,
+    /// Handling of records that are not JSON, or that do not fit the application's type.
+    #[serde(default)]
+    undecodable: Undecodable,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Start {
+    Earliest,
+    Latest,
+    At(u64),
+}
+
+impl<'de> Deserialize<'de> for Start {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let value = Value::deserialize(deserializer)?;
+        match (value.as_str(), value.as_u64()) {
+            (Some("earliest"), _) => Ok(Self::Earliest),
+            (Some("latest"), _) => Ok(Self::Latest),
+            (text, number) => number
+                .or_else(|| text?.parse().ok())
+                .map(Self::At)
+                .ok_or_else(|| D::Error::custom("write \"earliest\", \"latest\" or the number of a record")),
+        }
+    }
+}
+
+impl JsonSchema for Start {
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "stream-start".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({ "title": "`\"earliest\"`, `\"latest\"` or the number of a record" })
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, serde::Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum Undecodable {
+    /// the job fails and names the record
+    #[default]
+    Fail,
+    /// they are counted and skipped
+    Skip,
+}
+
+/// A `stream` source with parsed options.
+pub struct StreamSource {
+    name: StreamName,
+    start: Start,
+    bounded: bool,
+    undecodable: Undecodable,
+}
+
+impl StreamSource {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        let SourceOptions { name, start, bounded, undecodable } = parse_options("source", "stream", text)?;
+        Ok(Self { name: parse_name("source", &name)?, start: start.unwrap_or(Start::Earliest), bounded, undecodable })
+    }
+
+    fn check_position(&self, opened: &Opened, position: u64, remedy: &'static str) -> Result<(), ConnectorError> {
+        let Opened { first, next, .. } = opened;
+        if (*first..=*next).contains(&position) {
+            return Ok(());
+        }
+        let name = &self.name;
+        let message =
+            format!("the stream \"{name}\" has no record {position}: its oldest is {first}, and its next is {next}");
+        Err(ConnectorError::Service { message, remedy })
+    }
+}
+
+#[async_trait]
+impl SourceConnector for StreamSource {
+    fn format(&self) -> Format {
+        Format::Raw
+    }
+
+    fn emits(&self, format: Format) -> bool {
+        matches!(format, Format::Raw | Format::Json)
+    }
+
+    fn is_endless(&self) -> bool {
+        !self.bounded
+    }
+
+    fn lists_once(&self) -> bool {
+        self.bounded || self.start != Start::Earliest
+    }
+
+    async fn check(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        open(&reach.leader, &self.name).await.map(drop)
+    }
+
+    async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+        let Some((split, offset)) = saved.splits.first() else { return Ok(None) };
+        let split = Split::decode(split)?;
+        let opened = open(&reach.leader, &self.name).await?;
+        let position = split.position(offset)?;
+        let mut notes = Vec::new();
+        let start = if opened.stream != split.stream {
+            notes.push(format!(
+                "the stream \"{}\" is not the one that the saved job has read, so it is read from its oldest record",
+                self.name
+            ));
+            None
+        } else if let Some(position) = position.filter(|position| *position < opened.first) {
+            // Only a start that the user has stated accepts the loss.
+            let stated = match self.start {
+                Start::Earliest | Start::Latest => position,
+                Start::At(stated) => stated,
+            };
+            self.check_position(&opened, stated, "records have expired: set \"start\" to the number to go on from")?;
+            notes.push(format!("records {position} to {} of the stream \"{}\" are left out", stated - 1, self.name));
+            Some(stated)
+        } else {
+            position
+        };
+        let end = split.end.filter(|_| opened.stream == split.stream).unwrap_or(opened.next);
+        let split = Split { stream: opened.stream, start, end: self.bounded.then_some(end) };
+        Ok(Some(Revision { saved: Saved { splits: vec![(split.encode()?, Vec::new())], seen: None }, notes }))
+    }
+
+    async fn splits(&self, _seen: Option<&[u8]>, _readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {
+        let opened = open(&reach.leader, &self.name).await?;
+        let start = match self.start {
+            Start::Earliest => None,
+            Start::Latest => Some(opened.next),
+            Start::At(start) => Some(self.check_position(&opened, start, "correct \"start\"").map(|()| start)?),
+        };
+        Ok(vec![Split { stream: opened.stream, start, end: self.bounded.then_some(opened.next) }.encode()?].into())
+    }
+
+    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        Ok(Box::new(StreamReader::new(self.name, self.undecodable == Undecodable::Skip, context)))
+    }
+}

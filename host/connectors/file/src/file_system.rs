@@ -1,0 +1,38 @@
+//! File systems: local folders and S3.
+//!
+//! Invariant: every call checks its path against what the job may reach, since paths also come from savepoints and
+//! catalogs.
+
+mod interface;
+mod local;
+mod s3;
+mod s3_client;
+mod s3_pattern;
+
+use std::sync::Arc;
+
+use millrace_connector_api::Reach;
+
+use crate::local::{S3_SCHEME, S3Options};
+
+pub use interface::{FileSystem, Found, Input, Staged, Upload, in_parallel};
+pub use s3_client::check_options;
+
+/// The file systems of a connector. Cheap to clone.
+#[derive(Clone)]
+pub struct FileSystems {
+    local: Arc<local::Local>,
+    s3: Arc<s3::S3>,
+}
+
+impl FileSystems {
+    /// Must be called in the runtime. Does no IO.
+    pub fn new(reach: &Reach, s3: Option<&S3Options>) -> Self {
+        let s3 = s3::S3::new(reach, s3.cloned().unwrap_or_default());
+        Self { local: Arc::new(local::Local::new(reach)), s3: Arc::new(s3) }
+    }
+
+    pub fn of(&self, path: &str) -> &dyn FileSystem {
+        if path.starts_with(S3_SCHEME) { &*self.s3 } else { &*self.local }
+    }
+}

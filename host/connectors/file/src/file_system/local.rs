@@ -1,0 +1,213 @@
+//! Local folders, within the file roots. A file is staged under a hidden name, and published by renaming it.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use millrace_connector_api::{ConnectorError, FileRoots, LeaderLink, Reach, now_ms};
+use millrace_protocol::LeaderCall;
+use millrace_types::stored_bytes;
+use tokio::runtime::Handle;
+
+use super::interface::{FileSystem, Found, Input, Staged, Upload};
+use crate::local::{FileStamp, FoundFile, Need, check_paths, list_files, sync_folder};
+
+/// Time without writes after which a file counts as complete, in milliseconds.
+const FRESH_MS: i128 = 2_000;
+
+#[derive(Clone)]
+pub struct Local {
+    roots: FileRoots,
+    /// Who grants room, if the tenant has a quota.
+    quota: Option<LeaderLink>,
+    runtime: Handle,
+}
+
+impl Local {
+    pub fn new(reach: &Reach) -> Self {
+        let quota = reach.has_file_quota.then(|| reach.leader.clone());
+        Self { roots: reach.files.clone(), quota, runtime: Handle::current() }
+    }
+
+    /// Creates the folder of a file, and returns the file's canonical path.
+    fn make_room_for(&self, path: &str) -> Result<PathBuf, ConnectorError> {
+        self.roots.create_folder(path.rsplit_once('/').map_or(".", |(folder, _)| folder))?;
+        self.roots.resolve(path)
+    }
+
+    fn upload(&self, path: &str, hidden: &str) -> LocalUpload {
+        let staged = Staged { path: path.to_owned(), bytes: 0, hidden: hidden.to_owned(), parts: Vec::new() };
+        LocalUpload { local: self.clone(), staged, file: None }
+    }
+
+    /// Returns `None` if the file does not exist.
+    fn open_file(&self, path: &str) -> Result<Option<File>, ConnectorError> {
+        match self.roots.open_file(&self.roots.resolve(path)?) {
+            Err(ConnectorError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => Ok(None),
+            opened => opened.map(Some),
+        }
+    }
+}
+
+fn text_of(path: &Path) -> Result<String, ConnectorError> {
+    let wrong = || ConnectorError::Path { path: path.display().to_string(), reason: "it is not UTF-8".to_owned() };
+    path.to_str().map(str::to_owned).ok_or_else(wrong)
+}
+
+fn sync_folder_of(file: &Path) -> Result<(), ConnectorError> {
+    file.parent().map_or(Ok(()), sync_folder)
+}
+
+impl FileSystem for Local {
+    fn check(&self, path: &str) -> Result<(), ConnectorError> {
+        check_paths(&[path.to_owned()], &self.roots)
+    }
+
+    fn folder(&self, path: &str) -> Result<String, ConnectorError> {
+        let folder = self.roots.resolve(path)?;
+        if folder.exists() && !folder.is_dir() {
+            let reason = "it is a file, and a folder for part files is needed".to_owned();
+            return Err(ConnectorError::Path { path: path.to_owned(), reason });
+        }
+        text_of(&folder)
+    }
+
+    fn find(&self, pattern: &str, need: Need) -> Result<Vec<Found>, ConnectorError> {
+        let now_ms = i128::from(now_ms());
+        let found = |FoundFile { path, stamp, .. }| {
+            let is_fresh = (now_ms - stamp.modified_ns / 1_000_000).abs() < FRESH_MS;
+            Ok(Found { path: text_of(&path)?, bytes: stamp.length, version: stamp.modified_ns.to_string(), is_fresh })
+        };
+        list_files(&[pattern.to_owned()], &self.roots, need)?.into_iter().map(found).collect()
+    }
+
+    fn open(&self, found: &Found) -> Result<Arc<dyn Input>, ConnectorError> {
+        let lost = || ConnectorError::FileLost { path: found.path.clone(), detail: "it does not exist".to_owned() };
+        Ok(Arc::new(LocalInput { file: self.open_file(&found.path)?.ok_or_else(lost)?, found: found.clone() }))
+    }
+
+    fn shows_loss(&self, file: &Found) -> bool {
+        // A removal changes the folder above, after the file was written.
+        let nearest = Path::new(&file.path).ancestors().find_map(|above| above.metadata().ok());
+        nearest
+            .is_some_and(|it| it.is_file() || file.version.parse().is_ok_and(|ns| FileStamp::of(&it).modified_ns >= ns))
+    }
+
+    fn read(&self, path: &str, bytes_max: u64) -> Result<Option<Bytes>, ConnectorError> {
+        let Some(file) = self.open_file(path)? else { return Ok(None) };
+        let failed = || ConnectorError::io("read", Path::new(path));
+        let length = file.metadata().map_err(failed())?.len();
+        if length > bytes_max {
+            let what = format!("\"{path}\" has {length} bytes");
+            return Err(ConnectorError::Limit { what, limit: bytes_max, remedy: "check who has written the file" });
+        }
+        let mut content = vec![0; length as usize];
+        file.read_exact_at(&mut content, 0).map_err(failed())?;
+        Ok(Some(content.into()))
+    }
+
+    fn put(&self, path: &str, content: Bytes) -> Result<(), ConnectorError> {
+        let mut upload = self.upload(path, path);
+        upload.write(&content)?;
+        upload.stage().map(drop)
+    }
+
+    fn create(&self, path: &str, hidden: &str) -> Result<Box<dyn Upload>, ConnectorError> {
+        Ok(Box::new(self.upload(path, hidden)))
+    }
+
+    fn publish(&self, file: &Staged) -> Result<bool, ConnectorError> {
+        let (hidden, path) = (self.roots.resolve(&file.hidden)?, self.roots.resolve(&file.path)?);
+        let failed = || ConnectorError::io("publish", &path);
+        if hidden.try_exists().map_err(failed())? {
+            match fs::rename(&hidden, self.make_room_for(&file.path)?) {
+                // Another attempt was faster.
+                Err(error) if error.kind() == io::ErrorKind::NotFound && !hidden.exists() => {}
+                renamed => return renamed.map_err(failed()).and_then(|()| sync_folder_of(&path)).map(|()| true),
+            }
+        }
+        // The attempt that renamed it may have died before it synced the folder.
+        if path.try_exists().map_err(failed())? { sync_folder_of(&path).map(|()| true) } else { Ok(false) }
+    }
+
+    fn discard(&self, file: &Staged) -> Result<(), ConnectorError> {
+        self.delete(&file.hidden)
+    }
+
+    fn delete(&self, path: &str) -> Result<(), ConnectorError> {
+        let path = self.roots.resolve(path)?;
+        match fs::remove_file(&path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(ConnectorError::io("remove", &path)(error)),
+            _ => Ok(()),
+        }
+    }
+}
+
+struct LocalInput {
+    file: File,
+    found: Found,
+}
+
+impl Input for LocalInput {
+    fn read_at(&self, start: u64, length: usize) -> Result<Bytes, ConnectorError> {
+        let Found { path, bytes, version, .. } = &self.found;
+        let failed = || ConnectorError::io("read", Path::new(path));
+        let mut content = vec![0; length];
+        let read = self.file.read_exact_at(&mut content, start);
+        let now = FileStamp::of(&self.file.metadata().map_err(failed())?);
+        if now.length != *bytes || now.modified_ns.to_string() != *version {
+            let detail = "its length or its modification time has changed".to_owned();
+            return Err(ConnectorError::FileLost { path: path.clone(), detail });
+        }
+        read.map(|()| content.into()).map_err(failed())
+    }
+}
+
+struct LocalUpload {
+    local: Local,
+    staged: Staged,
+    /// The hidden file, from the first write on.
+    file: Option<(PathBuf, File)>,
+}
+
+impl LocalUpload {
+    fn file(&mut self) -> Result<&mut (PathBuf, File), ConnectorError> {
+        let opened = match self.file.take() {
+            Some(opened) => opened,
+            None => {
+                let path = self.local.make_room_for(&self.staged.hidden)?;
+                self.local.roots.create_file(&path).map(|file| (path, file))?
+            }
+        };
+        Ok(self.file.insert(opened))
+    }
+}
+
+impl Upload for LocalUpload {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), ConnectorError> {
+        if let Some(leader) = &self.local.quota {
+            let call = LeaderCall::ReserveFileBytes { bytes: stored_bytes(bytes.len() as u64) };
+            self.local.runtime.block_on(leader.call(call))?;
+        }
+        self.staged.bytes += bytes.len() as u64;
+        let (path, file) = self.file()?;
+        file.write_all(bytes).map_err(ConnectorError::io("write", path))
+    }
+
+    fn held_bytes(&self) -> usize {
+        0
+    }
+
+    fn stage(&mut self) -> Result<Staged, ConnectorError> {
+        let (path, file) = self.file()?;
+        file.sync_all().map_err(ConnectorError::io("write", path))?;
+        sync_folder_of(path).map(|()| self.staged.clone())
+    }
+
+    fn discard(&mut self) -> Result<(), ConnectorError> {
+        self.local.discard(&self.staged)
+    }
+}

@@ -1,0 +1,58 @@
+//! Matches the keys of S3 as folders and globs match local files.
+
+use globset::{GlobBuilder, GlobMatcher};
+use millrace_connector_api::ConnectorError;
+
+use crate::local::{S3_SCHEME, is_glob};
+
+/// Limits of a pattern: its length in bytes, and its number of `{`, into which globset recurses.
+const PATTERN_BYTES_MAX: usize = 2 * 1024;
+const PATTERN_BRACES_MAX: usize = 64;
+
+pub struct Pattern<'a> {
+    /// The part before the first name with a wildcard.
+    pub base: &'a str,
+    /// Matches what follows the base.
+    glob: Option<GlobMatcher>,
+    /// Match the hidden names that the pattern spells out.
+    hidden: Vec<GlobMatcher>,
+}
+
+fn is_hidden(name: &str) -> bool {
+    name.starts_with(['.', '_'])
+}
+
+impl<'a> Pattern<'a> {
+    pub fn parse(path: &'a str) -> Result<Self, ConnectorError> {
+        let refuse = |reason: String| ConnectorError::Path { path: path.chars().take(400).collect(), reason };
+        if path.len() > PATTERN_BYTES_MAX || path.matches('{').count() > PATTERN_BRACES_MAX {
+            return Err(refuse(format!("it may have {PATTERN_BYTES_MAX} bytes and {PATTERN_BRACES_MAX} '{{'")));
+        }
+        let literal = path.split_inclusive('/').take_while(|name| !is_glob(name)).map(str::len).sum();
+        let (base, rest) = path.split_at(literal);
+        if base == S3_SCHEME {
+            return Err(refuse("it needs the name of a bucket, without wildcards".to_owned()));
+        }
+        let matcher = |text: &str| {
+            let glob = GlobBuilder::new(text).literal_separator(true).build();
+            glob.map(|glob| glob.compile_matcher()).map_err(|error| refuse(error.kind().to_string()))
+        };
+        let rest = rest.trim_end_matches('/');
+        Ok(Self {
+            base: base.trim_end_matches('/'),
+            glob: (!rest.is_empty()).then(|| matcher(rest)).transpose()?,
+            hidden: rest.split('/').filter(|name| is_hidden(name)).map(matcher).collect::<Result<_, _>>()?,
+        })
+    }
+
+    pub fn is_literal(&self) -> bool {
+        self.glob.is_none()
+    }
+
+    /// Returns whether the pattern stands for the object with this path below the base, or for a folder above it.
+    pub fn matches(&self, below: &str) -> bool {
+        let mut ends = below.match_indices('/').map(|(end, _)| end).chain([below.len()]);
+        below.split('/').all(|name| !is_hidden(name) || self.hidden.iter().any(|spelled| spelled.is_match(name)))
+            && self.glob.as_ref().is_none_or(|glob| ends.any(|end| glob.is_match(&below[..end])))
+    }
+}

@@ -1,0 +1,262 @@
+//! The reader of the `file` source: keeps the last split open between polls, and deals with files that change.
+//!
+//! Invariants:
+//! - At most one file is open.
+//! - Whenever the reader gives up on records, it writes why to the task's log and counts an error.
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use millrace_connector_api::{
+    Backlog, BadRecords, ConnectorError, PollStatus, Polled, SourceReader, TaskLog, blocking,
+};
+use millrace_wire::BatchBuilder;
+
+use super::locate::sees_removal;
+use super::options::LostFiles;
+use super::reading::Reading;
+use super::split::{FileSplit, decode_offset, encode_offset};
+use super::split_reader::{SplitReader, Stopped};
+use super::stamp::FileStamp;
+use super::unread::Unread;
+use super::waiting::{Patience, Wait};
+
+/// An error includes a line number only if the record lies within this many bytes. Otherwise it gives only the offset.
+const COUNTED_BYTES_MAX: u64 = 8 * 1024 * 1024 * 1024;
+
+/// Reads splits of the `file` source.
+pub struct FileReader {
+    reading: Reading,
+    log: Arc<dyn TaskLog>,
+    /// The last split, if it has more to read. Taken out while it is read, so that an abandoned or failed poll leaves
+    /// no partial state behind.
+    current: Option<Current>,
+    /// The task's splits that wait for their files.
+    waiting: HashMap<Vec<u8>, Wait>,
+    /// The task's splits whose wait has ended, until they are opened again.
+    woken: HashMap<Vec<u8>, Patience>,
+    /// Whether the job ends with the input that exists.
+    is_ending: bool,
+    errors: u64,
+    unread: Arc<Unread>,
+    origins: Origins,
+    passes_undecodable: bool,
+    bad_records: BadRecords,
+}
+
+/// Where the rows of the last poll came from.
+#[derive(Default)]
+struct Origins {
+    split: Vec<u8>,
+    path: PathBuf,
+    positions: Vec<u64>,
+}
+
+struct Current {
+    split: Vec<u8>,
+    offset: Vec<u8>,
+    reader: SplitReader,
+}
+
+impl FileReader {
+    pub fn new(reading: Reading, log: Arc<dyn TaskLog>) -> Self {
+        let is_ending = reading.options.monitor_interval.is_none();
+        let (waiting, woken, unread) = Default::default();
+        Self {
+            reading,
+            log,
+            current: None,
+            waiting,
+            woken,
+            is_ending,
+            errors: 0,
+            unread,
+            origins: Origins::default(),
+            passes_undecodable: false,
+            bad_records: BadRecords::default(),
+        }
+    }
+
+    /// Looks whether a split still has to wait. Returns `None` if it does not wait.
+    async fn look_at_waiting(&mut self, split: &[u8]) -> Result<Option<PollStatus>, ConnectorError> {
+        let Some(wait) = self.waiting.get_mut(split) else { return Ok(None) };
+        let path = wait.path.clone();
+        let stamp = blocking(move || Ok(path.metadata().ok().as_ref().map(FileStamp::of))).await?;
+        let Some(patience) = wait.outcome(stamp) else {
+            if let Some(report) = wait.report() {
+                self.log.line(&report);
+            }
+            return Ok(Some(PollStatus::Idle { wait_ms: wait.poll_ms() }));
+        };
+        self.waiting.remove(split);
+        self.woken.insert(split.to_vec(), patience);
+        // Without rows, so that the task can first give the split a watermark again.
+        Ok(Some(PollStatus::More))
+    }
+
+    async fn open(&mut self, split: &[u8], offset: &[u8]) -> Result<SplitReader, ConnectorError> {
+        let patience = self.woken.remove(split).unwrap_or(Patience::UntilTimeout);
+        let patience = if self.is_ending { Patience::None } else { patience };
+        let split = FileSplit::decode(split)?;
+        let reader =
+            SplitReader::open(&split, decode_offset(offset)?, &self.reading, patience, self.bad_records.clone())
+                .await?;
+        if reader.begins_late {
+            self.give_up(&format!(
+                "a line of \"{}\" was continued after a pause: if the job had read it by then, the rest of it is \
+                 skipped; raise \"last-line-timeout\"",
+                split.path().display()
+            ));
+        }
+        Ok(reader)
+    }
+
+    /// Appends rows. Moves `offset` past them, even if it fails.
+    async fn read(
+        &mut self,
+        split: &[u8],
+        offset: &mut Vec<u8>,
+        out: &mut BatchBuilder,
+        max_bytes: usize,
+    ) -> Result<PollStatus, ConnectorError> {
+        let mut reader = match self.current.take() {
+            Some(current) if current.split == split && current.offset == *offset => current.reader,
+            _ => self.open(split, offset).await?,
+        };
+        self.origins.positions.clear();
+        std::mem::swap(&mut reader.row_positions, &mut self.origins.positions);
+        reader.passes_undecodable = self.passes_undecodable;
+        let stopped = reader.read(out, max_bytes).await;
+        std::mem::swap(&mut reader.row_positions, &mut self.origins.positions);
+        split.clone_into(&mut self.origins.split);
+        self.origins.path.clone_from(&reader.opened().found.path);
+        if let Some(mark) = reader.mark() {
+            *offset = encode_offset(&mark);
+        }
+        Ok(match stopped? {
+            Stopped::Full => {
+                self.current = Some(Current { split: split.to_vec(), offset: offset.clone(), reader });
+                PollStatus::More
+            }
+            Stopped::End if reader.opened().is_short_copy => {
+                let path = reader.opened().found.path.display();
+                self.give_up(&format!("\"{path}\" lacks lines that were written between the copy and the truncation"));
+                PollStatus::Finished
+            }
+            Stopped::End => PollStatus::Finished,
+            Stopped::Waits(wait) if self.is_ending => {
+                self.give_up(&format!("\"{}\" is truncated: only its complete records were read", wait.path.display()));
+                PollStatus::Finished
+            }
+            Stopped::Waits(wait) => {
+                let wait_ms = wait.poll_ms();
+                self.waiting.insert(split.to_vec(), wait);
+                PollStatus::Idle { wait_ms }
+            }
+        })
+    }
+
+    /// Decides how a split goes on after an error.
+    async fn recover(&mut self, split: &[u8], error: ConnectorError) -> Result<PollStatus, ConnectorError> {
+        let split = FileSplit::decode(split)?;
+        let options = &self.reading.options;
+        let is_monitored = options.monitor_interval.is_some();
+        let skips = match (&error, options.lost_files) {
+            // The next poll looks for a copy.
+            (ConnectorError::Changed { .. }, _) if is_monitored => return Ok(PollStatus::More),
+            (ConnectorError::Changed { .. } | ConnectorError::FileLost { .. }, Some(LostFiles::Skip)) => true,
+            (ConnectorError::FileLost { .. }, None) if is_monitored => {
+                let split = split.clone();
+                blocking(move || Ok(sees_removal(&split))).await?
+            }
+            // A drain leaves the rest of a split unread anyway. It must not fail for a line that is being written.
+            (ConnectorError::BadRecord { .. }, _) => is_monitored && self.is_ending,
+            _ => false,
+        };
+        if !skips {
+            return Err(self.with_line(&split, error).await);
+        }
+        self.give_up(&format!(
+            "{error}; the job goes on without the unread part of its former bytes {} to {}",
+            split.start, split.end
+        ));
+        Ok(PollStatus::Finished)
+    }
+
+    fn give_up(&mut self, why: &str) {
+        self.errors += 1;
+        self.log.line(why);
+    }
+
+    /// Adds the line number to the error for a record. Lines are counted only now, since a split may begin anywhere in
+    /// its file.
+    async fn with_line(&self, split: &FileSplit, mut error: ConnectorError) -> ConnectorError {
+        if let ConnectorError::BadRecord { offset, line, .. } = &mut error
+            && *offset <= COUNTED_BYTES_MAX
+            && let Ok(mut input) = self.reading.open(split).await
+        {
+            let offset = *offset;
+            *line = blocking(move || input.line_number(offset)).await.ok();
+        }
+        error
+    }
+}
+
+#[async_trait]
+impl SourceReader for FileReader {
+    fn backlog(&self) -> Option<Arc<dyn Backlog>> {
+        Some(self.unread.clone())
+    }
+
+    fn take_errors(&mut self) -> u64 {
+        std::mem::take(&mut self.errors)
+    }
+
+    fn pass_undecodable(&mut self) {
+        self.passes_undecodable = true;
+    }
+
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
+    fn origin(&mut self, row: u32) -> Option<String> {
+        Some(format!("byte {} of \"{}\"", self.origins.positions.get(row as usize)?, self.origins.path.display()))
+    }
+
+    async fn explain_rejected(&mut self, row: u32, reason: &str) -> Option<ConnectorError> {
+        let Origins { split, path, positions } = &self.origins;
+        let remedy = "correct the record or the declared types, or skip it: docs/write/failed-records.md";
+        let error =
+            ConnectorError::bad_record(&path.display().to_string(), *positions.get(row as usize)?, reason, remedy);
+        Some(self.with_line(&FileSplit::decode(split).ok()?, error).await)
+    }
+
+    fn drain(&mut self) {
+        self.is_ending = true;
+        self.current = None;
+        self.waiting.clear();
+    }
+
+    async fn poll(
+        &mut self,
+        split: &[u8],
+        offset: &[u8],
+        out: &mut BatchBuilder,
+        max_bytes: usize,
+    ) -> Result<Polled, ConnectorError> {
+        let (from, rows) = (offset, out.rows());
+        let mut offset = offset.to_vec();
+        if let Some(status) = self.look_at_waiting(split).await? {
+            return Ok(Polled { offset, status });
+        }
+        let status = match self.read(split, &mut offset, out, max_bytes).await {
+            Ok(status) => status,
+            Err(error) => self.recover(split, error).await?,
+        };
+        self.unread.polled(split, (from, &offset), out.rows().saturating_sub(rows), status);
+        Ok(Polled { offset, status })
+    }
+}

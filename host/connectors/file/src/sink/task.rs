@@ -1,0 +1,114 @@
+//! Connects a writer to its task: collects batches, and calls the writer in blocking threads.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use millrace_connector_api::{BadRecords, ConnectorError, Sink, SinkContext, blocking};
+use millrace_types::{CheckpointId, SnapshotKind};
+use millrace_wire::BatchView;
+
+use super::layout::Layout;
+use super::writer::Writer;
+use crate::file_system::FileSystems;
+
+/// Size of the batches that are written at a time, in bytes. Switching to a blocking thread then costs little.
+const CHUNK_BYTES: usize = 512 * 1024;
+
+/// How long a task that has failed waits for its files to be removed. Their server may be the reason.
+const ABORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Opens a subtask's writer. `layout` may block.
+pub async fn open(
+    systems: FileSystems,
+    context: SinkContext,
+    layout: impl FnOnce(&FileSystems) -> Result<Layout, ConnectorError> + Send + 'static,
+) -> Result<Box<dyn Sink>, ConnectorError> {
+    let checkpointed = context.checkpointed;
+    let writer = blocking(move || Writer::open(layout(&systems)?, systems, &context)).await?;
+    let (layout, bad_records) = (Arc::clone(&writer.layout), BadRecords::default());
+    let (writer, batches, for_committer) = (Arc::new(Mutex::new(writer)), Vec::new(), Vec::new());
+    Ok(Box::new(PartSink { writer, layout, bad_records, checkpointed, batches, bytes: 0, for_committer }))
+}
+
+struct PartSink {
+    /// Shared with the blocking thread. Later calls wait for that thread, even if its future was dropped.
+    writer: Arc<Mutex<Writer>>,
+    layout: Arc<Layout>,
+    bad_records: BadRecords,
+    checkpointed: bool,
+    /// The batches that the writer has not got yet, and their length.
+    batches: Vec<BatchView>,
+    bytes: usize,
+    for_committer: Vec<Bytes>,
+}
+
+impl PartSink {
+    /// Writes the collected batches, and then calls the writer.
+    async fn with_writer<T: Send + 'static>(
+        &mut self,
+        work: impl FnOnce(&mut Writer) -> Result<T, ConnectorError> + Send + 'static,
+    ) -> Result<T, ConnectorError> {
+        let (writer, batches) = (Arc::clone(&self.writer), std::mem::take(&mut self.batches));
+        self.bytes = 0;
+        let done = blocking(move || {
+            let mut writer = writer.lock().unwrap_or_else(PoisonError::into_inner);
+            writer.write(&batches)?;
+            Ok((work(&mut writer)?, std::mem::take(&mut writer.for_committer)))
+        });
+        let (result, for_committer) = done.await?;
+        self.for_committer.extend(for_committer);
+        Ok(result)
+    }
+}
+
+#[async_trait]
+impl Sink for PartSink {
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
+    async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
+        self.bytes += batch.byte_len();
+        self.batches.push(match self.bad_records.are_skipped() {
+            true => self.layout.without_bad_records(batch, &self.bad_records)?,
+            false => batch.clone(),
+        });
+        if self.bytes >= CHUNK_BYTES { self.with_writer(|_| Ok(())).await } else { Ok(()) }
+    }
+
+    fn transactional(&self) -> bool {
+        self.checkpointed
+    }
+
+    async fn prepare(&mut self, checkpoint: CheckpointId, kind: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
+        self.with_writer(move |writer| writer.prepare(checkpoint, kind)).await
+    }
+
+    async fn end_input(&mut self) -> Result<(), ConnectorError> {
+        self.with_writer(Writer::roll).await
+    }
+
+    fn hand_over(&mut self) -> Vec<Bytes> {
+        std::mem::take(&mut self.for_committer)
+    }
+
+    async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
+        let committables = committables.to_vec();
+        self.with_writer(move |writer| writer.commit(&committables)).await
+    }
+
+    async fn finish(&mut self) -> Result<(), ConnectorError> {
+        self.with_writer(Writer::finish).await
+    }
+
+    async fn abort(&mut self) {
+        self.batches.clear();
+        let aborted = self.with_writer(|writer| {
+            writer.abort();
+            Ok(())
+        });
+        let _goes_on_in_its_thread = tokio::time::timeout(ABORT_TIMEOUT, aborted).await;
+    }
+}

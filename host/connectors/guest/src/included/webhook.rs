@@ -1,0 +1,52 @@
+//! The options of the sink `webhook`.
+
+use std::num::NonZeroUsize;
+
+use millrace_connector_api::secret_text::SecretText;
+use millrace_connector_net::http_headers::Headers;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::broker::Reaction;
+use crate::spec::{Options, Place, Spec};
+
+pub(crate) const NAME: &str = "webhook";
+
+/// Posts text or JSON to a URL, at least once and in order. See [messaging.md](messaging.md#webhooks).
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct SinkOptions {
+    /// The URL. All or a part of it may be a secret.
+    url: SecretText,
+    /// Headers to add to each request. `content-type` is `application/json` for a body of JSON, and else `text/plain`.
+    headers: Option<Headers>,
+    /// Posts up to this many JSON records as one array. Unless it is set, each record is the body of a request.
+    batch: Option<NonZeroUsize>,
+    /// The field of JSON records that becomes the header `Idempotency-Key`. Not with `batch`.
+    id_field: Option<String>,
+    /// What to do if the server rejects a request's content, with 400, 409, 413 or 422.
+    #[serde(default)]
+    rejected: Reaction,
+}
+
+impl Options for SinkOptions {
+    const KIND: &'static str = "sink";
+    const NAME: &'static str = NAME;
+
+    fn spec(self) -> Result<Spec, String> {
+        let Self { url, headers, batch, id_field, rejected } = self;
+        if batch.is_some() && id_field.is_some() {
+            return Err(
+                "\"id-field\" cannot be used with \"batch\": after a failure, records form other batches".to_owned()
+            );
+        }
+        let options = json!({ "is-batched": batch.is_some(), "id-field": id_field, "rejected": rejected });
+        Ok(Spec {
+            secret_options: vec![("url", url)],
+            headers: Some(headers.unwrap_or_default()),
+            rows_per_write: Some(batch.map_or(1, NonZeroUsize::get)),
+            ..Spec::new(Place::Included, NAME, options)
+        })
+    }
+}

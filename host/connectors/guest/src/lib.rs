@@ -1,0 +1,89 @@
+//! Sources and sinks that run as guest code, behind the traits of native ones (`sdk/wit/connector`).
+//!
+//! The connector `guest` runs one of the job's bundle. `webhook`, `mqtt` and `nats` run those of `sdk/connectors`, which
+//! the program includes; only their options are here.
+//!
+//! Invariants:
+//! - Each reader, writer and listing has an instance of its own, within its tenant's limits.
+//! - An instance reaches only granted endpoints, and reads only the secrets that its node names.
+//! - The host names transactions and decides which to abort, so no sink needs to know about rescaling.
+
+mod bundled;
+mod code;
+mod included;
+mod instance;
+mod outside;
+mod reader;
+mod sink;
+mod source;
+mod spec;
+mod transaction;
+mod undecodable;
+
+use included::{mqtt, nats, webhook};
+use millrace_connector_api::{ConnectorError, Connectors, Entry, SinkConnector, SourceConnector};
+use millrace_graph::{GUEST_CONNECTOR, NativeConnector};
+use sink::GuestSink;
+use source::GuestSource;
+use spec::{Options, Spec};
+
+pub use code::{ComponentLoader, JobComponents};
+
+/// The connectors without their code. They can describe and check themselves, but cannot be opened.
+pub const CONNECTORS: Connectors = Connectors {
+    sources: &[
+        source_entry::<bundled::SourceOptions>(GUEST_CONNECTOR),
+        source_entry::<mqtt::SourceOptions>(mqtt::NAME),
+        source_entry::<nats::SourceOptions>(nats::NAME),
+    ],
+    operators: &[],
+    sinks: &[
+        sink_entry::<bundled::SinkOptions>(GUEST_CONNECTOR),
+        sink_entry::<mqtt::SinkOptions>(mqtt::NAME),
+        sink_entry::<nats::SinkOptions>(nats::NAME),
+        sink_entry::<webhook::SinkOptions>(webhook::NAME),
+    ],
+};
+
+const fn source_entry<O: Options>(name: &'static str) -> Entry<dyn SourceConnector> {
+    Entry::new::<O>(name, |text| Ok(Box::new(GuestSource { spec: Spec::parse::<O>(text)?, code: None })))
+}
+
+const fn sink_entry<O: Options>(name: &'static str) -> Entry<dyn SinkConnector> {
+    Entry::new::<O>(name, |text| Ok(Box::new(GuestSink { spec: Spec::parse::<O>(text)?, code: None })))
+}
+
+/// Returns a source with its code, or `None` if it is native.
+///
+/// # Errors
+/// If the options are wrong, or the code cannot be loaded.
+pub async fn source(
+    connector: &NativeConnector,
+    job: &JobComponents<'_>,
+) -> Result<Option<Box<dyn SourceConnector>>, ConnectorError> {
+    let spec = match connector.connector.as_str() {
+        GUEST_CONNECTOR => Spec::parse::<bundled::SourceOptions>(&connector.options)?,
+        mqtt::NAME => Spec::parse::<mqtt::SourceOptions>(&connector.options)?,
+        nats::NAME => Spec::parse::<nats::SourceOptions>(&connector.options)?,
+        _ => return Ok(None),
+    };
+    Ok(Some(Box::new(GuestSource { code: Some(job.load(&spec.place).await?), spec })))
+}
+
+/// Returns a sink with its code, or `None` if it is native.
+///
+/// # Errors
+/// As for [`source`].
+pub async fn sink(
+    connector: &NativeConnector,
+    job: &JobComponents<'_>,
+) -> Result<Option<Box<dyn SinkConnector>>, ConnectorError> {
+    let spec = match connector.connector.as_str() {
+        GUEST_CONNECTOR => Spec::parse::<bundled::SinkOptions>(&connector.options)?,
+        mqtt::NAME => Spec::parse::<mqtt::SinkOptions>(&connector.options)?,
+        nats::NAME => Spec::parse::<nats::SinkOptions>(&connector.options)?,
+        webhook::NAME => Spec::parse::<webhook::SinkOptions>(&connector.options)?,
+        _ => return Ok(None),
+    };
+    Ok(Some(Box::new(GuestSink { code: Some(job.load(&spec.place).await?), spec })))
+}

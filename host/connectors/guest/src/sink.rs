@@ -1,0 +1,226 @@
+//! Runs a guest's sink through the two phases of a commit.
+//!
+//! A job without checkpoints commits at each tick instead.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext};
+use millrace_graph::{Format, GUEST_CONNECTOR};
+use millrace_sandbox::{ConnectorInstance, ConnectorRole};
+use millrace_types::{CheckpointId, SnapshotKind};
+use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::code::{self, Code, Subtask, failed};
+use crate::instance::{Shared, Ticked};
+use crate::spec::Spec;
+use crate::transaction::{Recovery, Transaction};
+
+/// Maximum size of a subtask's uncommitted transactions in a checkpoint, in bytes.
+const PENDING_BYTES_MAX: usize = 1024 * 1024;
+
+/// How long a task that has failed or was cancelled tries to abort its open transaction.
+const ABORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+
+const UNREADABLE: ConnectorError = ConnectorError::BadCommittable { connector: GUEST_CONNECTOR };
+
+/// A transaction and the result of its `prepare`. Checkpoints store this, so add new forms only at the end.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Committable {
+    V1(Transaction, String),
+}
+
+pub(crate) struct GuestSink {
+    pub spec: Spec,
+    pub code: Option<Code>,
+}
+
+#[async_trait]
+impl SinkConnector for GuestSink {
+    fn accepts(&self, format: Format) -> bool {
+        matches!(format, Format::Raw | Format::Json)
+    }
+
+    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        self.spec.check(reach)
+    }
+
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        self.spec.probe(reach).await
+    }
+
+    async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        let SinkContext { job, submitted_at, node, subtask, parallelism, attempt, checkpointed, .. } = context;
+        let (reach, log) = (context.reach.clone(), Arc::clone(&context.log));
+        let opened =
+            Subtask { role: ConnectorRole::Writer, index: subtask, parallelism, attempt, checkpointed, reach, log };
+        let instance = code::open(self.code.as_ref(), &self.spec, opened).await?;
+        let sink = xxh3_64(format!("{} {job} {} {node}", context.reach.leader.tenant(), submitted_at.0).as_bytes());
+        let after = context.restored.as_ref().map_or(0, |restored| restored.checkpoint.0);
+        let open = Transaction { after, sink, subtask, attempt, number: 0 };
+        let mut writing = Writing { instance, open, has_rows: false, checkpointed };
+        writing.commit(context.restored.as_ref().map_or(&[], |restored| &restored.committables)).await?;
+        writing.recover(&Recovery { first: open, parallelism, predecessor: predecessor(&context) }).await?;
+        Ok(Box::new(Writer {
+            writing: Shared::start(writing, context.log),
+            pending: Vec::new(),
+            lineage: format!("{job} {sink:x}"),
+            rows_per_write: self.spec.rows_per_write,
+            checkpointed,
+        }))
+    }
+}
+
+/// Returns the sink that has taken the restored checkpoint, unless its job still runs.
+fn predecessor(context: &SinkContext) -> Option<u64> {
+    let (job, sink) = context.lineage.as_ref()?.split_once(' ')?;
+    let still_runs = context.other_jobs.iter().any(|other| other.to_string() == job);
+    u64::from_str_radix(sink, 16).ok().filter(|_| !still_runs)
+}
+
+struct Writing {
+    instance: ConnectorInstance,
+    /// The transaction that gets the next rows.
+    open: Transaction,
+    has_rows: bool,
+    checkpointed: bool,
+}
+
+impl Writing {
+    async fn write(&mut self, rows: &[u8]) -> Result<(), ConnectorError> {
+        self.has_rows = true;
+        self.instance.write(&self.open.to_string(), rows).await.map_err(failed)
+    }
+
+    /// Prepares the open transaction if it has rows, and begins the next one.
+    async fn prepare(&mut self) -> Result<Option<Bytes>, ConnectorError> {
+        if !self.has_rows {
+            return Ok(None);
+        }
+        let prepared = self.instance.prepare(&self.open.to_string()).await.map_err(failed)?;
+        let committable = postcard::to_stdvec(&Committable::V1(self.open, prepared)).map_err(|_| UNREADABLE)?;
+        self.has_rows = false;
+        self.open.number = self.open.number.wrapping_add(1);
+        Ok(Some(committable.into()))
+    }
+
+    async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
+        let decoded = committables.iter().map(|bytes| postcard::from_bytes(bytes).map_err(|_| UNREADABLE));
+        let mut decoded: Vec<Committable> = decoded.collect::<Result<_, _>>()?;
+        decoded.sort();
+        for Committable::V1(transaction, prepared) in decoded {
+            self.instance.commit(&transaction.to_string(), &prepared).await.map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    /// Publishes the open transaction without a checkpoint.
+    async fn publish(&mut self) -> Result<(), ConnectorError> {
+        let prepared = self.prepare().await?;
+        self.commit(prepared.as_slice()).await
+    }
+
+    async fn recover(&mut self, recovery: &Recovery) -> Result<(), ConnectorError> {
+        for name in self.instance.recover().await.map_err(failed)? {
+            if Transaction::parse(&name).is_some_and(|found| recovery.aborts(found)) {
+                self.instance.abort(&name).await.map_err(failed)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Ticked for Writing {
+    fn instance(&self) -> &ConnectorInstance {
+        &self.instance
+    }
+
+    async fn tick(&mut self) -> Result<(), ConnectorError> {
+        if !self.checkpointed {
+            self.publish().await?;
+        }
+        self.instance.tick().await.map_err(failed)
+    }
+}
+
+struct Writer {
+    writing: Shared<Writing>,
+    /// The prepared transactions that are not committed yet.
+    pending: Vec<Bytes>,
+    lineage: String,
+    rows_per_write: Option<usize>,
+    checkpointed: bool,
+}
+
+#[async_trait]
+impl Sink for Writer {
+    async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
+        let Some(rows_max) = self.rows_per_write else {
+            return self.writing.lock().await?.connector.write(batch.as_bytes()).await;
+        };
+        let (mut rows, mut part) = (batch.rows().peekable(), BatchBuilder::new(BatchFlags::default()));
+        while rows.peek().is_some() {
+            rows.by_ref().take(rows_max).for_each(|row| part.push(None, None, row.payload));
+            self.writing.lock().await?.connector.write(&part.finish()).await?;
+        }
+        Ok(())
+    }
+
+    fn transactional(&self) -> bool {
+        self.checkpointed
+    }
+
+    fn lineage(&self) -> Option<String> {
+        Some(self.lineage.clone())
+    }
+
+    async fn prepare(&mut self, checkpoint: CheckpointId, _: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
+        let writing = &mut self.writing.lock().await?.connector;
+        match self.checkpointed {
+            true => self.pending.extend(writing.prepare().await?),
+            false => writing.publish().await?,
+        }
+        if checkpoint.0 > writing.open.after {
+            writing.open = Transaction { after: checkpoint.0, number: 0, ..writing.open };
+        }
+        let bytes: usize = self.pending.iter().map(Bytes::len).sum();
+        if bytes > PENDING_BYTES_MAX {
+            return Err(ConnectorError::Limit {
+                what: format!("the results of `prepare` for {} transactions have {bytes} bytes", self.pending.len()),
+                limit: PENDING_BYTES_MAX as u64,
+                remedy: "keep the rows in the target and return only where they are, or find out why checkpoints fail",
+            });
+        }
+        Ok(self.pending.clone())
+    }
+
+    async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
+        let due: Vec<Bytes> = self.pending.extract_if(.., |pending| committables.contains(pending)).collect();
+        self.writing.lock().await?.connector.commit(&due).await
+    }
+
+    async fn finish(&mut self) -> Result<(), ConnectorError> {
+        let writing = &mut self.writing.lock().await?.connector;
+        if self.checkpointed && (writing.has_rows || !self.pending.is_empty()) {
+            return Err(ConnectorError::Uncommitted { path: writing.open.to_string() });
+        }
+        writing.publish().await
+    }
+
+    async fn abort(&mut self) {
+        let aborting = async {
+            let writing = &mut self.writing.lock().await?.connector;
+            // The ticker must not publish it either.
+            if std::mem::take(&mut writing.has_rows) {
+                writing.instance.abort(&writing.open.to_string()).await.map_err(failed)?;
+            }
+            Ok::<(), ConnectorError>(())
+        };
+        // The next attempt aborts what this one leaves.
+        let _ = tokio::time::timeout(ABORT_TIMEOUT, aborting).await;
+    }
+}

@@ -1,0 +1,239 @@
+//! A client of Iceberg's REST catalog. All functions block.
+//!
+//! Invariant: a request that changes something is sent once. Its caller looks at the table before it tries again.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{Method, Request, StatusCode};
+use millrace_connector_api::{ConnectorError, Reach, Secrets};
+use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
+use millrace_connector_net::http_headers::Headers;
+use millrace_connector_net::oauth::{ClientCredentials, Tokens};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::runtime::Handle;
+
+use super::options::CatalogOptions;
+use super::table::{FORMAT_VERSION, Table};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Maximum length of a response, in bytes, and of the catalog's words in an error, in characters.
+const RESPONSE_BYTES_MAX: usize = 128 * 1024 * 1024;
+const MESSAGE_CHARS_MAX: usize = 500;
+
+/// Limits of the tries of one operation. The pauses double, and add up to about half a minute.
+const TRIES_MAX: u32 = 14;
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+
+/// Why a try has failed.
+pub enum Setback {
+    /// Another try may succeed. A change may or may not have happened.
+    Passing(String),
+    Final(ConnectorError),
+}
+
+impl From<ConnectorError> for Setback {
+    fn from(error: ConnectorError) -> Self {
+        Self::Final(error)
+    }
+}
+
+pub struct Catalog {
+    options: CatalogOptions,
+    http: HttpClient,
+    tokens: Tokens,
+    secrets: Secrets,
+    runtime: Handle,
+    /// The URL that the paths of tables follow, once the catalog has named its prefix.
+    root: Option<String>,
+}
+
+/// Returns the path of a table's namespace, and its own name.
+fn paths_of(table: &str) -> (String, &str) {
+    let (namespace, name) = table.rsplit_once('.').unwrap_or_default();
+    (format!("/namespaces/{}", escaped(&namespace.replace('.', "\x1f"))), name)
+}
+
+fn path_of(table: &str) -> String {
+    let (namespace, name) = paths_of(table);
+    format!("{namespace}/tables/{}", escaped(name))
+}
+
+/// Parses an answer that has no reason to be long. As a tree it takes many times its length.
+fn short_json(body: &[u8]) -> Value {
+    const BYTES_MAX: usize = 1024 * 1024;
+    serde_json::from_slice(&body[..body.len().min(BYTES_MAX)]).unwrap_or_default()
+}
+
+/// Returns the error for a table that the sink cannot use.
+pub fn unusable(table: &str, reason: impl std::fmt::Display) -> ConnectorError {
+    ConnectorError::Service {
+        message: format!("cannot append to the Iceberg table \"{table}\": {reason}"),
+        remedy: "check the table, and the option \"catalog\". To go on without the files of the checkpoint, give the sink a \
+                 new uid and run the job with --allow-non-restored-state",
+    }
+}
+
+impl Catalog {
+    /// Must be called in the runtime.
+    pub fn new(options: &CatalogOptions, reach: &Reach) -> Self {
+        let tls = options.tls.clone().unwrap_or_default();
+        Self {
+            options: options.clone(),
+            http: HttpClient::new(reach, Headers::default(), tls.clone(), RESPONSE_BYTES_MAX),
+            tokens: Tokens::new(reach, tls),
+            secrets: reach.secrets.clone(),
+            runtime: Handle::current(),
+            root: None,
+        }
+    }
+
+    /// Tries until there is a result, or a limit is reached.
+    pub fn persist<T>(
+        &mut self,
+        table: &str,
+        mut attempt: impl FnMut(&mut Self) -> Result<T, Setback>,
+    ) -> Result<T, ConnectorError> {
+        let (mut tries, mut pause) = (1, PAUSE_MIN);
+        loop {
+            match attempt(self) {
+                Ok(result) => return Ok(result),
+                Err(Setback::Final(error)) => return Err(error),
+                Err(Setback::Passing(reason)) if tries == TRIES_MAX => return Err(self.failed(table, &reason)),
+                // Writers that conflict must not try again at the same time.
+                Err(Setback::Passing(_)) => {
+                    let wait = pause.mul_f64(0.5 + rand::random::<f64>() / 2.0);
+                    self.runtime.block_on(async { tokio::time::sleep(wait).await });
+                }
+            }
+            (tries, pause) = (tries + 1, PAUSE_MAX.min(pause * 2));
+        }
+    }
+
+    pub fn failed(&self, table: &str, reason: &str) -> ConnectorError {
+        ConnectorError::Service {
+            message: format!("a request to the catalog {} about \"{table}\" failed: {reason}", self.options.url),
+            remedy: "check the catalog, and the options \"catalog\" and \"table\"; \"schema\" creates a table that is missing",
+        }
+    }
+
+    /// Returns `None` if the table does not exist.
+    pub fn load(&mut self, table: &str) -> Result<Option<Table>, Setback> {
+        self.load_with(table, "refs")
+    }
+
+    /// Loads a table with `all` its snapshots, or only those of its `refs`.
+    pub fn load_with(&mut self, table: &str, snapshots: &str) -> Result<Option<Table>, Setback> {
+        #[derive(Deserialize)]
+        struct Loaded {
+            metadata: Table,
+        }
+        let path = format!("{}?snapshots={snapshots}", path_of(table));
+        let Some(body) = self.ask(table, &path, None, StatusCode::NOT_FOUND)? else { return Ok(None) };
+        let loaded: Result<Loaded, _> = serde_json::from_slice(&body);
+        let metadata =
+            loaded.map_err(|error| unusable(table, format!("its metadata is not understood: {error}")))?.metadata;
+        match metadata.format_version {
+            FORMAT_VERSION => Ok(Some(metadata)),
+            other => Err(unusable(table, format!("its format has version {other}, and not {FORMAT_VERSION}")).into()),
+        }
+    }
+
+    /// Creates a table and its namespace, unless they exist.
+    pub fn create(&mut self, table: &str, schema: &Value, spec: &Value) -> Result<(), Setback> {
+        let (namespace, name) = paths_of(table);
+        if self.ask(table, &namespace, None, StatusCode::NOT_FOUND)?.is_none() {
+            let levels: Vec<_> = table.split('.').collect();
+            let body = json!({ "namespace": levels[..levels.len() - 1] });
+            self.ask(table, "/namespaces", Some(&body), StatusCode::CONFLICT)?;
+        }
+        let properties = json!({ "format-version": FORMAT_VERSION.to_string() });
+        let body = json!({ "name": name, "schema": schema, "partition-spec": spec, "properties": properties });
+        self.ask(table, &format!("{namespace}/tables"), Some(&body), StatusCode::CONFLICT).map(drop)
+    }
+
+    pub fn update(&mut self, table: &str, requirements: &Value, updates: &[Value]) -> Result<(), Setback> {
+        let body = json!({ "requirements": requirements, "updates": updates });
+        let answer = self.ask(table, &path_of(table), Some(&body), StatusCode::CONFLICT)?;
+        answer.map(drop).ok_or_else(|| Setback::Passing("other writers keep changing the table".to_owned()))
+    }
+
+    /// Posts a body, or else gets a path. Returns `None` for the status `expected`.
+    fn ask(
+        &mut self,
+        table: &str,
+        path: &str,
+        body: Option<&Value>,
+        expected: StatusCode,
+    ) -> Result<Option<Bytes>, Setback> {
+        let root = self.root.take().map_or_else(|| self.find_root(table), Ok)?;
+        let url = format!("{}{path}", self.root.insert(root));
+        self.send(table, &url, body, Some(expected))
+    }
+
+    fn find_root(&self, table: &str) -> Result<String, Setback> {
+        let root = format!("{}/v1", self.options.url.trim_end_matches('/'));
+        let query = self.options.warehouse.as_ref().map(|warehouse| format!("?warehouse={}", escaped(warehouse)));
+        let config = self.send(table, &format!("{root}/config{}", query.unwrap_or_default()), None, None)?;
+        let config: Value = short_json(&config.unwrap_or_default());
+        let prefix =
+            config["overrides"]["prefix"].as_str().or(config["defaults"]["prefix"].as_str()).unwrap_or_default();
+        // A prefix is a part of a URL already.
+        Ok(if prefix.is_empty() { root } else { format!("{root}/{}", prefix.trim_matches('/').replace('|', "%7C")) })
+    }
+
+    fn send(
+        &self,
+        table: &str,
+        url: &str,
+        body: Option<&Value>,
+        expected: Option<StatusCode>,
+    ) -> Result<Option<Bytes>, Setback> {
+        let method = if body.is_some() { Method::POST } else { Method::GET };
+        let mut request = Request::builder().method(method).uri(url).header(CONTENT_TYPE, "application/json");
+        if let Some(token) = self.runtime.block_on(self.token(table))? {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let request = request.body(body.map(Value::to_string).unwrap_or_default().into());
+        let response = match self.runtime.block_on(self.http.send_within(request, REQUEST_TIMEOUT)) {
+            Ok(response) => response,
+            Err(NoResponse::Unreached(reason)) => return Err(Setback::Passing(reason)),
+            Err(NoResponse::NotSent(error)) => return Err(error.into()),
+            Err(too_long) => {
+                return Err(self.failed(table, &format!("{too_long}; expire the table's snapshots")).into());
+            }
+        };
+        let status = response.status();
+        if status.is_success() || Some(status) == expected {
+            return Ok(status.is_success().then(|| response.into_body()));
+        }
+        let answer: Value = short_json(response.body());
+        let words: String =
+            answer["error"]["message"].as_str().unwrap_or_default().chars().take(MESSAGE_CHARS_MAX).collect();
+        let reason = format!("it responded with {status} ({words})");
+        // 419 is the catalog's status for a token that has expired.
+        let has_expired = matches!(status.as_u16(), 401 | 419) && self.options.client_id.is_some();
+        if has_expired {
+            self.runtime.block_on(self.tokens.discard());
+        }
+        let may_pass = has_expired || status.is_server_error() || matches!(status.as_u16(), 408 | 429);
+        Err(if may_pass { Setback::Passing(reason) } else { self.failed(table, &reason).into() })
+    }
+
+    async fn token(&self, table: &str) -> Result<Option<String>, Setback> {
+        let CatalogOptions { url, token, client_id, client_secret, scope, token_url, .. } = &self.options;
+        let Some(secret) = token.as_ref().or(client_secret.as_ref()) else { return Ok(None) };
+        let secret = self.secrets.get(secret).await?;
+        let Some(id) = client_id.clone() else { return Ok(Some(secret)) };
+        let url = token_url.clone().unwrap_or_else(|| format!("{}/v1/oauth/tokens", url.trim_end_matches('/')));
+        match self.tokens.get(&ClientCredentials { url, id, secret, scope: Some(scope.clone()) }).await {
+            Ok(token) => Ok(Some(token)),
+            Err(refusal) if refusal.is_transient => Err(Setback::Passing(refusal.message)),
+            Err(refusal) => Err(self.failed(table, &refusal.message).into()),
+        }
+    }
+}

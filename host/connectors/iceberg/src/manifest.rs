@@ -1,0 +1,187 @@
+//! Writes manifests, which list data files, and manifest lists. Both are Avro files whose fields Iceberg knows by id.
+
+use bytes::Bytes;
+use millrace_connector_file::format::ColumnStatistics;
+use millrace_connector_file::format::avro::{Container, put_bytes, put_long};
+use millrace_connector_file::local::SinkCompression;
+use millrace_formats::AvroSchema;
+use serde_json::{Map, Value, json};
+
+use super::data_file::{DataFile, Target};
+use super::table::{FORMAT_VERSION, Table};
+
+/// The status of a file that its snapshot has added, and the content of files and manifests that have rows.
+const ADDED: i64 = 1;
+const DATA: i64 = 0;
+
+/// The branches of an optional field.
+const ABSENT: i64 = 0;
+const PRESENT: i64 = 1;
+
+fn required(name: &str, id: u32, of: impl Into<Value>) -> Value {
+    json!({ "name": name, "field-id": id, "type": of.into() })
+}
+
+fn optional(name: &str, id: u32, of: impl Into<Value>) -> Value {
+    json!({ "name": name, "field-id": id, "type": ["null", of.into()], "default": null })
+}
+
+fn record(name: &str, fields: impl Into<Value>) -> Value {
+    json!({ "type": "record", "name": name, "fields": fields.into() })
+}
+
+/// A map from the id of a column. The id of its values follows that of its keys.
+fn by_column(name: &str, id: u32, key_id: u32, values: &str) -> Value {
+    let fields = vec![required("key", key_id, "int"), required("value", key_id + 1, values)];
+    let entry = record(&format!("k{key_id}_v{}", key_id + 1), fields);
+    optional(name, id, json!({ "type": "array", "logicalType": "map", "items": entry }))
+}
+
+fn file_of(schema: &Value, metadata: &[(&str, String)], count: usize, values: &[u8]) -> Result<Bytes, String> {
+    let mut file = Vec::new();
+    let container = Container::begin(&schema.to_string(), SinkCompression::Gzip, metadata, &mut file);
+    container.put_block(count as u64, values, &mut file).map(|()| file.into())
+}
+
+pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[&DataFile]) -> Result<Bytes, String> {
+    let partition: Value = serde_json::from_str(&target.partition_schema).map_err(|error| error.to_string())?;
+    let data_file = vec![
+        required("content", 134, "int"),
+        required("file_path", 100, "string"),
+        required("file_format", 101, "string"),
+        required("partition", 102, partition),
+        required("record_count", 103, "long"),
+        required("file_size_in_bytes", 104, "long"),
+        by_column("value_counts", 109, 119, "long"),
+        by_column("null_value_counts", 110, 121, "long"),
+        by_column("lower_bounds", 125, 126, "bytes"),
+        by_column("upper_bounds", 128, 129, "bytes"),
+    ];
+    let entry = vec![
+        required("status", 0, "int"),
+        optional("snapshot_id", 1, "long"),
+        optional("sequence_number", 3, "long"),
+        optional("file_sequence_number", 4, "long"),
+        required("data_file", 2, record("r2", data_file)),
+    ];
+    let mut values = Vec::new();
+    for file in files {
+        // The sequence numbers are inherited from the manifest list.
+        [ADDED, PRESENT, snapshot_id, ABSENT, ABSENT, DATA]
+            .into_iter()
+            .for_each(|number| put_long(&mut values, number));
+        put_data_file(&mut values, file);
+    }
+    // Expiring snapshots may remove the schema that the files were written with. Readers go by the ids of fields.
+    let schema = table.schema(target.schema_id).or_else(|_| table.schema(table.current_schema_id))?;
+    let metadata = [
+        ("schema", schema.to_string()),
+        ("schema-id", schema["schema-id"].to_string()),
+        ("partition-spec", table.spec(target.spec_id)?.to_string()),
+        ("partition-spec-id", target.spec_id.to_string()),
+        ("format-version", FORMAT_VERSION.to_string()),
+        ("content", "data".to_owned()),
+    ];
+    file_of(&record("manifest_entry", entry), &metadata, files.len(), &values)
+}
+
+fn put_data_file(out: &mut Vec<u8>, file: &DataFile) {
+    put_bytes(out, file.path.as_bytes());
+    put_bytes(out, b"PARQUET");
+    out.extend_from_slice(&file.partition);
+    put_long(out, file.rows as i64);
+    put_long(out, file.bytes as i64);
+    let columns = |value: fn(&DataFile, &ColumnStatistics) -> u64| {
+        file.columns.iter().map(move |it| (it.id, value(file, it) as i64))
+    };
+    put_map(out, &columns(|file, _| file.rows).collect::<Vec<_>>(), |out, count| put_long(out, *count));
+    put_map(out, &columns(|_, column| column.nulls).collect::<Vec<_>>(), |out, count| put_long(out, *count));
+    let bounds: Vec<_> = file.columns.iter().filter_map(|column| Some((column.id, column.bounds.as_ref()?))).collect();
+    put_map(out, &bounds, |out, (lower, _)| put_bytes(out, lower));
+    put_map(out, &bounds, |out, (_, upper)| put_bytes(out, upper));
+}
+
+fn put_map<T>(out: &mut Vec<u8>, entries: &[(i32, T)], put: impl Fn(&mut Vec<u8>, &T)) {
+    put_long(out, PRESENT);
+    if !entries.is_empty() {
+        put_long(out, entries.len() as i64);
+    }
+    for (id, value) in entries {
+        put_long(out, (*id).into());
+        put(out, value);
+    }
+    put_long(out, 0);
+}
+
+/// The snapshot that a manifest list is for.
+#[derive(Clone, Copy)]
+pub struct NewSnapshot {
+    pub id: i64,
+    pub parent: Option<i64>,
+    pub sequence_number: i64,
+}
+
+/// Returns the entry of a new manifest for [`manifest_list`].
+pub fn entry(path: &str, bytes: usize, target: &Target, snapshot: NewSnapshot, files: &[&DataFile]) -> Value {
+    json!({
+        "manifest_path": path, "manifest_length": bytes, "partition_spec_id": target.spec_id, "content": DATA,
+        "sequence_number": snapshot.sequence_number, "min_sequence_number": snapshot.sequence_number,
+        "added_snapshot_id": snapshot.id,
+        "added_files_count": files.len(), "existing_files_count": 0, "deleted_files_count": 0,
+        "added_rows_count": files.iter().map(|file| file.rows).sum::<u64>(),
+        "existing_rows_count": 0, "deleted_rows_count": 0,
+    })
+}
+
+/// Writes a manifest list from new entries, and from those that any writer has put into an earlier list.
+pub fn manifest_list(snapshot: NewSnapshot, entries: &[Value]) -> Result<Bytes, String> {
+    let summary = vec![
+        required("contains_null", 509, "boolean"),
+        optional("contains_nan", 518, "boolean"),
+        optional("lower_bound", 510, "bytes"),
+        optional("upper_bound", 511, "bytes"),
+    ];
+    let fields = vec![
+        required("manifest_path", 500, "string"),
+        required("manifest_length", 501, "long"),
+        required("partition_spec_id", 502, "int"),
+        required("content", 517, "int"),
+        required("sequence_number", 515, "long"),
+        required("min_sequence_number", 516, "long"),
+        required("added_snapshot_id", 503, "long"),
+        required("added_files_count", 504, "int"),
+        required("existing_files_count", 505, "int"),
+        required("deleted_files_count", 506, "int"),
+        required("added_rows_count", 512, "long"),
+        required("existing_rows_count", 513, "long"),
+        required("deleted_rows_count", 514, "long"),
+        optional("partitions", 507, json!({ "type": "array", "element-id": 508, "items": record("r508", summary) })),
+        optional("key_metadata", 519, "bytes"),
+    ];
+    let schema = record("manifest_file", fields.clone());
+    let (encoder, mut values, mut value) = (AvroSchema::parse([schema.to_string().as_str()])?, Vec::new(), Vec::new());
+    for entry in entries {
+        let names = fields.iter().filter_map(|field| field["name"].as_str());
+        let known: Map<_, _> = names.map(|name| (name.to_owned(), field_of(entry, name))).collect();
+        value.clear();
+        let written = encoder.write(Value::Object(known).to_string().as_bytes(), &mut value);
+        written.map_err(|reason| {
+            format!("the entry of the manifest {} is not supported: {reason}", entry["manifest_path"])
+        })?;
+        values.extend_from_slice(&value);
+    }
+    let metadata = [
+        ("snapshot-id", snapshot.id.to_string()),
+        ("parent-snapshot-id", json!(snapshot.parent).to_string()),
+        ("sequence-number", snapshot.sequence_number.to_string()),
+        ("format-version", FORMAT_VERSION.to_string()),
+    ];
+    file_of(&schema, &metadata, entries.len(), &values)
+}
+
+/// Older writers call the counts `added_data_files_count` and so on, and lists of version 1 lack three fields.
+fn field_of(entry: &Value, name: &str) -> Value {
+    let found = entry.get(name).or_else(|| entry.get(name.replace("_files_", "_data_files_"))).cloned();
+    let is_zero = matches!(name, "content" | "sequence_number" | "min_sequence_number");
+    found.unwrap_or_else(|| if is_zero { json!(0) } else { Value::Null })
+}

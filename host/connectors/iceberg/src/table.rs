@@ -1,0 +1,151 @@
+//! What an append needs of a table's metadata, and how that partitions rows.
+
+use std::collections::BTreeMap;
+
+use millrace_connector_file::format::avro::{is_name, schema_of};
+use millrace_connector_file::sink::Partitioner;
+use millrace_formats::typed::{Cell, Kind, Row, RowType, Type};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::transform::Transform;
+use super::types::row_of;
+
+/// The only version of the table format that is written.
+pub const FORMAT_VERSION: u32 = 2;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Table {
+    pub format_version: u32,
+    pub table_uuid: String,
+    pub location: String,
+    #[serde(default)]
+    pub last_sequence_number: i64,
+    pub current_schema_id: i64,
+    schemas: Vec<Value>,
+    pub default_spec_id: i64,
+    partition_specs: Vec<Value>,
+    #[serde(default)]
+    pub properties: BTreeMap<String, String>,
+    /// Some catalogs write -1 for none.
+    current_snapshot_id: Option<i64>,
+    #[serde(default)]
+    snapshots: Vec<Snapshot>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Snapshot {
+    pub snapshot_id: i64,
+    parent_snapshot_id: Option<i64>,
+    pub timestamp_ms: i64,
+    pub manifest_list: Option<String>,
+    #[serde(default)]
+    pub summary: BTreeMap<String, String>,
+}
+
+impl Table {
+    /// Returns the head of the branch `main`.
+    pub fn current_snapshot(&self) -> Result<Option<&Snapshot>, String> {
+        let Some(id) = self.current_snapshot_id.filter(|id| *id != -1) else { return Ok(None) };
+        self.snapshots
+            .iter()
+            .find(|it| it.snapshot_id == id)
+            .map(Some)
+            .ok_or_else(|| format!("it lacks its snapshot {id}"))
+    }
+
+    /// Returns the first snapshot that fits, if the table is known to have been rolled back to one before it.
+    pub fn rolled_back(&self, fits: impl Fn(&Snapshot) -> bool) -> Option<i64> {
+        let wanted =
+            self.snapshots.iter().filter(|snapshot| fits(snapshot)).min_by_key(|snapshot| snapshot.timestamp_ms)?;
+        let by_id: BTreeMap<i64, &Snapshot> = self.snapshots.iter().map(|it| (it.snapshot_id, it)).collect();
+        let head = self.current_snapshot().ok().flatten();
+        let history = std::iter::successors(head, |snapshot| by_id.get(&snapshot.parent_snapshot_id?).copied());
+        let found = history.take(by_id.len()).find(|snapshot| snapshot.timestamp_ms <= wanted.timestamp_ms)?;
+        (found.snapshot_id != wanted.snapshot_id).then_some(wanted.snapshot_id)
+    }
+
+    pub fn schema(&self, id: i64) -> Result<&Value, String> {
+        self.schemas.iter().find(|schema| schema["schema-id"] == id).ok_or_else(|| format!("it has no schema {id}"))
+    }
+
+    /// Returns the fields of a partition spec.
+    pub fn spec(&self, id: i64) -> Result<&Value, String> {
+        let spec = self.partition_specs.iter().find(|spec| spec["spec-id"] == id);
+        spec.map(|spec| &spec["fields"]).ok_or_else(|| format!("it has no partition spec {id}"))
+    }
+
+    /// Returns the folder for `data` or for `metadata`.
+    pub fn folder(&self, kind: &str) -> String {
+        let stated = self.properties.get(&format!("write.{kind}.path")).map(|path| path.trim_end_matches('/'));
+        stated.map_or_else(|| format!("{}/{kind}", self.location.trim_end_matches('/')), str::to_owned)
+    }
+
+    /// Returns the current schema, and the current partitions.
+    pub fn rows(&self) -> Result<(RowType, Partitions), String> {
+        let schema = row_of(self.schema(self.current_schema_id)?, 0)?;
+        let (mut fields, mut described, mut named) = (Vec::new(), Vec::new(), 0);
+        for field in self.spec(self.default_spec_id)?.as_array().into_iter().flatten() {
+            let (name, id) = (field["name"].as_str().unwrap_or_default(), &field["field-id"]);
+            let found = field["source-id"].as_i64().and_then(|id| find(&schema, id));
+            let (path, source) = found.ok_or_else(|| format!("the partition {name:?} has no field"))?;
+            let transform = Transform::parse(field["transform"].as_str().unwrap_or_default())?;
+            let result = transform.result(source)?;
+            let mut of = schema_of(&result, &mut named)?;
+            if let Kind::Timestamp(_) | Kind::TimestampLtz(_) = result.kind {
+                let is_utc = matches!(result.kind, Kind::TimestampLtz(_));
+                of[1] = json!({ "type": "long", "logicalType": "timestamp-micros", "adjust-to-utc": is_utc });
+            }
+            // Readers go by the id.
+            let name = if is_name(name) { name.to_owned() } else { format!("_{id}") };
+            described.push(json!({ "name": name, "type": of, "default": null, "field-id": id }));
+            fields.push(PartitionField { path, transform, result });
+        }
+        let avro_schema = json!({ "type": "record", "name": "r102", "fields": described }).to_string();
+        Ok((schema, Partitions { fields, avro_schema }))
+    }
+}
+
+/// Returns the positions that lead to a field through rows, and its type.
+fn find(row: &RowType, id: i64) -> Option<(Vec<usize>, &Kind)> {
+    row.fields().iter().enumerate().find_map(|(position, field)| {
+        let (inner, kind) = match &field.of.kind {
+            kind if field.of.id.map(i64::from) == Some(id) => (Vec::new(), kind),
+            Kind::Row(inner) => find(inner, id)?,
+            _ => return None,
+        };
+        Some(([vec![position], inner].concat(), kind))
+    })
+}
+
+struct PartitionField {
+    path: Vec<usize>,
+    transform: Transform,
+    result: Type,
+}
+
+/// The key of a partition is its values as a manifest has them, in Avro.
+pub struct Partitions {
+    fields: Vec<PartitionField>,
+    pub avro_schema: String,
+}
+
+impl Partitioner for Partitions {
+    fn put_key(&self, row: &Row, _: Option<i64>, key: &mut Vec<u8>) -> Result<(), String> {
+        for PartitionField { path, transform, result } in &self.fields {
+            let cell = path[1..].iter().fold(row.fields()[path[0]], |outer, position| match outer {
+                Cell::Nested(span) => row.cells(span)[*position],
+                _ => Cell::Null,
+            });
+            transform.put(result, cell, row, key)?;
+        }
+        Ok(())
+    }
+
+    /// Readers find files by their manifests, not by folders.
+    fn folder(&self, _: &[u8]) -> String {
+        String::new()
+    }
+}

@@ -1,0 +1,75 @@
+//! Checks the options of the `kafka` sink, and opens its writers.
+
+use async_trait::async_trait;
+use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext};
+use millrace_connector_net::{RegistryOptions, WrittenFormat};
+use millrace_graph::Format;
+use millrace_kafka::KafkaError;
+
+use crate::remedies::explain;
+use crate::sink_options::{Guarantee, SinkOptions};
+use crate::writer::KafkaWriter;
+
+/// A `kafka` sink with parsed options.
+pub struct KafkaSink {
+    options: SinkOptions,
+}
+
+impl KafkaSink {
+    pub fn parse(options: &str) -> Result<Self, ConnectorError> {
+        Ok(Self { options: SinkOptions::parse(options)? })
+    }
+}
+
+#[async_trait]
+impl SinkConnector for KafkaSink {
+    fn accepts(&self, format: Format) -> bool {
+        match format {
+            Format::Fields => !self.options.fields.is_empty(),
+            Format::Json => self.options.fields.is_empty(),
+            Format::Raw => self.options.fields.is_empty() && self.options.format == WrittenFormat::Raw,
+            _ => false,
+        }
+    }
+
+    fn publishes_with_checkpoints(&self) -> bool {
+        self.options.guarantee == Guarantee::ExactlyOnce
+    }
+
+    fn claims(&self) -> Vec<String> {
+        let prefix = self.options.transactional_id_prefix.as_ref().filter(|_| self.publishes_with_checkpoints());
+        let Some(prefix) = prefix else { return Vec::new() };
+        let brokers = self.options.properties.servers().map(|broker| broker.to_ascii_lowercase());
+        brokers.map(|broker| format!("the transactional-id-prefix \"{prefix}\" on the Kafka broker {broker}")).collect()
+    }
+
+    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        if let Some(registry) = &self.options.schema_registry {
+            registry.check_reach(reach)?;
+        }
+        self.options.properties.check_reach(reach)
+    }
+
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        let schema_registry = self.options.schema_registry.as_ref().map(RegistryOptions::for_probe);
+        SinkOptions { schema_registry, ..self.options.clone() }.encoders(reach, false).await?;
+        let client = self.options.properties.probe(reach).await?;
+        // An old broker is refused now. Any other error may have passed by the time that the job needs the list.
+        if self.publishes_with_checkpoints()
+            && let Err(error @ KafkaError::Unsupported { .. }) = client.ongoing_transactions("").await
+        {
+            return Err(explain(error));
+        }
+        let topic: Vec<_> = self.options.topic.iter().cloned().collect();
+        match client.topics(&topic, false).await {
+            // Brokers create the topic for the first record, if they are configured to.
+            Ok(_) | Err(KafkaError::NoTopic { .. }) => Ok(()),
+            Err(error) => Err(explain(error)),
+        }
+    }
+
+    async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        self.options.properties.log_notes(&*context.log);
+        Ok(Box::new(KafkaWriter::open(self.options, &context).await?))
+    }
+}

@@ -1,0 +1,295 @@
+//! The options of the `kafka` sink.
+
+use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_net::{Encoder, RegistryOptions, Subject, WrittenFormat};
+use millrace_formats::WriteOptions;
+use millrace_kafka::{Compression, ProducerSettings};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::columns::Column;
+use crate::pasted::{self, Side};
+use crate::properties::Properties;
+use crate::registry_option::check_registry;
+use crate::topic_name::check_topic_name;
+
+/// Default time limit of a transaction, in milliseconds: the maximum that brokers allow by default.
+const TRANSACTION_TIMEOUT_MS: u64 = 900_000;
+
+/// Delivery guarantee.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Guarantee {
+    /// readers of committed records see each record once, after the next checkpoint
+    #[default]
+    ExactlyOnce,
+    /// readers see records at once, and may see some twice after a failure
+    AtLeastOnce,
+}
+
+/// Compression of batches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum CompressionType {
+    /// none
+    #[default]
+    None,
+    /// gzip
+    Gzip,
+    /// Snappy
+    Snappy,
+    /// LZ4
+    Lz4,
+    /// Zstandard
+    Zstd,
+}
+
+/// How the partition is chosen if a record does not specify one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Partitioner {
+    /// by the hash of the key, as in other Kafka clients; records without a key switch partition after each batch
+    #[default]
+    Key,
+    /// one partition for each subtask
+    Fixed,
+}
+
+/// Handling of a transaction that a checkpoint covers, and that Kafka has aborted or whose outcome is unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Lost {
+    /// the job fails and names the records
+    #[default]
+    Fail,
+    /// the job continues and logs the loss
+    Log,
+    /// the job continues and logs it if the outcome is unknown, and fails if the transaction was aborted
+    LogUnknown,
+    /// the job copies the aborted records from Kafka's log into its next transaction, and fails if it cannot
+    Rewrite,
+}
+
+/// Writes records to topics of Apache Kafka.
+///
+/// Each record becomes the value of a Kafka record, unless `fields` is set. To see each record exactly once, consumers
+/// have to set `isolation.level=read_committed`.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct SinkOptions {
+    /// Topic to write to. Required unless the records name their topics. Brokers may create it.
+    pub topic: Option<String>,
+    /// Kafka's client properties, as a table or as the text of a properties file. Besides those below, the properties of
+    /// other clients are [understood](kafka-access.md#pasting-a-configuration).
+    pub properties: Properties,
+    /// Delivery guarantee.
+    #[serde(default)]
+    pub guarantee: Guarantee,
+    /// Format of the values.
+    #[serde(default)]
+    pub format: WrittenFormat,
+    /// Registry with the schemas of the formats `*-confluent`. When the job starts, it fetches the subject's newest schema.
+    pub schema_registry: Option<RegistryOptions>,
+    /// Subject of the schema in the registry; `TOPIC-value` unless set.
+    pub subject: Option<String>,
+    /// The schema that is registered if the subject has none. The format `avro` requires it.
+    pub schema: Option<String>,
+    /// Format of the keys, if `fields` has them.
+    #[serde(default)]
+    pub key_format: WrittenFormat,
+    /// Subject of the keys' schema; `TOPIC-key` unless set.
+    pub key_subject: Option<String>,
+    /// As `schema`, for the keys.
+    pub key_schema: Option<String>,
+    /// Protobuf: the message type of records that do not name one by `"@type"`; the schema's first unless set.
+    pub message: Option<String>,
+    /// `json-confluent`: whether records are checked against the schema.
+    #[schemars(extend("default" = true))]
+    pub validate: Option<bool>,
+    /// Parts of a Kafka record to write; by default only the value. If set, the stream's format is `fields`.
+    #[serde(default)]
+    pub fields: Vec<Column>,
+    /// How the partition is chosen if a record does not specify one.
+    #[serde(default)]
+    pub partitioner: Partitioner,
+    /// Compression of batches.
+    #[serde(default)]
+    pub compression: CompressionType,
+    /// Prefix of the transactional ids; `millrace-` and the job's id unless set. Kafka's access rules may refer to it.
+    /// A job is refused while another job of its tenant runs with the same prefix.
+    pub transactional_id_prefix: Option<String>,
+    /// Maximum duration of a transaction, in milliseconds. It has to exceed the time for a checkpoint plus any downtime
+    /// of the job. Brokers limit it by `transaction.max.timeout.ms`.
+    #[schemars(extend("default" = TRANSACTION_TIMEOUT_MS))]
+    pub transaction_timeout_ms: Option<u64>,
+    /// Handling of a transaction that a checkpoint covers, and that Kafka has aborted or whose outcome is unknown.
+    #[serde(default)]
+    pub lost: Lost,
+}
+
+/// The options for keys, or those for values.
+struct Part<'a> {
+    column: Column,
+    name: &'static str,
+    /// The beginning of the options' names.
+    prefix: &'static str,
+    format: WrittenFormat,
+    subject: &'a Option<String>,
+    schema: &'a Option<String>,
+}
+
+impl Part<'_> {
+    fn check(&self, fields: &[Column]) -> Result<(), String> {
+        let Self { name, prefix, .. } = self;
+        let is_written = if fields.is_empty() { self.column == Column::Value } else { fields.contains(&self.column) };
+        let has_registry = self.format.language().is_some();
+        match (self.format, self.schema) {
+            (WrittenFormat::Raw, Some(_)) => {
+                Err(format!("option \"{prefix}schema\": it applies only to formats with a schema"))
+            }
+            (WrittenFormat::Avro, None) => {
+                Err(format!("option \"{prefix}schema\" is missing: the format \"avro\" needs it"))
+            }
+            (format, _) if format != WrittenFormat::Raw && !is_written => {
+                Err(format!("option \"{prefix}format\": it applies to the {name}, which \"fields\" does not name"))
+            }
+            _ if has_registry && fields.contains(&Column::Topic) && self.subject.is_none() => {
+                Err(format!("option \"{prefix}subject\" is missing: records that name their topics all get its schema"))
+            }
+            _ if !has_registry && self.subject.is_some() => {
+                Err(format!("option \"{prefix}subject\": it applies only to formats with a registry"))
+            }
+            (WrittenFormat::Avro, Some(schema)) => {
+                Encoder::of_avro(schema).map(drop).map_err(|reason| format!("option \"{prefix}schema\": {reason}"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl From<CompressionType> for Compression {
+    fn from(kind: CompressionType) -> Self {
+        match kind {
+            CompressionType::None => Self::None,
+            CompressionType::Gzip => Self::Gzip,
+            CompressionType::Snappy => Self::Snappy,
+            CompressionType::Lz4 => Self::Lz4,
+            CompressionType::Zstd => Self::Zstd,
+        }
+    }
+}
+
+impl SinkOptions {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        let (mut options, notes) = pasted::parse::<Self>(Side::Sink, text)?;
+        options.properties.notes = notes;
+        options.check().map_err(|reason| ConnectorError::Options { kind: "sink", connector: "kafka", reason })?;
+        Ok(options)
+    }
+
+    fn check(&self) -> Result<(), String> {
+        self.properties.check()?;
+        if self.topic.is_none() && !self.fields.contains(&Column::Topic) {
+            return Err("option \"topic\" is missing".to_owned());
+        }
+        self.topic.iter().filter(|topic| !topic.is_empty()).try_for_each(|topic| check_topic_name("topic", topic))?;
+        self.parts().iter().try_for_each(|part| part.check(&self.fields))?;
+        check_registry(
+            self.parts().iter().any(|part| part.format.language().is_some()),
+            self.schema_registry.as_ref(),
+        )?;
+        if self.format != WrittenFormat::ProtobufConfluent && self.message.is_some() {
+            return Err("option \"message\": it needs \"format\": \"protobuf-confluent\"".to_owned());
+        }
+        if self.format != WrittenFormat::JsonConfluent && self.validate.is_some() {
+            return Err("option \"validate\": it needs \"format\": \"json-confluent\"".to_owned());
+        }
+        if self.fields.contains(&Column::Offset) {
+            return Err("option \"fields\": a sink cannot set offsets, because Kafka assigns them".to_owned());
+        }
+        if self.transaction_timeout_ms.is_some_and(|timeout| !(1_000..=i32::MAX as u64).contains(&timeout)) {
+            return Err("option \"transaction-timeout-ms\": it has to be at least 1000".to_owned());
+        }
+        Ok(())
+    }
+
+    fn parts(&self) -> [Part<'_>; 2] {
+        [
+            Part {
+                column: Column::Key,
+                name: "key",
+                prefix: "key-",
+                format: self.key_format,
+                subject: &self.key_subject,
+                schema: &self.key_schema,
+            },
+            Part {
+                column: Column::Value,
+                name: "value",
+                prefix: "",
+                format: self.format,
+                subject: &self.subject,
+                schema: &self.schema,
+            },
+        ]
+    }
+
+    /// Returns the encoders for the JSON of keys and of values, if their formats need any.
+    pub async fn encoders(&self, reach: &Reach, registers: bool) -> Result<[Option<Encoder>; 2], ConnectorError> {
+        let mut encoders = [None, None];
+        for (encoder, part) in encoders.iter_mut().zip(self.parts()) {
+            let first = part.schema.as_deref();
+            let (Some(language), Some(registry)) = (part.format.language(), &self.schema_registry) else {
+                // `check` has parsed it.
+                *encoder = first.and_then(|schema| Encoder::of_avro(schema).ok());
+                continue;
+            };
+            let of_topic = format!("{}-{}", self.topic.as_deref().unwrap_or_default(), part.name);
+            let subject = Subject { name: part.subject.as_deref().unwrap_or(&of_topic), first, registers };
+            let message = self.message.as_deref().filter(|_| part.column == Column::Value);
+            let options = WriteOptions { message, validate: self.validate.unwrap_or(true) };
+            *encoder = Some(Encoder::open(language, registry, subject, options, reach).await?);
+        }
+        Ok(encoders)
+    }
+
+    pub fn producer_settings(&self) -> ProducerSettings {
+        ProducerSettings { compression: self.compression.into(), ..ProducerSettings::default() }
+    }
+
+    pub fn transaction_timeout(&self) -> std::time::Duration {
+        std::time::Duration::from_millis(self.transaction_timeout_ms.unwrap_or(TRANSACTION_TIMEOUT_MS))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    const SERVER: &str = r#""properties": {"bootstrap.servers": "a:9092, b:9092"}"#;
+
+    #[test]
+    fn what_is_wrong_with_the_options_is_named() {
+        let error = SinkOptions::parse(&format!(r#"{{"topic": "a", "subject": "b", {SERVER}}}"#)).unwrap_err();
+        assert!(error.to_string().contains("\"subject\""), "{error}");
+        let routed =
+            r#""fields": ["topic", "value"], "format": "avro-confluent", "schema-registry": {"url": "http://a"}"#;
+        let error = SinkOptions::parse(&format!("{{{routed}, {SERVER}}}")).unwrap_err();
+        assert!(error.to_string().contains("\"subject\" is missing"), "{error}");
+        for (properties, named) in [
+            (r#"{}"#, "bootstrap.servers"),
+            (r#"{"bootstrap.servers": "localhost"}"#, "HOST:PORT"),
+            (r#"{"bootstrap.server": "a:1"}"#, "did you mean \"bootstrap.servers\"?"),
+            (r#"{"bootstrap.servers": "a:1", "sasl.mechanism": "PLAIN"}"#, "security.protocol"),
+            (r#"{"bootstrap.servers": "a:1", "security.protocol": "SASL_SSL"}"#, "sasl.mechanism"),
+            (r#"{"bootstrap.servers": "a:1", "sasl.password": "hunter2"}"#, "must not be written inline"),
+        ] {
+            let error = SinkOptions::parse(&format!(r#"{{"topic": "a", "properties": {properties}}}"#)).unwrap_err();
+            assert!(
+                error.to_string().contains(named) && !error.to_string().contains("hunter2"),
+                "{properties}: {error}"
+            );
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! The options of the `kafka` source.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use globset::{Glob, GlobMatcher};
+use millrace_connector_api::ConnectorError;
+use millrace_connector_api::options::Span;
+use millrace_connector_net::{ReadOptions, RegistryOptions, ValueFormat};
+use millrace_formats::{Form, delimiter};
+use millrace_kafka::Isolation;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::columns::Column;
+use crate::pasted::{self, Side};
+use crate::properties::Properties;
+use crate::registry_option::check_registry;
+use crate::topic_name::check_topic_name;
+
+/// Maximum number of topics that a source may name.
+const TOPICS_MAX: usize = 1_000;
+
+/// Offsets by `TOPIC:PARTITION`.
+pub type Offsets = BTreeMap<String, i64>;
+
+/// Where reading begins.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Start {
+    /// at the first available record
+    #[default]
+    Earliest,
+    /// at the first record written after the job was submitted
+    Latest,
+    /// at the offsets committed by the group `properties.group.id`; partitions without one use `earliest`
+    Committed,
+    /// like `committed`, but partitions without an offset use `latest`
+    CommittedOrLatest,
+    /// at the first record of this time or later, in milliseconds since 1970
+    Timestamp(i64),
+    /// at these offsets, by `TOPIC:PARTITION`, and at the first available record of other partitions
+    Offsets(Offsets),
+}
+
+impl Start {
+    pub fn is_committed(&self) -> bool {
+        matches!(self, Self::Committed | Self::CommittedOrLatest)
+    }
+}
+
+/// Where reading ends.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Stop {
+    /// after the last record that exists when the job is submitted
+    Latest,
+    /// before the first record of this time or later
+    Timestamp(i64),
+    /// before these offsets; other partitions are not read
+    Offsets(Offsets),
+}
+
+/// Handling of records that cannot be decoded.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Undecodable {
+    /// the job fails and names the record
+    #[default]
+    Fail,
+    /// the record is skipped and counted in `numRecordsInErrors`
+    Skip,
+    /// the record is counted and written to this topic, with the headers `millrace.*` for its origin and the reason
+    Topic(String),
+}
+
+/// Visibility of records in transactions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum IsolationLevel {
+    /// only records of committed transactions, and those without a transaction
+    #[default]
+    ReadCommitted,
+    /// all records
+    ReadUncommitted,
+}
+
+/// Handling of a position that is no longer valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Missing {
+    /// the job fails and reports the missing offsets
+    #[default]
+    Fail,
+    /// the job continues with the first available record and logs the gap
+    Earliest,
+    /// the job continues with the next new record and logs the gap
+    Latest,
+}
+
+/// Reads topics of Apache Kafka. Each partition is a split, and its offset is part of the job's checkpoints.
+///
+/// A watermark strategy can use Kafka's timestamps directly. The watermark follows the slowest partition. A record
+/// contains only the Kafka value by default, and Kafka records without a value are skipped. Set `fields` to get other
+/// parts.
+///
+/// The cluster has to allow the brokers, by `--kafka-broker HOST:PORT` at its start or `millrace tenant allow` for one
+/// tenant. A standalone cluster that listens on loopback allows any broker by default.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct SourceOptions {
+    /// Topics to read.
+    #[serde(default)]
+    pub topics: Vec<String>,
+    /// Instead of `topics`: a pattern for their names, in which `*` stands for any text and `?` for any character.
+    pub topic_pattern: Option<String>,
+    /// Kafka's client properties, as a table or as the text of a properties file. Besides those below, the properties of
+    /// other clients are [understood](kafka-access.md#pasting-a-configuration).
+    pub properties: Properties,
+    /// Where reading begins, unless the job resumes from a checkpoint.
+    #[serde(default)]
+    pub start: Start,
+    /// Where reading ends. By default, the source is unbounded.
+    pub stop: Option<Stop>,
+    /// Interval between searches for new partitions, and for new topics that match the pattern. They are read from
+    /// their first record. 0 disables the search, and so does `stop`.
+    #[serde(default = "default_discovery_interval")]
+    pub discovery_interval: Span,
+    /// Format of the values. The application gets JSON, except for `raw` and `csv`.
+    #[serde(default)]
+    pub format: ValueFormat,
+    /// The schema of the format `avro`, with which the values were written.
+    pub schema: Option<String>,
+    /// Format of the keys, if `fields` has them. It cannot be `csv`.
+    #[serde(default)]
+    pub key_format: ValueFormat,
+    /// As `schema`, for the keys.
+    pub key_schema: Option<String>,
+    /// CSV: the field delimiter, one ASCII character; `,` unless set.
+    pub delimiter: Option<String>,
+    /// Registry with the schemas of the formats whose names end with `-confluent`.
+    pub schema_registry: Option<RegistryOptions>,
+    /// Avro and Protobuf: whether older records get the fields that the subject's newest schema has added, with their
+    /// defaults.
+    #[schemars(extend("default" = true))]
+    pub defaults: Option<bool>,
+    /// Avro and Protobuf: the subject for `defaults`; `TOPIC-value` unless set.
+    pub subject: Option<String>,
+    /// Avro and Protobuf: whether all values that could have another type get `"@type"`, and not only ambiguous ones.
+    #[serde(default)]
+    pub type_names: bool,
+    /// Whether Debezium's `VariableScaleDecimal` and Protobuf's `confluent.type.Decimal` become strings such as `12.30`.
+    #[serde(default)]
+    pub decimal_strings: bool,
+    /// Handling of records that cannot be decoded, or that do not fit the application's type.
+    #[serde(default)]
+    pub undecodable: Undecodable,
+    /// Parts of a Kafka record to read; by default only the value. If set, the stream's format is `fields`.
+    #[serde(default)]
+    pub fields: Vec<Column>,
+    /// Visibility of records in transactions.
+    #[serde(default)]
+    pub isolation: IsolationLevel,
+    /// Handling of a position that is no longer valid: its records have expired or were truncated, its topic was
+    /// deleted or created again, or it belongs to another cluster.
+    #[serde(default)]
+    pub missing: Missing,
+    /// Whether a job that starts from a savepoint of another Kafka cluster keeps the offsets. Set it only if the topics
+    /// are copies with the same offsets.
+    #[serde(default)]
+    pub mirrored: bool,
+}
+
+fn default_discovery_interval() -> Span {
+    Span::from_secs(5 * 60)
+}
+
+impl From<IsolationLevel> for Isolation {
+    fn from(level: IsolationLevel) -> Self {
+        match level {
+            IsolationLevel::ReadCommitted => Self::ReadCommitted,
+            IsolationLevel::ReadUncommitted => Self::ReadUncommitted,
+        }
+    }
+}
+
+/// Parses a text of the form `TOPIC:PARTITION`.
+pub fn partition_of(text: &str) -> Option<(&str, i32)> {
+    let (topic, partition) = text.rsplit_once(':')?;
+    Some((topic, partition.parse().ok().filter(|partition| *partition >= 0)?))
+}
+
+impl SourceOptions {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        let (mut options, notes) = pasted::parse::<Self>(Side::Source, text)?;
+        options.properties.notes = notes;
+        options.check().map_err(|reason| ConnectorError::Options { kind: "source", connector: "kafka", reason })?;
+        Ok(options)
+    }
+
+    /// Returns the matcher of `topic-pattern`, if that is set.
+    pub fn matcher(&self) -> Result<Option<GlobMatcher>, ConnectorError> {
+        let Some(pattern) = &self.topic_pattern else { return Ok(None) };
+        let glob = Glob::new(pattern).map_err(|error| ConnectorError::Options {
+            kind: "source",
+            connector: "kafka",
+            reason: format!("option \"topic-pattern\": {error}"),
+        })?;
+        Ok(Some(glob.compile_matcher()))
+    }
+
+    /// Returns a text that changes if `topics` or `topic-pattern` does. Checkpoints store it.
+    pub fn subscription(&self) -> String {
+        let topics: BTreeSet<_> = self.topics.iter().collect();
+        serde_json::json!([topics, self.topic_pattern]).to_string()
+    }
+
+    /// Returns a text that changes if `stop` does. Checkpoints store it.
+    pub fn stop_text(&self) -> Option<String> {
+        self.stop.as_ref().map(|stop| serde_json::json!(stop).to_string())
+    }
+
+    /// Returns the offsets that `start` and `stop` state, each with the option's name.
+    pub fn stated_offsets(&self) -> impl Iterator<Item = (&'static str, &Offsets)> {
+        let start = if let Start::Offsets(offsets) = &self.start { Some(("start", offsets)) } else { None };
+        let stop = if let Some(Stop::Offsets(offsets)) = &self.stop { Some(("stop", offsets)) } else { None };
+        start.into_iter().chain(stop)
+    }
+
+    fn check(&self) -> Result<(), String> {
+        self.properties.check()?;
+        match (&self.topic_pattern, self.topics.len()) {
+            (None, 0) => return Err("option \"topics\": at least one topic is required".to_owned()),
+            (Some(_), 1..) => return Err("option \"topic-pattern\": it cannot be combined with \"topics\"".to_owned()),
+            (None, count) if count > TOPICS_MAX => {
+                return Err(format!("option \"topics\": it has {count} topics, but the limit is {TOPICS_MAX}"));
+            }
+            _ => {}
+        }
+        if self.start.is_committed() && self.properties.group_id.is_none() {
+            return Err("option \"start\": \"committed\" needs properties.group.id".to_owned());
+        }
+        let letters = if let Undecodable::Topic(topic) = &self.undecodable { Some(topic) } else { None };
+        self.topics.iter().try_for_each(|topic| check_topic_name("topics", topic))?;
+        letters.map_or(Ok(()), |topic| check_topic_name("undecodable", topic))?;
+        if let Some(topic) = letters.filter(|topic| self.topics.contains(topic)) {
+            return Err(format!("option \"undecodable\": the source would read \"{topic}\" again: name another topic"));
+        }
+        for (option, offsets) in self.stated_offsets() {
+            let wrong = offsets.iter().find(|(key, at)| partition_of(key).is_none() || **at < 0);
+            if let Some((key, _)) = wrong {
+                return Err(format!(
+                    "option \"{option}\": \"{key}\" has to be TOPIC:PARTITION, with an offset of 0 or more"
+                ));
+            }
+        }
+        if self.format == ValueFormat::Csv && !self.fields.is_empty() {
+            return Err("option \"format\": it cannot be \"csv\" when \"fields\" is set".to_owned());
+        }
+        if self.format != ValueFormat::Csv && self.delimiter.is_some() {
+            return Err("option \"delimiter\": it needs \"format\": \"csv\"".to_owned());
+        }
+        delimiter(self.delimiter.as_deref())?;
+        if self.key_format == ValueFormat::Csv
+            || self.key_format != ValueFormat::Raw && !self.fields.contains(&Column::Key)
+        {
+            return Err("option \"key-format\": it needs \"key\" in \"fields\", and cannot be \"csv\"".to_owned());
+        }
+        self.reading_keys().check(self.key_format).map_err(|reason| format!("for the keys, {reason}"))?;
+        check_registry(self.format.has_schemas() || self.key_format.has_schemas(), self.schema_registry.as_ref())?;
+        self.reading().check(self.format)
+    }
+
+    pub fn reading(&self) -> ReadOptions {
+        let form = Form { type_names: self.type_names, decimal_strings: self.decimal_strings };
+        ReadOptions { form, defaults: self.defaults, subject: self.subject.clone(), schema: self.schema.clone() }
+    }
+
+    /// Keys get no defaults, since equal keys have to stay equal.
+    pub fn reading_keys(&self) -> ReadOptions {
+        let is_binary = matches!(self.key_format, ValueFormat::AvroConfluent | ValueFormat::ProtobufConfluent);
+        ReadOptions { defaults: is_binary.then_some(false), schema: self.key_schema.clone(), ..ReadOptions::default() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    const SERVER: &str = r#""properties": {"bootstrap.servers": "a:9092, b:9092"}"#;
+
+    #[test]
+    fn what_is_wrong_with_the_options_is_named() {
+        for (text, named) in [
+            (r#""topics": []"#, "\"topics\""),
+            (r#""topics": ["a"], "topic-pattern": "a*""#, "\"topic-pattern\""),
+            (r#""topics": ["a"], "start": "committed""#, "group.id"),
+            (r#""topics": ["a"], "start": {"offsets": {"a": 3}}"#, "TOPIC:PARTITION"),
+            (r#""topics": ["a"], "stop": {"offsets": {"a:0": -3}}"#, "\"stop\""),
+            (r#""topics": ["a"], "stop": "earliest""#, "unknown variant"),
+            (r#""topics": ["a"], "format": "csv", "fields": ["key"]"#, "\"format\""),
+            (r#""topics": ["a"], "format": "avro-confluent""#, "\"schema-registry\""),
+            (r#""topics": ["a"], "format": "json", "type-names": true"#, "\"type-names\""),
+            (r#""topics": ["a"], "delimiter": ";""#, "\"csv\""),
+            (r#""topics": ["a"], "format": "csv", "delimiter": "::""#, "one ASCII character"),
+            (r#""topics": ["a, b"]"#, "\"a, b\" cannot be"),
+            (r#""topics": ["a"], "undecodable": {"topic": "a/dead"}"#, "\"a/dead\" cannot be"),
+            (r#""topics": ["a"], "undecodable": {"topic": "a"}"#, "another topic"),
+            (r#""topic": "a""#, "did you mean \"topics\"?"),
+        ] {
+            let error = SourceOptions::parse(&format!("{{{text}, {SERVER}}}")).unwrap_err().to_string();
+            assert!(error.contains(named), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn places_are_read_as_they_are_written() {
+        let parse = |more: &str| SourceOptions::parse(&format!(r#"{{"topics": ["a"], {more}, {SERVER}}}"#)).unwrap();
+        assert_eq!(parse(r#""start": {"timestamp": 17}"#).start, Start::Timestamp(17));
+        assert_eq!(parse(r#""stop": "latest""#).stop, Some(Stop::Latest));
+        let offsets = Offsets::from([("a:0".to_owned(), 3)]);
+        assert_eq!(parse(r#""start": {"offsets": {"a:0": 3}}"#).start, Start::Offsets(offsets));
+        assert_eq!((partition_of("a:b:12"), partition_of("a:x")), (Some(("a:b", 12)), None));
+    }
+}

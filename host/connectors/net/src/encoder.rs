@@ -1,0 +1,97 @@
+//! Encodes an application's JSON records by a schema, prefixed with the schema's id.
+
+use millrace_connector_api::{ConnectorError, Reach};
+use millrace_formats::schema::{Language, Schema, WriteOptions};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::registry::{Registry, RegistryOptions};
+
+/// Format of the values.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum WrittenFormat {
+    /// as the application returns them
+    #[default]
+    Raw,
+    /// the application's JSON as Avro, preceded by the id of its schema, as Confluent's deserializers read it
+    AvroConfluent,
+    /// the application's JSON as Protobuf, preceded by the id of its schema
+    ProtobufConfluent,
+    /// the application's JSON, preceded by the id of its JSON Schema
+    JsonConfluent,
+    /// the application's JSON as Avro of the option `schema`, without an id
+    Avro,
+}
+
+impl WrittenFormat {
+    /// Returns the language of the schemas, if the format takes them from a registry.
+    pub fn language(self) -> Option<Language> {
+        match self {
+            Self::Raw | Self::Avro => None,
+            Self::AvroConfluent => Some(Language::Avro),
+            Self::ProtobufConfluent => Some(Language::Protobuf),
+            Self::JsonConfluent => Some(Language::Json),
+        }
+    }
+}
+
+/// Where a registry has the schema.
+#[derive(Clone, Copy)]
+pub struct Subject<'a> {
+    pub name: &'a str,
+    /// The schema to use if the subject has none.
+    pub first: Option<&'a str>,
+    /// Whether that is registered. A mere check of the options leaves the registry as it is.
+    pub registers: bool,
+}
+
+/// Encodes JSON as values of one schema.
+pub struct Encoder {
+    schema: Schema,
+    prefix: Vec<u8>,
+}
+
+impl Encoder {
+    /// Returns an encoder of Avro that names no schema.
+    pub fn of_avro(schema: &str) -> Result<Self, String> {
+        Ok(Self { schema: Schema::parse(&Language::Avro, [("schema", schema)])?, prefix: Vec::new() })
+    }
+
+    /// Fetches the newest schema of a subject. If there is none, takes the subject's first one.
+    pub async fn open(
+        language: Language,
+        registry: &RegistryOptions,
+        Subject { name: subject, first, registers }: Subject<'_>,
+        options: WriteOptions<'_>,
+        reach: &Reach,
+    ) -> Result<Self, ConnectorError> {
+        let registry = Registry::open(registry, language.clone(), reach).await?;
+        let (mut id, mut schema) = registry.newest(subject).await?;
+        if let (None, Some(text)) = (id, first) {
+            schema = Schema::parse(&language, [("schema", text)]);
+            if schema.is_ok() && registers {
+                id = Some(registry.register(subject, text).await?);
+            }
+        }
+        let id = id.unwrap_or_default();
+        let schema = schema.map_err(|reason| ConnectorError::Service {
+            message: format!("values cannot be written with the schemas of \"{subject}\": {reason}"),
+            remedy: "register a schema of this format for the subject, or name another \"subject\"",
+        })?;
+        let schema = schema.write_with(options).map_err(|reason| ConnectorError::Service {
+            message: format!("values cannot be written with schema {id} of \"{subject}\": {reason}"),
+            remedy: match options.message {
+                Some(_) => "set \"message\" to the full name of one of its messages",
+                None => "simplify the schema, or write values unchecked with \"validate\": false",
+            },
+        })?;
+        Ok(Self { schema, prefix: [&[0][..], &id.to_be_bytes()].concat() })
+    }
+
+    /// Encodes a JSON value, and appends it.
+    pub fn encode(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+        out.extend_from_slice(&self.prefix);
+        self.schema.write(json, out)
+    }
+}

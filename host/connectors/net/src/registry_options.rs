@@ -1,0 +1,105 @@
+//! The option `schema-registry`.
+
+use std::time::Duration;
+
+use millrace_connector_api::options::Span;
+use millrace_connector_api::secret_text::SecretText;
+use millrace_connector_api::{ConnectorError, Reach, SecretName};
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use crate::http_headers::Headers;
+use crate::tls_options::{Location, TlsOptions};
+
+/// Time limit for retries while a user waits.
+const PROBE_RETRY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Highest time limit for retries that a user can set. A task takes no checkpoint while it waits.
+const RETRY_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
+
+/// The schema registry.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct RegistryOptions {
+    /// Address of the registry, `https://HOST` or `http://HOST:PORT`, or several, separated by commas. The cluster has
+    /// to allow them, as for `http-lookup`.
+    pub url: String,
+    /// User name, if the registry requires one.
+    pub username: Option<SecretText>,
+    /// Password of the user.
+    pub password: Option<SecretName>,
+    /// Instead of `username` and `password`: `USER:PASSWORD`.
+    pub user_info: Option<SecretText>,
+    /// Instead of a password: a bearer token.
+    pub token: Option<SecretName>,
+    /// Instead of a password: an identity provider that issues bearer tokens.
+    pub oauth: Option<OauthOptions>,
+    /// Further headers of the requests.
+    pub headers: Option<Headers>,
+    /// Certificates for `https://`.
+    pub tls: Option<TlsOptions>,
+    /// How long a request is retried while the registry is unavailable, at most an hour. After that the task fails.
+    #[serde(default = "default_retry_timeout")]
+    pub retry_timeout: Span,
+}
+
+/// A client of an identity provider.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct OauthOptions {
+    /// The provider's token endpoint. The cluster has to allow it.
+    pub url: String,
+    /// The client's id.
+    pub client_id: SecretText,
+    /// The client's secret.
+    pub client_secret: SecretName,
+    /// The scope to ask for.
+    pub scope: Option<String>,
+    /// Certificates of the provider's authorities; those of the machine unless set.
+    pub authorities: Option<Location>,
+}
+
+fn default_retry_timeout() -> Span {
+    Span::from_secs(60)
+}
+
+impl RegistryOptions {
+    /// Returns the addresses, without a final slash.
+    pub fn urls(&self) -> impl Iterator<Item = &str> {
+        self.url.split(',').map(|url| url.trim().trim_end_matches('/'))
+    }
+
+    /// Checks the options. Returns what is wrong with them as an error.
+    pub fn check(&self) -> Result<(), String> {
+        let wrong = |option: &str, reason: &str| Err(format!("option \"schema-registry.{option}\": {reason}"));
+        if self.urls().any(|url| url.split('/').nth(2).is_some_and(|authority| authority.contains('@'))) {
+            return wrong(
+                "url",
+                "a password must not be written inline: remove it from the URL, and set user-info = \
+                 \"USER:${secret:NAME}\"",
+            );
+        }
+        if self.user_info.as_ref().is_some_and(|text| !text.hides_password()) {
+            return wrong("user-info", "a password must not be written inline: write \"USER:${secret:NAME}\"");
+        }
+        let ways = [self.password.is_some(), self.user_info.is_some(), self.token.is_some(), self.oauth.is_some()];
+        if ways.into_iter().filter(|is_set| *is_set).count() > 1 {
+            return wrong("password", "set only one of \"password\", \"user-info\", \"token\" and \"oauth\"");
+        }
+        if self.retry_timeout.0 > RETRY_TIMEOUT_MAX {
+            return wrong("retry-timeout", "it may be at most an hour");
+        }
+        Ok(())
+    }
+
+    /// Checks that connectors may reach the registry and its identity provider.
+    pub fn check_reach(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        let provider = self.oauth.as_ref().map(|oauth| oauth.url.as_str());
+        self.urls().chain(provider).try_for_each(|url| reach.endpoints.check_url(url))
+    }
+
+    /// Returns the options for requests while a user waits.
+    pub fn for_probe(&self) -> Self {
+        Self { retry_timeout: Span(self.retry_timeout.0.min(PROBE_RETRY_TIMEOUT)), ..self.clone() }
+    }
+}

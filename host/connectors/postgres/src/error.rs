@@ -1,0 +1,121 @@
+//! The errors of this crate, and what users can do about each.
+
+use std::fmt;
+
+use millrace_connector_api::ConnectorError;
+
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// Maximum length of a user's or a server's text in an error, in characters.
+const SHOWN_CHARS_MAX: usize = 500;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{0}")]
+    Server(ServerError),
+    #[error("the connection failed: {0}")]
+    Connection(#[from] std::io::Error),
+    #[error("the server's answer is not understood: {0}")]
+    Protocol(&'static str),
+    #[error("{message}")]
+    Unusable { message: String, remedy: &'static str },
+    #[error(transparent)]
+    Other(#[from] ConnectorError),
+}
+
+/// An `ErrorResponse`.
+#[derive(Debug, Clone, Default)]
+pub struct ServerError {
+    /// The SQLSTATE.
+    pub code: String,
+    pub message: String,
+    pub detail: Option<String>,
+    pub names_table: bool,
+}
+
+impl ServerError {
+    /// Returns whether the server has refused a row, and would take others.
+    pub fn is_about_row(&self) -> bool {
+        // Bad data, a constraint, a view's check, or a trigger's exception. An exhausted sequence refuses all rows.
+        let is_refused =
+            ["22", "23", "44", "P0"].iter().any(|class| self.code.starts_with(class)) && self.code != "2200H";
+        // An index entry that is too large, but not a database that must be vacuumed.
+        is_refused || (self.code == "54000" && self.names_table)
+    }
+
+    /// Returns whether the transaction lost against another one, and may be repeated.
+    pub fn is_conflict(&self) -> bool {
+        matches!(self.code.as_str(), "40001" | "40P01")
+    }
+
+    fn remedy(&self) -> &'static str {
+        match self.code.as_str() {
+            "22021" | "22P05" => {
+                "a row has text that is not valid as UTF-8: correct it, and take a new snapshot if it was a change"
+            }
+            "28P01" => "check the user in \"url\", and the secret that \"password\" names",
+            "28000" => "check the user in \"url\", and that pg_hba.conf admits this machine with or without TLS",
+            "3D000" => "correct the database in \"url\"",
+            "42501" => "give the user the rights that docs/connect/postgres.md lists",
+            "42704" if self.message.contains("publication") => {
+                "the publication has to be older than the changes in the slot: drop the slot, and run the job without its savepoint"
+            }
+            "53300" => "raise max_connections or max_wal_senders",
+            "53400" => {
+                "drop the slots of jobs that have ended with pg_drop_replication_slot, or raise max_replication_slots"
+            }
+            "55006" => "stop the other reader of the slot, or choose another \"slot\"",
+            code if code.starts_with("57P") => "the job goes on when the server is back",
+            _ => "see the log of the server",
+        }
+    }
+}
+
+impl fmt::Display for ServerError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (SQLSTATE {})", self.message, self.code)?;
+        self.detail.iter().try_for_each(|detail| write!(f, ": {}", detail.trim_end_matches('.')))
+    }
+}
+
+impl From<bytes::TryGetError> for Error {
+    fn from(_: bytes::TryGetError) -> Self {
+        Self::Protocol("a message ends too early")
+    }
+}
+
+impl Error {
+    pub fn unusable(message: impl Into<String>, remedy: &'static str) -> Self {
+        Self::Unusable { message: message.into(), remedy }
+    }
+
+    pub fn has_code(&self, code: &str) -> bool {
+        matches!(self, Self::Server(error) if error.code == code)
+    }
+
+    /// Gives a missing privilege a remedy that names it.
+    pub fn if_denied(self, remedy: &'static str) -> Self {
+        if self.has_code("42501") { Self::unusable(self.to_string(), remedy) } else { self }
+    }
+
+    /// Adds the database that the error is about, and a remedy.
+    pub fn at(self, database: &impl fmt::Display) -> ConnectorError {
+        let message = format!("{database}: {self}");
+        let remedy = match self {
+            Self::Other(error) => return error,
+            Self::Server(error) => error.remedy(),
+            Self::Connection(_) => "check that the server runs, and that this machine reaches the host in \"url\"",
+            Self::Protocol(_) => "check that \"url\" names a PostgreSQL server, not a pool or another service",
+            Self::Unusable { remedy, .. } => remedy,
+        };
+        ConnectorError::Service { message, remedy }
+    }
+}
+
+/// Cuts a text to a length that fits an error.
+pub fn shortened(text: &str) -> String {
+    match text.char_indices().nth(SHOWN_CHARS_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}

@@ -1,0 +1,75 @@
+//! The sink `postgres`: appends, upserts and deletes rows.
+//!
+//! The sink cuts its input into *parts*. With checkpoints it stores each part in a table of its own, and applies the
+//! parts of a completed checkpoint in one transaction. Prepared transactions would not do: they keep their locks, so the
+//! next change of a row would wait for the commit, and hold up the barrier that leads to it.
+//!
+//! Invariants:
+//! - The tables end up as if a subtask's changes had been applied one by one, in their order.
+//! - The transaction that applies parts also counts them as committed (`staging.rs`).
+
+mod applying;
+mod options;
+mod part;
+mod records;
+mod staging;
+mod statement;
+mod target;
+mod writer;
+
+use async_trait::async_trait;
+use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext};
+use millrace_graph::Format;
+
+use self::options::{Guarantee, RecordFormat};
+use self::target::Target;
+use self::writer::Writer;
+use crate::catalog::TableName;
+use crate::client::Mode;
+use crate::types::Kinds;
+
+pub use self::options::Options;
+
+pub struct PostgresSink(Options);
+
+impl PostgresSink {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        Options::parse(text).map(Self)
+    }
+}
+
+#[async_trait]
+impl SinkConnector for PostgresSink {
+    fn accepts(&self, format: Format) -> bool {
+        matches!(format, Format::Json | Format::Raw)
+    }
+
+    fn repeats_without_checkpoints(&self) -> bool {
+        self.0.guarantee == Guarantee::ExactlyOnce
+    }
+
+    fn depends_on_order(&self) -> bool {
+        self.0.format == RecordFormat::DebeziumJson || !self.0.key.0.is_empty()
+    }
+
+    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        self.0.database().check(reach)
+    }
+
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        let database = self.0.database();
+        let checks = async {
+            let mut connection = database.connect(reach, Mode::Sql).await?;
+            if self.0.table.is_some() {
+                Target::find(&mut connection, &mut Kinds::default(), &TableName::default(), &self.0).await?;
+            }
+            Ok(())
+        };
+        database.probe(checks).await
+    }
+
+    async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        let url = self.0.url.clone();
+        Ok(Box::new(Writer::open(self.0, context).await.map_err(|error| error.at(&url))?))
+    }
+}

@@ -1,0 +1,148 @@
+//! Runs the changes of a part on the server.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+
+use millrace_connector_api::TaskLog;
+
+use super::options::Rejected;
+use super::part::{Change, Part};
+use super::target::MISFIT;
+use crate::catalog::Table;
+use crate::client::{Connection, Encoding, Outcome, Pipeline};
+use crate::error::{Error, Result, ServerError, shortened};
+use crate::types::Kinds;
+
+/// Number of changes between two savepoints, if rejected ones are skipped.
+const CHANGES_PER_SAVEPOINT: usize = 500;
+
+/// The server answers at least this often, so that slow statements do not pass for silence.
+const CHANGES_PER_ANSWER: usize = 32;
+
+/// What to do about a row that a checkpoint has, so that no new code can change it.
+const STUCK: &str = "correct the table, and the job goes on; or run it from its checkpoint with rejected = \"skip\"";
+
+/// What happens to changes that fail.
+#[derive(Clone, Copy)]
+pub struct Rules<'a> {
+    pub rejected: Rejected,
+    /// Whether the changes may have been applied before, so that a missing row is no fault.
+    pub may_repeat: bool,
+    /// Whether a checkpoint has the changes.
+    pub is_staged: bool,
+    pub log: &'a dyn TaskLog,
+}
+
+/// A part whose statements the server has prepared.
+pub struct Prepared<'a> {
+    connection: &'a mut Connection,
+    part: &'a Part,
+    /// The SQL of each statement.
+    texts: Vec<String>,
+    /// The part's tables as they are now.
+    pub tables: Vec<Table>,
+}
+
+impl<'a> Prepared<'a> {
+    pub async fn new(connection: &'a mut Connection, kinds: &mut Kinds, part: &'a Part) -> Result<Self> {
+        let (mut tables, mut texts, mut pipeline) = (HashMap::new(), Vec::new(), Pipeline::default());
+        for (at, statement) in part.statements.iter().enumerate() {
+            let table = match tables.entry(&statement.table) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(Table::find_exactly(connection, kinds, &statement.table).await?),
+            };
+            texts.push(statement.sql(table)?);
+            pipeline.prepare(&at.to_string(), &texts[at])?;
+        }
+        match connection.run(pipeline).await?.error {
+            Some(error) => Err(Error::Server(error)),
+            None => Ok(Self { connection, part, texts, tables: tables.into_values().collect() }),
+        }
+    }
+
+    /// Has the server parse the values, without changing a row.
+    pub async fn check(mut self) -> Result<()> {
+        let changes = &self.part.changes;
+        let Outcome { bound, error, .. } = self.run(changes, false).await?;
+        error.map_or(Ok(()), |error| Err(self.refused(changes.get(bound), error, MISFIT)))
+    }
+
+    /// Applies the changes within the connection's transaction.
+    pub async fn apply(mut self, rules: Rules<'_>) -> Result<()> {
+        if rules.rejected == Rejected::Skip {
+            return self.apply_or_skip(rules).await;
+        }
+        let changes = &self.part.changes;
+        let Outcome { changed, error, .. } = self.run(changes, true).await?;
+        if let Some(error) = error {
+            return Err(self.refused(changes.get(changed.len()), error, if rules.is_staged { STUCK } else { MISFIT }));
+        }
+        let mut faults = self.without_row(changes, &changed);
+        if rules.may_repeat {
+            faults.by_ref().for_each(|fault| rules.log.line(&format!("skipped, as it may be a repetition: {fault}")));
+        }
+        faults.next().map_or(Ok(()), |fault| Err(Error::unusable(fault, STUCK)))
+    }
+
+    async fn apply_or_skip(mut self, Rules { log, .. }: Rules<'_>) -> Result<()> {
+        // A deferred constraint would fail the commit, where no row can be skipped.
+        self.connection.execute("SET CONSTRAINTS ALL IMMEDIATE").await?;
+        let (mut rest, mut count) = (self.part.changes.as_slice(), CHANGES_PER_SAVEPOINT);
+        while !rest.is_empty() {
+            let changes = &rest[..count.min(rest.len())];
+            self.connection.execute("SAVEPOINT millrace").await?;
+            let Outcome { changed, error, .. } = self.run(changes, true).await?;
+            let Some(error) = error else {
+                self.connection.execute("RELEASE millrace").await?;
+                self.without_row(changes, &changed).for_each(|fault| log.line(&format!("skipped: {fault}")));
+                (rest, count) = (&rest[changes.len()..], CHANGES_PER_SAVEPOINT);
+                continue;
+            };
+            if !error.is_about_row() || changed.len() >= changes.len() {
+                return Err(Error::Server(error));
+            }
+            self.connection.execute("ROLLBACK TO millrace; RELEASE millrace").await?;
+            if changed.is_empty() {
+                log.line(&format!("skipped: {}", self.describe(&rest[0], &error.to_string())));
+                rest = &rest[1..];
+            } else {
+                count = changed.len();
+            }
+        }
+        Ok(())
+    }
+
+    async fn run(&mut self, changes: &[Change], executes: bool) -> Result<Outcome> {
+        let mut pipeline = Pipeline::default();
+        for (number, change) in (1..).zip(changes) {
+            pipeline.bind(&change.statement.to_string(), &change.values, Encoding::Text)?;
+            if executes {
+                pipeline.execute()?;
+            }
+            if number % CHANGES_PER_ANSWER == 0 {
+                pipeline.flush();
+            }
+        }
+        self.connection.run(pipeline).await
+    }
+
+    /// Describes the changes that had to find a row, and have not.
+    fn without_row(&self, changes: &[Change], changed: &[u64]) -> impl Iterator<Item = String> {
+        let fault =
+            |change: &Change| Some(self.describe(change, self.part.statements[change.statement].fault_without_row()?));
+        changes.iter().zip(changed).filter(|(_, rows)| **rows == 0).filter_map(move |(change, _)| fault(change))
+    }
+
+    fn refused(&self, change: Option<&Change>, error: ServerError, remedy: &'static str) -> Error {
+        match change.filter(|_| error.is_about_row()) {
+            Some(change) => Error::unusable(self.describe(change, &error.to_string()), remedy),
+            None => Error::Server(error),
+        }
+    }
+
+    fn describe(&self, change: &Change, reason: &str) -> String {
+        let (table, sql) = (&self.part.statements[change.statement].table, shortened(&self.texts[change.statement]));
+        let values = shortened(&serde_json::json!(change.values).to_string());
+        format!("a change of {table} failed: {reason}. It was {sql} with {values}")
+    }
+}

@@ -1,0 +1,143 @@
+//! The sink's own tables, in which parts wait for their checkpoint.
+//!
+//! Each attempt of a subtask is a *writer*, and numbers its parts from 0. Its row counts the parts that are committed,
+//! which tells a repeated commit from one whose parts are lost.
+
+use millrace_connector_api::SinkContext;
+use serde::{Deserialize, Serialize};
+
+use super::applying::{Prepared, Rules};
+use super::part::Part;
+use crate::client::{Connection, Encoding, fields, identifier};
+use crate::error::{Error, Result};
+use crate::types::Kinds;
+
+const WRITERS: &str = "millrace_sink_writers";
+const PARTS: &str = "millrace_sink_parts";
+
+/// The parts of one writer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Staging {
+    schema: String,
+    /// A UUID, so that no other database has it.
+    writer: String,
+}
+
+impl Staging {
+    /// Registers a new writer. Creates the tables if they are missing.
+    pub async fn open(connection: &mut Connection, schema: Option<&str>, context: &SinkContext) -> Result<Self> {
+        let schema = match schema {
+            Some(schema) => schema.to_owned(),
+            None => connection.query_one("SELECT coalesce(current_schema(), 'public')", &[]).await?.get(0)?,
+        };
+        let mut staging = Self { schema, writer: String::new() };
+        let (writers, parts) = staging.tables();
+        // A user who may not create tables can use those that another has created.
+        if !staging.has_tables(connection).await? {
+            let create = format!(
+                "SELECT pg_advisory_xact_lock(hashtext('millrace staging'));
+                 CREATE TABLE IF NOT EXISTS {writers} (
+                     id uuid PRIMARY KEY DEFAULT gen_random_uuid(), started timestamptz NOT NULL DEFAULT clock_timestamp(),
+                     job text NOT NULL, sink text NOT NULL, subtask bigint NOT NULL,
+                     committed bigint NOT NULL DEFAULT 0, kept bigint NOT NULL DEFAULT 0);
+                 CREATE TABLE IF NOT EXISTS {parts} (
+                     writer uuid REFERENCES {writers} ON DELETE CASCADE, number bigint, changes bytea NOT NULL,
+                     PRIMARY KEY (writer, number))"
+            );
+            let remedy =
+                "the sink creates two tables of its own: grant CREATE on that schema, or set \"staging-schema\"";
+            connection.execute(&create).await.map_err(|error| error.if_denied(remedy))?;
+        }
+        let register = format!("INSERT INTO {writers} (job, sink, subtask) VALUES ($1, $2, $3) RETURNING id");
+        let (job, sink) = (context.job.to_string(), format!("{}-{}", context.submitted_at.0, context.node));
+        staging.writer = connection.query_one(&register, &[&job, &sink, &context.subtask.to_string()]).await?.get(0)?;
+        Ok(staging)
+    }
+
+    fn tables(&self) -> (String, String) {
+        let schema = identifier(&self.schema);
+        (format!("{schema}.{WRITERS}"), format!("{schema}.{PARTS}"))
+    }
+
+    async fn has_tables(&self, connection: &mut Connection) -> Result<bool> {
+        Ok(connection.query_one("SELECT to_regclass($1) IS NOT NULL", &[&self.tables().1]).await?.is(0))
+    }
+
+    pub async fn store(&self, connection: &mut Connection, number: u64, part: &Part) -> Result<()> {
+        let insert = format!("INSERT INTO {} VALUES ($1::text::uuid, $2, $3)", self.tables().1);
+        let values = [self.writer.as_bytes(), &number.to_be_bytes(), &part.encode()?].map(<[u8]>::to_vec).map(Some);
+        connection.start(&insert, &values, Encoding::Binary).await?;
+        connection.next_row().await.map(drop)
+    }
+
+    /// Keeps the parts before this number for a savepoint, even if the job goes back to an earlier checkpoint.
+    pub async fn keep(&self, connection: &mut Connection, end: u64) -> Result<()> {
+        let keep = format!("UPDATE {} SET kept = $2 WHERE id = $1", self.tables().0);
+        connection.query(&keep, &[&self.writer, &end.to_string()]).await.map(drop)
+    }
+
+    /// Applies the parts before this number that are not committed yet, within the connection's transaction.
+    pub async fn commit(
+        &self,
+        connection: &mut Connection,
+        end: u64,
+        kinds: &mut Kinds,
+        rules: Rules<'_>,
+    ) -> Result<()> {
+        let (writers, parts) = self.tables();
+        // The lock makes another attempt that commits the same parts wait, and then find nothing to do.
+        let lock = format!("SELECT committed FROM {writers} WHERE id = $1 FOR UPDATE");
+        let committed: u64 = match connection.query(&lock, &[&self.writer]).await.map(|mut rows| rows.pop()) {
+            Ok(Some(row)) => row.get(0)?,
+            Err(error) if !error.has_code("42P01") => return Err(error),
+            _ => return Err(self.lost("this database does not know whether it was committed")),
+        };
+        if committed > end {
+            rules.log.line(
+                "the tables have changes from after the restored savepoint or checkpoint, which are applied again",
+            );
+        }
+        let take = format!("DELETE FROM {parts} WHERE writer = $1::text::uuid AND number = $2 RETURNING changes");
+        for number in committed..end {
+            connection
+                .start(&take, &[Some(self.writer.as_bytes()), Some(&number.to_be_bytes())], Encoding::Binary)
+                .await?;
+            let row = connection
+                .next_row()
+                .await?
+                .ok_or_else(|| self.lost("it was deleted before its commit, or a failover has undone it"))?;
+            let part = Part::decode(fields(&row)?.first().copied().flatten().unwrap_or_default())?;
+            Prepared::new(connection, kinds, &part).await?.apply(rules).await?;
+        }
+        let count = format!("UPDATE {writers} SET committed = $2 WHERE id = $1 AND committed < $2");
+        connection.query(&count, &[&self.writer, &end.to_string()]).await.map(drop)
+    }
+
+    fn lost(&self, fault: &str) -> Error {
+        Error::unusable(
+            format!("a checkpoint has output of the writer {} in {}, but {fault}", self.writer, self.tables().0),
+            "correct \"url\", or restore the sink's tables. To go on without that output, give the sink a new uid and run \
+             with --allow-non-restored-state",
+        )
+    }
+
+    /// Deletes what the earlier attempts of this subtask have left. Call this once a checkpoint of this attempt is
+    /// complete: by then all subtasks have committed what they have restored.
+    pub async fn delete_leftovers(&self, connection: &mut Connection, parallelism: u32) -> Result<()> {
+        let (writers, parts) = self.tables();
+        let delete = format!(
+            "WITH earlier AS (
+                 SELECT w.* FROM {writers} w JOIN {writers} own USING (job, sink)
+                 WHERE own.id = $1 AND w.started < own.started AND w.subtask % $2 = own.subtask),
+             unused AS (DELETE FROM {writers} WHERE id IN (SELECT id FROM earlier WHERE committed = 0 AND kept = 0))
+             DELETE FROM {parts} p USING earlier WHERE p.writer = earlier.id AND p.number >= earlier.kept"
+        );
+        connection.query(&delete, &[&self.writer, &parallelism.to_string()]).await.map(drop)
+    }
+
+    /// Deletes the parts from this number on.
+    pub async fn discard(&self, connection: &mut Connection, first: u64) -> Result<()> {
+        let delete = format!("DELETE FROM {} WHERE writer = $1 AND number >= $2", self.tables().1);
+        connection.query(&delete, &[&self.writer, &first.to_string()]).await.map(drop)
+    }
+}

@@ -1,0 +1,106 @@
+//! The source `postgres`: a snapshot of tables, then their changes from logical replication.
+//!
+//! The source has one split, since the server sends all changes through one slot.
+//!
+//! Invariants:
+//! - Each change is either part of the snapshot or an event of its own, never both (`overlap.rs`).
+//! - The source confirms only positions that a completed checkpoint has.
+//! - Where the server would skip changes, the source fails (`slot.rs`, `publication.rs`).
+
+mod changes;
+mod chunks;
+mod copying;
+mod events;
+mod identity;
+mod monitor;
+mod offset;
+mod options;
+mod overlap;
+mod pgoutput;
+mod publication;
+mod reader;
+mod reading;
+mod slot;
+mod source_table;
+mod status;
+
+use async_trait::async_trait;
+use millrace_connector_api::{
+    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+};
+use millrace_graph::Format;
+
+use self::offset::Offset;
+use self::options::SnapshotMode;
+use self::reader::Reader;
+use crate::client::Mode;
+use crate::error::Error;
+use crate::types::Kinds;
+
+pub use self::options::Options;
+
+const SPLIT: &[u8] = b"postgres";
+
+pub struct PostgresSource(Options);
+
+impl PostgresSource {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        Options::parse(text).map(Self)
+    }
+}
+
+#[async_trait]
+impl SourceConnector for PostgresSource {
+    fn format(&self) -> Format {
+        Format::Json
+    }
+
+    fn is_endless(&self) -> bool {
+        self.0.snapshot != SnapshotMode::InitialOnly
+    }
+
+    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        self.0.database().check(reach)
+    }
+
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        let (options, database) = (&self.0, self.0.database());
+        let checks = async {
+            let mut connection = database.connect(reach, Mode::Sql).await?;
+            let tables = source_table::find(&mut connection, &mut Kinds::default(), options).await?;
+            if self.is_endless() {
+                slot::check_server(&mut connection).await?;
+                database.connect(reach, Mode::Replication).await?;
+                publication::check(&mut connection, options, &tables).await?;
+            }
+            Ok(())
+        };
+        database.probe(checks).await
+    }
+
+    async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+        let Some((split, offset)) = saved.splits.first() else { return Ok(None) };
+        if split != SPLIT {
+            return Err(ConnectorError::BadSplit { connector: "postgres" });
+        }
+        let (offset, database) = (Offset::decode(offset)?, self.0.database());
+        let checks = async {
+            offset.check_options(&self.0)?;
+            if let Some(log) = &offset.log {
+                let mut replication = database.connect(reach, Mode::Replication).await?;
+                slot::check_history(&mut replication, log, &offset.snapshots).await?;
+                slot::check(&mut database.connect(reach, Mode::Sql).await?, log).await?;
+            }
+            Ok::<_, Error>(())
+        };
+        database.probe(checks).await.map(|()| None)
+    }
+
+    async fn splits(&self, _: Option<&[u8]>, _: u32, _: &Reach) -> Result<Listing, ConnectorError> {
+        Ok(vec![SPLIT.to_vec()].into())
+    }
+
+    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        Ok(Box::new(Reader::new(self.0, context)))
+    }
+}

@@ -1,0 +1,84 @@
+//! Hands events from the task that reads the server to the reader, in chunks that each end at an offset.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use millrace_connector_api::{Arrived, ConnectorError};
+use millrace_types::RECORD_BYTES_MAX;
+use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
+use tokio::sync::mpsc;
+
+use super::events::{Events, Operation, Origin};
+use super::offset::Offset;
+use super::pgoutput::Value;
+use crate::error::{Error, Result};
+
+/// Maximum size of a chunk, in bytes. Only a run of equal rows in a table without a key makes a chunk this large.
+const CHUNK_BYTES_MAX: usize = 256 * 1024 * 1024;
+
+pub struct Chunk {
+    pub rows: BatchView,
+    pub offset: Vec<u8>,
+    pub is_last: bool,
+}
+
+pub struct Chunks {
+    sender: mpsc::Sender<Result<Chunk, ConnectorError>>,
+    arrived: Arrived,
+    /// The size that the task has asked for in its last poll.
+    wanted_bytes: Arc<AtomicUsize>,
+    rows: BatchBuilder,
+    event: Vec<u8>,
+}
+
+impl Chunks {
+    pub fn new(
+        sender: mpsc::Sender<Result<Chunk, ConnectorError>>,
+        arrived: Arrived,
+        wanted_bytes: Arc<AtomicUsize>,
+    ) -> Self {
+        Self { sender, arrived, wanted_bytes, rows: BatchBuilder::new(BatchFlags::default()), event: Vec::new() }
+    }
+
+    pub fn push(
+        &mut self,
+        events: &Events,
+        operation: Operation,
+        rows: (Option<&[Value<'_>]>, Option<&[Value<'_>]>),
+        origin: Origin,
+    ) -> Result<()> {
+        self.event.clear();
+        events.write(operation, rows, origin, &mut self.event)?;
+        if self.event.len() > RECORD_BYTES_MAX as usize {
+            let (name, bytes) = (&events.name, self.event.len());
+            let message = format!("an event of {name} has {bytes} bytes, and the limit is {RECORD_BYTES_MAX}");
+            let remedy =
+                "name a \"publication\" that leaves the large column out, and run the job without its savepoint";
+            return Err(Error::unusable(message, remedy));
+        }
+        if self.rows.byte_len() > CHUNK_BYTES_MAX {
+            let message = format!("the table {} has more than {CHUNK_BYTES_MAX} bytes of equal rows", events.name);
+            return Err(Error::unusable(message, "add a primary key"));
+        }
+        self.rows.push(None, None, &self.event);
+        Ok(())
+    }
+
+    pub fn is_full(&self) -> bool {
+        !self.rows.is_empty() && self.rows.byte_len() >= self.wanted_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Sends the events so far, which end at this offset. Waits while the reader is behind.
+    pub async fn send(&mut self, offset: &Offset, is_last: bool) -> Result<()> {
+        let chunk = Chunk { rows: self.rows.finish_view(), offset: offset.encode()?, is_last };
+        self.sender.send(Ok(chunk)).await.map_err(|_| ConnectorError::Interrupted)?;
+        self.arrived.notify_one();
+        Ok(())
+    }
+
+    /// Ends the reading with an error, after the chunks that were sent.
+    pub async fn fail(self, error: ConnectorError) {
+        let _reader_has_gone = self.sender.send(Err(error)).await;
+        self.arrived.notify_one();
+    }
+}

@@ -1,0 +1,135 @@
+//! Copies the rows of tables from a snapshot, in an order in which a later snapshot can go on.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use millrace_connector_api::{TaskLog, now_ms};
+use tokio::time::{Instant, sleep};
+
+use super::chunks::Chunks;
+use super::events::{Events, Operation, Origin};
+use super::offset::{Lsn, Offset, Range, START_ANEW, Snapshot};
+use super::options::Options;
+use super::pgoutput::Value;
+use super::source_table::SourceTable;
+use crate::catalog::Table;
+use crate::client::{Connection, Encoding, fields};
+use crate::error::{Error, Result};
+use crate::to_json::Member;
+
+const WAIT_PAUSE: Duration = Duration::from_millis(50);
+
+const SNAPSHOT: &str = "\
+    SELECT pg_current_snapshot(), CASE WHEN pg_is_in_recovery() THEN '0/0' ELSE pg_current_wal_insert_lsn() END";
+
+/// Waits until the transactions that run now have ended. The slot does not have all their changes: they may have
+/// written before their table was published, or have logged their commit and wait for a standby.
+pub async fn await_running_transactions(connection: &mut Connection, limit: Duration) -> Result<()> {
+    // A snapshot lists only the transactions before the newest one that has ended.
+    let newest: String = connection.query_one("SELECT pg_current_xact_id()", &[]).await?.get(0)?;
+    wait(connection, ("SELECT pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8", &newest), limit).await
+}
+
+/// Waits until the log is durable up to this place. A snapshot also sees asynchronous commits, which a crash can undo.
+pub async fn await_flush(connection: &mut Connection, lsn: Lsn, limit: Duration) -> Result<()> {
+    // A commit makes the server flush soon.
+    connection.execute("SELECT pg_current_xact_id()").await?;
+    wait(connection, ("SELECT pg_current_wal_flush_lsn() >= $1::pg_lsn", &lsn.to_string()), limit).await
+}
+
+async fn wait(connection: &mut Connection, (condition, value): (&str, &str), limit: Duration) -> Result<()> {
+    let deadline = Instant::now() + limit;
+    while !connection.query_one(condition, &[value]).await?.is(0) {
+        if Instant::now() > deadline {
+            let remedy =
+                "end it, or raise \"timeout\": pg_stat_activity and pg_prepared_xacts show the open transactions";
+            return Err(Error::unusable(format!("the snapshot has waited {limit:?} for a transaction to end"), remedy));
+        }
+        sleep(WAIT_PAUSE).await;
+    }
+    Ok(())
+}
+
+/// Begins the transaction that copies these tables. Locks them first: to an older snapshot, a table that was rewritten
+/// looks empty. Returns the snapshot.
+pub async fn begin(connection: &mut Connection, tables: &[&Table]) -> Result<Snapshot> {
+    connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await?;
+    for table in tables.iter().filter(|table| matches!(table.kind, 'r' | 'p')) {
+        connection.execute(&format!("LOCK TABLE {} IN ACCESS SHARE MODE", table.alone())).await?;
+    }
+    let row = connection.query_one(SNAPSHOT, &[]).await?;
+    Snapshot::parse(&row.get::<String>(0)?, row.get(1)?).ok_or(Error::Protocol("the snapshot has another form"))
+}
+
+/// Copies what is left of the tables, from the newest snapshot of the offset. The offset has their progress in the same
+/// order.
+pub async fn copy(
+    connection: &mut Connection,
+    options: &Options,
+    tables: &[SourceTable],
+    offset: &mut Offset,
+    chunks: &mut Chunks,
+    log: &dyn TaskLog,
+) -> Result<()> {
+    for (at, table) in tables.iter().enumerate() {
+        if !offset.tables[at].is_copied {
+            let names = table.columns.iter().map(|column| column.name.as_str());
+            offset.tables[at].follow(table.columns_hash(), names, options, log)?;
+            let members = table.columns.iter().map(|column| Member::new(&column.name, column.kind.clone()));
+            let events = Events::new(&options.url.database, &table.table.name, members.collect());
+            let verb = if offset.tables[at].ranges.is_empty() { "begins" } else { "goes on" };
+            log.line(&format!("the snapshot of {} {verb}", events.name));
+            copy_table(connection, table, &events, (offset, at), chunks).await?;
+        }
+    }
+    log.line("the snapshot is complete");
+    connection.execute("COMMIT").await.map(drop)
+}
+
+async fn copy_table(
+    connection: &mut Connection,
+    table: &SourceTable,
+    events: &Events,
+    (offset, at): (&mut Offset, usize),
+    chunks: &mut Chunks,
+) -> Result<()> {
+    let snapshot = offset.snapshots.len() - 1;
+    let origin = Origin { transaction: None, lsn: offset.snapshots[snapshot].lsn, time_ms: now_ms() };
+    let progress = &mut offset.tables[at];
+    let after = progress.ranges.last().and_then(|range| range.last.clone());
+    if after.is_some() && progress.order != table.order_hash() {
+        let message =
+            format!("the key or the columns of {} have changed while its snapshot was interrupted", events.name);
+        return Err(Error::unusable(message, START_ANEW));
+    }
+    progress.order = table.order_hash();
+    let parameters: Vec<_> = after.iter().flatten().map(Some).collect();
+    connection.start(&table.rows_sql(after.is_some()), &parameters, Encoding::Text).await?;
+
+    let earlier = progress.ranges.len();
+    let reach = |offset: &mut Offset, last| {
+        offset.tables[at].ranges.truncate(earlier);
+        offset.tables[at].ranges.push(Range { snapshot, last });
+    };
+    let width = table.columns.len();
+    let mut previous = Bytes::new();
+    while let Some(row) = connection.next_row().await? {
+        let values = fields(&row)?;
+        let (values, sort_key) = values.split_at_checked(width).ok_or(Error::Protocol("a row lacks columns"))?;
+        if chunks.is_full() && !previous.is_empty() {
+            let last = fields(&previous)?.split_off(width);
+            // Rows with the same sort key stay together, since no offset could tell them apart.
+            if last != sort_key {
+                let text = |value: Option<&[u8]>| String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
+                reach(offset, Some(last.into_iter().map(text).collect()));
+                chunks.send(offset, false).await?;
+            }
+        }
+        let values: Vec<_> = values.iter().map(|value| value.map_or(Value::Null, Value::Text)).collect();
+        chunks.push(events, Operation::Read, (None, Some(&values)), origin)?;
+        previous = row.clone();
+    }
+    reach(offset, None);
+    offset.tables[at].is_copied = true;
+    chunks.send(offset, false).await
+}

@@ -1,0 +1,215 @@
+//! What checkpoints store of the source. A new form is a new variant of `Stored`.
+
+use std::fmt;
+use std::str::FromStr;
+
+use millrace_connector_api::{ConnectorError, TaskLog};
+use serde::{Deserialize, Serialize};
+
+use super::options::{Options, SchemaChanges, SnapshotMode};
+use crate::catalog::TableName;
+use crate::error::{Error, Result};
+
+/// What to do when changes are missing.
+pub const START_ANEW: &str = "take a new snapshot of the affected tables, as docs/connect/postgres.md describes. \
+                              For all tables, empty what the job has written, and run it without its savepoint or with \
+                              a higher generation";
+
+const UNREADABLE: ConnectorError = ConnectorError::BadSplit { connector: "postgres" };
+
+/// A place in the server's write-ahead log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub struct Lsn(pub u64);
+
+impl FromStr for Lsn {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        let half = |digits| u32::from_str_radix(digits, 16).map(u64::from).map_err(drop);
+        let (high, low) = text.split_once('/').ok_or(())?;
+        Ok(Self(half(high)? << 32 | half(low)?))
+    }
+}
+
+impl fmt::Display for Lsn {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:X}/{:X}", self.0 >> 32, self.0 as u32)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+enum Stored<O> {
+    V1(O),
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Offset {
+    /// `None` before the start, and for a source that reads no changes.
+    pub log: Option<Log>,
+    /// The tables whose reading has begun.
+    pub tables: Vec<Progress>,
+    /// The snapshots that ranges refer to.
+    pub snapshots: Vec<Snapshot>,
+}
+
+/// Where the changes come from, and how far they were read.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Log {
+    /// The id that `initdb` gave the server, and that its replicas share.
+    pub system: u64,
+    pub timeline: u32,
+    pub slot: String,
+    pub publication: String,
+    /// All transactions that committed before this place were read. The LSN of a row would not do: rows of overlapping
+    /// transactions arrive out of order, and several can share one.
+    pub lsn: Lsn,
+    /// How many changes were read of the transaction that committed at `lsn`.
+    pub changes: u64,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Progress {
+    pub name: TableName,
+    pub oid: u32,
+    pub membership: Membership,
+    /// The hash of the columns in the last event.
+    pub columns: u64,
+    /// The hash of the order in which the rows are copied.
+    pub order: u64,
+    /// The rows that were copied, in order. They are forgotten once the log is past their snapshots.
+    pub ranges: Vec<Range>,
+    pub is_copied: bool,
+}
+
+impl Progress {
+    /// Notes the columns of the next event, and reports a change of them as the options say.
+    pub fn follow<'a>(
+        &mut self,
+        hash: u64,
+        names: impl Iterator<Item = &'a str>,
+        options: &Options,
+        log: &dyn TaskLog,
+    ) -> Result<()> {
+        if std::mem::replace(&mut self.columns, hash) == hash {
+            return Ok(());
+        }
+        let message = format!(
+            "the columns of {} have changed, and are now {}. The server sends no events for the values that ALTER TABLE \
+             has filled in or converted",
+            self.name,
+            names.collect::<Vec<_>>().join(", ")
+        );
+        if options.schema_changes == SchemaChanges::Fail {
+            let remedy =
+                "adapt what the job writes to, and run it from its checkpoint with schema-changes = \"follow\"";
+            return Err(Error::unusable(message, remedy));
+        }
+        log.line(&message);
+        Ok(())
+    }
+}
+
+/// How a table is published.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Membership {
+    /// Of the publication's settings and the table's entry.
+    pub hash: u32,
+    pub owner: u32,
+    /// The last transaction that has altered the publication itself. It shows a setting that was changed and put back.
+    pub altered_by: u32,
+}
+
+impl Membership {
+    /// Returns whether the table was published in this way ever since an earlier look. A new owner does no harm.
+    pub fn continues(self, earlier: Self) -> bool {
+        self.hash == earlier.hash && (self.altered_by == earlier.altered_by || self.owner != earlier.owner)
+    }
+}
+
+/// Rows that were copied from one snapshot.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Range {
+    /// A position in [`Offset::snapshots`].
+    pub snapshot: usize,
+    /// The sort key of the last row; `None` if the range reaches the end of the table.
+    pub last: Option<Vec<String>>,
+}
+
+/// The transactions that a snapshot sees.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Snapshot {
+    /// The first transaction that had not begun. Ids are cut to the 32 bits that replication sends.
+    next: u32,
+    running: Vec<u32>,
+    /// Every transaction that the snapshot sees has committed before this place.
+    pub lsn: Lsn,
+}
+
+impl Snapshot {
+    /// Reads the text of a `pg_snapshot`: `XMIN:XMAX:RUNNING,…`.
+    pub fn parse(text: &str, lsn: Lsn) -> Option<Self> {
+        let id = |text: &str| text.parse::<u64>().ok().map(|id| id as u32);
+        let (next, running) = text.split_once(':')?.1.split_once(':')?;
+        Some(Self { next: id(next)?, running: running.split_terminator(',').map(id).collect::<Option<_>>()?, lsn })
+    }
+
+    pub fn sees(&self, transaction: u32, committed_at: Lsn) -> bool {
+        let had_begun = transaction.wrapping_sub(self.next).cast_signed() < 0;
+        committed_at < self.lsn && had_begun && !self.running.contains(&transaction)
+    }
+}
+
+impl Offset {
+    pub fn decode(bytes: &[u8]) -> Result<Self, ConnectorError> {
+        if bytes.is_empty() {
+            return Ok(Self::default());
+        }
+        let Stored::<Self>::V1(offset) = postcard::from_bytes(bytes).map_err(|_| UNREADABLE)?;
+        let mut ranges = offset.tables.iter().flat_map(|table| &table.ranges);
+        if ranges.all(|range| range.snapshot < offset.snapshots.len()) { Ok(offset) } else { Err(UNREADABLE) }
+    }
+
+    pub fn encode(&self) -> Result<Vec<u8>, ConnectorError> {
+        postcard::to_stdvec(&Stored::V1(self)).map_err(|_| UNREADABLE)
+    }
+
+    /// Checks that a source with these options can go on from here.
+    pub fn check_options(&self, options: &Options) -> Result<()> {
+        let differs = |option: &Option<String>, stored: &str| option.as_ref().is_some_and(|name| name != stored);
+        let is_bounded = options.snapshot == SnapshotMode::InitialOnly;
+        let message = match &self.log {
+            None if !is_bounded && !self.tables.is_empty() => "has read rows without a slot".to_owned(),
+            Some(_) if is_bounded => "has read changes, not only rows".to_owned(),
+            Some(log) if differs(&options.slot, &log.slot) => format!("has read the slot \"{}\"", log.slot),
+            Some(log) if differs(&options.publication, &log.publication) => {
+                format!("has read the publication \"{}\"", log.publication)
+            }
+            _ => return Ok(()),
+        };
+        let remedy =
+            "keep \"snapshot\", \"slot\" and \"publication\" as they were, or run the job without its savepoint";
+        Err(Error::unusable(format!("the saved source {message}"), remedy))
+    }
+
+    /// Forgets the snapshots once no later transaction can be in them.
+    pub fn forget_snapshots_before(&mut self, lsn: Lsn) {
+        if !self.snapshots.is_empty() && self.snapshots.iter().all(|snapshot| snapshot.lsn <= lsn) {
+            self.snapshots.clear();
+            self.tables.iter_mut().for_each(|table| table.ranges.clear());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn a_snapshot_sees_the_right_transactions_where_their_ids_wrap_around() {
+        let snapshot = Snapshot::parse("4294967290:4294967302:4294967290,4294967300", Lsn(100)).unwrap();
+        let seen = [u32::MAX - 6, u32::MAX - 5, u32::MAX, 3, 4, 5, 6, 7].map(|id| snapshot.sees(id, Lsn(99)));
+        assert_eq!(seen, [true, false, true, true, false, true, false, false]);
+        assert!(!snapshot.sees(3, Lsn(100)));
+    }
+}

@@ -1,0 +1,99 @@
+//! The options of the source.
+
+use std::num::NonZeroU16;
+
+use millrace_connector_api::options::{Span, parse_options};
+use millrace_connector_api::{ConnectorError, SecretName};
+use millrace_connector_net::tls_options::TlsOptions;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::client::{Database, Url, default_timeout};
+
+/// Each offset describes all tables.
+const TABLES_MAX: usize = 1_000;
+
+/// PostgreSQL's limit.
+const NAME_BYTES_MAX: usize = 63;
+
+/// Reads the rows of PostgreSQL tables and then their changes, each exactly once, as Debezium's change events in JSON.
+/// [postgres.md](postgres.md) explains the setup, and who drops the replication slot.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Options {
+    /// The database. It may end with libpq's parameters, such as `?sslmode=verify-full`.
+    pub url: Url,
+    /// The user's password.
+    pub password: Option<SecretName>,
+    /// The tables, each `SCHEMA.TABLE` or `TABLE`.
+    pub tables: Vec<String>,
+    /// Whether the rows that exist already are read.
+    #[serde(default)]
+    pub snapshot: SnapshotMode,
+    /// The replication slot, which is created if there is none. Unless set, each job creates one that has its id.
+    pub slot: Option<String>,
+    /// A publication that has all the tables. Unless set, the source creates one.
+    pub publication: Option<String>,
+    /// Whether to refuse tables without `REPLICA IDENTITY FULL`, so that `before` and `after` are always whole rows.
+    #[serde(default)]
+    pub full_rows: bool,
+    /// What happens when the columns of a table have changed.
+    #[serde(default)]
+    pub schema_changes: SchemaChanges,
+    /// The number of the newest checkpoints whose changes the server keeps.
+    #[serde(default = "default_retained")]
+    pub retained_checkpoints: NonZeroU16,
+    /// How long the server may be silent while an answer is due.
+    #[serde(default = "default_timeout")]
+    pub timeout: Span,
+    /// Certificates for TLS.
+    pub tls: Option<TlsOptions>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum SnapshotMode {
+    /// the rows, then the changes
+    #[default]
+    Initial,
+    /// only the changes, from the slot's position on
+    Never,
+    /// only the rows, and then the source ends; it needs no slot
+    InitialOnly,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum SchemaChanges {
+    /// later events have the new columns, and the task's log says so
+    #[default]
+    Follow,
+    /// the job fails before the first such event
+    Fail,
+}
+
+fn default_retained() -> NonZeroU16 {
+    NonZeroU16::MIN.saturating_add(2)
+}
+
+impl Options {
+    pub(super) fn parse(text: &str) -> Result<Self, ConnectorError> {
+        let options: Self = parse_options("source", "postgres", text)?;
+        let is_slot = |name: &String| {
+            let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+            is_plain && (1..=NAME_BYTES_MAX).contains(&name.len())
+        };
+        let reason = if !(1..=TABLES_MAX).contains(&options.tables.len()) {
+            format!("\"tables\" must name 1 to {TABLES_MAX} tables")
+        } else if !options.slot.iter().all(is_slot) {
+            format!("\"slot\" must have 1 to {NAME_BYTES_MAX} lower-case letters, digits and underscores")
+        } else {
+            return Ok(options);
+        };
+        Err(ConnectorError::Options { kind: "source", connector: "postgres", reason })
+    }
+
+    pub(super) fn database(&self) -> Database {
+        Database::new(&self.url, self.password.as_ref(), self.tls.as_ref(), self.timeout)
+    }
+}

@@ -1,0 +1,123 @@
+//! Passes the chunks that were read from the server to the task, and confirms what checkpoints have covered.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use millrace_connector_api::{Arrived, Backlog, ConnectorError, PollStatus, Polled, SourceContext, SourceReader};
+use millrace_wire::BatchBuilder;
+use tokio::sync::mpsc::error::TryRecvError;
+use tokio::sync::mpsc::{self};
+use tokio::task::JoinSet;
+
+use super::chunks::{Chunk, Chunks};
+use super::offset::{Lsn, Offset};
+use super::options::{Options, SnapshotMode};
+use super::reading::Reading;
+use super::status::Status;
+
+/// Maximum number of chunks that are read ahead.
+const CHUNKS_AHEAD: usize = 4;
+
+/// The task is woken when a chunk arrives, so this can be long.
+const IDLE: PollStatus = PollStatus::Idle { wait_ms: 1_000 };
+
+pub struct Reader {
+    reading: Arc<Reading>,
+    arrived: Arrived,
+    wanted_bytes: Arc<AtomicUsize>,
+    running: Option<Running>,
+    /// The positions of the newest checkpoints, which are not confirmed yet.
+    checkpointed: VecDeque<Lsn>,
+}
+
+struct Running {
+    /// Where the next chunk begins.
+    offset: Vec<u8>,
+    chunks: mpsc::Receiver<Result<Chunk, ConnectorError>>,
+    /// Aborts the task when it is dropped.
+    _task: JoinSet<()>,
+}
+
+impl Reader {
+    pub fn new(options: Options, context: SourceContext) -> Self {
+        let reading = Arc::new(Reading { options, context, status: Status::default(), lag: Arc::default() });
+        Self {
+            reading,
+            arrived: Arrived::default(),
+            wanted_bytes: Arc::default(),
+            running: None,
+            checkpointed: VecDeque::new(),
+        }
+    }
+
+    fn start(&self, offset: &[u8]) -> Result<Running, ConnectorError> {
+        let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
+        let out = Chunks::new(sender, Arc::clone(&self.arrived), Arc::clone(&self.wanted_bytes));
+        let mut task = JoinSet::new();
+        task.spawn(Arc::clone(&self.reading).run(Offset::decode(offset)?, out));
+        Ok(Running { offset: offset.to_vec(), chunks, _task: task })
+    }
+}
+
+#[async_trait]
+impl SourceReader for Reader {
+    fn arrived(&self) -> Option<Arrived> {
+        Some(Arc::clone(&self.arrived))
+    }
+
+    fn backlog(&self) -> Option<Arc<dyn Backlog>> {
+        Some(self.reading.lag.clone())
+    }
+
+    fn is_ready(&self, _: &[u8]) -> bool {
+        self.reading.status.is_streaming.load(Ordering::Relaxed)
+    }
+
+    fn wants_checkpoints(&self) -> bool {
+        self.reading.options.snapshot != SnapshotMode::InitialOnly
+    }
+
+    fn checkpointed(&mut self, offsets: &[(Bytes, Bytes)]) {
+        let logs = offsets.iter().filter_map(|(_, offset)| Offset::decode(offset).ok()?.log);
+        self.checkpointed.extend(logs.map(|log| log.lsn));
+        if self.checkpointed.len() >= self.reading.options.retained_checkpoints.get().into() {
+            self.checkpointed.pop_front().into_iter().for_each(|lsn| self.reading.status.confirm(lsn));
+        }
+    }
+
+    async fn poll(
+        &mut self,
+        _: &[u8],
+        offset: &[u8],
+        out: &mut BatchBuilder,
+        max_bytes: usize,
+    ) -> Result<Polled, ConnectorError> {
+        self.wanted_bytes.store(max_bytes, Ordering::Relaxed);
+        let mut running = match self.running.take().filter(|running| running.offset == offset) {
+            Some(running) => running,
+            None => self.start(offset)?,
+        };
+        let status = match running.chunks.try_recv() {
+            Ok(chunk) => {
+                let Chunk { rows, offset, is_last } = chunk?;
+                out.append(&rows);
+                running.offset = offset;
+                match is_last {
+                    true => PollStatus::Finished,
+                    false if rows.is_empty() && running.chunks.is_empty() => IDLE,
+                    false => PollStatus::More,
+                }
+            }
+            Err(TryRecvError::Empty) => IDLE,
+            Err(TryRecvError::Disconnected) => return Err(ConnectorError::Interrupted),
+        };
+        let offset = self.running.insert(running).offset.clone();
+        if !self.reading.context.checkpointed {
+            self.checkpointed(&[(Bytes::new(), offset.clone().into())]);
+        }
+        Ok(Polled { offset, status })
+    }
+}

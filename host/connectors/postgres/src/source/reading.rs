@@ -1,0 +1,192 @@
+//! The task that reads the server from an offset on: it prepares the slot, copies the tables, and follows their changes.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use millrace_connector_api::SourceContext;
+
+use super::changes::Changes;
+use super::chunks::Chunks;
+use super::monitor::{SlotLag, no_longer_published};
+use super::offset::{Log, Offset, Progress, START_ANEW};
+use super::options::{Options, SnapshotMode};
+use super::source_table::{self, Selection, SourceTable};
+use super::status::Status;
+use super::{copying, publication, slot};
+use crate::catalog::Table;
+use crate::client::{Connection, Mode, Session};
+use crate::error::{Error, Result};
+use crate::types::Kinds;
+
+const SENDER_TIMEOUT: &str = "SELECT setting FROM pg_settings WHERE name = 'wal_sender_timeout'";
+
+pub struct Reading {
+    pub options: Options,
+    pub context: SourceContext,
+    pub status: Status,
+    pub lag: Arc<SlotLag>,
+}
+
+impl Reading {
+    pub async fn run(self: Arc<Self>, offset: Offset, mut chunks: Chunks) {
+        if let Err(error) = Box::pin(self.read(offset, &mut chunks)).await {
+            chunks.fail(error.at(&self.options.url)).await;
+        }
+    }
+
+    fn session(&self) -> Session {
+        Session::new(self.options.database(), self.context.reach.clone())
+    }
+
+    async fn connect(&self, mode: Mode) -> Result<Connection> {
+        self.options.database().connect(&self.context.reach, mode).await
+    }
+
+    async fn read(&self, mut offset: Offset, chunks: &mut Chunks) -> Result<()> {
+        offset.check_options(&self.options)?;
+        if offset.log.is_some() && !self.context.checkpointed {
+            // It would confirm what it reads, and so ruin the savepoint.
+            let message = "a job without checkpoints cannot go on from a position in a replication slot";
+            return Err(Error::unusable(message, "run it with -D execution.checkpointing.interval=1s"));
+        }
+        let mut connection = self.connect(Mode::Sql).await?;
+        if self.options.snapshot == SnapshotMode::InitialOnly {
+            self.copy(&mut connection, &mut offset, chunks).await?;
+            return chunks.send(&offset, true).await;
+        }
+        let mut replication = self.connect(Mode::Replication).await?;
+        let log = self.open_log(&mut connection, &mut replication, &offset).await?;
+        offset.log = Some(log.clone());
+        // The snapshot may take hours, in which the slot keeps all of the log.
+        let tables = tokio::select! {
+            tables = self.copy(&mut connection, &mut offset, chunks) => tables?,
+            Err(error) = self.lag.watch(self.session(), &log, &[]) => return Err(error),
+        };
+
+        let timeout = replication.execute(SENDER_TIMEOUT).await?.first().map(|row| row.get(0)).transpose()?;
+        slot::start(&mut replication, &log).await?;
+        // Only now is it certain that nobody else moves the slot.
+        slot::check(&mut connection, &log).await?;
+        drop(connection);
+        self.status.is_streaming.store(true, Ordering::Relaxed);
+        let (input, output) = replication.into_parts();
+        let published = offset.tables.clone();
+        let changes = Changes::new(&self.options, &*self.context.log, self.session(), &tables, offset, chunks);
+        tokio::select! {
+            // The stream has the server's reason for closing the connection.
+            biased;
+            ended = changes.run(input, &self.status) => ended,
+            ended = self.status.send(output, Duration::from_millis(timeout.unwrap_or(0))) => ended,
+            ended = self.lag.watch(self.session(), &log, &published) => ended,
+        }
+    }
+
+    /// Publishes the tables. Then checks the offset's slot, or opens a slot if this is the start.
+    async fn open_log(
+        &self,
+        connection: &mut Connection,
+        replication: &mut Connection,
+        offset: &Offset,
+    ) -> Result<Log> {
+        let Self { options, context, .. } = self;
+        let tables = source_table::find(connection, &mut Kinds::default(), options).await?;
+        let is_new =
+            |table: &&Table| offset.tables.iter().all(|known| known.name != table.name && known.oid != table.oid);
+        let new: Vec<&Table> = tables.iter().filter(is_new).collect();
+        let publication =
+            offset.log.as_ref().map_or_else(|| publication::name(options, &tables), |log| log.publication.clone());
+        if !new.is_empty() {
+            publication::check(connection, options, &tables).await?;
+            // It has to be older than the slot: the server looks it up as it was at the time of each change.
+            if options.publication.is_none() {
+                publication::publish(connection, &publication, &new).await?;
+            }
+        }
+        if let Some(log) = &offset.log {
+            let timeline = slot::check_history(replication, log, &offset.snapshots).await?;
+            slot::check(connection, log).await?;
+            return Ok(Log { timeline, ..log.clone() });
+        }
+        // Without checkpoints nothing can go on from the slot, so it ends with the connection.
+        let is_temporary = !context.checkpointed;
+        let named = options.slot.clone().filter(|_| !is_temporary);
+        let slot = named.unwrap_or_else(|| format!("millrace_{}_{}", context.job, context.node));
+        context.log.line(&format!("opening the replication slot \"{slot}\", which waits for running transactions"));
+        let mut lsn = slot::open(replication, connection, &slot, is_temporary).await?;
+        if options.snapshot == SnapshotMode::Initial {
+            // A slot that existed may be older than the publication. The snapshot has all changes so far.
+            copying::await_running_transactions(connection, options.timeout.0).await?;
+            lsn = lsn.max(connection.query_one("SELECT pg_current_wal_flush_lsn()", &[]).await?.get(0)?);
+        }
+        let (system, timeline, _) = slot::identify(replication).await?;
+        Ok(Log { system, timeline, slot, publication, lsn, changes: 0 })
+    }
+
+    /// Copies the tables that have not been copied. Leaves their progress in the offset in the order of the result.
+    async fn copy(
+        &self,
+        connection: &mut Connection,
+        offset: &mut Offset,
+        chunks: &mut Chunks,
+    ) -> Result<Vec<SourceTable>> {
+        let mut tables = self.describe(connection, offset).await?;
+        let uncopied = || tables.iter().zip(&offset.tables).filter(|(_, progress)| !progress.is_copied);
+        if uncopied().next().is_none() {
+            chunks.send(offset, false).await?;
+            return Ok(tables);
+        }
+        if offset.log.is_some() && uncopied().any(|(_, progress)| progress.ranges.is_empty()) {
+            copying::await_running_transactions(connection, self.options.timeout.0).await?;
+        }
+        let uncopied: Vec<&Table> = uncopied().map(|(table, _)| &table.table).collect();
+        let snapshot = copying::begin(connection, &uncopied).await?;
+        if offset.log.is_some() {
+            copying::await_flush(self.session().connection().await?, snapshot.lsn, self.options.timeout.0).await?;
+        }
+        offset.snapshots.push(snapshot);
+        // Columns may have changed before the tables were locked.
+        tables = self.describe(connection, offset).await?;
+        copying::copy(connection, &self.options, &tables, offset, chunks, &*self.context.log).await?;
+        Ok(tables)
+    }
+
+    /// Looks up the tables, and fits the offset's list of them to the options.
+    async fn describe(&self, connection: &mut Connection, offset: &mut Offset) -> Result<Vec<SourceTable>> {
+        let tables = source_table::find(connection, &mut Kinds::default(), &self.options).await?;
+        let selections = match &offset.log {
+            Some(log) => publication::selections(connection, &log.publication, &tables).await?,
+            None => vec![Selection::default(); tables.len()],
+        };
+        let tables: Vec<_> =
+            tables.into_iter().zip(selections).map(|(table, part)| SourceTable::new(table, part)).collect();
+        offset.tables = tables.iter().map(|table| self.progress(table, offset)).collect::<Result<_>>()?;
+        Ok(tables)
+    }
+
+    fn progress(&self, read: &SourceTable, offset: &Offset) -> Result<Progress> {
+        let (Table { oid, name, .. }, membership) = (&read.table, read.selection.membership);
+        let known = offset.tables.iter().filter(|known| known.is_copied || !known.ranges.is_empty());
+        let Some(known) =
+            known.filter(|known| known.oid == *oid || known.name == *name).max_by_key(|known| known.oid == *oid)
+        else {
+            let (columns, is_copied) = (read.columns_hash(), self.options.snapshot == SnapshotMode::Never);
+            return Ok(Progress {
+                name: name.clone(),
+                oid: *oid,
+                membership,
+                columns,
+                order: 0,
+                ranges: Vec::new(),
+                is_copied,
+            });
+        };
+        match &offset.log {
+            _ if known.oid == *oid && membership.continues(known.membership) => {
+                Ok(Progress { name: name.clone(), membership, ..known.clone() })
+            }
+            Some(log) => Err(no_longer_published(known, log)),
+            None => Err(Error::unusable(format!("the table {name} was replaced while it was read"), START_ANEW)),
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Lets the records of a stream expire. The metadata log learns the new start before any object is deleted.
+
+use millrace_metadata_core::{StreamPosition, TenantChange};
+use millrace_types::Timestamp;
+
+use super::object;
+use super::stream::Stream;
+use crate::error::StreamError;
+
+/// Number of objects that are deleted together, and how many of such rounds one pass has.
+const DELETED_AT_ONCE: u64 = 1_000;
+const ROUNDS_MAX: u64 = 20;
+
+impl Stream {
+    /// Deletes the records from before a time.
+    pub async fn expire_before(&self, since: Timestamp) -> Result<(), StreamError> {
+        let record = self.record()?;
+        let stream = || self.id.clone();
+        let start = self.first_since(record.start, since).await?;
+        if start != record.start {
+            // Once the newest object is gone, nothing says that the parts it names are committed.
+            self.delete_committed(&mut *self.writer.lock().await).await?;
+            self.owner.catalog.change(TenantChange::TrimStream { stream: stream(), start, deleted_until: 0 }).await?;
+            self.lock().recent.retain(|records| records.first >= start.record);
+            self.recharge();
+        }
+        let deleted_until = start.object.min(record.deleted_until + DELETED_AT_ONCE * ROUNDS_MAX);
+        for first in (record.deleted_until..deleted_until).step_by(DELETED_AT_ONCE as usize) {
+            let paths: Vec<String> = (first..deleted_until.min(first + DELETED_AT_ONCE)).map(object::path).collect();
+            self.store.delete(paths).await?;
+        }
+        if deleted_until > record.deleted_until {
+            self.owner.catalog.change(TenantChange::TrimStream { stream: stream(), start, deleted_until }).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the place of the first object that was appended at a time or later.
+    async fn first_since(&self, start: StreamPosition, since: Timestamp) -> Result<StreamPosition, StreamError> {
+        let (mut low, mut high) = (start, self.end().object);
+        if self.lock().oldest.is_some_and(|(object, at)| object == start.object && at >= since) {
+            return Ok(start);
+        }
+        // Usually few objects have expired, so the search begins at the start and takes growing steps.
+        let mut step = 0;
+        while low.object < high {
+            let number = low.object + step.min((high - low.object) / 2);
+            let (head, next) = self.head(number).await?.ok_or_else(|| self.missing(number))?;
+            if head.appended_at < since {
+                (low, step) = (next, step * 2 + 1);
+            } else {
+                high = number;
+                self.lock().oldest = Some((number, head.appended_at));
+            }
+        }
+        Ok(low)
+    }
+}

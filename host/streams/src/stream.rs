@@ -1,0 +1,245 @@
+//! An open stream: where it ends, what it counts against the quota, and access to its objects.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use millrace_metadata_core::{StreamPosition, StreamRecord, TenantChange};
+use millrace_protocol::{StagedPart, StreamRecords};
+use millrace_storage::{CheckpointStore, StorageLocation};
+use millrace_types::{StreamId, Timestamp};
+use tokio::sync::{Semaphore, oneshot, watch};
+
+use super::keys::Keys;
+use super::object::{self, Decoded, Head};
+use crate::error::StreamError;
+
+/// A file that each stream has. Without it, a storage that is not mounted would pass for an empty stream.
+pub const MARKER: &str = "created";
+
+/// Number of bytes that are read to get an object's head, unless it turns out to be longer.
+const HEAD_BYTES: u64 = 16 * 1024;
+
+/// Maximum length of an object's head, in bytes. One with the most keys has about 1 MiB.
+const HEAD_BYTES_MAX: u64 = 8 * 1024 * 1024;
+
+/// Maximum number of a tenant's concurrent writes, which share the leader's threads with checkpoints.
+const WRITES_PER_TENANT_MAX: usize = 8;
+
+/// What a tenant's streams need of the leader.
+#[async_trait]
+pub trait Catalog: Send + Sync {
+    /// Returns the stream's record; `None` if it was deleted.
+    fn record(&self, stream: &StreamId) -> Option<StreamRecord>;
+
+    /// Returns the quota `stream-bytes`.
+    fn quota(&self) -> Option<u64>;
+
+    /// Returns whether no other leader can have been elected.
+    fn has_lease(&self) -> bool;
+
+    /// Returns the time on the leader's clock, which never jumps.
+    fn now(&self) -> Timestamp;
+
+    async fn change(&self, change: TenantChange) -> Result<(), StreamError>;
+}
+
+/// What the streams of a tenant share.
+pub struct Owner {
+    pub catalog: Box<dyn Catalog>,
+    /// The size of the open streams, with the writes under way.
+    pub bytes: AtomicU64,
+    pub(crate) writes: Semaphore,
+}
+
+impl Owner {
+    pub fn new(catalog: Box<dyn Catalog>) -> Arc<Self> {
+        Arc::new(Self { catalog, bytes: AtomicU64::new(0), writes: Semaphore::new(WRITES_PER_TENANT_MAX) })
+    }
+
+    /// Counts bytes that are about to be written, until the result is dropped.
+    pub(crate) fn reserve(&self, bytes: u64) -> Result<Reserved<'_>, StreamError> {
+        let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        let reserved = Reserved(self, bytes);
+        match self.catalog.quota().filter(|limit| bytes > 0 && before + bytes > *limit) {
+            Some(limit) => Err(StreamError::OverQuota(limit)),
+            None => Ok(reserved),
+        }
+    }
+}
+
+pub(crate) struct Reserved<'a>(&'a Owner, u64);
+
+impl Drop for Reserved<'_> {
+    fn drop(&mut self) {
+        self.0.bytes.fetch_sub(self.1, Ordering::Relaxed);
+    }
+}
+
+/// The outcome of an append.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Appended {
+    /// The records have these numbers. `is_repeated`: an earlier request with the same key has appended them.
+    Records { first: u64, next: u64, is_repeated: bool },
+    /// An earlier request with the same key had other records.
+    KeyReused,
+}
+
+/// What waits to be appended.
+pub(crate) enum Request {
+    Lines { key: Option<u128>, lines: Bytes, checksum: u64, records: u64 },
+    Staged(StagedPart),
+}
+
+pub(crate) type Waiting = (Request, oneshot::Sender<Result<Appended, StreamError>>);
+
+/// What only the writer of the next object uses.
+#[derive(Default)]
+pub(crate) struct Writer {
+    pub(crate) keys: Keys,
+    pub(crate) appended_at: Timestamp,
+    /// The parts that the newest object has committed, until they are deleted.
+    pub(crate) committed: Vec<StagedPart>,
+}
+
+/// What is locked only for a moment.
+#[derive(Default)]
+pub(crate) struct Shared {
+    pub(crate) queue: VecDeque<Waiting>,
+    pub(crate) is_writing: bool,
+    /// The stored size of each staged part.
+    pub(crate) staged: BTreeMap<StagedPart, u64>,
+    /// The records of the newest objects, for readers that keep up.
+    pub(crate) recent: VecDeque<StreamRecords>,
+    /// Where recent reads have ended: a record, and an object that begins with it.
+    pub(crate) bookmarks: VecDeque<(u64, u64)>,
+    /// The oldest object, and when it was appended.
+    pub(crate) oldest: Option<(u64, Timestamp)>,
+    /// The size with which the stream counts in [`Owner::bytes`].
+    charged: u64,
+}
+
+pub struct Stream {
+    pub id: StreamId,
+    pub owner: Arc<Owner>,
+    pub store: CheckpointStore,
+    /// The place of the next object.
+    pub end: watch::Sender<StreamPosition>,
+    pub(crate) writer: tokio::sync::Mutex<Writer>,
+    shared: Mutex<Shared>,
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        self.owner.bytes.fetch_sub(self.lock().charged, Ordering::Relaxed);
+    }
+}
+
+impl Stream {
+    pub fn new(id: StreamId, owner: Arc<Owner>, store: CheckpointStore) -> Self {
+        let (end, writer, shared) = Default::default();
+        Self { id, owner, store, end, writer, shared }
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the stream's record as it is now.
+    ///
+    /// # Errors
+    /// [`StreamError::Gone`] if the stream was deleted.
+    pub fn record(&self) -> Result<StreamRecord, StreamError> {
+        self.owner.catalog.record(&self.id).ok_or_else(|| deleted(&self.id))
+    }
+
+    pub fn end(&self) -> StreamPosition {
+        *self.end.borrow()
+    }
+
+    /// Returns what the stream counts against the quota.
+    pub fn bytes(&self) -> u64 {
+        self.lock().charged
+    }
+
+    /// Updates the size after a change.
+    pub fn recharge(&self) {
+        let mut shared = self.lock();
+        let size = |record: StreamRecord| {
+            self.end().bytes.saturating_sub(record.start.bytes) + shared.staged.values().sum::<u64>()
+        };
+        let bytes = self.record().map_or(0, size);
+        let before = std::mem::replace(&mut shared.charged, bytes);
+        self.owner.bytes.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+    }
+
+    pub(crate) fn damaged(&self, path: &str, reason: &str) -> StreamError {
+        let (name, file) = (&self.id.name, self.store.full_name(path));
+        StreamError::Internal(format!(
+            "the stream \"{name}\" cannot use {file}: {reason}; ask an admin to check the storage, or delete the stream"
+        ))
+    }
+
+    /// Checks that a file which was not found is really gone, and not just out of sight with the whole storage.
+    pub(crate) async fn check_present(&self) -> Result<(), StreamError> {
+        let marker = self.store.read_start(MARKER, 1).await?;
+        self.record()?;
+        marker.map(drop).ok_or_else(|| absent(&self.id, self.store.location()))
+    }
+
+    /// Returns an object's head, the offset of its lines, and about `bytes` of it; `None` if it does not exist.
+    pub(crate) async fn read_start(
+        &self,
+        number: u64,
+        bytes: u64,
+    ) -> Result<Option<(Head, usize, Bytes)>, StreamError> {
+        let path = object::path(number);
+        let mut wanted = bytes;
+        loop {
+            let Some(start) = self.store.read_start(&path, wanted).await? else { return Ok(None) };
+            match Head::decode(&start, number).map_err(|reason| self.damaged(&path, reason))? {
+                Decoded::Head(head, offset) => return Ok(Some((*head, offset, start))),
+                Decoded::Longer(needed) if needed > wanted && needed <= HEAD_BYTES_MAX => wanted = needed,
+                Decoded::Longer(_) => return Err(self.damaged(&path, "it is cut off")),
+            }
+        }
+    }
+
+    /// Returns an object's head and the place of the next one; `None` if it does not exist.
+    pub(crate) async fn head(&self, number: u64) -> Result<Option<(Head, StreamPosition)>, StreamError> {
+        let found = self.read_start(number, HEAD_BYTES).await?;
+        Ok(found.map(|(head, offset, _)| (head.next(offset), head)).map(|(next, head)| (head, next)))
+    }
+
+    /// Returns the error for an object before the end that does not exist.
+    pub(crate) fn missing(&self, number: u64) -> StreamError {
+        match self.record() {
+            Err(deleted) => deleted,
+            Ok(record) if number < record.start.object => self.expired(record.start.record),
+            Ok(_) => self.damaged(&object::path(number), "it is missing"),
+        }
+    }
+
+    pub(crate) fn expired(&self, first: u64) -> StreamError {
+        StreamError::Gone(format!(
+            "the records of the stream \"{}\" before {first} have expired: read from there on, and raise its retention",
+            self.id.name
+        ))
+    }
+}
+
+pub fn deleted(stream: &StreamId) -> StreamError {
+    StreamError::Gone(format!(
+        "the stream \"{}\" was deleted. A job that has read it cannot go on: end it with `millrace cancel --keep-checkpoints`, and run it from there",
+        stream.name
+    ))
+}
+
+pub fn absent(stream: &StreamId, folder: &StorageLocation) -> StreamError {
+    let name = &stream.name;
+    StreamError::Unavailable(format!(
+        "the stream \"{name}\" is not in {folder}: ask an admin to check the storage, or delete the stream"
+    ))
+}

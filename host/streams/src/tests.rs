@@ -1,0 +1,227 @@
+//! Streams against a list of records, with several writers that know nothing of each other, as two leaders would be.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::sync::{Arc, Mutex};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use millrace_metadata_core::{StreamPosition, StreamRecord, TenantChange};
+use millrace_protocol::StreamWriter;
+use millrace_storage::CheckpointStore;
+use millrace_types::{JobId, StreamId, Timestamp};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+
+use super::stream::{Appended, Catalog, MARKER, Owner, Stream};
+use crate::error::StreamError;
+
+/// One stream's part of the metadata log.
+#[derive(Clone)]
+struct Recorded(Arc<Mutex<StreamRecord>>, Option<u64>);
+
+#[async_trait]
+impl Catalog for Recorded {
+    fn now(&self) -> Timestamp {
+        Timestamp(1_000)
+    }
+
+    fn record(&self, _: &StreamId) -> Option<StreamRecord> {
+        Some(self.0.lock().unwrap().clone())
+    }
+
+    fn quota(&self) -> Option<u64> {
+        self.1
+    }
+
+    fn has_lease(&self) -> bool {
+        true
+    }
+
+    async fn change(&self, change: TenantChange) -> Result<(), StreamError> {
+        let TenantChange::TrimStream { start, deleted_until, .. } = change else { panic!("{change:?}") };
+        let mut record = self.0.lock().unwrap();
+        (record.start, record.deleted_until) = (start, record.deleted_until.max(deleted_until));
+        Ok(())
+    }
+}
+
+struct Stored(tempfile::TempDir, Recorded);
+
+impl Stored {
+    fn new(quota: Option<u64>) -> Self {
+        let start = StreamPosition::default();
+        let record = StreamRecord { id: 1, created_at: Timestamp(0), retention_ms: 0, start, deleted_until: 0 };
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join(MARKER), "\n").unwrap();
+        Self(folder, Recorded(Arc::new(Mutex::new(record)), quota))
+    }
+
+    /// Opens the stream as a new leader does.
+    async fn open(&self) -> Arc<Stream> {
+        let id = StreamId { name: "s".parse().unwrap(), id: 1 };
+        let stream =
+            Stream::new(id, Owner::new(Box::new(self.1.clone())), CheckpointStore::open_local(self.0.path()).unwrap());
+        stream.load().await.unwrap();
+        Arc::new(stream)
+    }
+}
+
+async fn read(stream: &Stream, mut from: u64) -> Vec<String> {
+    let mut found = Vec::new();
+    while from < stream.end().record {
+        for records in stream.wait_and_read(from).await.unwrap() {
+            assert_eq!(records.first, from);
+            found.extend(std::str::from_utf8(&records.lines).unwrap().lines().map(str::to_owned));
+            from = records.next;
+        }
+    }
+    found
+}
+
+fn lines(records: &[String]) -> Bytes {
+    records.iter().map(|record| format!("{record}\n")).collect::<String>().into()
+}
+
+fn writer(subtask: u32, attempt: u32) -> StreamWriter {
+    StreamWriter { job: JobId::from_bytes([1; 16]), sink: 1, subtask, attempt }
+}
+
+#[tokio::test]
+async fn two_leaders_append_each_request_and_each_part_once() {
+    let mut random = StdRng::seed_from_u64(34);
+    let stored = Stored::new(None);
+    let mut leaders = [stored.open().await, stored.open().await];
+    let (mut expected, mut requests, mut parts) = (Vec::new(), Vec::new(), Vec::new());
+    for step in 0..700u64 {
+        let which = usize::from(random.random_ratio(1, 8));
+        let leader = leaders[which].clone();
+        let length = if random.random_ratio(1, 100) { 400_000 } else { 3 };
+        let records: Vec<_> =
+            (0..random.random_range(1..5)).map(|row| format!("{step}.{row}{}", "x".repeat(length))).collect();
+        let first = expected.len() as u64;
+        match random.random_range(0..20) {
+            0 => leaders[which] = stored.open().await,
+            1..=3 if !requests.is_empty() => {
+                let (key, lines, first, next): &(u128, Bytes, u64, u64) =
+                    &requests[random.random_range(0..requests.len())];
+                let repeated = Appended::Records { first: *first, next: *next, is_repeated: true };
+                assert_eq!(leader.append(Some(*key), lines.clone()).await.unwrap(), repeated, "step {step}");
+                assert_eq!(leader.append(Some(*key), Bytes::from("other\n")).await.unwrap(), Appended::KeyReused);
+            }
+            4..=6 => {
+                parts.push(leader.stage(writer(0, 0), step, lines(&records)).await.unwrap());
+                let again = parts[parts.len().saturating_sub(3)..].to_vec();
+                let (one, other) = tokio::join!(leaders[0].commit(again.clone()), leaders[1].commit(again));
+                one.and(other).unwrap();
+                expected.extend(records);
+            }
+            _ => {
+                let next = first + records.len() as u64;
+                let appended = leader.append(Some(step.into()), lines(&records)).await.unwrap();
+                assert_eq!(appended, Appended::Records { first, next, is_repeated: false }, "step {step}");
+                requests.push((step.into(), lines(&records), first, next));
+                expected.extend(records);
+            }
+        }
+    }
+    let reader = stored.open().await;
+    assert!(reader.end().object > 2 * super::keys::SNAPSHOT_INTERVAL);
+    for from in [0, 1, expected.len() / 2, expected.len() - 1, random.random_range(0..expected.len())] {
+        assert!(read(&reader, from as u64).await == expected[from..], "from {from}");
+    }
+}
+
+#[tokio::test]
+async fn requests_that_wait_share_an_object() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    let appends =
+        (0..64u32).map(|number| stream.append(Some((number % 32).into()), format!("{}\n", number % 32).into()));
+    futures::future::try_join_all(appends).await.unwrap();
+    assert_eq!((stream.end().object, stream.end().record), (1, 32));
+}
+
+#[tokio::test]
+async fn expired_records_are_an_error_and_free_their_room() {
+    let stored = Stored::new(Some(3 * 4096));
+    let stream = stored.open().await;
+    for _ in 0..3 {
+        stream.append(None, Bytes::from("a\nb\n")).await.unwrap();
+    }
+    let refused = stream.append(None, Bytes::from("c\n")).await.unwrap_err();
+    assert!(matches!(&refused, StreamError::OverQuota(_)), "{refused}");
+    stream.expire_before(Timestamp(u64::MAX)).await.unwrap();
+    assert_eq!(stored.0.path().read_dir().unwrap().count(), 1, "only the marker is left");
+    let stream = stored.open().await;
+    assert!(matches!(stream.wait_and_read(5).await, Err(StreamError::Gone(_))));
+    stream.append(None, Bytes::from("c\n")).await.unwrap();
+    assert_eq!(read(&stream, 6).await, ["c"]);
+}
+
+#[tokio::test]
+async fn a_new_attempt_drops_only_its_predecessors_parts_that_no_savepoint_has() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    let mut parts = Vec::new();
+    for (of, number, text) in
+        [(writer(0, 0), 0, "saved"), (writer(0, 0), 1, "x"), (writer(2, 0), 0, "y"), (writer(1, 0), 0, "other")]
+    {
+        parts.push(stream.stage(of, number, format!("{text}\n").into()).await.unwrap());
+    }
+    stream.keep(parts[0]).await.unwrap();
+    let stream = stored.open().await;
+    stream.drop_earlier(writer(0, 1), 2).await.unwrap();
+    stream.commit(parts).await.unwrap();
+    assert_eq!(read(&stream, 0).await, ["saved", "other"]);
+}
+
+#[tokio::test]
+async fn a_damaged_object_is_an_error_and_never_other_records() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    for text in ["first\n", "second\n"] {
+        stream.append(None, Bytes::from(text)).await.unwrap();
+    }
+    let (reader, path) = (stored.open().await, stored.0.path().join(super::object::path(0)));
+    let whole = std::fs::read(&path).unwrap();
+    for at in 0..whole.len() {
+        let mut flipped = whole.clone();
+        flipped[at] ^= 0x10;
+        for damaged in [&flipped[..], &whole[..at]] {
+            std::fs::write(&path, damaged).unwrap();
+            assert!(reader.wait_and_read(0).await.is_err(), "byte {at}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_storage_that_is_away_acknowledges_nothing() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    stream.append(None, Bytes::from("before\n")).await.unwrap();
+    let part = stream.stage(writer(0, 0), 0, Bytes::from("staged\n")).await.unwrap();
+    let away = stored.0.path().with_extension("away");
+    std::fs::rename(stored.0.path(), &away).unwrap();
+    assert!(stream.append(None, Bytes::from("lost\n")).await.is_err());
+    assert!(stream.stage(writer(0, 0), 1, Bytes::from("lost\n")).await.is_err());
+    assert!(stream.commit(vec![part]).await.is_err());
+    std::fs::rename(&away, stored.0.path()).unwrap();
+    stream.commit(vec![part]).await.unwrap();
+    assert_eq!(read(&*stored.open().await, 0).await, ["before", "staged"]);
+}
+
+#[tokio::test]
+async fn records_expire_in_a_stream_that_is_never_idle() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    stream.append(None, Bytes::from("old\n")).await.unwrap();
+    let post = async || loop {
+        stream.append(None, Bytes::from("new\n")).await.unwrap();
+        tokio::task::yield_now().await;
+    };
+    tokio::select! {
+        _ = futures::future::join_all((0..3_000).map(|_| post())) => unreachable!(),
+        expired = stream.expire_before(Timestamp(u64::MAX)) => expired.unwrap(),
+    }
+    assert!(stream.record().unwrap().start.record > 0);
+}
