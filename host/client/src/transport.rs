@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use millrace_http::{Proxies, SetupError, Tls};
+use millrace_types::Backoff;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use reqwest::redirect::Policy;
 use reqwest::{ClientBuilder, Method, RequestBuilder, Response, StatusCode};
@@ -25,9 +26,8 @@ const PLAIN: &str = "http://";
 /// Names the tenant for which an admin acts.
 const TENANT: HeaderName = HeaderName::from_static("millrace-tenant");
 
-/// Initial delay between two rounds of attempts. The delay doubles up to `RETRY_DELAY_MAX`.
-const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
-const RETRY_DELAY_MAX: Duration = Duration::from_millis(500);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::from_ms(50, 500);
 
 /// A request that can be built again for each attempt.
 pub(crate) struct Call<'a> {
@@ -105,7 +105,7 @@ impl Transport {
         add: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, ClientError> {
         let deadline = Instant::now() + self.retry_timeout;
-        let mut delay = RETRY_DELAY_MIN;
+        let mut backoff = BACKOFF;
         loop {
             let mut last = None;
             for _ in 0..self.bases.len() {
@@ -141,6 +141,7 @@ impl Transport {
                     Ordering::Relaxed,
                 );
             }
+            let delay = backoff.pause();
             let never_reached = self.bases.len() == 1 && !self.answered.load(Ordering::Relaxed);
             if let Some((base, outcome)) = last
                 && (never_reached || Instant::now() + delay > deadline)
@@ -148,7 +149,6 @@ impl Transport {
                 return outcome.map_err(|error| ClientError::unreachable(&base, &error));
             }
             tokio::time::sleep(delay).await;
-            delay = (delay * 2).min(RETRY_DELAY_MAX);
         }
     }
 

@@ -24,13 +24,17 @@ pub use tls::{Identity, SetupError, Tls};
 /// # Errors
 /// If a certificate or key cannot be used.
 pub fn client(tls: Tls, proxies: &Proxies) -> Result<reqwest::ClientBuilder, SetupError> {
-    // Libraries that build a client of their own need a default provider. An error means that it is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    install_crypto();
     let builder = reqwest::Client::builder()
         .tls_backend_preconfigured(tls.config()?)
         .redirect(reqwest::redirect::Policy::none())
         .no_proxy();
     Ok(proxies.rules().into_iter().fold(builder, reqwest::ClientBuilder::proxy))
+}
+
+/// Libraries that build a client of their own need a default provider.
+pub fn install_crypto() {
+    let _is_installed_already = rustls::crypto::ring::default_provider().install_default();
 }
 
 /// Returns why a request failed. Leaves out the URL, which may contain confidential values.

@@ -207,7 +207,12 @@ impl JobCore {
         let checkpoint = self.coordinator.restored(self.job.region_of(task))?;
         let start = self.job.spec.start_from.as_ref().filter(|start| start.from.checkpoint.id == checkpoint.id);
         let checks_keys = start.is_none_or(|start| !start.allow_non_restored_state);
-        Some(TaskRestore { checks_keys, ..checkpoint.restore(&self.job.spec.graph, task.vertex, task.subtask) })
+        let is_fallback = self.coordinator.has_newer(&checkpoint);
+        Some(TaskRestore {
+            checks_keys,
+            is_fallback,
+            ..checkpoint.restore(&self.job.spec.graph, task.vertex, task.subtask)
+        })
     }
 
     /// Fails the region of a source whose splits cannot be listed.

@@ -8,6 +8,7 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use millrace_types::Backoff;
 use tokio::time::Instant;
 
 use crate::calls::Call;
@@ -17,11 +18,8 @@ use crate::position::LogId;
 use crate::route::{address, log_id};
 use crate::settings::Settings;
 
-/// First pause before a retry; each later pause is twice as long.
-const PAUSE: Duration = Duration::from_millis(50);
-
-/// Longest pause between retries; Kafka's `retry.backoff.max.ms`.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::from_ms(50, 1_000);
 
 /// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -76,7 +74,7 @@ pub(crate) struct Patience {
     action: String,
     began: Instant,
     limit: Duration,
-    pause: Duration,
+    backoff: Backoff,
 }
 
 impl Patience {
@@ -88,13 +86,13 @@ impl Patience {
         if !error.is_transient() {
             return Err(error);
         }
-        if self.began.elapsed() + self.pause > self.limit {
+        let pause = self.backoff.pause();
+        if self.began.elapsed() + pause > self.limit {
             let last = Some(Box::new(error));
             return Err(KafkaError::Timeout { action: self.action.clone(), after: self.limit, last });
         }
         tracing::debug!(%error, "retrying the Kafka request to {}", self.action);
-        tokio::time::sleep(self.pause).await;
-        self.pause = (2 * self.pause).min(PAUSE_MAX);
+        tokio::time::sleep(pause).await;
         Ok(())
     }
 }
@@ -122,7 +120,7 @@ impl Client {
 
     /// Starts the time limit for an action that is retried.
     pub(crate) fn patience(&self, action: impl Into<String>) -> Patience {
-        Patience { action: action.into(), began: Instant::now(), limit: self.0.settings.patience, pause: PAUSE }
+        Patience { action: action.into(), began: Instant::now(), limit: self.0.settings.patience, backoff: BACKOFF }
     }
 
     /// Returns these topics and their partitions. With `create`, brokers may create missing topics.

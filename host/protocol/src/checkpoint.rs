@@ -217,6 +217,9 @@ pub struct TaskRestore {
     /// Whether the task has to fail if the code gives records keys of another type than the state has.
     #[serde(default)]
     pub checks_keys: bool,
+    /// Whether a later checkpoint has completed, and cannot be read.
+    #[serde(default)]
+    pub is_fallback: bool,
 }
 
 /// Watermark limit that makes a task's source wait for others of its group; set by the JobMaster.

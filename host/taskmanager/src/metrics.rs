@@ -8,15 +8,26 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use millrace_connector_api::Backlog;
+use millrace_formats::typed::Chunk;
 use millrace_protocol::{Counts, OperatorCounter, OperatorDetail, TaskCounter, TaskDetail, TaskFigures, TaskGauge};
 use millrace_types::{
     Accumulated, AccumulatorError, Accumulators, AttemptId, EventTime, MIN_EVENT_TIME, NodeId, TaskAccumulators, Usage,
 };
+use millrace_wire::BatchView;
 
 use crate::peek::Peeks;
 use crate::rates::Rates;
 use crate::sampler::Sampler;
 use crate::time_account::{Activity, TimeAccount};
+
+/// Returns the number of records that a batch counts as. A chunk of columns counts as its rows.
+pub(crate) fn rows_in(batch: &BatchView) -> usize {
+    if batch.rows().next().is_none_or(|first| Chunk::rows_of(first.payload).is_none()) {
+        return batch.len();
+    }
+    // A row takes at least a bit.
+    batch.rows().map(|it| Chunk::rows_of(it.payload).map_or(1, |rows| (rows as usize).min(8 * it.payload.len()))).sum()
+}
 
 /// Metrics of one operator of a task.
 #[derive(Debug)]

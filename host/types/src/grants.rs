@@ -15,6 +15,9 @@ const PRIVATE: &str = "private:";
 /// The scheme of the connections that an application's own connectors open.
 pub const TCP_SCHEME: &str = "tcp";
 
+/// The scheme of the addresses to which jobs may send requests with the role of their machine or pod.
+pub const ROLE_SCHEME: &str = "aws-role";
+
 /// Maximum length of a host's name, in bytes.
 const HOST_BYTES_MAX: usize = 253;
 

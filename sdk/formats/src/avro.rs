@@ -3,17 +3,23 @@
 //! Invariant: writing the JSON that was read gives the same value, in the same branch of each union.
 
 mod branch;
+mod columns;
+pub mod encode;
 mod evolve;
 mod parse;
 mod read;
-mod times;
+mod retype;
 mod types;
 mod write;
+
+use std::sync::Arc;
 
 use super::form::{Form, put_bytes};
 use super::input::Input;
 use super::json::Json;
 use super::limits::{Steps, check_length};
+use super::typed::{Chunk, RowType};
+use columns::ColumnReader;
 use read::Reader;
 use types::{Place, Type, Types};
 use write::{Origin, Writer};
@@ -51,6 +57,20 @@ impl Schema {
         Reader { types: &self.types, form, input: Input(value), out, steps }.whole(self.root)
     }
 
+    /// Refuses a schema whose values cannot become rows of the declared type.
+    pub fn check(&self, declared: &RowType) -> Result<(), String> {
+        columns::check(&self.types, self.root, declared)
+    }
+
+    /// Takes the first of several values that follow each other, and appends it as a row. After an error, the chunk is as before.
+    pub fn read_row(&self, values: &mut &[u8], chunk: &mut Chunk) -> Result<(), String> {
+        let (schema, rows) = (Arc::clone(&chunk.schema), chunk.len());
+        let mut reader = ColumnReader::new(&self.types, Input(values));
+        let read = reader.row(self.root, &schema, &mut chunk.rows);
+        *values = &values[values.len() - reader.input.0.len()..];
+        read.inspect_err(|_| chunk.rows.truncate(rows))
+    }
+
     /// Reads dates and times as the text of typed rows, instead of as numbers.
     #[must_use]
     pub fn with_times_as_text(mut self) -> Self {
@@ -68,8 +88,10 @@ impl Schema {
     }
 
     /// Encodes a JSON value as Avro, and appends it.
-    pub fn write(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        let value = Json::parse(json)?;
+    /// If it is a typed row, its values are converted to the types of the schema.
+    pub fn write(&self, json: &[u8], declared: Option<&RowType>, out: &mut Vec<u8>) -> Result<(), String> {
+        let mut value = Json::parse(json)?;
+        declared.map_or(Ok(()), |declared| retype::row(&self.types, self.root, declared, &mut value))?;
         if let (true, Some(text)) = (self.is_bytes(), value.text()) {
             out.extend(Origin::Record.bytes(text)?);
             return Ok(());

@@ -1,4 +1,4 @@
-//! Debezium's changes, and the decimals of Kafka Connect in them.
+//! Debezium's changes, and the types of Kafka Connect in them.
 //!
 //! Connect's JSON has a decimal as base64, and its scale only in the schema beside the change. The application does not
 //! get that schema, so decimals become strings such as `12.30`, as in Avro.
@@ -11,16 +11,57 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
+use super::calendar::DAY_SECONDS;
 use super::decimal::format_decimal;
 use super::form::Form;
 use super::json::{Json, shortened, within};
 use super::limits::{Steps, check_length};
+use super::time::from_unit;
+use super::typed::{Cell, Digits, INFINITE_DAYS, Kind, check_pair, convert_scalar, parse_text};
 
 /// The name of bytes whose schema has their scale.
 pub const DECIMAL: &str = "org.apache.kafka.connect.data.Decimal";
 
 /// The name of a struct with the fields `scale` and `value`.
 pub const VARIABLE_SCALE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
+
+/// What Debezium sends for PostgreSQL's `-infinity` and `infinity`, in any unit.
+const INFINITE: [i64; 2] = [-9_223_372_036_832_400_000, 9_223_372_036_825_200_000];
+
+/// Returns the type of a number that Kafka Connect or Debezium has named. Their timestamps are in UTC.
+pub fn named_time(name: &str) -> Option<Kind> {
+    Some(
+        match name.strip_prefix("io.debezium.time.").or_else(|| name.strip_prefix("org.apache.kafka.connect.data."))? {
+            "Date" => Kind::Date,
+            "Time" => Kind::Time(3),
+            "MicroTime" => Kind::Time(6),
+            "NanoTime" => Kind::Time(9),
+            "Timestamp" => Kind::TimestampLtz(3),
+            "MicroTimestamp" => Kind::TimestampLtz(6),
+            "NanoTimestamp" => Kind::TimestampLtz(9),
+            _ => return None,
+        },
+    )
+}
+
+/// Returns the date or time that a number of its units stands for.
+pub fn time_of(number: i64, kind: &Kind) -> Result<Cell<'static>, String> {
+    let infinite = INFINITE.into_iter().zip(INFINITE_DAYS).find(|(known, _)| *known == number);
+    match *kind {
+        Kind::Timestamp(..=6) | Kind::TimestampLtz(..=6) if let Some((_, days)) = infinite => {
+            Ok(Cell::Instant(days * DAY_SECONDS, 0))
+        }
+        Kind::Time(digits) | Kind::Timestamp(digits) | Kind::TimestampLtz(digits) => match from_unit(number, digits) {
+            (seconds, _) if matches!(kind, Kind::Time(_)) && !(0..DAY_SECONDS).contains(&seconds) => {
+                Err(format!("{seconds} seconds are not a time of day"))
+            }
+            (seconds, nanos) => Ok(Cell::Instant(seconds, nanos)),
+        },
+        _ => i32::try_from(number)
+            .map(|_| Cell::Integer(number))
+            .map_err(|_| format!("{number} is too large for a date")),
+    }
+}
 
 /// The fields that distinguish a change from other JSON objects.
 #[derive(Deserialize)]
@@ -47,8 +88,13 @@ fn no_change() -> String {
     "it is not a Debezium change event: it has no \"op\"".to_owned()
 }
 
-/// Returns the change in a value of Connect's JSON converter. It is put into `buffer` if it has decimals.
-pub fn change<'a>(text: &'a [u8], form: Form, buffer: &'a mut Vec<u8>) -> Result<&'a [u8], String> {
+/// Returns the change in a value of Connect's JSON converter. It is put into `buffer` if its schema converts it.
+pub fn change<'a>(
+    text: &'a [u8],
+    form: Form,
+    declared: Option<&Kind>,
+    buffer: &'a mut Vec<u8>,
+) -> Result<&'a [u8], String> {
     let (schema, payload) = match Envelope::parse(text)? {
         Envelope { op: Some(_), .. } => return Ok(text),
         Envelope { payload: Some(payload), schema, .. } => (schema.map_or("", RawValue::get), payload.get().as_bytes()),
@@ -56,31 +102,89 @@ pub fn change<'a>(text: &'a [u8], form: Form, buffer: &'a mut Vec<u8>) -> Result
     };
     check_change(payload)?;
     // Searching the schema is much cheaper than parsing it.
-    if !(schema.contains(DECIMAL) || form.decimal_strings && schema.contains(VARIABLE_SCALE_DECIMAL)) {
+    if !(declared.is_some() && schema.starts_with('{')
+        || schema.contains(DECIMAL)
+        || form.decimal_strings && schema.contains(VARIABLE_SCALE_DECIMAL))
+    {
         return Ok(payload);
     }
     let mut change = Json::parse(payload)?;
-    Converter { form, steps: Steps::for_bytes(text.len()) }.value(&Json::parse(schema.as_bytes())?, &mut change)?;
+    let mut converter = Converter { form, steps: Steps::for_bytes(text.len()), is_lenient: false };
+    converter.value(&Json::parse(schema.as_bytes())?, declared, &mut change)?;
     change.write(buffer);
     check_length(buffer, "JSON")?;
     Ok(buffer)
+}
+
+/// Converts the values of an event, whose types its schema says, to their declared types. Strings stay as they are, unless
+/// bytes are declared. With `is_lenient`, a value that does not fit becomes null.
+pub fn to_declared(schema: &Json<'_>, declared: &Kind, event: &str, is_lenient: bool) -> Result<Vec<u8>, String> {
+    let (mut value, mut json) = (Json::parse(event.as_bytes())?, Vec::new());
+    let form = Form { decimal_strings: true, ..Form::default() };
+    Converter { form, steps: Steps::for_bytes(event.len()), is_lenient }.value(schema, Some(declared), &mut value)?;
+    value.write(&mut json);
+    Ok(json)
+}
+
+/// Returns a scalar in its declared type, unless it can stay as it is.
+fn scalar(
+    schema: &Json<'_>,
+    declared: &Kind,
+    value: &Json<'_>,
+    is_decimal: bool,
+) -> Result<Option<Json<'static>>, String> {
+    let (Json::String(text) | Json::Number(text)) = value else { return Ok(None) };
+    let time = schema.text_at("name").and_then(named_time).filter(|_| declared.is_temporal());
+    let is_infinite = declared.is_temporal() && text.ends_with("infinity");
+    let stored = match schema.text_at("type").unwrap_or_default() {
+        _ if text.starts_with("__debezium_unavailable") || text.starts_with("X19kZWJleml1bV91bmF2YWlsYWJs") => {
+            return Ok(None);
+        }
+        _ if is_decimal || schema.text_at("name") == Some(DECIMAL) => {
+            check_pair(&Kind::ANY_DECIMAL, declared).map(|()| Kind::String)?
+        }
+        "string" if *declared == Kind::Bytes || is_infinite => Kind::String,
+        "int8" | "int16" | "int32" | "int64" => Kind::BigInt,
+        "float" | "float32" => Kind::Float,
+        "double" | "float64" => Kind::Double,
+        "bytes" => Kind::Bytes,
+        _ => return Ok(None),
+    };
+    let (mut parsed, mut converted) = (Vec::new(), Vec::new());
+    let (cell, stored) = match (parse_text(&stored, text, &mut parsed)?, time) {
+        (Cell::Integer(number), Some(time)) => (time_of(number, &time)?, time),
+        (cell, _) => (cell, stored),
+    };
+    Ok(Some(convert_scalar(cell, (&stored, declared), Digits::Drop, &mut converted)?.to_json(declared)))
 }
 
 /// Recurses as deep as the JSON is nested, which is limited.
 struct Converter {
     form: Form,
     steps: Steps,
+    is_lenient: bool,
 }
 
 impl Converter {
-    fn value(&mut self, schema: &Json<'_>, value: &mut Json<'_>) -> Result<(), String> {
+    fn value(&mut self, schema: &Json<'_>, declared: Option<&Kind>, value: &mut Json<'_>) -> Result<(), String> {
         self.steps.take(schema.entries().map_or(1, <[_]>::len))?;
-        if let Some(text) = self.decimal(schema, value)? {
+        let decimal = self.decimal(schema, value)?;
+        let is_decimal = decimal.is_some();
+        if let Some(text) = decimal {
             // A short value can have a long text.
             self.steps.take(text.len() * 4)?;
             *value = Json::String(Cow::Owned(text));
-            return Ok(());
         }
+        match declared.map_or(Ok(None), |declared| scalar(schema, declared, value, is_decimal)) {
+            Ok(None) => {}
+            Ok(Some(converted)) => *value = converted,
+            Err(_) if self.is_lenient => *value = Json::Null,
+            Err(reason) => return Err(reason),
+        }
+        let item = match declared {
+            Some(Kind::Array(item) | Kind::Map(_, item)) => Some(&item.kind),
+            _ => None,
+        };
         let part = |key| schema.get(key).unwrap_or(&Json::Null);
         match (schema.text_at("type"), value) {
             (Some("struct"), Json::Object(entries)) => {
@@ -92,15 +196,19 @@ impl Converter {
                     let in_order = fields.get(at).filter(is_its);
                     self.steps.take(if in_order.is_some() { 0 } else { fields.len() })?;
                     if let Some(field) = in_order.or_else(|| fields.iter().find(is_its)) {
-                        self.value(field, value).map_err(|error| within(key, &error))?;
+                        let own = match declared {
+                            Some(Kind::Row(row)) => row.position(key).map(|at| &row.fields()[at].of.kind),
+                            _ => item,
+                        };
+                        self.value(field, own, value).map_err(|error| within(key, &error))?;
                     }
                 }
             }
             (Some("array"), Json::List(items)) => {
-                items.iter_mut().try_for_each(|item| self.value(part("items"), item))?
+                items.iter_mut().try_for_each(|value| self.value(part("items"), item, value))?
             }
             (Some("map"), Json::Object(entries)) => {
-                entries.iter_mut().try_for_each(|(_, value)| self.value(part("values"), value))?;
+                entries.iter_mut().try_for_each(|(_, value)| self.value(part("values"), item, value))?;
             }
             // A map whose keys are not strings is a list of pairs.
             (Some("map"), Json::List(pairs)) => {
@@ -108,8 +216,8 @@ impl Converter {
                     if let Json::List(pair) = pair
                         && let [key, value] = &mut pair[..]
                     {
-                        self.value(part("keys"), key)?;
-                        self.value(part("values"), value)?;
+                        self.value(part("keys"), None, key)?;
+                        self.value(part("values"), None, value)?;
                     }
                 }
             }
@@ -139,7 +247,7 @@ mod tests {
     use super::*;
 
     fn read(value: &str, form: Form) -> Result<String, String> {
-        change(value.as_bytes(), form, &mut Vec::new()).map(|change| String::from_utf8(change.to_vec()).unwrap())
+        change(value.as_bytes(), form, None, &mut Vec::new()).map(|change| String::from_utf8(change.to_vec()).unwrap())
     }
 
     #[test]

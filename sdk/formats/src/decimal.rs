@@ -6,6 +6,7 @@ use std::cmp::Ordering;
 use num_bigint::BigInt;
 
 use super::json::shortened;
+use super::numbers::from_signed_bytes;
 
 /// Maximum length of a decimal's integer, in bytes: the time to convert it grows faster than its length. PostgreSQL's
 /// longest `numeric` has 61,229.
@@ -42,11 +43,8 @@ pub fn format_decimal(bytes: &[u8], scale: i64) -> Result<String, String> {
     check_bytes(bytes)?;
     check_scale(scale)?;
     let is_negative = bytes.first().is_some_and(|first| first & 0x80 != 0);
-    let mut text = if bytes.len() <= size_of::<i128>() {
-        bytes.iter().fold(-i128::from(is_negative), |number, byte| number << 8 | i128::from(*byte)).to_string()
-    } else {
-        BigInt::from_signed_bytes_be(bytes).to_string()
-    };
+    let wide = || BigInt::from_signed_bytes_be(bytes).to_string();
+    let mut text = from_signed_bytes(bytes).map_or_else(wide, |number| number.to_string());
     let (sign, places) = (usize::from(is_negative), scale.unsigned_abs() as usize);
     if scale > 0 {
         text.insert_str(sign, &"0".repeat((sign + places + 1).saturating_sub(text.len())));

@@ -35,6 +35,16 @@ impl<'a> Input<'a> {
         self.take(usize::try_from(length).map_err(|_| format!("it declares an invalid length of {length}"))?)
     }
 
+    /// Takes the head of a block of Avro's items, and returns their number. An empty block ends an array or a map.
+    pub fn block(&mut self) -> Result<Option<u64>, String> {
+        let count = self.long()?;
+        if count < 0 {
+            // The length of the block follows, for readers that skip it.
+            self.long()?;
+        }
+        Ok(Some(count.unsigned_abs()).filter(|count| *count > 0))
+    }
+
     pub fn text(&mut self) -> Result<&'a str, String> {
         std::str::from_utf8(self.sized()?).map_err(|_| "a string is not valid UTF-8".to_owned())
     }

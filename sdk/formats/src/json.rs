@@ -3,11 +3,14 @@
 //! Only the schema says whether a number is a float, a double or a decimal of any length. `serde_json::Value` would
 //! round it before.
 
+mod reader;
+
 use std::borrow::Cow;
 use std::fmt;
 
 use serde::de::IgnoredAny;
 
+pub use self::reader::{Reader, json_escape, shown};
 use super::limits::{DEPTH_MAX, check_depth};
 
 /// Maximum number of characters of a value in an error.
@@ -28,7 +31,7 @@ pub enum Json<'a> {
 
 impl<'a> Json<'a> {
     pub fn parse(bytes: &'a [u8]) -> Result<Self, String> {
-        Tokens(checked(bytes)?).value(0)
+        tree(&mut Reader::strict(checked(bytes)?), 0)
     }
 
     /// Returns the value of an object's key. The last one counts.
@@ -155,69 +158,31 @@ pub fn put_key(out: &mut Vec<u8>, key: &str) {
     out.push(b':');
 }
 
-/// The rest of a text that is valid JSON, so that commas and colons need no check.
-struct Tokens<'a>(&'a str);
-
-impl<'a> Tokens<'a> {
-    fn value(&mut self, depth: usize) -> Result<Json<'a>, String> {
-        check_depth(depth, DEPTH_MAX)?;
-        if self.skip('[') {
+/// Recurses as deep as the JSON is nested, up to the limit.
+fn tree<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Json<'a>, String> {
+    check_depth(depth, DEPTH_MAX)?;
+    Ok(match reader.peek() {
+        Some(b'"') => Json::String(reader.string()?),
+        Some(b'[') => {
             let mut items = Vec::new();
-            while !self.skip(']') {
-                items.push(self.value(depth + 1)?);
-            }
-            return Ok(Json::List(items));
+            reader.elements(&mut |reader| tree(reader, depth + 1).map(|item| items.push(item)))?;
+            Json::List(items)
         }
-        if self.skip('{') {
+        Some(b'{') => {
             let mut entries = Vec::new();
-            while !self.skip('}') {
-                entries.push((self.string()?, self.value(depth + 1)?));
-            }
-            return Ok(Json::Object(entries));
+            reader.sequence(*b"{}", &mut |reader| {
+                let name = reader.string()?;
+                reader.expect(b':')?;
+                tree(reader, depth + 1).map(|value| entries.push((name, value)))
+            })?;
+            Json::Object(entries)
         }
-        self.scalar()
-    }
-
-    /// Goes to the next token, and past it if it is this one.
-    fn skip(&mut self, token: char) -> bool {
-        self.0 = &self.0[self.0.bytes().take_while(|byte| is_between_tokens(*byte)).count()..];
-        self.0.strip_prefix(token).map(|rest| self.0 = rest).is_some()
-    }
-
-    fn scalar(&mut self) -> Result<Json<'a>, String> {
-        if self.0.starts_with('"') {
-            return self.string().map(Json::String);
-        }
-        let length = self.0.bytes().take_while(|byte| !is_between_tokens(*byte) && !matches!(byte, b']' | b'}'));
-        let (token, rest) = self.0.split_at(length.count());
-        self.0 = rest;
-        Ok(match token {
+        _ => match reader.word()? {
             "null" => Json::Null,
-            "true" => Json::Bool(true),
-            "false" => Json::Bool(false),
+            truth @ ("true" | "false") => Json::Bool(truth == "true"),
             number => Json::Number(Cow::Borrowed(number)),
-        })
-    }
-
-    fn string(&mut self) -> Result<Cow<'a, str>, String> {
-        let bytes = self.0.as_bytes();
-        let (mut end, mut is_escaped) = (1, false);
-        while bytes[end] != b'"' {
-            is_escaped |= bytes[end] == b'\\';
-            end += if bytes[end] == b'\\' { 2 } else { 1 };
-        }
-        let (token, rest) = self.0.split_at(end + 1);
-        self.0 = rest;
-        if !is_escaped {
-            return Ok(Cow::Borrowed(&token[1..end]));
-        }
-        let text = serde_json::from_str::<String>(token);
-        text.map(Cow::Owned).map_err(|_| format!("the string {} has half a surrogate pair", shortened(token)))
-    }
-}
-
-fn is_between_tokens(byte: u8) -> bool {
-    matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | b',' | b':')
+        },
+    })
 }
 
 #[cfg(test)]

@@ -1,32 +1,33 @@
-//! Formats of record values in services that store bytes, such as Kafka.
+//! The formats of records and files, and the types of their values. This crate does no IO. The host and SQL both use it.
 //!
-//! Applications receive and return JSON, whichever format the service uses, because every language can read JSON. Raw
-//! values pass through unchanged, and CSV becomes a list of fields.
+//! Applications receive and return JSON, whichever format a service uses, because every language can read JSON. Those
+//! that ask for them get [typed columns](typed::Chunk) instead.
 //!
 //! Invariants:
 //! - A value arrives as it was sent, or is refused with the path to what is wrong.
 //! - No schema and no value takes unlimited stack, memory or time (`limits.rs`).
 
-mod avro;
+#[cfg(feature = "registry")]
+pub mod avro;
+pub mod calendar;
 pub mod connect;
 pub mod csv;
 pub mod decimal;
 pub mod form;
 pub mod input;
 pub mod json;
+#[cfg(feature = "registry")]
 mod json_schema;
 pub mod limits;
-mod line;
-#[cfg(test)]
+pub mod line;
+pub mod numbers;
+#[cfg(all(test, feature = "registry"))]
 mod oracle_tests;
+#[cfg(feature = "registry")]
 mod protobuf;
+#[cfg(feature = "registry")]
 pub mod schema;
+pub mod text;
+pub mod time;
 pub mod typed;
 pub mod varint;
-
-pub use avro::Schema as AvroSchema;
-pub use csv::{COLUMNS_MAX, CsvParser, CsvRecord, DELIMITER, Fed, bad_field_count, delimiter};
-pub use decimal::format_decimal;
-pub use form::{Form, put_float};
-pub use line::{Line, LineEnd, too_long};
-pub use schema::{Language, Schema, WriteOptions};

@@ -1,6 +1,7 @@
 //! The limits of schemas, and of the values that are converted by them. Both come from users.
 
-use millrace_types::RECORD_BYTES_MAX;
+/// Maximum length of a record, in bytes. The host has the same limit.
+pub const RECORD_BYTES_MAX: u32 = 16 * 1024 * 1024;
 
 /// Maximum nesting depth of JSON, of Avro's types and of Avro's values, where a union counts as a level.
 pub const DEPTH_MAX: usize = 200;

@@ -1,7 +1,6 @@
 //! Lines of text with their positions, for errors.
 
-use millrace_connector_api::ConnectorError;
-use millrace_types::RECORD_BYTES_MAX;
+use crate::limits::RECORD_BYTES_MAX;
 
 /// The end of a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,13 +32,23 @@ pub struct Line<'a> {
     pub end: LineEnd,
 }
 
-/// Returns the error for a record that is too long.
-pub fn too_long(path: &str, offset: u64) -> ConnectorError {
-    let reason = format!("it is longer than {RECORD_BYTES_MAX} bytes");
-    ConnectorError::bad_record(
-        path,
-        offset,
-        reason,
-        "check that the file is text of this format; split longer records first",
-    )
+/// A record that violates its format.
+#[derive(Debug)]
+pub struct Malformed {
+    /// Where it begins.
+    pub position: u64,
+    pub reason: String,
+    pub remedy: &'static str,
+}
+
+impl Malformed {
+    #[cold]
+    pub fn new(position: u64, reason: impl Into<String>, remedy: &'static str) -> Self {
+        Self { position, reason: reason.into(), remedy }
+    }
+
+    pub fn too_long(position: u64) -> Self {
+        let remedy = "check that the file is text of this format; split longer records first";
+        Self::new(position, format!("it is longer than {RECORD_BYTES_MAX} bytes"), remedy)
+    }
 }

@@ -1,7 +1,7 @@
 //! Compares the codecs with other implementations, on seeded random schemas and values.
 //!
 //! `tests/oracles/formats` generates the cases, and judges what the codecs make of them. `MILLRACE_SEED=N` replays a run.
-#![allow(clippy::unwrap_used, reason = "tests")]
+#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests")]
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{BufRead, BufReader, Write};

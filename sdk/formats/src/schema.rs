@@ -1,11 +1,13 @@
 //! A schema in one of the languages that registries support.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::Deserialize;
 
 use super::form::Form;
-use super::limits::SCHEMA_BYTES_MAX;
+use super::limits::{SCHEMA_BYTES_MAX, check_length};
+use super::typed::{Chunk, RowType};
 use super::{avro, json_schema, protobuf};
 
 /// The language of a schema.
@@ -45,6 +47,8 @@ pub struct WriteOptions<'a> {
 pub struct Schema {
     codec: Codec,
     form: Form,
+    /// The declared type, if values are typed rows.
+    rows: Option<Arc<RowType>>,
     text_bytes: usize,
 }
 
@@ -72,7 +76,7 @@ impl Schema {
             Language::Json => Codec::Json(json_schema::Schema::parse(schemas)?),
             Language::Other(other) => return Err(format!("the schema type {other} is not supported")),
         };
-        Ok(Self { codec, form: Form::default(), text_bytes })
+        Ok(Self { codec, form: Form::default(), rows: None, text_bytes })
     }
 
     /// Returns the length of the texts that it was parsed from.
@@ -84,6 +88,12 @@ impl Schema {
     #[must_use]
     pub fn read_in(self, form: Form) -> Self {
         Self { form, ..self }
+    }
+
+    /// Makes Avro's values typed rows of this type, when they are read and when they are written.
+    #[must_use]
+    pub fn with_rows(self, rows: Option<Arc<RowType>>) -> Self {
+        Self { rows, ..self }
     }
 
     /// Returns whether a newer schema could add fields to the values.
@@ -119,6 +129,16 @@ impl Schema {
     /// Reads a value, and appends it as JSON.
     pub fn read(&self, value: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         match &self.codec {
+            Codec::Avro(schema) if let Some(rows) = &self.rows => {
+                let (mut chunk, mut rest) = (Chunk::new(Arc::clone(rows)), value);
+                schema.read_row(&mut rest, &mut chunk)?;
+                chunk.put_json(0, out);
+                if rest.is_empty() {
+                    check_length(out, "JSON")
+                } else {
+                    Err(format!("it has {} trailing bytes", rest.len()))
+                }
+            }
             Codec::Avro(schema) => schema.read(value, self.form, out),
             Codec::Protobuf(schema) => schema.read(value, self.form, out),
             Codec::Json(_) => json_schema::Schema::read(value, out),
@@ -128,7 +148,7 @@ impl Schema {
     /// Encodes a JSON value by the schema, and appends it.
     pub fn write(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         match &self.codec {
-            Codec::Avro(schema) => schema.write(json, out),
+            Codec::Avro(schema) => schema.write(json, self.rows.as_deref(), out),
             Codec::Protobuf(schema) => schema.write(json, out),
             Codec::Json(schema) => schema.write(json, out),
         }

@@ -1,18 +1,22 @@
 //! Typed rows: the schemas and values that formats and connectors share. `docs/connect/typed-rows.md` describes them.
 //!
-//! On an edge, a typed row is a JSON object. A [`Row`] holds its values after they were checked against a [`RowType`].
+//! A [`Chunk`] holds rows as columns. On an edge, it is one record, or each of its rows is a JSON object.
 //!
-//! Invariant: a value is kept exactly, or is refused with the name of its field. Only floats are rounded.
+//! Invariant: a value is kept exactly, or is refused with the name of its field. `convert.rs` has the two exceptions.
 
+mod chunk;
+mod column;
+mod convert;
 mod read;
-mod row;
 mod scalar;
 mod schema;
 mod syntax;
-mod text;
-mod time;
+#[cfg(test)]
+mod tests;
+mod validate;
 
-pub use row::{Cell, Row, Span};
-pub use schema::{DEPTH_MAX, Field, Kind, PRECISION_MAX, RowType, Type};
-pub use text::{label, put_base64, put_decimal, put_front, put_integer, put_long, put_string, put_uuid, quoted};
-pub use time::{SECONDS_PER_DAY, civil_date, put_date, put_time_of_day, put_timestamp, split_instant};
+pub use chunk::Chunk;
+pub use column::{Cell, Column, Layout};
+pub use convert::{Digits, INFINITE_DAYS, check_pair, convert_scalar};
+pub use scalar::parse_text;
+pub use schema::{DEPTH_MAX, FIELDS_MAX, Field, Kind, PRECISION_MAX, RowType, Type};

@@ -107,7 +107,7 @@ async fn many_jobs_leave_nothing_behind() -> Result<()> {
     cluster.wait_for_slots(2, 4).await?;
     // Threads for blocking work end after some idle time.
     wait_for_at_most(&cluster, &HELD, &before).await?;
-    let hidden = files(&output)?.into_iter().filter(|path| path.contains("inprogress")).collect::<Vec<_>>();
+    let hidden = files(&output)?.into_iter().filter(|path| path.ends_with(".pending")).collect::<Vec<_>>();
     assert!(hidden.is_empty(), "{hidden:?}");
     // The processes keep logs, compiled code and bundles, but no temporary files.
     let own = folder.path().to_string_lossy().into_owned();

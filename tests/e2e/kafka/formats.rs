@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result, ensure};
 use axum::http::{StatusCode, Uri};
 use axum::{Json, Router};
-use millrace_formats::{Language, Schema};
+use millrace_formats::schema::{Language, Schema};
 use millrace_tests::cluster::{Cluster, Run};
 use millrace_tests::kafka_broker::KafkaBroker;
 use millrace_tests::native_bundle::write_bundle;

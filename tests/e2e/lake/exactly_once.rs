@@ -101,8 +101,7 @@ async fn each_row_appears_once_and_no_journal_is_left() -> Result<()> {
         let options = with(&varied(seed), &json!({ "path": folder.path() }));
         story(Job::new(&options, &reach), seed, 40, async || visible(&options, &reach).await).await?;
         ensure!(work_files(folder.path(), ".journal").is_empty(), "seed {seed}");
-        let is_saved = !work_files(folder.path(), ".savepoint").is_empty();
-        ensure!(is_saved || work_files(folder.path(), "").is_empty(), "seed {seed}");
+        ensure!(work_files(folder.path(), ".pending").is_empty(), "seed {seed}");
     }
     Ok(())
 }
@@ -129,7 +128,7 @@ async fn files_stay_open_across_checkpoints_until_their_time_is_over() -> Result
     job.write(0, &numbered(5..6)).await?;
     millrace_tests::wait::until("the file to roll", async || {
         job.complete(SnapshotKind::Checkpoint).await?;
-        Ok((visible(&options, &reach).await?.len() == 6).then_some(()))
+        Ok((visible(&options, &reach).await? == [5]).then_some(()))
     })
     .await
 }

@@ -189,3 +189,12 @@ async fn floats_have_the_order_that_older_readers_know_and_the_word_null_is_esca
     ensure!(file[..file.len() - 8].ends_with(&[0x2c, 0x1c, 0, 0, 0x1c, 0, 0, 0]));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_long_symbol_cannot_fill_the_memory() -> Result<()> {
+    let (mut oracle, folder) = (Oracle::start()?, tempfile::tempdir()?);
+    let path = folder.path().join("symbols.avro");
+    oracle.call("formats.write_long_symbols", json!([path]))?;
+    let options = json!({ "paths": [path], "format": "avro", "schema": "v ARRAY<STRING>" });
+    refused(read(&options, &Reach::unrestricted(), 0).await, "more than 16777216 bytes")
+}

@@ -177,13 +177,23 @@ pub async fn read_splits(
     context: SourceContext,
     seed: u64,
 ) -> Result<Vec<String>> {
-    let (mut rng, mut rows) = (StdRng::seed_from_u64(seed), Vec::new());
-    let mut reader = source(options)?.reader(context.clone())?;
+    read_with(&|| source(options), splits, context, Some(seed)).await
+}
+
+/// Without a seed, one reader reads everything.
+pub async fn read_with(
+    source: &dyn Fn() -> Result<Box<dyn SourceConnector>>,
+    splits: &[Vec<u8>],
+    context: SourceContext,
+    seed: Option<u64>,
+) -> Result<Vec<String>> {
+    let (mut rng, mut rows) = (StdRng::seed_from_u64(seed.unwrap_or(0)), Vec::new());
+    let mut reader = source()?.reader(context.clone())?;
     for split in splits {
         let mut offset = Vec::new();
         for poll in 1.. {
-            if rng.random_ratio(1, 2 * poll) {
-                reader = source(options)?.reader(context.clone())?;
+            if seed.is_some() && rng.random_ratio(1, 2 * poll) {
+                reader = source()?.reader(context.clone())?;
             }
             let mut out = BatchBuilder::new(BatchFlags::default());
             let polled = reader.poll(split, &offset, &mut out, 1 << rng.random_range(0..19)).await?;
@@ -192,6 +202,9 @@ pub async fn read_splits(
             }
             if polled.status == PollStatus::Finished {
                 break;
+            }
+            if polled.status != PollStatus::More {
+                tokio::time::sleep(std::time::Duration::from_millis(1)).await;
             }
             offset = polled.offset;
         }

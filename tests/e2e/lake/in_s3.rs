@@ -14,6 +14,7 @@ use super::exactly_once::{
 };
 use super::formats::read_to_file;
 use super::harness::{Lake, Log, read, read_splits, refused, seeds, source, source_context, with};
+use super::interleavings::interleave;
 use super::job::{Job, numbered};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -137,6 +138,9 @@ async fn each_row_appears_once(lake: &mut Lake) -> Result<()> {
     for seed in seeds(2).map(|number| 3 * number) {
         let options = at(&seed.to_string(), seed);
         story(Job::new(&options, reach), seed, 24, async || visible(&options, reach).await).await?;
+    }
+    for seed in seeds(2) {
+        interleave(&json!({ "path": format!("{folder}/mixed{seed}"), "s3": s3 }), reach, seed).await?;
     }
     let keys = lake.oracle.call("servers.keys", json!([folder]))?.to_string();
     ensure!(keys.contains(".parquet") && !keys.contains(".journal"), "{keys}");

@@ -31,10 +31,31 @@ pub struct Job {
 }
 
 /// Each row has the timestamp 2026-01-31T08:00:00Z.
-fn batch(rows: impl IntoIterator<Item: AsRef<[u8]>>) -> BatchView {
+pub fn batch(rows: impl IntoIterator<Item: AsRef<[u8]>>) -> BatchView {
     let mut builder = BatchBuilder::new(BatchFlags { timestamped: true, ..BatchFlags::default() });
     rows.into_iter().for_each(|row| builder.push(Some(1_769_846_400_000), None, row.as_ref()));
     builder.finish_view()
+}
+
+/// Returns the context of the only subtask in a job's first attempt.
+pub fn context(reach: &Reach, log: &Arc<Log>) -> SinkContext {
+    SinkContext {
+        job: JobId::from_bytes([7; 16]),
+        submitted_at: Timestamp(0),
+        other_jobs: Vec::new(),
+        node: NodeId(1),
+        takes_json: true,
+        subtask: 0,
+        parallelism: 1,
+        attempt: 0,
+        checkpointed: true,
+        restored: None,
+        lineage: None,
+        reach: reach.clone(),
+        crash_points: CrashPoints::default(),
+        log: log.clone(),
+        collect: log.clone(),
+    }
 }
 
 impl Job {
@@ -60,21 +81,17 @@ impl Job {
     /// Starts the next attempt. The previous one has no chance to clean up.
     pub async fn start(&mut self, parallelism: u32, from: Option<&Snapshot>) -> Result<()> {
         let context = |subtask, parallelism, committables| SinkContext {
-            job: JobId::from_bytes([7; 16]),
             submitted_at: Timestamp(self.run.into()),
-            other_jobs: Vec::new(),
-            node: NodeId(1),
-            takes_json: true,
             subtask,
             parallelism,
             attempt: self.attempts,
             checkpointed: self.checkpointed,
-            restored: from.map(|from| RestoredSink { checkpoint: CheckpointId(from.id), committables }),
-            lineage: None,
-            reach: self.reach.clone(),
-            crash_points: CrashPoints::default(),
-            log: self.log.clone(),
-            collect: self.log.clone(),
+            restored: from.map(|from| RestoredSink {
+                is_fallback: false,
+                checkpoint: CheckpointId(from.id),
+                committables,
+            }),
+            ..context(&self.reach, &self.log)
         };
         let mut subtasks = Vec::new();
         for subtask in 0..parallelism {

@@ -34,7 +34,7 @@ fn wrong_options_are_named() -> Result<()> {
     ] {
         refused(sink(&with(options, &further)), words)?;
     }
-    refused(source(&json!({ "paths": ["/a", "s3://a/b"] })), "need two sources")?;
+    refused(source(&json!({ "paths": ["s3://a/b"], "follow": true })), "only local text can grow")?;
     refused(source(&json!({ "paths": ["/a"], "format": "avro", "compression": "gzip" })), "name their own")
 }
 

@@ -2,17 +2,17 @@
 
 use anyhow::{Error, Result, ensure};
 use millrace_connector_api::Reach;
-use millrace_formats::typed::{Row, RowType};
+use millrace_formats::typed::{Chunk, RowType};
 use serde_json::json;
 
 use super::harness::{read, refused};
 
 /// Returns the JSON that a scalar has after it was read as this type.
 fn canonical(of: &str, value: &str) -> Result<String> {
-    let (schema, mut row, mut out) =
-        (format!("a {of}").parse::<RowType>().map_err(Error::msg)?, Row::default(), Vec::new());
-    row.read(&schema, format!("{{\"a\":{value}}}").as_bytes()).map_err(Error::msg)?;
-    row.put_json(&schema.fields()[0].of.kind, row.fields()[0], &mut out);
+    let schema = format!("a {of}").parse::<RowType>().map_err(Error::msg)?;
+    let (mut chunk, mut out) = (Chunk::new(schema.into()), Vec::new());
+    chunk.push_json(format!("{{\"a\":{value}}}").as_bytes()).map_err(Error::msg)?;
+    chunk.get(0, 0).put_json(&chunk.schema.fields()[0].of.kind, &mut out);
     Ok(String::from_utf8(out)?)
 }
 
@@ -47,7 +47,7 @@ fn a_value_that_does_not_fit_is_refused_with_its_place() -> Result<()> {
         ("BIGINT", "9223372036854775808", "does not fit"),
         ("INT", "1.5", "does not fit"),
         ("INT", r#""1""#, "the string \"1\" does not fit"),
-        ("STRING", "1", "a value of the type STRING is expected at 1"),
+        ("STRING", "1", "expected a value of the type STRING at byte 5"),
         ("FLOAT", "1e39", "too large"),
         ("DECIMAL(5, 2)", r#""1.234""#, "never rounded"),
         ("DECIMAL(5, 2)", "1000", "does not fit"),
@@ -60,12 +60,12 @@ fn a_value_that_does_not_fit_is_refused_with_its_place() -> Result<()> {
         ("INT NOT NULL", "null", "NOT NULL"),
         ("ROW<b INT NOT NULL>", "{}", "\"a\": \"b\": it is missing"),
         ("ARRAY<ROW<b INT>>", r#"[null, {"c": 1}]"#, "\"a\": item 1: \"c\": the schema has no such field"),
-        ("MAP<INT, INT>", r#"{"1": 1, "01": 2}"#, "\"01\": it is there twice"),
+        ("MAP<INT, INT>", r#"{"1": 1, "01": 2}"#, "\"1\": it is there twice"),
         ("INT", r#"1, "a": 2"#, "twice"),
-        ("ARRAY<INT>", "[1,]", "is expected at ]"),
-        ("INT", "1} {", "the end is expected"),
-        ("STRING", r#""\ud83d""#, "not JSON"),
-        ("STRING", "\"\\é\\", "not closed"),
+        ("ARRAY<INT>", "[1,]", "but found ']}'"),
+        ("INT", "1} {", "but found '{}'"),
+        ("STRING", r#""\ud83d""#, "half of a surrogate pair"),
+        ("STRING", "\"\\é\\", "\"a\": expected"),
     ] {
         refused(canonical(of, value), words)?;
     }

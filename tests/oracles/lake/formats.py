@@ -175,3 +175,11 @@ def read_partitioned(folder):
 def compress(path):
     with open(f"{path}.gz", "wb") as file:
         file.write(gzip.compress(content(path), 1))
+
+
+def write_long_symbols(path):
+    """Writes 70 kB that stand for 1 GB."""
+    items = {"type": "enum", "name": "long_one", "symbols": ["a" * 50_000]}
+    schema = {"type": "record", "name": "row", "fields": [{"name": "v", "type": {"type": "array", "items": items}}]}
+    with open(path, "wb") as file:
+        fastavro.writer(file, schema, [{"v": items["symbols"] * 20_000}])

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use millrace_connector_api::Reach;
 use millrace_connector_net::{Decoder, ReadOptions, ValueFormat};
-use millrace_formats::{Form, Language, Schema, WriteOptions};
+use millrace_formats::form::Form;
+use millrace_formats::schema::{Language, Schema, WriteOptions};
 
 /// Converts Avro.
 pub fn avro(bytes: &[u8]) {

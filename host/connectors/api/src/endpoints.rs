@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use millrace_types::{Grant, TCP_SCHEME, TenantId, default_port};
+use millrace_types::{Grant, ROLE_SCHEME, TCP_SCHEME, TenantId, default_port};
 
 use crate::ConnectorError;
 
@@ -25,7 +25,7 @@ pub struct Endpoints {
 enum Open {
     #[default]
     Nothing,
-    /// Schemes other than HTTP and TCP, unless the options name endpoints of them.
+    /// Schemes other than HTTP, TCP and that of roles, unless the options name endpoints of them.
     Services,
     Everything,
 }
@@ -78,7 +78,11 @@ impl Endpoints {
         let is_http = default_port(scheme).is_some();
         let is_open = match self.open {
             Open::Nothing => false,
-            Open::Services => !is_http && scheme != TCP_SCHEME && self.own.iter().all(|grant| grant.scheme != scheme),
+            Open::Services => {
+                !is_http
+                    && ![TCP_SCHEME, ROLE_SCHEME].contains(&scheme)
+                    && self.own.iter().all(|grant| grant.scheme != scheme)
+            }
             Open::Everything => true,
         };
         if is_open || Grant::find(&self.own, scheme, host, port).is_some() {

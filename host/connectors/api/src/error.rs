@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use millrace_formats::line::Malformed;
 use millrace_types::{Failure, FailureKind, Grant, GrantError};
 
 /// Why a connector cannot be used, or failed.
@@ -89,6 +90,9 @@ pub enum ConnectorError {
     /// The header of a CSV file does not fit the options.
     #[error("the header of \"{path}\" does not match the options: {reason}")]
     Header { path: String, reason: String },
+    /// No value of a stored type can be converted to the declared one.
+    #[error("the types of {what} do not fit those that are declared: {reason}")]
+    Types { what: String, reason: String },
     /// The compressed file cannot be decompressed.
     #[error("cannot decompress \"{path}\": {reason}")]
     Compression { path: String, reason: String },
@@ -178,6 +182,11 @@ impl ConnectorError {
         Self::BadRecord { path: path.to_owned(), line: None, offset, reason: reason.into(), remedy }
     }
 
+    /// Returns the error for a record of a file that violates its format.
+    pub fn malformed(path: &str, Malformed { position, reason, remedy }: Malformed) -> Self {
+        Self::bad_record(path, position, reason, remedy)
+    }
+
     /// Returns what the user can do about the error.
     pub fn remedy(&self) -> Option<String> {
         let remedy = match self {
@@ -207,6 +216,7 @@ impl ConnectorError {
                  the rest of it; or run the job again from the beginning"
             }
             Self::Header { .. } => "correct \"columns\", \"header\" or \"delimiter\", or the file",
+            Self::Types { .. } => "declare the stored type, and convert the value in the query or the application",
             Self::Compression { .. } => {
                 "check the file with `gzip -t` or `zstd -t`; set \"compression\" to \"none\" if it is not compressed"
             }
@@ -249,6 +259,7 @@ impl From<ConnectorError> for Failure {
             // A restart would not help.
             ConnectorError::UnknownConnector { .. }
             | ConnectorError::Options { .. }
+            | ConnectorError::Types { .. }
             | ConnectorError::Header { .. } => FailureKind::InvalidApplication,
             ConnectorError::BadSplit { .. }
             | ConnectorError::BadCommittable { .. }

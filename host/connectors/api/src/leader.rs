@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_protocol::{CallError, LeaderAnswer, LeaderCall, LeaderRequest};
+use millrace_types::Backoff;
 use millrace_types::{JobId, TenantId, VertexId};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -16,9 +17,8 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a task repeats a call.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The first pause between attempts, which doubles up to the second.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::from_ms(20, 500);
 
 /// Sends calls to whichever JobManager leads.
 #[async_trait]
@@ -80,7 +80,7 @@ impl LeaderLink {
         };
         let request = LeaderRequest { tenant: self.tenant.clone(), task: self.task, call };
         let deadline = Instant::now() + limit;
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF;
         loop {
             let reason = match timeout(ATTEMPT_TIMEOUT, leader.call(request.clone())).await {
                 Ok(Ok(answer)) => return Ok(answer),
@@ -91,8 +91,7 @@ impl LeaderLink {
             if Instant::now() >= deadline {
                 return Err(ConnectorError::NoLeader(reason));
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            sleep(backoff.pause()).await;
         }
     }
 }

@@ -10,9 +10,9 @@ use crate::{ConnectorError, Endpoints};
 /// The target of requests: `https://HOST` or `http://HOST:PORT`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Origin {
-    scheme: &'static str,
-    host: String,
-    port: u16,
+    pub scheme: &'static str,
+    pub host: String,
+    pub port: u16,
 }
 
 impl fmt::Display for Origin {

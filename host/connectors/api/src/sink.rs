@@ -87,6 +87,8 @@ pub struct RestoredSink {
     pub checkpoint: CheckpointId,
     /// This subtask's share of the committables.
     pub committables: Vec<Bytes>,
+    /// Whether a later checkpoint has completed, and cannot be read. Its output may be published.
+    pub is_fallback: bool,
 }
 
 /// Writes the output rows of an application.

@@ -1,4 +1,4 @@
-//! Reads a Parquet file and writes it again, and prints the processor time of both in seconds.
+//! Reads a Parquet file into chunks of columns and writes them again, and prints the processor time of both in seconds.
 //! `tests/oracles/lake/parquet_rate.py` compares that with PyArrow.
 //!
 //! Arguments: the file, its schema, and a folder for the output.
@@ -57,7 +57,7 @@ async fn write(options: &Value, round: u32, batches: &[BatchView]) -> Result<(),
         submitted_at: Timestamp(round.into()),
         other_jobs: Vec::new(),
         node: NodeId(0),
-        takes_json: true,
+        takes_json: false,
         subtask: 0,
         parallelism: 1,
         attempt: 0,
@@ -81,8 +81,8 @@ async fn write(options: &Value, round: u32, batches: &[BatchView]) -> Result<(),
 async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [file, schema, folder] = &arguments[..] else { return Err("the arguments are FILE SCHEMA FOLDER".into()) };
-    let source = json!({ "paths": [file], "format": "parquet" });
-    let sink = json!({ "path": folder, "format": "parquet", "schema": schema });
+    let source = json!({ "paths": [file], "format": "parquet", "schema": schema, "chunks": true });
+    let sink = json!({ "path": folder, "format": "parquet", "schema": schema, "chunks": true });
     let (mut batches, mut reading, mut writing) = (Vec::new(), f64::MAX, f64::MAX);
     read(&source, |batch| batches.push(batch)).await?;
     for round in 0..ROUNDS {

@@ -1,9 +1,9 @@
-//! The sink `file`, for all but plain local lines.
+//! The sink `file`: turns its options into a layout of files.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext, blocking};
+use millrace_connector_api::{ConnectorError, OWN_FOLDER_SCHEME, Reach, Sink, SinkConnector, SinkContext, blocking};
 use millrace_formats::typed::{Kind, RowType};
 use millrace_graph::Format;
 
@@ -11,10 +11,9 @@ use crate::file_system::{FileSystems, check_options};
 use crate::format::avro::AvroOutput;
 use crate::format::parquet::ParquetOutput;
 use crate::format::{Columns, OutputFormat, TextOutput, TextRows};
-use crate::local::{FileSinkOptions, FileSinkPlan, SinkCompression, SinkFormat};
 use crate::partition::{Folders, LINE_FIELD};
+use crate::sink::options::{FileSinkOptions, SinkCompression, SinkFormat};
 use crate::sink::{self, Layout, Publication};
-use crate::stored;
 
 pub fn parse(options: &str) -> Result<Box<dyn SinkConnector>, ConnectorError> {
     let sink = FileSink(FileSinkOptions::parse(options)?);
@@ -33,12 +32,14 @@ impl FileSink {
     fn layout(&self, folder: String, takes_json: bool) -> Result<Layout, ConnectorError> {
         let options = &self.0;
         let schema = options.schema.clone().map(Arc::new);
-        let folders = Folders::parse(&options.partition_by, schema.as_deref());
+        let folders = Folders::parse(&options.partition_by, schema.as_deref(), &options.partition_null);
         let folders = folders.map_err(|reason| wrong(format!("option \"partition-by\": {reason}")))?;
         let format = self.format(schema.as_ref(), &folders.fields(), takes_json);
         Ok(Layout {
             base: folder.clone(),
             folder,
+            is_plain: options.is_plain(),
+            is_own_folder: options.path.starts_with(OWN_FOLDER_SCHEME),
             prefix: options.prefix.clone(),
             suffix: self.suffix(),
             format: format.map_err(|reason| wrong(format!("option \"schema\": {reason}")))?,
@@ -76,7 +77,7 @@ impl FileSink {
                 Some(first) if first.name == LINE_FIELD && first.of.kind == Kind::String => TextRows::FirstField,
                 _ => return Err(format!("it needs a \"format\" other than \"lines\", or `{LINE_FIELD}` STRING first")),
             },
-            _ if takes_json => TextRows::Json,
+            _ if takes_json || self.0.chunks => TextRows::Json,
             _ => TextRows::Lines,
         };
         Ok(Box::new(TextOutput::new(rows, header.as_deref(), compression.unwrap_or(SinkCompression::None))))
@@ -105,7 +106,8 @@ impl FileSink {
 impl SinkConnector for FileSink {
     fn accepts(&self, format: Format) -> bool {
         format == Format::Json
-            || (format == Format::Raw && self.0.format == SinkFormat::Lines && self.0.schema.is_none())
+            || (format == Format::Raw
+                && (self.0.chunks || self.0.format == SinkFormat::Lines && self.0.schema.is_none()))
     }
 
     fn journals_rows(&self) -> bool {
@@ -122,11 +124,6 @@ impl SinkConnector for FileSink {
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
-        // The options may have changed since the checkpoint, and only this crate can commit what it has prepared.
-        let mut restored = context.restored.iter().flat_map(|restored| &restored.committables);
-        if self.0.is_local_lines() && !restored.any(|committable| stored::is_encoded(committable)) {
-            return Box::new(FileSinkPlan::new(self.0)?).open(context).await;
-        }
         let (systems, takes_json) = (FileSystems::new(&context.reach, self.0.s3.as_ref()), context.takes_json);
         let layout =
             move |systems: &FileSystems| self.layout(systems.of(&self.0.path).folder(&self.0.path)?, takes_json);

@@ -4,19 +4,23 @@
 //! catalogs.
 
 mod interface;
+pub mod listing;
 mod local;
 mod s3;
 mod s3_client;
+mod s3_key;
+pub mod s3_options;
 mod s3_pattern;
+pub mod stamp;
 
 use std::sync::Arc;
 
 use millrace_connector_api::Reach;
 
-use crate::local::{S3_SCHEME, S3Options};
+use s3_options::{S3_SCHEME, S3Options};
 
-pub use interface::{FileSystem, Found, Input, Staged, Upload, in_parallel};
-pub use s3_client::check_options;
+pub use interface::{FileSystem, Found, Input, Staged, Upload, Watched, in_parallel};
+pub use s3_options::check_options;
 
 /// The file systems of a connector. Cheap to clone.
 #[derive(Clone)]

@@ -1,13 +1,13 @@
-//! The formats of files: lines, CSV, JSON lines, Parquet and Avro.
+//! Reads Parquet and Avro files, and writes those and text.
 
 pub mod avro;
-mod interface;
+mod emitter;
+pub mod filter;
+pub mod interface;
 pub mod parquet;
-mod text_input;
 mod text_output;
-pub mod units;
-mod window;
+pub mod window;
 
-pub use interface::{ColumnStatistics, Columns, Encoder, InputFormat, OutputFormat, Piece, Rows};
-pub use text_input::TextInput;
+pub use emitter::{Emitter, Wanted};
+pub use interface::{ColumnStatistics, Columns, Encoder, OutputFormat, Piece, Position, Records, Rows};
 pub use text_output::{TextOutput, TextRows};

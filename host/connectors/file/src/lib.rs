@@ -1,28 +1,30 @@
-//! Files as a data lake has them: written once, in S3 or in a folder, in any format, and committed to Iceberg tables.
+//! The source and the sink `file`: a store (`file_system.rs`) and a format (`format.rs`, `text.rs`), in any combination.
 //!
-//! The source and the sink `file` work on a file system (`file_system.rs`) and a format (`format.rs`). They leave local
-//! text to `millrace_connector_file::local`, which follows files while they grow and are rotated. The sink `iceberg` writes
-//! its files as the sink `file` does.
+//! The source takes files to be written once, or follows local text while it grows and is rotated (`follow.rs`). The sink
+//! `iceberg` writes its files as the sink `file` does.
 //!
-//! Invariant: file systems, formats and writers block. The types that implement the connectors' traits call them in
-//! blocking threads.
+//! Invariants:
+//! - File systems, formats and writers block. The types that implement the connectors' traits call them in blocking threads.
+//! - Reading a split can resume from every offset that a reader returned, and gives the same rows.
+//! - Output becomes visible only when it is complete; with checkpoints, when the checkpoint that covers it is complete.
 
 mod file_sink;
 pub mod file_system;
+mod follow;
 pub mod format;
-pub mod local;
 pub mod partition;
 pub mod sink;
 mod source;
 pub mod stored;
+mod text;
 
 use millrace_connector_api::{Connectors, Entry};
 
-use crate::local::{FileSinkOptions, FileSourceOptions};
-
 /// The connectors of this crate.
 pub const CONNECTORS: Connectors = Connectors {
-    sources: &[Entry::new::<FileSourceOptions>("file", source::parse)],
+    sources: &[Entry::new::<source::options::FileSourceOptions>("file", |options| {
+        Ok(Box::new(source::FileSource::parse(options)?))
+    })],
     operators: &[],
-    sinks: &[Entry::new::<FileSinkOptions>("file", file_sink::parse)],
+    sinks: &[Entry::new::<sink::options::FileSinkOptions>("file", file_sink::parse)],
 };

@@ -1,19 +1,34 @@
 //! Partitions as Hive has them: folders `NAME=VALUE`, in which all but letters, digits and `-._` is escaped as in a URL.
 
 use std::io::Write;
+use std::sync::Arc;
 
 use millrace_connector_api::{ConnectorError, now_ms};
-use millrace_formats::typed::{Cell, Kind, Row, RowType, SECONDS_PER_DAY, put_date, split_instant};
+use millrace_formats::calendar::DAY_SECONDS;
+use millrace_formats::time::put_date;
+use millrace_formats::typed::{Cell, Chunk, Digits, Kind, RowType, convert_scalar, parse_text};
 
-use crate::sink::Partitioner;
+use crate::format::filter::Bounds;
 
-/// The value of the folder for null.
-const NULL: &str = "__HIVE_DEFAULT_PARTITION__";
+/// The values of the folder for null: of Hive and Spark, and of Flink.
+const NULLS: [&str; 2] = ["__HIVE_DEFAULT_PARTITION__", "__DEFAULT_PARTITION__"];
 
 /// Maximum length of a folder's name, in bytes: that of local file systems.
 const NAME_BYTES_MAX: usize = 255;
 
 const LEVELS_MAX: usize = 16;
+
+/// Decides which rows may share a file.
+pub trait Partitioner: Send + Sync {
+    /// Returns whether all rows may.
+    fn is_single(&self) -> bool;
+
+    /// Appends the key of a record's partition. `row` is null unless the sink has a schema.
+    fn put_key(&self, row: Cell<'_>, timestamp_ms: Option<i64>, key: &mut Vec<u8>) -> Result<(), String>;
+
+    /// Returns the folder of a partition below the sink's: empty, or with a slash at its end.
+    fn folder(&self, key: &[u8]) -> String;
+}
 
 /// Splits `FUNCTION(ARGUMENTS)`. Any other text is the name of a field.
 pub fn call_of(text: &str) -> Option<(&str, &str)> {
@@ -44,10 +59,11 @@ enum Level {
 pub struct Folders {
     /// Each with `NAME=`.
     levels: Vec<(Vec<u8>, Level)>,
+    null: Vec<u8>,
 }
 
 impl Folders {
-    pub fn parse(partition_by: &[String], schema: Option<&RowType>) -> Result<Self, String> {
+    pub fn parse(partition_by: &[String], schema: Option<&RowType>, null: &str) -> Result<Self, String> {
         if partition_by.len() > LEVELS_MAX {
             return Err(format!("it has more than {LEVELS_MAX} entries"));
         }
@@ -68,7 +84,7 @@ impl Folders {
             }
             levels.push((label, level));
         }
-        Ok(Self { levels })
+        Ok(Self { levels, null: null.as_bytes().to_vec() })
     }
 
     /// Returns the positions of the fields whose values are in the path.
@@ -119,40 +135,45 @@ fn put_escaped(out: &mut Vec<u8>, text: &[u8]) {
 }
 
 fn put_period(out: &mut Vec<u8>, period: Period, seconds: i64) {
-    let days = seconds.div_euclid(SECONDS_PER_DAY);
+    let days = seconds.div_euclid(DAY_SECONDS);
     put_date(out, days);
     match period {
         Period::Year => out.truncate(out.len() - "-01-31".len()),
         Period::Month => out.truncate(out.len() - "-31".len()),
         Period::Day => {}
         Period::Hour => {
-            let hour = (seconds.rem_euclid(SECONDS_PER_DAY) / 3_600) as u8;
+            let hour = (seconds.rem_euclid(DAY_SECONDS) / 3_600) as u8;
             out.extend([b'-', b'0' + hour / 10, b'0' + hour % 10]);
         }
     }
 }
 
 impl Partitioner for Folders {
-    fn put_key(&self, row: &Row, timestamp_ms: Option<i64>, key: &mut Vec<u8>) -> Result<(), String> {
+    fn is_single(&self) -> bool {
+        self.levels.is_empty()
+    }
+
+    fn put_key(&self, row: Cell<'_>, timestamp_ms: Option<i64>, key: &mut Vec<u8>) -> Result<(), String> {
         for (label, level) in &self.levels {
             key.extend_from_slice(label);
             let start = key.len();
             let cell = match level {
-                Level::Value(at, _) | Level::Time(_, Some(at)) => row.fields()[*at],
-                Level::Time(_, None) => Cell::Instant(split_instant(timestamp_ms.unwrap_or_else(now_ms), 3).0, 0),
+                Level::Value(at, _) | Level::Time(_, Some(at)) => row.field(*at),
+                Level::Time(_, None) => Cell::Instant(timestamp_ms.unwrap_or_else(now_ms).div_euclid(1_000), 0),
             };
             match (level, cell) {
                 (Level::Time(period, _), Cell::Instant(seconds, _)) => put_period(key, *period, seconds),
-                (Level::Time(period, _), Cell::Integer(days)) => put_period(key, *period, days * SECONDS_PER_DAY),
-                (Level::Value(_, kind), cell) => row.put_text(kind, cell, key),
+                (Level::Time(period, _), Cell::Integer(days)) => put_period(key, *period, days * DAY_SECONDS),
+                (Level::Value(_, kind), cell) => cell.put_text(kind, key),
                 _ => {}
             }
             if cell == Cell::Null {
-                key.extend_from_slice(NULL.as_bytes());
-            } else if key[start..] == *NULL.as_bytes() {
-                return Err(format!("readers would take the partition {NULL} for null"));
-            } else if key[start..].eq_ignore_ascii_case(b"null") {
-                // DuckDB takes this word for null, unless it is escaped.
+                key.extend_from_slice(&self.null);
+            } else if key[start..] == self.null || key[start..] == *NULLS[0].as_bytes() {
+                let value = String::from_utf8_lossy(&key[start..]);
+                return Err(format!("readers would take the partition {value} for null"));
+            } else if key[start..].eq_ignore_ascii_case(b"null") || key[start..] == *NULLS[1].as_bytes() {
+                // DuckDB takes the first for null and our source the second, unless it is escaped.
                 key.splice(start..=start, format!("%{:02X}", key[start]).into_bytes());
             } else if !key[start..].iter().copied().all(is_plain) {
                 let text = key.split_off(start);
@@ -186,24 +207,93 @@ fn unescaped(text: &str) -> Option<String> {
 /// The field that has a line of text, beside the fields of its partition.
 pub const LINE_FIELD: &str = "@line";
 
-/// Returns the name and `"NAME":VALUE` of each of these fields, from the innermost folder with its name.
-pub fn constants_of(path: &str, fields: &RowType) -> Result<Vec<(String, Vec<u8>)>, ConnectorError> {
-    let mut row = Row::default();
-    let constants = fields.fields().iter().map(|field| {
-        let mut folders = path.rsplit('/').skip(1).filter_map(|folder| folder.split_once('='));
-        let found = folders.find(|(name, _)| unescaped(name).as_ref() == Some(&field.name));
-        let cell = match found.and_then(|(_, value)| unescaped(value)) {
-            Some(text) if text == NULL && field.of.is_nullable => Ok(Cell::Null),
-            Some(text) if text == NULL => Err("it is null, but its type is NOT NULL".to_owned()),
-            Some(text) => row.parse_text(&field.of.kind, &text),
-            None => Err("no folder has its value".to_owned()),
-        };
-        let mut member = field.label.clone();
-        row.put_json(&field.of.kind, cell.map_err(|reason| format!("{:?}: {reason}", field.name))?, &mut member);
-        Ok((field.name.clone(), member))
-    });
-    constants.collect::<Result<_, String>>().map_err(|reason| ConnectorError::Service {
-        message: format!("the path \"{path}\" does not fit \"partitions\": {reason}"),
-        remedy: "correct \"partitions\", or leave the file out of \"paths\"",
-    })
+/// The fields that all rows of a file get from its path.
+#[derive(Clone, Default)]
+pub struct Partition {
+    /// One row, unless there are no such fields.
+    pub row: Option<Chunk>,
+    /// For each field: its name, its text, and `"NAME":VALUE`.
+    members: Vec<(String, Vec<u8>, Vec<u8>)>,
+}
+
+impl Partition {
+    /// Takes each field from the innermost folder with its name.
+    pub fn of(path: &str, fields: Option<&RowType>, null: Option<&str>) -> Result<Self, ConnectorError> {
+        let Some(fields) = fields else { return Ok(Self::default()) };
+        let (mut row, mut members) = (Chunk::new(Arc::new(fields.clone())), Vec::new());
+        let folders = || path.rsplit('/').skip(1).filter_map(|folder| folder.split_once('='));
+        for (field, column) in fields.fields().iter().zip(&mut row.rows.children) {
+            let named = |is_it: fn(&str, &str) -> bool| {
+                folders().find(|(name, _)| unescaped(name).is_some_and(|name| is_it(&name, &field.name)))
+            };
+            let (kind, mut bytes, mut more) = (&field.of.kind, Vec::new(), Vec::new());
+            // Hive writes names in lower case.
+            let value =
+                named(str::eq).or_else(|| named(str::eq_ignore_ascii_case)).map(|(_, value)| (value, unescaped(value)));
+            let cell = match &value {
+                Some((value, _)) if NULLS.contains(value) || null == Some(value) => Ok(Cell::Null),
+                // DuckDB's null.
+                Some(("NULL", _)) if !matches!(kind, Kind::String | Kind::Bytes) => Ok(Cell::Null),
+                Some((_, Some(text))) => {
+                    parse_text(kind, text, &mut bytes).or_else(|reason| match kind.is_temporal() {
+                        true => {
+                            convert_scalar(Cell::Bytes(text.as_bytes()), (&Kind::String, kind), Digits::Drop, &mut more)
+                        }
+                        false => Err(reason),
+                    })
+                }
+                _ => Err("no folder has its value".to_owned()),
+            };
+            cell.and_then(|cell| column.push_from(cell, kind, &field.of, Digits::Drop)).map_err(|reason| {
+                ConnectorError::Service {
+                    message: format!("the path \"{path}\" does not fit \"partitions\": {:?}: {reason}", field.name),
+                    remedy: "correct \"partitions\", or leave the file out of \"paths\"",
+                }
+            })?;
+            let (mut text, mut member) = (Vec::new(), field.label.clone());
+            match column.get(0) {
+                Cell::Null => text.extend_from_slice(NULLS[0].as_bytes()),
+                cell => cell.put_text(kind, &mut text),
+            }
+            column.get(0).put_json(kind, &mut member);
+            members.push((field.name.clone(), text, member));
+        }
+        row.rows.end_row(true);
+        Ok(Self { row: Some(row), members })
+    }
+
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.members.iter().any(|(own, ..)| own == name)
+    }
+
+    /// Returns the values as fields of CSV. Null has Hive's name for it.
+    pub fn texts(&self) -> impl Iterator<Item = &[u8]> + Clone {
+        self.members.iter().map(|(_, text, _)| &text[..])
+    }
+
+    /// Adds the fields to the JSON object at the end of `json`, apart from those that it has.
+    #[inline]
+    pub fn add_to(&self, json: &mut Vec<u8>, has: impl Fn(&str) -> bool) {
+        for (_, _, member) in self.members.iter().filter(|(name, ..)| !has(name)) {
+            json.pop();
+            json.extend((json.last() != Some(&b'{')).then_some(b','));
+            json.extend_from_slice(member);
+            json.push(b'}');
+        }
+    }
+
+    pub fn bounds(&self, name: &str) -> Option<Bounds> {
+        let row = self.row.as_ref()?;
+        let (at, column) = row.schema.position(name).map(|at| (at, &row.rows.children[at]))?;
+        Some(Bounds {
+            kind: row.schema.fields()[at].of.kind.clone(),
+            ends: column.clone(),
+            has_nulls: column.is_null(0),
+        })
+    }
 }

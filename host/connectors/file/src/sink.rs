@@ -8,17 +8,23 @@
 //! - In each checkpoint, a row is in a staged file or in a journal, and never in both.
 //! - A journal is deleted only after a checkpoint is complete that has its rows in staged files.
 //! - Savepoints and the last checkpoint roll, so they refer to no journal.
+//! - A staged file is left alone until it is published, or a later attempt resumes from an earlier checkpoint. That attempt
+//!   removes it, or hides it for good if a savepoint may refer to it (decision 037).
 
 mod committable;
 mod field_ids;
 mod journal;
 mod layout;
 mod names;
+pub mod options;
 mod parts;
+mod records;
 mod recovery;
 mod task;
+#[cfg(test)]
+mod tests;
 mod writer;
 
-pub use layout::{Closed, Layout, Partitioner, Publication};
+pub use layout::{Closed, Layout, Publication};
 pub use names::run_of;
 pub use task::open;

@@ -1,60 +1,63 @@
-//! The source `file`, for files that are written once: objects in S3, and local Parquet and Avro.
+//! The source `file`: checks its paths, and lists its splits.
 
-mod listing;
+mod once;
+pub mod options;
 mod reader;
-mod split;
+#[cfg(test)]
+mod reader_tests;
+pub mod reading;
+pub mod split;
+mod typed;
+mod unread;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use listing::Lister;
+use bytes::Bytes;
 use millrace_connector_api::{
-    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader, SplitOrder, blocking,
+    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader, SplitOrder,
+    blocking, now_ms,
 };
 use millrace_graph::Format;
-use reader::Reader;
 
-use crate::file_system::{FileSystems, check_options};
-use crate::format::avro::AvroInput;
-use crate::format::parquet::ParquetInput;
-use crate::format::{InputFormat, TextInput};
-use crate::local::{FileFormat, FileSourceOptions, FileSourcePlan};
+use crate::file_system::FileSystems;
+use crate::file_system::listing::Need;
+use crate::follow::revision::revise;
+use crate::follow::scan::enumerate;
+use crate::text::content::CHUNK_BYTES;
+use once::Lister;
+use options::FileSourceOptions;
+use reader::{FileReader, wanted};
+use reading::Reading;
+use typed::TypedReader;
 
-pub fn parse(options: &str) -> Result<Box<dyn SourceConnector>, ConnectorError> {
-    let options = FileSourceOptions::parse(options)?;
-    if options.is_local_text() {
-        return Ok(Box::new(FileSourcePlan::new(options)?));
-    }
-    let wrong = |reason| ConnectorError::Options { kind: "source", connector: "file", reason };
-    check_options(options.s3.as_ref()).map_err(wrong)?;
-    let options = Arc::new(options);
-    let format: Arc<dyn InputFormat> = match options.format {
-        FileFormat::Parquet => Arc::new(ParquetInput { columns: options.columns.clone() }),
-        FileFormat::Avro => Arc::new(AvroInput),
-        FileFormat::Lines | FileFormat::Csv | FileFormat::JsonLines => Arc::new(TextInput(Arc::clone(&options))),
-    };
-    Ok(Box::new(Source { options, format }))
-}
+/// How long a user who submits a job waits for a look at its files.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-struct Source {
+#[derive(Clone)]
+pub struct FileSource {
     options: Arc<FileSourceOptions>,
-    format: Arc<dyn InputFormat>,
 }
 
-impl Source {
+impl FileSource {
+    pub fn parse(options: &str) -> Result<Self, ConnectorError> {
+        Ok(Self { options: Arc::new(FileSourceOptions::parse(options)?) })
+    }
+
+    fn reading(&self, reach: &Reach) -> Reading {
+        let (options, systems) = (Arc::clone(&self.options), FileSystems::new(reach, self.options.s3.as_ref()));
+        Reading { options, roots: reach.files.clone(), systems, chunk_bytes: CHUNK_BYTES }
+    }
+
     fn lister(&self, reach: &Reach) -> Lister {
-        Lister {
-            options: Arc::clone(&self.options),
-            format: Arc::clone(&self.format),
-            systems: FileSystems::new(reach, self.options.s3.as_ref()),
-            own_folder: reach.files.own_folder().map(|folder| folder.display().to_string()),
-        }
+        let Reading { options, systems, .. } = self.reading(reach);
+        Lister { options, systems, own_folder: reach.files.own_folder().map(|folder| folder.display().to_string()) }
     }
 }
 
 #[async_trait]
-impl SourceConnector for Source {
+impl SourceConnector for FileSource {
     fn format(&self) -> Format {
         self.options.emitted()
     }
@@ -63,13 +66,36 @@ impl SourceConnector for Source {
         self.options.monitor_interval.is_some()
     }
 
+    /// Switching splits is expensive. A reader keeps only one file open, and must reread a compressed file from the
+    /// beginning after reopening it.
     fn order(&self) -> SplitOrder {
         SplitOrder::Whole
     }
 
     async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        let Lister { options, systems, .. } = self.lister(reach);
+        let Reading { options, systems, .. } = self.reading(reach);
         blocking(move || options.paths.iter().try_for_each(|path| systems.of(path).check(path))).await
+    }
+
+    /// Compares the declared types with those of the first and the last file. Any other fault is left to the job.
+    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        if self.options.format.is_text() || self.options.schema.is_none() {
+            return Ok(());
+        }
+        let (lister, reading) = (self.lister(reach), self.reading(reach));
+        let probed = blocking(move || {
+            let files = lister.find(Need::Nothing).unwrap_or_default();
+            let mut read = files.iter().filter_map(|file| Some((file, wanted(&reading.options, &file.path).ok()??)));
+            for (file, wanted) in [read.next(), read.next_back()].into_iter().flatten() {
+                if let Err(error @ ConnectorError::Types { .. }) =
+                    TypedReader::open(&reading, (file, 0..0), wanted, None)
+                {
+                    return Err(error);
+                }
+            }
+            Ok(())
+        });
+        tokio::time::timeout(PROBE_TIMEOUT, probed).await.unwrap_or(Ok(()))
     }
 
     fn discovery_interval(&self) -> Option<Duration> {
@@ -77,16 +103,35 @@ impl SourceConnector for Source {
     }
 
     async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
-        let (lister, saved) = (self.lister(reach), saved.clone());
-        blocking(move || lister.revise(saved)).await
+        let (lister, saved, roots) = (self.lister(reach), saved.clone(), reach.files.clone());
+        blocking(
+            move || {
+                if lister.options.follows() { revise(&saved, &lister.options, &roots) } else { lister.revise(saved) }
+            },
+        )
+        .await
     }
 
     async fn splits(&self, seen: Option<&[u8]>, readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {
-        let (lister, seen) = (self.lister(reach), seen.map(<[u8]>::to_vec));
-        blocking(move || lister.list(seen.as_deref(), readers)).await
+        self.splits_after_restore(seen, Vec::new(), readers, reach).await
+    }
+
+    async fn splits_after_restore(
+        &self,
+        seen: Option<&[u8]>,
+        unfinished: Vec<(Bytes, Bytes)>,
+        readers: u32,
+        reach: &Reach,
+    ) -> Result<Listing, ConnectorError> {
+        let (lister, seen, roots) = (self.lister(reach), seen.map(<[u8]>::to_vec), reach.files.clone());
+        blocking(move || match lister.options.follows() {
+            true => enumerate(&lister.options, seen.as_deref(), &unfinished, readers, &roots, now_ms()),
+            false => lister.list(seen.as_deref(), readers),
+        })
+        .await
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        Ok(Box::new(Reader::new(self.options, self.format, context)))
+        Ok(Box::new(FileReader::new(self.reading(&context.reach), context.log)))
     }
 }

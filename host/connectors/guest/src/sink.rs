@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_connector_api::Pending;
 use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext};
 use millrace_graph::{Format, GUEST_CONNECTOR};
 use millrace_sandbox::{ConnectorInstance, ConnectorRole};
@@ -66,7 +67,7 @@ impl SinkConnector for GuestSink {
         writing.recover(&Recovery { first: open, parallelism, predecessor: predecessor(&context) }).await?;
         Ok(Box::new(Writer {
             writing: Shared::start(writing, context.log),
-            pending: Vec::new(),
+            pending: Pending::new(&format!("the sink {}", context.node)),
             lineage: format!("{job} {sink:x}"),
             rows_per_write: self.spec.rows_per_write,
             checkpointed,
@@ -150,7 +151,7 @@ impl Ticked for Writing {
 struct Writer {
     writing: Shared<Writing>,
     /// The prepared transactions that are not committed yet.
-    pending: Vec<Bytes>,
+    pending: Pending<Bytes>,
     lineage: String,
     rows_per_write: Option<usize>,
     checkpointed: bool,
@@ -181,33 +182,35 @@ impl Sink for Writer {
     async fn prepare(&mut self, checkpoint: CheckpointId, _: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
         let writing = &mut self.writing.lock().await?.connector;
         match self.checkpointed {
-            true => self.pending.extend(writing.prepare().await?),
+            true => writing.prepare().await?.map_or(Ok(()), |it| self.pending.push(it.clone(), it))?,
             false => writing.publish().await?,
         }
         if checkpoint.0 > writing.open.after {
             writing.open = Transaction { after: checkpoint.0, number: 0, ..writing.open };
         }
-        let bytes: usize = self.pending.iter().map(Bytes::len).sum();
+        let bytes = self.pending.byte_len();
         if bytes > PENDING_BYTES_MAX {
             return Err(ConnectorError::Limit {
-                what: format!("the results of `prepare` for {} transactions have {bytes} bytes", self.pending.len()),
+                what: format!(
+                    "the results of `prepare` for {} transactions have {bytes} bytes",
+                    self.pending.items().len()
+                ),
                 limit: PENDING_BYTES_MAX as u64,
                 remedy: "keep the rows in the target and return only where they are, or find out why checkpoints fail",
             });
         }
-        Ok(self.pending.clone())
+        Ok(self.pending.prepare())
     }
 
     async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
-        let due: Vec<Bytes> = self.pending.extract_if(.., |pending| committables.contains(pending)).collect();
+        let due = self.pending.due(committables);
+        self.pending.remove(committables);
         self.writing.lock().await?.connector.commit(&due).await
     }
 
     async fn finish(&mut self) -> Result<(), ConnectorError> {
         let writing = &mut self.writing.lock().await?.connector;
-        if self.checkpointed && (writing.has_rows || !self.pending.is_empty()) {
-            return Err(ConnectorError::Uncommitted { path: writing.open.to_string() });
-        }
+        self.pending.check_end(self.checkpointed, writing.has_rows)?;
         writing.publish().await
     }
 

@@ -11,6 +11,7 @@ use millrace_connector_api::{ConnectorError, Reach, Secrets};
 use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
 use millrace_connector_net::http_headers::Headers;
 use millrace_connector_net::oauth::{ClientCredentials, Tokens};
+use millrace_types::Backoff;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
@@ -26,8 +27,8 @@ const MESSAGE_CHARS_MAX: usize = 500;
 
 /// Limits of the tries of one operation. The pauses double, and add up to about half a minute.
 const TRIES_MAX: u32 = 14;
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::from_ms(50, 5_000);
 
 /// Why a try has failed.
 pub enum Setback {
@@ -98,7 +99,7 @@ impl Catalog {
         table: &str,
         mut attempt: impl FnMut(&mut Self) -> Result<T, Setback>,
     ) -> Result<T, ConnectorError> {
-        let (mut tries, mut pause) = (1, PAUSE_MIN);
+        let (mut tries, mut backoff) = (1, BACKOFF);
         loop {
             match attempt(self) {
                 Ok(result) => return Ok(result),
@@ -106,11 +107,11 @@ impl Catalog {
                 Err(Setback::Passing(reason)) if tries == TRIES_MAX => return Err(self.failed(table, &reason)),
                 // Writers that conflict must not try again at the same time.
                 Err(Setback::Passing(_)) => {
-                    let wait = pause.mul_f64(0.5 + rand::random::<f64>() / 2.0);
+                    let wait = backoff.pause().mul_f64(0.5 + rand::random::<f64>() / 2.0);
                     self.runtime.block_on(async { tokio::time::sleep(wait).await });
                 }
             }
-            (tries, pause) = (tries + 1, PAUSE_MAX.min(pause * 2));
+            tries += 1;
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connector_api::{ConnectorError, Sink, SinkConnector, SinkContext, blocking, now_ms};
+use millrace_connector_api::{ConnectorError, Pending, Sink, SinkConnector, SinkContext, blocking, now_ms};
 use millrace_connector_file::file_system::FileSystems;
 use millrace_connector_file::sink::run_of;
 use millrace_connector_file::stored;
@@ -45,7 +45,7 @@ impl SinkConnector for CommitterPlan {
             checkpointed: context.checkpointed,
             files: BTreeMap::new(),
             files_bytes: 0,
-            prepared: Vec::new(),
+            pending: Pending::new(&self.0.table),
         };
         committer.append(context.restored.iter().flat_map(|restored| &restored.committables)).await?;
         let newest = context.restored.and_then(|restored| stored::decode::<Batch>(restored.committables.last()?));
@@ -69,14 +69,15 @@ struct Committer {
     files: BTreeMap<Target, Vec<DataFile>>,
     files_bytes: usize,
     /// The uncommitted batches, oldest first.
-    prepared: Vec<Bytes>,
+    pending: Pending<Bytes>,
 }
 
 impl Committer {
-    fn seal(&mut self, checkpoint: u64) {
+    fn seal(&mut self, checkpoint: u64) -> Result<(), ConnectorError> {
         let id = BatchId { run: self.run.clone(), attempt: self.attempt, checkpoint, made_at_ms: now_ms() };
-        self.prepared.push(stored::encode(&Batch { id, files: std::mem::take(&mut self.files).into_iter().collect() }));
+        let batch = stored::encode(&Batch { id, files: std::mem::take(&mut self.files).into_iter().collect() });
         self.files_bytes = 0;
+        self.pending.push(batch.clone(), batch)
     }
 
     async fn append(&self, batches: impl Iterator<Item = &Bytes>) -> Result<(), ConnectorError> {
@@ -95,7 +96,7 @@ impl Sink for Committer {
             self.files.entry(target).or_default().push(file);
             self.files_bytes += record.payload.len();
         }
-        if self.files_bytes + self.prepared.iter().map(Bytes::len).sum::<usize>() > PENDING_BYTES_MAX {
+        if self.files_bytes + self.pending.byte_len() > PENDING_BYTES_MAX {
             return Err(ConnectorError::Limit {
                 what: format!(
                     "the uncommitted files of the Iceberg table \"{}\" take too many bytes to list",
@@ -114,26 +115,24 @@ impl Sink for Committer {
 
     async fn prepare(&mut self, checkpoint: CheckpointId, _: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
         if !self.files.is_empty() {
-            self.seal(checkpoint.0);
+            self.seal(checkpoint.0)?;
         }
-        Ok(self.prepared.clone())
+        Ok(self.pending.prepare())
     }
 
     async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
-        self.append(self.prepared.iter().filter(|batch| committables.contains(batch))).await?;
-        self.prepared.retain(|batch| !committables.contains(batch));
+        self.append(self.pending.due(committables).iter()).await?;
+        self.pending.remove(committables);
         Ok(())
     }
 
     async fn finish(&mut self) -> Result<(), ConnectorError> {
-        if self.files.is_empty() && self.prepared.is_empty() {
-            return Ok(());
+        self.pending.check_end(self.checkpointed, !self.files.is_empty())?;
+        if !self.files.is_empty() || self.pending.items().len() > 0 {
+            self.seal(BatchId::END)?;
+            self.append(self.pending.items()).await?;
         }
-        if self.checkpointed {
-            return Err(ConnectorError::Uncommitted { path: self.table.clone() });
-        }
-        self.seal(BatchId::END);
-        self.commit(&self.prepared.clone()).await
+        Ok(())
     }
 
     /// The files stay. Iceberg's removal of orphan files finds those that are never committed.

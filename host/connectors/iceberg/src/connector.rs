@@ -6,9 +6,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext, blocking};
 use millrace_connector_file::file_system::FileSystems;
+use millrace_connector_file::file_system::s3_options::S3_SCHEME;
 use millrace_connector_file::format::Columns;
 use millrace_connector_file::format::parquet::ParquetOutput;
-use millrace_connector_file::local::S3_SCHEME;
 use millrace_connector_file::sink::{self, Closed, Layout, Publication};
 use millrace_connector_file::stored;
 use millrace_graph::Format;
@@ -34,7 +34,7 @@ struct Iceberg(Arc<Options>);
 #[async_trait]
 impl SinkConnector for Iceberg {
     fn accepts(&self, format: Format) -> bool {
-        format == Format::Json
+        format == Format::Json || format == Format::Raw && self.0.chunks
     }
 
     fn journals_rows(&self) -> bool {
@@ -123,6 +123,8 @@ fn layout(options: &Options, table: &Table, systems: &FileSystems) -> Result<Lay
     Ok(Layout {
         folder,
         base: canonical(&table.location)?,
+        is_plain: false,
+        is_own_folder: false,
         prefix: "part".to_owned(),
         suffix: ".parquet".to_owned(),
         format: Box::new(ParquetOutput::new(Columns::without(&schema, &[]), options.compression).map_err(wrong)?),

@@ -2,9 +2,11 @@
 
 use bytes::Bytes;
 use millrace_connector_file::format::ColumnStatistics;
-use millrace_connector_file::format::avro::{Container, put_bytes, put_long};
-use millrace_connector_file::local::SinkCompression;
-use millrace_formats::AvroSchema;
+use millrace_connector_file::format::avro::Container;
+use millrace_connector_file::sink::options::SinkCompression;
+use millrace_formats::avro::Schema as AvroSchema;
+use millrace_formats::avro::encode::put_bytes;
+use millrace_formats::varint::put as put_long;
 use serde_json::{Map, Value, json};
 
 use super::data_file::{DataFile, Target};
@@ -164,7 +166,7 @@ pub fn manifest_list(snapshot: NewSnapshot, entries: &[Value]) -> Result<Bytes, 
         let names = fields.iter().filter_map(|field| field["name"].as_str());
         let known: Map<_, _> = names.map(|name| (name.to_owned(), field_of(entry, name))).collect();
         value.clear();
-        let written = encoder.write(Value::Object(known).to_string().as_bytes(), &mut value);
+        let written = encoder.write(Value::Object(known).to_string().as_bytes(), None, &mut value);
         written.map_err(|reason| {
             format!("the entry of the manifest {} is not supported: {reason}", entry["manifest_path"])
         })?;

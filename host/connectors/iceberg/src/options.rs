@@ -3,7 +3,8 @@
 use millrace_connector_api::options::{ByteSize, Span, parse_options};
 use millrace_connector_api::{ConnectorError, SecretName};
 use millrace_connector_file::file_system::check_options;
-use millrace_connector_file::local::{S3Options, SinkCompression};
+use millrace_connector_file::file_system::s3_options::S3Options;
+use millrace_connector_file::sink::options::SinkCompression;
 use millrace_connector_net::tls_options::TlsOptions;
 use millrace_formats::typed::RowType;
 use schemars::JsonSchema;
@@ -22,6 +23,9 @@ pub struct Options {
     pub table: String,
     /// The fields with which the table is created if it does not exist. An existing table has its own.
     pub schema: Option<RowType>,
+    /// Whether records may be [chunks of columns](typed-rows.md#columns). The stream's format is then `raw`.
+    #[serde(default)]
+    pub chunks: bool,
     /// The partitions of a table that is created: the name of a field, `year(FIELD)`, `month(FIELD)`, `day(FIELD)`,
     /// `hour(FIELD)`, `bucket(N, FIELD)` or `truncate(N, FIELD)`.
     #[serde(default)]

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use millrace_connector_file::format::avro::{is_name, schema_of};
-use millrace_connector_file::sink::Partitioner;
-use millrace_formats::typed::{Cell, Kind, Row, RowType, Type};
+use millrace_connector_file::partition::Partitioner;
+use millrace_formats::avro::encode::{is_name, schema_of};
+use millrace_formats::typed::{Cell, Kind, RowType, Type};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -133,13 +133,13 @@ pub struct Partitions {
 }
 
 impl Partitioner for Partitions {
-    fn put_key(&self, row: &Row, _: Option<i64>, key: &mut Vec<u8>) -> Result<(), String> {
+    fn is_single(&self) -> bool {
+        self.fields.is_empty()
+    }
+
+    fn put_key(&self, row: Cell<'_>, _: Option<i64>, key: &mut Vec<u8>) -> Result<(), String> {
         for PartitionField { path, transform, result } in &self.fields {
-            let cell = path[1..].iter().fold(row.fields()[path[0]], |outer, position| match outer {
-                Cell::Nested(span) => row.cells(span)[*position],
-                _ => Cell::Null,
-            });
-            transform.put(result, cell, row, key)?;
+            transform.put(result, path.iter().fold(row, |outer, position| outer.field(*position)), key)?;
         }
         Ok(())
     }

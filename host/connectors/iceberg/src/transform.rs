@@ -1,8 +1,10 @@
 //! The functions by which a table derives its partitions from the rows, as Iceberg's specification defines them.
 
-use millrace_connector_file::format::avro::{put_bytes, put_long, put_value};
-use millrace_connector_file::format::units::in_unit;
-use millrace_formats::typed::{Cell, Kind, Row, SECONDS_PER_DAY, Type, civil_date};
+use millrace_formats::avro::encode::{put_bytes, put_value};
+use millrace_formats::calendar::{DAY_SECONDS, civil_from_days};
+use millrace_formats::time::in_unit;
+use millrace_formats::typed::{Cell, Kind, Type};
+use millrace_formats::varint::put as put_long;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transform {
@@ -66,24 +68,23 @@ impl Transform {
     }
 
     /// Appends the partition's value in Avro. `result` is its type.
-    pub fn put(self, result: &Type, cell: Cell, row: &Row, out: &mut Vec<u8>) -> Result<(), String> {
+    pub fn put(self, result: &Type, cell: Cell<'_>, out: &mut Vec<u8>) -> Result<(), String> {
         let out_of_range = || format!("the value of its partition does not fit the type {}", result.kind);
         let value = match (self, cell) {
             (Self::Void, _) | (_, Cell::Null) => Cell::Null,
             (Self::Identity, _) => cell,
-            (Self::Bucket(count), _) => Cell::Integer(((hash(cell, row)? & i32::MAX.unsigned_abs()) % count).into()),
+            (Self::Bucket(count), _) => Cell::Integer(((hash(cell)? & i32::MAX.unsigned_abs()) % count).into()),
             (Self::Truncate(width), Cell::Integer(number)) => {
                 Cell::Integer(number.checked_sub(number.rem_euclid(width.into())).ok_or_else(out_of_range)?)
             }
             (Self::Truncate(width), Cell::Decimal(digits)) => Cell::Decimal(digits - digits.rem_euclid(width.into())),
-            (Self::Truncate(width), Cell::Bytes(span)) => {
-                let bytes = row.bytes(span);
+            (Self::Truncate(width), Cell::Bytes(bytes)) => {
                 let mut starts = (0..bytes.len()).filter(|at| result.kind == Kind::Bytes || bytes[*at] & 0xc0 != 0x80);
                 put_long(out, 1);
                 put_bytes(out, &bytes[..starts.nth(width as usize).unwrap_or(bytes.len())]);
                 return Ok(());
             }
-            (_, Cell::Integer(days)) => Cell::Integer(self.since_1970(days * SECONDS_PER_DAY)),
+            (_, Cell::Integer(days)) => Cell::Integer(self.since_1970(days * DAY_SECONDS)),
             (_, Cell::Instant(seconds, _)) => Cell::Integer(self.since_1970(seconds)),
             _ => return Err(out_of_range()),
         };
@@ -94,13 +95,13 @@ impl Transform {
             {
                 Err(out_of_range())
             }
-            _ => put_value(out, result, value, row),
+            _ => put_value(out, result, value),
         }
     }
 
     fn since_1970(self, seconds: i64) -> i64 {
-        let days = seconds.div_euclid(SECONDS_PER_DAY);
-        let (year, month, _) = civil_date(days);
+        let days = seconds.div_euclid(DAY_SECONDS);
+        let (year, month, _) = civil_from_days(days);
         match self {
             Self::Year => year - 1970,
             Self::Month => (year - 1970) * 12 + i64::from(month) - 1,
@@ -111,7 +112,7 @@ impl Transform {
 }
 
 /// Hashes integers, dates and times as 64 bits, and a decimal as its shortest two's complement.
-fn hash(cell: Cell, row: &Row) -> Result<u32, String> {
+fn hash(cell: Cell<'_>) -> Result<u32, String> {
     Ok(match cell {
         Cell::Integer(number) => murmur3(&number.to_le_bytes()),
         Cell::Instant(seconds, nanos) => murmur3(&in_unit(seconds, nanos, 6)?.to_le_bytes()),
@@ -119,7 +120,7 @@ fn hash(cell: Cell, row: &Row) -> Result<u32, String> {
             let repeated_sign_bits = (digits ^ digits >> 127).leading_zeros() - 1;
             murmur3(&digits.to_be_bytes()[repeated_sign_bits as usize / 8..])
         }
-        Cell::Bytes(span) => murmur3(row.bytes(span)),
+        Cell::Bytes(bytes) => murmur3(bytes),
         _ => return Err("its type has no buckets".to_owned()),
     })
 }

@@ -10,7 +10,7 @@ use millrace_connector_api::{
     Arrived, Backlog, ConnectorError, EndWatch, Lag, PollStatus, Polled, SourceContext, SourceReader,
 };
 use millrace_connector_net::Decoder;
-use millrace_formats::{DELIMITER, delimiter};
+use millrace_formats::csv::{DELIMITER, delimiter};
 use millrace_kafka::{Client, Fetched, Fetcher, Isolation, Place, Record, TopicPartition};
 use millrace_wire::{BatchBuilder, BatchFlags};
 

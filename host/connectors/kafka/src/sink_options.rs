@@ -2,7 +2,8 @@
 
 use millrace_connector_api::{ConnectorError, Reach};
 use millrace_connector_net::{Encoder, RegistryOptions, Subject, WrittenFormat};
-use millrace_formats::WriteOptions;
+use millrace_formats::schema::WriteOptions;
+use millrace_formats::typed::RowType;
 use millrace_kafka::{Compression, ProducerSettings};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -101,6 +102,11 @@ pub struct SinkOptions {
     pub key_subject: Option<String>,
     /// As `schema`, for the keys.
     pub key_schema: Option<String>,
+    /// Avro: the fields of the values with their types.
+    /// Records are then typed rows, which are converted to the types of the schema.
+    pub row_type: Option<RowType>,
+    /// As `row-type`, for the keys.
+    pub key_row_type: Option<RowType>,
     /// Protobuf: the message type of records that do not name one by `"@type"`; the schema's first unless set.
     pub message: Option<String>,
     /// `json-confluent`: whether records are checked against the schema.
@@ -250,7 +256,11 @@ impl SinkOptions {
             let options = WriteOptions { message, validate: self.validate.unwrap_or(true) };
             *encoder = Some(Encoder::open(language, registry, subject, options, reach).await?);
         }
-        Ok(encoders)
+        let [key, value] = encoders;
+        Ok([
+            key.map(|it| it.with_rows(self.key_row_type.as_ref())),
+            value.map(|it| it.with_rows(self.row_type.as_ref())),
+        ])
     }
 
     pub fn producer_settings(&self) -> ProducerSettings {

@@ -6,7 +6,9 @@ use globset::{Glob, GlobMatcher};
 use millrace_connector_api::ConnectorError;
 use millrace_connector_api::options::Span;
 use millrace_connector_net::{ReadOptions, RegistryOptions, ValueFormat};
-use millrace_formats::{Form, delimiter};
+use millrace_formats::csv::delimiter;
+use millrace_formats::form::Form;
+use millrace_formats::typed::RowType;
 use millrace_kafka::Isolation;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -135,6 +137,11 @@ pub struct SourceOptions {
     pub key_format: ValueFormat,
     /// As `schema`, for the keys.
     pub key_schema: Option<String>,
+    /// Avro and Debezium: the fields of the values with their types.
+    /// Records are then typed rows, converted from the types of each value's schema.
+    pub row_type: Option<RowType>,
+    /// As `row-type`, for the keys.
+    pub key_row_type: Option<RowType>,
     /// CSV: the field delimiter, one ASCII character; `,` unless set.
     pub delimiter: Option<String>,
     /// Registry with the schemas of the formats whose names end with `-confluent`.
@@ -272,13 +279,24 @@ impl SourceOptions {
 
     pub fn reading(&self) -> ReadOptions {
         let form = Form { type_names: self.type_names, decimal_strings: self.decimal_strings };
-        ReadOptions { form, defaults: self.defaults, subject: self.subject.clone(), schema: self.schema.clone() }
+        ReadOptions {
+            form,
+            defaults: self.defaults,
+            subject: self.subject.clone(),
+            schema: self.schema.clone(),
+            row_type: self.row_type.clone().map(Into::into),
+        }
     }
 
     /// Keys get no defaults, since equal keys have to stay equal.
     pub fn reading_keys(&self) -> ReadOptions {
         let is_binary = matches!(self.key_format, ValueFormat::AvroConfluent | ValueFormat::ProtobufConfluent);
-        ReadOptions { defaults: is_binary.then_some(false), schema: self.key_schema.clone(), ..ReadOptions::default() }
+        ReadOptions {
+            defaults: is_binary.then_some(false),
+            schema: self.key_schema.clone(),
+            row_type: self.key_row_type.clone().map(Into::into),
+            ..ReadOptions::default()
+        }
     }
 }
 

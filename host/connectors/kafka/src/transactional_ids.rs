@@ -187,7 +187,7 @@ mod tests {
 
     /// Returns the context after a restore from a snapshot of `from`.
     fn restored(context: SinkContext, from: &SinkContext) -> SinkContext {
-        let restored = Some(RestoredSink { checkpoint: CheckpointId(1), committables: Vec::new() });
+        let restored = Some(RestoredSink { is_fallback: false, checkpoint: CheckpointId(1), committables: Vec::new() });
         SinkContext { restored, lineage: Some(ids(from).lineage()), ..context }
     }
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use millrace_connector_api::Pending;
 use millrace_connector_api::{ConnectorError, SinkContext, TaskLog};
 use millrace_kafka::{Client, Outcome, Span, Transaction};
 use tokio::time::Instant;
@@ -40,7 +41,7 @@ pub struct Transactions {
     free: VecDeque<String>,
     current: Option<Transaction>,
     /// Transactions that are prepared but not committed.
-    prepared: Vec<Written>,
+    prepared: Pending<Written>,
     /// The searches for leftovers that are still to come.
     sweeps_at: Vec<Instant>,
     log: Arc<dyn TaskLog>,
@@ -66,7 +67,7 @@ impl Transactions {
             parallelism: context.parallelism,
             free: VecDeque::new(),
             current: None,
-            prepared: Vec::new(),
+            prepared: Pending::new("Kafka"),
             sweeps_at: SWEEPS_AFTER
                 .iter()
                 .filter(|_| context.attempt > 0)
@@ -138,25 +139,24 @@ impl Transactions {
     /// transactions. Fails if Kafka has aborted the current one: no checkpoint covers it yet, so a restart loses nothing.
     pub async fn prepare(&mut self, spans: Vec<Span>) -> Result<Vec<Bytes>, ConnectorError> {
         if let Some(current) = self.current.clone() {
-            self.prepared.push(Written::new(self.client.prepare_transaction(current, spans).await.map_err(explain)?));
+            let written = Written::new(self.client.prepare_transaction(current, spans).await.map_err(explain)?);
+            self.prepared.push(written.encode()?, written)?;
             self.current = None;
         }
-        self.prepared.iter().map(Written::encode).collect()
+        Ok(self.prepared.prepare())
     }
 
     /// Makes the records of prepared transactions visible.
     pub async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
         let mut losses = Vec::new();
-        for committable in committables {
-            let written = Written::decode(committable)?;
-            // Checkpoints that overlap name the same transaction. Its id must become free only once.
-            let Some(at) = self.prepared.iter().position(|prepared| *prepared == written) else { continue };
-            let id = written.prepared.transaction.id.clone();
+        for written in self.prepared.due(committables) {
+            let (id, committable) = (written.prepared.transaction.id.clone(), written.encode()?);
             match self.publish(written).await? {
                 None => self.free.push_back(id),
                 Some(loss) => losses.push(loss),
             }
-            self.prepared.remove(at);
+            // The id must become free only once.
+            self.prepared.remove(&[committable]);
         }
         self.report(losses)
     }

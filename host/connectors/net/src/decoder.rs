@@ -11,6 +11,8 @@ use millrace_formats::form::Form;
 use millrace_formats::input::split_schema_id;
 use millrace_formats::json::checked;
 use millrace_formats::schema::{Language, Schema};
+use millrace_formats::typed::{Kind, RowType};
+use millrace_wire::encode_fields;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -81,6 +83,8 @@ pub struct ReadOptions {
     pub subject: Option<String>,
     /// The schema of the format `avro`.
     pub schema: Option<String>,
+    /// The declared type, if Avro becomes typed rows.
+    pub row_type: Option<Arc<RowType>>,
 }
 
 impl ReadOptions {
@@ -92,6 +96,10 @@ impl ReadOptions {
             );
         }
         self.own_schema()?;
+        let has_types = matches!(format, ValueFormat::Avro | ValueFormat::DebeziumJson);
+        if self.row_type.is_some() && !has_types && format.language() != Some(Language::Avro) {
+            return Err("option \"row-type\": it is for Avro and Debezium".to_owned());
+        }
         let set = [
             ("defaults", self.defaults.is_some()),
             ("subject", self.subject.is_some()),
@@ -112,7 +120,9 @@ impl ReadOptions {
 
     fn own_schema(&self) -> Result<Option<Schema>, String> {
         let parsed = self.schema.as_deref().map(|text| Schema::parse(&Language::Avro, [("schema", text)])).transpose();
-        Ok(parsed.map_err(|reason| format!("option \"schema\": {reason}"))?.map(|schema| schema.read_in(self.form)))
+        Ok(parsed
+            .map_err(|reason| format!("option \"schema\": {reason}"))?
+            .map(|schema| schema.read_in(self.form).with_rows(self.row_type.clone())))
     }
 }
 
@@ -179,7 +189,8 @@ impl Decoder {
             self.unknown.insert(id, Instant::now());
             return Ok(());
         };
-        let mut schema = schema.map(|schema| schema.read_in(self.options.form));
+        let mut schema =
+            schema.map(|schema| schema.read_in(self.options.form).with_rows(self.options.row_type.clone()));
         if let Ok(older) = &mut schema
             && let Some(registry) = &self.registry
             && self.options.defaults != Some(false)
@@ -225,11 +236,16 @@ impl Decoder {
             ValueFormat::Raw => Ok(value),
             ValueFormat::Json => checked(value).map(str::as_bytes).map_err(|reason| not_json(value, reason)),
             ValueFormat::Csv => {
-                self.csv.read(value, &mut self.text)?;
+                self.csv.read(value, |record| {
+                    let fields = (0..record.len()).map(|at| record.field(at));
+                    encode_fields(fields, &mut self.text).map_err(|error| error.to_string())
+                })?;
                 Ok(&self.text)
             }
             ValueFormat::DebeziumJson => {
-                change(value, self.options.form, &mut self.text).map_err(|reason| not_json(value, reason))
+                let declared = self.options.row_type.as_deref().cloned().map(Kind::Row);
+                change(value, self.options.form, declared.as_ref(), &mut self.text)
+                    .map_err(|reason| not_json(value, reason))
             }
             ValueFormat::Avro => {
                 self.own_schema.as_ref().ok_or("the format has no schema")?.read(value, &mut self.text)?;

@@ -2,6 +2,7 @@
 
 use millrace_connector_api::{ConnectorError, Reach};
 use millrace_formats::schema::{Language, Schema, WriteOptions};
+use millrace_formats::typed::RowType;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -87,6 +88,12 @@ impl Encoder {
             },
         })?;
         Ok(Self { schema, prefix: [&[0][..], &id.to_be_bytes()].concat() })
+    }
+
+    /// Makes an encoder of Avro take typed rows, whose values it converts to the types of its schema.
+    #[must_use]
+    pub fn with_rows(self, row_type: Option<&RowType>) -> Self {
+        Self { schema: self.schema.with_rows(row_type.cloned().map(Into::into)), ..self }
     }
 
     /// Encodes a JSON value, and appends it.

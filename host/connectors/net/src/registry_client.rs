@@ -12,6 +12,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, Response, StatusCode};
 use millrace_connector_api::{ConnectorError, Reach, Secrets};
+use millrace_types::Backoff;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -29,9 +30,8 @@ const MESSAGE_CHARS_MAX: usize = 500;
 /// Time limit of one attempt.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// First pause before a retry; each later pause is twice as long, up to the second value.
-const PAUSE: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::from_ms(100, 5_000);
 
 /// The registry's codes for a subject, a version and a schema that do not exist.
 const NOT_FOUND: [i64; 3] = [40401, 40402, 40403];
@@ -111,7 +111,7 @@ impl RegistryClient {
         let limit = self.options.retry_timeout.0;
         let deadline = Instant::now() + limit;
         let urls: Vec<&str> = self.options.urls().collect();
-        let mut pause = PAUSE;
+        let mut backoff = BACKOFF;
         let mut was_refused = false;
         loop {
             let url = urls[self.failures.load(Ordering::Relaxed) % urls.len()];
@@ -137,8 +137,8 @@ impl RegistryClient {
                              its last checkpoint, and \"retry-timeout\" makes it wait longer",
                 });
             }
-            tokio::time::sleep_until(deadline.min(Instant::now() + pause.max(wanted.unwrap_or_default()))).await;
-            pause = (2 * pause).min(PAUSE_MAX);
+            tokio::time::sleep_until(deadline.min(Instant::now() + backoff.pause().max(wanted.unwrap_or_default())))
+                .await;
         }
     }
 

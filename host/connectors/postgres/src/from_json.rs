@@ -4,8 +4,12 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use millrace_formats::calendar::DAY_SECONDS;
+use millrace_formats::numbers::{parse_scaled, write_plain};
+use millrace_formats::typed::{self, Cell, INFINITE_DAYS, check_pair, parse_text};
 use serde_json::value::RawValue;
 
+use crate::client::Money;
 use crate::types::Kind;
 
 /// PostgreSQL's limit.
@@ -15,17 +19,26 @@ const DIMENSIONS_MAX: usize = 6;
 pub type Object<'a> = BTreeMap<String, &'a RawValue>;
 
 /// Returns the text of a value, or `None` for null. The server checks whether the text fits the column's type.
-pub fn to_text(kind: &Kind, value: &RawValue) -> Result<Option<String>, String> {
+/// With a `declared` type, the value is that of a typed row.
+pub fn to_text(kind: &Kind, declared: Option<&typed::Kind>, value: &RawValue) -> Result<Option<String>, String> {
     let json = value.get();
     let text = match (json.as_bytes().first(), kind) {
         (Some(b'n'), _) => return Ok(None),
+        (Some(b'"'), _) if let Some(text) = declared.map(|it| of_declared(kind, it, json)).transpose()?.flatten() => {
+            text
+        }
+        (Some(b'"' | b'-' | b'0'..=b'9'), Kind::Money(money)) if money.digits != Money::CENTS.digits => {
+            amount(*money, json)?
+        }
         (Some(b'"'), Kind::Bytes) => {
             let bytes = STANDARD.decode(string(json)?).map_err(|_| "bytes have to be in base64")?;
             format!("\\x{}", hex::encode(bytes))
         }
         (Some(b'"'), _) if kind.is_time() => time(kind, string(json)?)?,
         (Some(b'"'), _) => string(json)?,
-        (Some(b'['), Kind::Array { element, delimiter }) => array(element, *delimiter, json, DIMENSIONS_MAX)?,
+        (Some(b'['), Kind::Array { element, delimiter }) => {
+            array((element, declared), *delimiter, json, DIMENSIONS_MAX)?
+        }
         (_, Kind::Bytes) => return Err("bytes have to be a string in base64".to_owned()),
         (_, Kind::Array { .. }) => return Err("an array has to be a list".to_owned()),
         // The server would read 20260131 as a date, and nothing says whether 5 means days or microseconds.
@@ -39,6 +52,48 @@ pub fn to_text(kind: &Kind, value: &RawValue) -> Result<Option<String>, String> 
     Ok(Some(text))
 }
 
+/// Returns the text of a string whose JSON would mean something else in this column.
+fn of_declared(kind: &Kind, declared: &typed::Kind, json: &str) -> Result<Option<String>, String> {
+    let mut bytes = Vec::new();
+    Ok(match (kind, declared) {
+        (Kind::Bytes, typed::Kind::Bytes) => None,
+        (Kind::Bytes, _) => {
+            check_pair(declared, &typed::Kind::Bytes)?;
+            Some(format!(
+                "\\x{}",
+                hex::encode(serde_json::from_str::<String>(json).map_err(|error| error.to_string())?)
+            ))
+        }
+        (Kind::Text, typed::Kind::Bytes) => {
+            let bytes = STANDARD.decode(string(json)?).map_err(|_| "bytes have to be in base64")?;
+            Some(String::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("its bytes are not text")?)
+        }
+        (_, typed::Kind::Bytes) => return Err("the column takes no bytes".to_owned()),
+        _ if kind.is_time() && declared.is_temporal() => {
+            let days = match parse_text(declared, &string(json)?, &mut bytes)? {
+                Cell::Integer(days) => days,
+                Cell::Instant(seconds, _) => seconds / DAY_SECONDS,
+                _ => 0,
+            };
+            INFINITE_DAYS
+                .iter()
+                .zip(["-infinity", "infinity"])
+                .find(|(it, _)| **it == days)
+                .map(|(_, word)| word.to_owned())
+        }
+        _ => None,
+    })
+}
+
+/// Returns an amount in a session whose money has no cents. The server would round it.
+fn amount(money: Money, json: &str) -> Result<String, String> {
+    let exact = parse_scaled(&json.replace(['"', '$', ','], ""), money.digits).filter(|scaled| scaled.is_exact);
+    let mut text = Vec::new();
+    let too_fine = || format!("this database's money has {} digits after the point", money.digits);
+    write_plain(exact.ok_or_else(too_fine)?.truncated, money.digits.into(), &mut text);
+    Ok(String::from_utf8_lossy(&text).replace('.', &money.point.to_string()))
+}
+
 fn string(json: &str) -> Result<String, String> {
     let text: String = serde_json::from_str(json).map_err(|error| error.to_string())?;
     if text.contains('\0') { Err("PostgreSQL cannot store the character \\u0000".to_owned()) } else { Ok(text) }
@@ -49,6 +104,15 @@ fn time(kind: &Kind, text: String) -> Result<String, String> {
     if *kind == Kind::OtherTime || text.ends_with("infinity") {
         return Ok(text);
     }
+    // The server takes no sign before a year, and has no year 0.
+    let year = text.get(1..).and_then(|rest| rest.find('-')).map(|end| text.split_at(end + 1));
+    let text =
+        match year.filter(|(year, _)| year.len() >= 4).and_then(|(year, rest)| Some((year.parse::<i32>().ok()?, rest)))
+        {
+            Some((year @ ..=0, rest)) => format!("{:04}{rest} BC", 1 - i64::from(year)),
+            Some((year, rest)) => format!("{year:04}{rest}"),
+            None => text,
+        };
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let time = match kind {
         Kind::TimeOfDay => Some(text.as_str()).filter(|_| digits > 0),
@@ -67,16 +131,22 @@ fn time(kind: &Kind, text: String) -> Result<String, String> {
     Ok(text)
 }
 
-fn array(element: &Kind, delimiter: char, json: &str, dimensions: usize) -> Result<String, String> {
+fn array(
+    (element, declared): (&Kind, Option<&typed::Kind>),
+    delimiter: char,
+    json: &str,
+    dimensions: usize,
+) -> Result<String, String> {
     if dimensions == 0 {
         return Err(format!("an array may have at most {DIMENSIONS_MAX} dimensions"));
     }
+    let declared = declared.and_then(|it| it.parts().first().map(|item| &item.kind));
     let items: Vec<&RawValue> = serde_json::from_str(json).map_err(|error| error.to_string())?;
     let item = |item: &RawValue| {
         if item.get().starts_with('[') && !matches!(element, Kind::Array { .. }) {
-            return array(element, delimiter, item.get(), dimensions - 1);
+            return array((element, declared), delimiter, item.get(), dimensions - 1);
         }
-        Ok(array_element(to_text(element, item)?.as_deref()))
+        Ok(array_element(to_text(element, declared, item)?.as_deref()))
     };
     let items: Vec<String> = items.into_iter().map(item).collect::<Result<_, _>>()?;
     Ok(format!("{{{}}}", items.join(&delimiter.to_string())))

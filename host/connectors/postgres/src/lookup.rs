@@ -14,6 +14,7 @@ use millrace_connector_api::{
     SecretName,
 };
 use millrace_connector_net::tls_options::TlsOptions;
+use millrace_formats::typed::RowType;
 use millrace_graph::Format;
 use millrace_types::RECORD_BYTES_MAX;
 use schemars::JsonSchema;
@@ -46,6 +47,8 @@ pub struct Options {
     fields: Option<Names>,
     /// The columns of the results; all unless set.
     columns: Option<Names>,
+    /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
+    row_type: Option<RowType>,
     /// Whether a key that is missing, or does not fit the type of its column, finds no row. Otherwise the job fails.
     #[serde(default)]
     ignore_invalid_keys: bool,
@@ -107,6 +110,7 @@ impl Options {
             table: self.table.clone(),
             key: self.key.0.clone(),
             columns: self.columns.clone().map(|names| names.0),
+            row_type: self.row_type.clone(),
             ignores_invalid_keys: self.ignore_invalid_keys,
         };
         let cache = self.cache_ttl.map(|ttl| Cache::new(ttl.0, self.cache_size.0 as usize));

@@ -2,7 +2,11 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use millrace_formats::numbers::write_plain;
+use millrace_formats::text::{label, quoted, write_string};
+use millrace_formats::typed::{self, Cell, Digits, RowType, convert_scalar, parse_text};
 
+use crate::client::Money;
 use crate::error::{Error, Result};
 use crate::types::Kind;
 
@@ -20,14 +24,14 @@ pub struct Member {
     /// The name in quotes, and a colon.
     label: Vec<u8>,
     kind: Kind,
+    declared: Option<typed::Kind>,
 }
 
 impl Member {
-    pub fn new(name: &str, kind: Kind) -> Self {
-        let mut label = Vec::new();
-        write_string(name, &mut label);
-        label.push(b':');
-        Self { label, kind }
+    /// With a `row_type` that has the column, its values are converted to that type.
+    pub fn new(name: &str, kind: Kind, row_type: Option<&RowType>) -> Self {
+        let declared = row_type.and_then(|row| Some(row.fields()[row.position(name)?].of.kind.clone()));
+        Self { label: label(name), kind, declared }
     }
 
     /// Begins the next member of the object that `out` ends in.
@@ -41,7 +45,10 @@ impl Member {
     pub fn write(&self, value: Option<&[u8]>, out: &mut Vec<u8>) -> Result<()> {
         self.write_label(out);
         match value.map(std::str::from_utf8) {
-            Some(text) => write_value(&self.kind, text.map_err(|_| Error::Protocol("a value is not UTF-8"))?, out)?,
+            Some(text) => {
+                let text = text.map_err(|_| Error::Protocol("a value is not UTF-8"))?;
+                write_value(&self.kind, self.declared.as_ref(), text, out)?;
+            }
             None => out.extend_from_slice(b"null"),
         }
         Ok(())
@@ -56,18 +63,60 @@ pub fn write_row(members: &[Member], values: &[Option<&[u8]>], out: &mut Vec<u8>
     Ok(())
 }
 
-pub fn write_string(text: &str, out: &mut Vec<u8>) {
-    // Writing a text to memory cannot fail.
-    let _ = serde_json::to_writer(out, text);
+/// Appends an amount as a plain decimal. Its text has all digits of the fraction, and any symbols around them.
+fn write_amount(money: Money, text: &str, out: &mut Vec<u8>) {
+    let unscaled: i128 = text.chars().filter(char::is_ascii_digit).collect::<String>().parse().unwrap_or_default();
+    write_plain(if text.contains(['-', '(', '−']) { -unscaled } else { unscaled }, money.digits.into(), out);
 }
 
-pub fn write_value(kind: &Kind, text: &str, out: &mut Vec<u8>) -> Result<()> {
+fn write_declared(kind: &Kind, declared: &typed::Kind, text: &str, out: &mut Vec<u8>) -> Result<(), String> {
+    kind.check(declared)?;
+    let (stored, mut parsed, mut converted) = (kind.typed(), Vec::new(), Vec::new());
+    let (cell, stored) = match kind {
+        Kind::Boolean => (Cell::Boolean(text == "t"), stored),
+        Kind::Integer | Kind::Real | Kind::Float | Kind::Uuid => (parse_text(&stored, text, &mut parsed)?, stored),
+        Kind::Bytes => {
+            parsed = text.strip_prefix("\\x").and_then(|digits| hex::decode(digits).ok()).ok_or("it is damaged")?;
+            (Cell::Bytes(&parsed), stored)
+        }
+        _ => {
+            match (kind, text.strip_suffix(" BC").and_then(|text| text.split_once('-'))) {
+                (Kind::Money(money), _) => write_amount(*money, text, &mut parsed),
+                // The year before 1 is 0.
+                (_, Some((year, rest))) if kind.is_time() => {
+                    parsed =
+                        format!("-{:04}-{rest}", year.parse::<u32>().map_err(|_| "it is damaged")?.saturating_sub(1))
+                            .into();
+                }
+                _ => parsed.extend_from_slice(text.as_bytes()),
+            }
+            (Cell::Bytes(&parsed), typed::Kind::String)
+        }
+    };
+    convert_scalar(cell, (&stored, declared), Digits::Drop, &mut converted).map(|cell| cell.put_json(declared, out))
+}
+
+pub fn write_value(kind: &Kind, declared: Option<&typed::Kind>, text: &str, out: &mut Vec<u8>) -> Result<()> {
+    // A string keeps the server's spelling.
+    let is_converted = |declared: &&typed::Kind| match (kind, declared) {
+        (Kind::Array { .. }, typed::Kind::Array(_)) => false,
+        (_, typed::Kind::String) => *kind == Kind::Bytes,
+        _ => true,
+    };
     match kind {
+        _ if let Some(declared) = declared.filter(is_converted) => {
+            if let Err(reason) = write_declared(kind, declared, text, out) {
+                out.extend_from_slice(b"{\"@error\":");
+                write_string(&reason, out);
+                out.push(b'}');
+            }
+        }
+        Kind::Money(money) if money.digits != Money::CENTS.digits => quoted(out, |out| write_amount(*money, text, out)),
         Kind::Boolean => out.extend_from_slice(if text == "t" { b"true" } else { b"false" }),
-        Kind::Float if text.ends_with(['N', 'y']) => write_string(text, out),
+        Kind::Real | Kind::Float if text.ends_with(['N', 'y']) => write_string(text, out),
         // Parsers take `-0` for the integer 0.
-        Kind::Float if text == "-0" => out.extend_from_slice(b"-0.0"),
-        Kind::Integer | Kind::Float => out.extend_from_slice(text.as_bytes()),
+        Kind::Real | Kind::Float if text == "-0" => out.extend_from_slice(b"-0.0"),
+        Kind::Integer | Kind::Real | Kind::Float => out.extend_from_slice(text.as_bytes()),
         Kind::Bytes => {
             let bytes = text.strip_prefix("\\x").and_then(|digits| hex::decode(digits).ok());
             write_string(&STANDARD.encode(bytes.ok_or(Error::Protocol("bytes are not in hexadecimal"))?), out);
@@ -75,28 +124,38 @@ pub fn write_value(kind: &Kind, text: &str, out: &mut Vec<u8>) -> Result<()> {
         Kind::Timestamp | Kind::TimestampWithZone => {
             write_string(&text.replacen(' ', "T", 1).replacen("+00", "Z", 1), out)
         }
-        Kind::Date | Kind::TimeOfDay | Kind::OtherTime | Kind::Text => write_string(text, out),
         Kind::Array { element, delimiter } => {
             // An array whose indexes do not begin at 1 has them in front: `[0:1]={a,b}`.
             let mut rest = text.find('{').map(|at| &text[at..]).ok_or(BAD_ARRAY)?;
-            write_array(element, *delimiter, &mut rest, DIMENSIONS_MAX, out)?;
+            write_array((element, item_of(declared)), *delimiter, &mut rest, DIMENSIONS_MAX, out)?;
         }
+        _ => write_string(text, out),
     }
     Ok(())
 }
 
-fn write_array(element: &Kind, delimiter: char, rest: &mut &str, dimensions: usize, out: &mut Vec<u8>) -> Result<()> {
+fn item_of(declared: Option<&typed::Kind>) -> Option<&typed::Kind> {
+    if let Some(typed::Kind::Array(item)) = declared { Some(&item.kind) } else { None }
+}
+
+fn write_array(
+    (element, declared): (&Kind, Option<&typed::Kind>),
+    delimiter: char,
+    rest: &mut &str,
+    dimensions: usize,
+    out: &mut Vec<u8>,
+) -> Result<()> {
     *rest = rest.strip_prefix('{').filter(|_| dimensions > 0).ok_or(BAD_ARRAY)?;
     out.push(b'[');
     while !rest.starts_with('}') {
         if rest.starts_with('{') {
-            write_array(element, delimiter, rest, dimensions - 1, out)?;
+            write_array((element, item_of(declared)), delimiter, rest, dimensions - 1, out)?;
         } else if rest.starts_with('"') {
-            write_value(element, &take_quoted(rest)?, out)?;
+            write_value(element, declared, &take_quoted(rest)?, out)?;
         } else {
             let (text, after) = rest.split_at(rest.find([delimiter, '}']).ok_or(BAD_ARRAY)?);
             *rest = after;
-            if text == "NULL" { out.extend_from_slice(b"null") } else { write_value(element, text, out)? }
+            if text == "NULL" { out.extend_from_slice(b"null") } else { write_value(element, declared, text, out)? }
         }
         if let Some(after) = rest.strip_prefix(delimiter) {
             *rest = after;
@@ -130,7 +189,7 @@ mod tests {
         fn no_array_of_a_hostile_server_panics_or_loops(text in r#"[{}",\\aé]{0,12}"#) {
             let kind = Kind::Array { element: Box::new(Kind::Text), delimiter: ',' };
             let mut out = Vec::new();
-            if write_value(&kind, &text, &mut out).is_ok() {
+            if write_value(&kind, None, &text, &mut out).is_ok() {
                 proptest::prop_assert!(out.starts_with(b"[") && out.ends_with(b"]"));
             }
         }

@@ -2,8 +2,9 @@
 
 use std::collections::HashMap;
 
-use crate::client::Connection;
+use crate::client::{Connection, Money};
 use crate::error::Result;
+use millrace_formats::typed::{self, check_pair};
 
 /// Maximum number of domains and arrays around a type. Anything deeper counts as text.
 const NESTING_MAX: usize = 16;
@@ -19,15 +20,21 @@ const DESCRIBE: &str = "\
 pub enum Kind {
     Boolean,
     Integer,
+    Real,
     Float,
+    Numeric,
+    Money(Money),
     Bytes,
+    Uuid,
+    /// A string of bits, which is no decimal number.
+    Bits,
     Date,
     TimeOfDay,
     /// An interval, or a time of day with a zone.
     OtherTime,
     Timestamp,
     TimestampWithZone,
-    /// Every other type, decimals and JSON included.
+    /// Every other type, JSON included.
     Text,
     Array {
         element: Box<Kind>,
@@ -40,13 +47,53 @@ impl Kind {
         matches!(self, Self::Date | Self::TimeOfDay | Self::OtherTime | Self::Timestamp | Self::TimestampWithZone)
     }
 
-    fn built_in(oid: u32) -> Option<Self> {
+    /// Returns the type that the table of conversions knows it as. An array has that of its elements.
+    pub fn typed(&self) -> typed::Kind {
+        match self {
+            Self::Boolean => typed::Kind::Boolean,
+            Self::Integer => typed::Kind::BigInt,
+            Self::Real => typed::Kind::Float,
+            Self::Float => typed::Kind::Double,
+            Self::Numeric | Self::Money(_) => typed::Kind::ANY_DECIMAL,
+            Self::Bytes => typed::Kind::Bytes,
+            Self::Uuid => typed::Kind::Uuid,
+            Self::Date => typed::Kind::Date,
+            Self::TimeOfDay => typed::Kind::Time(6),
+            Self::Timestamp => typed::Kind::Timestamp(6),
+            Self::TimestampWithZone => typed::Kind::TimestampLtz(6),
+            Self::Bits | Self::OtherTime | Self::Text => typed::Kind::String,
+            Self::Array { element, .. } => element.typed(),
+        }
+    }
+
+    /// Refuses a declared type that no value can become.
+    pub fn check(&self, declared: &typed::Kind) -> Result<(), String> {
+        match (self, declared) {
+            (_, typed::Kind::String) => Ok(()),
+            // The catalog does not say how many dimensions an array has.
+            (Self::Array { .. }, typed::Kind::Array(item)) if matches!(item.kind, typed::Kind::Array(_)) => {
+                self.check(&item.kind)
+            }
+            (Self::Array { element, .. }, typed::Kind::Array(item)) => element.check(&item.kind),
+            (Self::Array { .. } | Self::Bits | Self::OtherTime, _) => {
+                Err(format!("its values cannot become a {declared}"))
+            }
+            _ => check_pair(&self.typed(), declared),
+        }
+    }
+
+    fn built_in(oid: u32, money: Money) -> Option<Self> {
         Some(match oid {
             16 => Self::Boolean,
             17 => Self::Bytes,
             20 | 21 | 23 | 26 => Self::Integer,
-            25 | 1042 | 1043 | 1700 => Self::Text,
-            700 | 701 => Self::Float,
+            25 | 1042 | 1043 => Self::Text,
+            700 => Self::Real,
+            701 => Self::Float,
+            790 => Self::Money(money),
+            1560 | 1562 => Self::Bits,
+            1700 => Self::Numeric,
+            2950 => Self::Uuid,
             1082 => Self::Date,
             1083 => Self::TimeOfDay,
             1186 | 1266 => Self::OtherTime,
@@ -69,7 +116,7 @@ impl Kinds {
         }
         let (mut inner, mut delimiters) = (oid, Vec::new());
         for _ in 0..NESTING_MAX {
-            if Kind::built_in(inner).is_some() {
+            if Kind::built_in(inner, connection.money).is_some() {
                 break;
             }
             let Some(row) = connection.query(DESCRIBE, &[&inner.to_string()]).await?.pop() else { break };
@@ -83,7 +130,7 @@ impl Kinds {
             }
         }
         let around = |element, delimiter| Kind::Array { element: Box::new(element), delimiter };
-        let kind = delimiters.into_iter().rfold(Kind::built_in(inner).unwrap_or(Kind::Text), around);
+        let kind = delimiters.into_iter().rfold(Kind::built_in(inner, connection.money).unwrap_or(Kind::Text), around);
         if self.0.len() < KNOWN_MAX {
             self.0.insert(oid, kind.clone());
         }

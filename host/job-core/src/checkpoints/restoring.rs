@@ -44,6 +44,7 @@ impl CompletedCheckpoint {
             operators,
             in_flight: self.in_flight_of(graph, vertex, subtask),
             checks_keys: false,
+            is_fallback: false,
         }
     }
 
@@ -234,6 +235,11 @@ impl Coordinator {
         let view = job.checkpoints_view();
         view.counts.restored += 1;
         view.latest_restored = Some(restored);
+    }
+
+    /// Returns whether a checkpoint has completed after this one.
+    pub(crate) fn has_newer(&self, checkpoint: &CompletedCheckpoint) -> bool {
+        self.ladder().any(|kept| kept.id() > checkpoint.id)
     }
 
     /// Returns the checkpoint that was chosen for a region.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use millrace_metadata_core::{Alert, Delivery, TenantChange, Webhook};
+use millrace_types::Backoff;
 use millrace_types::TenantId;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -12,9 +13,8 @@ use super::webhook;
 use crate::clock;
 use crate::tenancy::calls::Calls;
 
-/// The first pause after a failed attempt, which doubles up to the second.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(600);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::from_ms(1_000, 600_000);
 
 /// For how long an alert is retried, in milliseconds.
 const RETRIED_FOR_MS: u64 = 86_400_000;
@@ -42,7 +42,7 @@ impl Senders {
 
 async fn send_pending(calls: Calls, tenant: TenantId) {
     // When each alert is due again, and after which pause.
-    let mut retries = BTreeMap::<u128, (Instant, Duration)>::new();
+    let mut retries = BTreeMap::<u128, (Instant, Backoff)>::new();
     let mut webhook = None;
     loop {
         let Some(record) = calls.records.state().tenant(&tenant).cloned() else { return };
@@ -61,8 +61,8 @@ async fn send_pending(calls: Calls, tenant: TenantId) {
             continue;
         }
         attempt(&calls, &tenant, webhook.as_ref(), alert).await;
-        let pause = retries.get(&alert.id).map_or(PAUSE_MIN, |(_, pause)| (*pause * 2).min(PAUSE_MAX));
-        retries.insert(alert.id, (Instant::now() + pause, pause));
+        let mut backoff = retries.get(&alert.id).map_or(BACKOFF, |(_, backoff)| *backoff);
+        retries.insert(alert.id, (Instant::now() + backoff.pause(), backoff));
     }
 }
 

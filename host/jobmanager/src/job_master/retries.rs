@@ -1,14 +1,13 @@
 //! Tries failed deletions again. Nothing else would find their files before the job's next restart.
 
-use std::time::Duration;
-
+use millrace_types::Backoff;
 use millrace_types::{Failure, JobId};
 use tokio::time::timeout;
 
 use super::inbox::MasterInbox;
 
 /// The pause doubles with each retry, so the last one comes after about an hour.
-const FIRST_PAUSE: Duration = Duration::from_secs(15);
+const BACKOFF: Backoff = Backoff::from_ms(15_000, 3_600_000);
 const RETRIES_MAX: u32 = 8;
 
 /// Returns after the first try. Retries end with the JobMaster, since a later job may have the same id and file names.
@@ -19,8 +18,9 @@ where
     let Err(failure) = delete().await else { return };
     tracing::warn!(%job, %failure, "files of an obsolete checkpoint could not be deleted; retrying for an hour");
     tokio::spawn(async move {
-        for retry in 0..RETRIES_MAX {
-            if timeout(FIRST_PAUSE * 2_u32.pow(retry), inbox.closed()).await.is_ok() || delete().await.is_ok() {
+        let mut backoff = BACKOFF;
+        for _ in 0..RETRIES_MAX {
+            if timeout(backoff.pause(), inbox.closed()).await.is_ok() || delete().await.is_ok() {
                 return;
             }
         }
@@ -49,7 +49,7 @@ mod tests {
                 std::future::ready(if fails { Err(Failure::new(FailureKind::Checkpoint, "503")) } else { Ok(()) })
             };
             keep_trying(job, inbox, delete).await;
-            tokio::time::sleep(Duration::from_secs(86_400)).await;
+            tokio::time::sleep(std::time::Duration::from_secs(86_400)).await;
             assert_eq!(tries.load(Ordering::Relaxed), expected);
         }
     }

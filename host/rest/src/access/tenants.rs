@@ -88,13 +88,13 @@ fn endpoints(stated: &TenantGrants) -> Result<BTreeSet<Grant>, String> {
     all.map(|text| {
         let grant = text.parse::<Grant>().map_err(|error| error.to_string())?;
         if grant.is_http()
-            || grant.scheme == millrace_types::TCP_SCHEME
+            || [millrace_types::TCP_SCHEME, millrace_types::ROLE_SCHEME].contains(&grant.scheme.as_str())
             || connectors.iter().any(|connector| connector.name == grant.scheme)
         {
             return Ok(grant);
         }
         Err(format!(
-            "\"{grant}\" is not a valid endpoint: its scheme must be http, https, tcp, or the name of a connector"
+            "\"{grant}\" is not a valid endpoint: its scheme must be http, https, tcp, aws-role, or the name of a connector"
         ))
     })
     .collect()

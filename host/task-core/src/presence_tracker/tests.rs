@@ -67,6 +67,7 @@ fn deployment(attempt: AttemptId, granted: AllocationId, sink: &str) -> TaskDepl
             operators: BTreeMap::new(),
             in_flight: vec![],
             checks_keys: false,
+            is_fallback: false,
         }),
         timestamps: [(ExecutionState::Deploying, Timestamp(10))].into(),
     }

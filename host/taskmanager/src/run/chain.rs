@@ -24,6 +24,7 @@ use millrace_wire::BatchView;
 use tokio::time::Instant;
 
 use crate::metrics::TaskMetrics;
+use crate::metrics::rows_in;
 use crate::run::generators::Generators;
 use crate::run::outlet::Outlet;
 use crate::run::segment::Segment;
@@ -112,7 +113,7 @@ impl Chain {
 
     /// Processes input for an operator.
     pub(crate) async fn process(&mut self, node: NodeId, port: u32, batch: &BatchView) -> Result<(), TaskError> {
-        self.metrics.operator_in(node, batch.len(), batch.byte_len());
+        self.metrics.operator_in(node, rows_in(batch), batch.byte_len());
         self.segment(node)?.process(node, port, batch).await?;
         self.settle().await?;
         self.note_watermarks(false)?;
@@ -141,7 +142,7 @@ impl Chain {
         'next: loop {
             for segment in self.segments.iter_mut().rev() {
                 if let Some((target, batch)) = segment.outlet().and_then(Outlet::pop_chained) {
-                    self.metrics.operator_in(target.node, batch.len(), batch.byte_len());
+                    self.metrics.operator_in(target.node, rows_in(&batch), batch.byte_len());
                     self.segments[target.segment].process(target.node, target.port, &batch).await?;
                     continue 'next;
                 }

@@ -13,6 +13,7 @@ use millrace_types::{Barrier, CheckpointId, Failure, FailureKind, NodeId, TaskMa
 use millrace_wire::BatchView;
 use tokio::time::Instant;
 
+use crate::metrics::rows_in;
 use crate::run::alignment::Alignments;
 use crate::run::chain::Chain;
 use crate::run::checkpoints::{Operators, Participation, SnapshotExtras, Snapshots, end};
@@ -218,7 +219,7 @@ impl InputTask<'_> {
     async fn process(&mut self, channel: usize, batch: &BatchView, is_local: bool) -> Result<(), TaskError> {
         let gate = self.intake.entry_of[channel];
         let Entry { node, port, .. } = self.intake.entries[gate];
-        self.operators.shared.metrics.count_in(gate, batch.len(), batch.byte_len(), is_local);
+        self.operators.shared.metrics.count_in(gate, rows_in(batch), batch.byte_len(), is_local);
         self.intake.alignments.processed(batch.byte_len());
         self.operators.chain.process(node, port, batch).await
     }

@@ -383,6 +383,7 @@ impl Opener<'_> {
             restored: self.task.restore.as_ref().map(|restore| RestoredSink {
                 checkpoint: restore.checkpoint,
                 committables: restore::committables(restore, &node.uid),
+                is_fallback: restore.is_fallback,
             }),
             lineage: self.task.restore.as_ref().and_then(|restore| restore::lineage(restore, &node.uid)),
             reach: self.reach(),

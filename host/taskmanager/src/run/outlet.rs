@@ -18,6 +18,7 @@ use millrace_types::{Barrier, EventTime, Failure, FailureKind, NodeId};
 use millrace_wire::BatchView;
 use tokio::time::Instant;
 
+use crate::metrics::rows_in;
 use crate::run::shared::{TaskError, TaskShared};
 use crate::run::snapshot::OvertakenRecords;
 use crate::time_account::Activity;
@@ -118,7 +119,7 @@ impl Outlet {
         if batch.is_empty() {
             return Ok(());
         }
-        self.shared.metrics.operator_out(node, batch.len(), batch.byte_len());
+        self.shared.metrics.operator_out(node, rows_in(&batch), batch.byte_len());
         for target in &route.chained {
             self.queue.push_back((*target, batch.clone()));
         }
@@ -135,7 +136,7 @@ impl Outlet {
             writer.push_batch(&batch, now).map_err(write_error)?;
             writer.flush_due(now);
         }
-        self.shared.metrics.add(TaskCounter::RecordsOut, batch.len() as u64);
+        self.shared.metrics.add(TaskCounter::RecordsOut, rows_in(&batch) as u64);
         if self.edges.iter().any(|(_, writer)| writer.is_ready()) { self.drain().await } else { Ok(()) }
     }
 

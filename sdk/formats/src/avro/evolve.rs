@@ -4,16 +4,17 @@
 //! JSON and never removed, so an application that knows the older schema keeps working.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use super::read::Reader;
-use super::types::{Field, Record, Type, Types};
+use super::types::{Constant, Field, Record, Type, Types};
 use super::write::{Origin, Writer};
 use crate::form::{Form, unqualified};
 use crate::input::Input;
 use crate::limits::Steps;
 
 pub fn add_fields(older: &mut Types, newer: &Types, form: Form) -> Result<(), String> {
-    let steps = &mut Steps::for_bytes(0);
+    let (steps, newer) = (&mut Steps::for_bytes(0), &Arc::new(newer.clone()));
     let mut by_name = HashMap::new();
     // `None` if several records have the name.
     let mut by_short_name = HashMap::new();
@@ -37,9 +38,9 @@ pub fn add_fields(older: &mut Types, newer: &Types, form: Form) -> Result<(), St
             if let Some(at) = former(&record, successor, field) {
                 record.fields[at].new_name = Some(field.name.clone());
                 record.by_name.insert(field.name.clone(), at);
-            } else if let Some(json) = default_of(newer, field, form, steps)? {
+            } else if let Some(constant) = default_of(newer, field, form, steps)? {
                 record.by_name.insert(field.name.clone(), record.fields.len());
-                record.fields.push(Field::new(&field.name, older.push("default", Type::Constant(json))));
+                record.fields.push(Field::new(&field.name, older.push("default", Type::Constant(constant))));
             }
         }
         older.set(place, Type::Record(record));
@@ -57,12 +58,12 @@ fn former(older: &Record, successor: &Record, field: &Field) -> Option<usize> {
 }
 
 /// Returns a field's default in the form in which its values are read, if it has a valid one.
-fn default_of(types: &Types, field: &Field, form: Form, steps: &mut Steps) -> Result<Option<Vec<u8>>, String> {
+fn default_of(types: &Arc<Types>, field: &Field, form: Form, steps: &mut Steps) -> Result<Option<Constant>, String> {
     let Some(default) = &field.default else { return Ok(None) };
     let (mut value, mut json) = (Vec::new(), Vec::new());
     let written = Writer::new(types, &mut value, steps).value(field.of, default, Origin::Default, 0);
     let read =
         written.and_then(|()| Reader { types, form, input: Input(&value), out: &mut json, steps }.whole(field.of));
     steps.take(json.len() / 16)?;
-    Ok(read.ok().map(|()| json))
+    Ok(read.ok().map(|()| Constant { json, value, of: field.of, types: Arc::clone(types) }))
 }

@@ -5,14 +5,12 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use millrace_types::RECORD_BYTES_MAX;
-
-use super::times::Time;
 use super::types::{DecimalType, Field, Place, Record, Type, Types, Union};
-use crate::connect::{DECIMAL, VARIABLE_SCALE_DECIMAL};
+use crate::connect::{DECIMAL, VARIABLE_SCALE_DECIMAL, named_time};
 use crate::decimal::check_scale;
 use crate::json::{Json, shortened, within};
-use crate::limits::qualified;
+use crate::limits::{RECORD_BYTES_MAX, qualified};
+use crate::typed::Kind;
 
 /// Returns the types of all schemas, and the type of the last one.
 pub fn parse<'a>(schemas: impl IntoIterator<Item = &'a str>) -> Result<(Types, Place), String> {
@@ -78,7 +76,11 @@ impl Parser {
             "record" | "error" | "enum" | "fixed" => return self.named(kind, schema, namespace),
             name => {
                 let place = self.find(name, namespace)?;
-                let time = schema.text_at("logicalType").and_then(|logical| Time::of(name, logical));
+                let time = schema.text_at("logicalType").and_then(|logical| logical_time(name, logical));
+                let is_number = matches!(name, "int" | "long");
+                self.types.connect_times.extend(
+                    schema.text_at("connect.name").and_then(named_time).filter(|_| is_number).map(|time| (place, time)),
+                );
                 self.types.times.extend(time.map(|time| (place, time)));
                 return Ok(place);
             }
@@ -124,6 +126,18 @@ impl Parser {
             && matches!(&record.fields[..], [scale, value]
                 if matches!((self.types.get(scale.of), self.types.get(value.of)), (Type::Int, Type::Bytes)));
         Ok(record)
+    }
+}
+
+fn logical_time(primitive: &str, logical: &str) -> Option<Kind> {
+    let (name, unit) = logical.rsplit_once('-').unwrap_or((logical, ""));
+    let digits = [("millis", 3), ("micros", 6), ("nanos", 9)].into_iter().find(|(known, _)| *known == unit);
+    match (primitive, name, digits.map(|(_, digits)| digits)) {
+        ("int", "date", None) if unit.is_empty() => Some(Kind::Date),
+        ("int", "time", Some(digits @ 3)) | ("long", "time", Some(digits @ 6)) => Some(Kind::Time(digits)),
+        ("long", "timestamp", Some(digits)) => Some(Kind::TimestampLtz(digits)),
+        ("long", "local-timestamp", Some(digits)) => Some(Kind::Timestamp(digits)),
+        _ => None,
     }
 }
 

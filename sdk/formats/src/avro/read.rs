@@ -2,6 +2,7 @@
 
 use super::types::{DecimalType, Place, Record, Type, Types, Union};
 use super::write::{Origin, Writer};
+use crate::connect::time_of;
 use crate::decimal::format_decimal;
 use crate::form::{Form, TYPE_KEY, name_object, name_value, put_bytes, put_float};
 use crate::input::Input;
@@ -30,7 +31,9 @@ impl Reader<'_> {
     pub fn value(&mut self, place: Place, depth: usize) -> Result<(), String> {
         check_depth(depth, DEPTH_MAX)?;
         match self.types.get(place) {
-            _ if let Some(time) = self.types.time(place) => time.put(self.input.long()?, self.out),
+            _ if let Some(time) = self.types.time(place) => {
+                time_of(self.input.long()?, time).map(|cell| cell.put_json(time, self.out))
+            }
             Type::Union(union) => self.union(union, depth),
             Type::Record(record) if !self.is_string(record) => self.record(record, depth),
             Type::Array(items) => self.blocks(*items, false, depth),
@@ -69,7 +72,7 @@ impl Reader<'_> {
                 put(out, &format_decimal(input.sized()?, scale)?);
             }
             Type::Enum(symbols) => put(out, &symbols[index(input.long()?, symbols.len())?]),
-            Type::Constant(json) => out.extend_from_slice(json),
+            Type::Constant(constant) => out.extend_from_slice(&constant.json),
             Type::Null | Type::Array(_) | Type::Map(_) | Type::Union(_) => out.extend_from_slice(b"null"),
         }
         Ok(())
@@ -95,17 +98,8 @@ impl Reader<'_> {
     /// Reads blocks of items until an empty block. Each block begins with its item count.
     fn blocks(&mut self, items: Place, has_keys: bool, depth: usize) -> Result<(), String> {
         self.out.push(if has_keys { b'{' } else { b'[' });
-        loop {
-            let count = self.input.long()?;
-            if count == 0 {
-                self.out.push(if has_keys { b'}' } else { b']' });
-                return Ok(());
-            }
-            if count < 0 {
-                // The length of the block follows, for readers that skip it.
-                self.input.long()?;
-            }
-            for _ in 0..count.unsigned_abs() {
+        while let Some(count) = self.input.block()? {
+            for _ in 0..count {
                 if has_keys {
                     put_key(self.out, self.input.text()?);
                 } else {
@@ -114,6 +108,8 @@ impl Reader<'_> {
                 self.value(items, depth + 1)?;
             }
         }
+        self.out.push(if has_keys { b'}' } else { b']' });
+        Ok(())
     }
 
     fn union(&mut self, union: &Union, depth: usize) -> Result<(), String> {
@@ -148,7 +144,7 @@ impl Reader<'_> {
     }
 }
 
-fn index(index: i64, count: usize) -> Result<usize, String> {
+pub fn index(index: i64, count: usize) -> Result<usize, String> {
     let found = usize::try_from(index).ok().filter(|index| *index < count);
     found.ok_or_else(|| format!("index {index} is out of range for {count} alternatives"))
 }

@@ -35,7 +35,7 @@ fn read(schema: &Schema, value: &[u8]) -> Result<Value, String> {
 
 fn write(schema: &Schema, json: &str) -> Result<Vec<u8>, String> {
     let mut out = Vec::new();
-    schema.write(json.as_bytes(), &mut out).map(|()| out)
+    schema.write(json.as_bytes(), None, &mut out).map(|()| out)
 }
 
 fn parse(schema: &Value) -> Schema {
@@ -104,7 +104,7 @@ fn json_is_written_as_it_was_read() {
     let mut order = read(&schema, &written).unwrap();
     let write = |value: &Value| {
         let mut out = Vec::new();
-        schema.write(value.to_string().as_bytes(), &mut out).map(|()| out)
+        schema.write(value.to_string().as_bytes(), None, &mut out).map(|()| out)
     };
     assert_eq!(write(&order).unwrap(), written);
     // A field that may be null may be left out.
@@ -140,12 +140,12 @@ fn fields_have_defaults_and_unions_the_type_that_fits() {
     let schema = schema.unwrap();
     for (value, branch) in [(json!("YQ=="), 1), (json!(1), 2), (json!(1_i64 << 40), 3), (json!({"a": 1}), 4)] {
         let mut out = Vec::new();
-        schema.write(json!({ "u": value }).to_string().as_bytes(), &mut out).unwrap();
+        schema.write(json!({ "u": value }).to_string().as_bytes(), None, &mut out).unwrap();
         assert_eq!(out[..2], [14, 2 * branch]);
         assert_eq!(read(&schema, &out).unwrap(), json!({"n": 7, "u": value}));
     }
     let endless = r#"{"type": "record", "name": "R", "fields": [{"name": "r", "type": "R", "default": {}}]}"#;
-    assert!(Schema::parse([endless]).unwrap().write(b"{}", &mut Vec::new()).unwrap_err().contains("nested"));
+    assert!(Schema::parse([endless]).unwrap().write(b"{}", None, &mut Vec::new()).unwrap_err().contains("nested"));
 }
 
 #[test]

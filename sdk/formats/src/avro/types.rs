@@ -1,11 +1,12 @@
 //! The types of an Avro schema. They refer to each other by index, so a type may contain itself.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::times::Time;
 use crate::json::Json;
+use crate::typed::Kind;
 
 /// The index of a type in its schema.
 pub type Place = usize;
@@ -27,8 +28,17 @@ pub enum Type {
     Map(Place),
     Union(Union),
     Record(Record),
-    /// The type of a field that only a newer schema has. It takes no bytes, and is always this JSON.
-    Constant(Vec<u8>),
+    /// The type of a field that only a newer schema has. It takes no bytes, and is always this default.
+    Constant(Constant),
+}
+
+#[derive(Debug, Clone)]
+pub struct Constant {
+    pub json: Vec<u8>,
+    /// The same in Avro, and its type in the newer schema.
+    pub value: Vec<u8>,
+    pub of: Place,
+    pub types: Arc<Types>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -90,7 +100,10 @@ impl Record {
 pub struct Types {
     all: Vec<(String, Type)>,
     /// The numbers that stand for dates and times.
-    pub times: HashMap<Place, Time>,
+    pub times: HashMap<Place, Kind>,
+    /// Those that only Kafka Connect's names show.
+    pub connect_times: HashMap<Place, Kind>,
+    /// Whether they are in JSON as text. In a topic they are numbers.
     pub has_times_as_text: bool,
 }
 
@@ -105,8 +118,25 @@ impl Types {
     }
 
     /// Returns what a number stands for, if it is to be read as text.
-    pub fn time(&self, place: Place) -> Option<Time> {
-        if self.has_times_as_text { self.times.get(&place).copied() } else { None }
+    pub fn time(&self, place: Place) -> Option<&Kind> {
+        if self.has_times_as_text { self.times.get(&place) } else { None }
+    }
+
+    /// Returns the type of a number, for a column of the declared one.
+    pub fn number(&self, place: Place, declared: &Kind) -> Kind {
+        let is_topic = !self.has_times_as_text;
+        if !declared.is_temporal() && (is_topic || *declared != Kind::String) {
+            return if is_topic { Kind::BigInt } else { self.times.get(&place).cloned().unwrap_or(Kind::BigInt) };
+        }
+        match self.times.get(&place).or(self.connect_times.get(&place).filter(|_| declared.is_temporal())) {
+            // Flink's `avro` takes either kind of timestamp for the other, in UTC.
+            Some(Kind::Timestamp(digits)) if is_topic => Kind::TimestampLtz(*digits),
+            Some(stated) => stated.clone(),
+            // As in Flink, a bare number in a topic has the unit of the declared precision.
+            None if is_topic && matches!(declared, Kind::Time(_)) => Kind::Time(3),
+            None if is_topic => declared.clone(),
+            None => Kind::BigInt,
+        }
     }
 
     pub fn set(&mut self, place: Place, found: Type) {

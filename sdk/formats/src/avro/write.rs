@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use super::encode::put_bytes;
 use super::types::{DecimalType, Field, Place, Record, Type, Types};
 use crate::decimal::Decimal;
 use crate::form::{NOT_FINITE, TYPE_KEY, VALUE_KEY, parse_float, unqualified};
@@ -94,7 +95,7 @@ impl<'a> Writer<'a> {
             varint::put(self.out, entries.len() as i64);
         }
         for (key, value) in entries {
-            put_sized(self.out, key.as_bytes());
+            put_bytes(self.out, key.as_bytes());
             self.value(values, value, origin, depth + 1).map_err(|error| within(key, &error))?;
         }
         self.out.push(0);
@@ -144,8 +145,8 @@ impl<'a> Writer<'a> {
             (Type::Double, Json::Number(text) | Json::String(text)) => {
                 out.extend(parse_float::<f64>(text)?.to_le_bytes())
             }
-            (Type::String, Json::String(text)) => put_sized(out, text.as_bytes()),
-            (Type::Bytes, Json::String(text)) => put_sized(out, &origin.bytes(text)?),
+            (Type::String, Json::String(text)) => put_bytes(out, text.as_bytes()),
+            (Type::Bytes, Json::String(text)) => put_bytes(out, &origin.bytes(text)?),
             (Type::Fixed(length), Json::String(text)) => match origin.bytes(text)? {
                 bytes if bytes.len() == *length => out.extend(bytes),
                 bytes => return Err(format!("it has {} bytes instead of {length}", bytes.len())),
@@ -157,7 +158,7 @@ impl<'a> Writer<'a> {
             (Type::Record(record), Json::String(text) | Json::Number(text)) if record.is_decimal => {
                 let number = Decimal::parse(text)?;
                 varint::put(out, number.scale());
-                put_sized(out, &number.to_bytes()?);
+                put_bytes(out, &number.to_bytes()?);
             }
             (Type::Enum(symbols), Json::String(text)) => {
                 self.steps.take(symbols.len() / 16)?;
@@ -234,15 +235,10 @@ fn described(expected: &Type) -> &'static str {
     }
 }
 
-fn put_sized(out: &mut Vec<u8>, bytes: &[u8]) {
-    varint::put(out, bytes.len() as i64);
-    out.extend_from_slice(bytes);
-}
-
 /// Appends a two's complement integer with its length, or extends it to a fixed length.
 fn put_integer(out: &mut Vec<u8>, bytes: &[u8], length: Option<usize>) -> Result<(), String> {
     match length {
-        None => put_sized(out, bytes),
+        None => put_bytes(out, bytes),
         Some(length) => {
             let missing = length.checked_sub(bytes.len()).ok_or("it has more digits than its type allows")?;
             let is_negative = bytes.first().is_some_and(|first| first & 0x80 != 0);

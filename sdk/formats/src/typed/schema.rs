@@ -2,12 +2,16 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::ops::RangeInclusive;
 
-use super::text::label;
 use crate::json::shortened;
+use crate::text::label;
 
 /// Maximum nesting depth of arrays, maps and rows.
 pub const DEPTH_MAX: usize = 32;
+
+/// Maximum number of fields at all depths, and of the columns of CSV.
+pub const FIELDS_MAX: usize = 10_000;
 
 /// Maximum number of digits of a decimal.
 pub const PRECISION_MAX: u8 = 38;
@@ -20,6 +24,8 @@ pub enum Kind {
     SmallInt,
     Int,
     BigInt,
+    /// 64 bits without a sign. Only files have it; no schema can declare it.
+    Unsigned,
     Float,
     Double,
     Decimal {
@@ -64,9 +70,44 @@ pub struct Field {
 pub struct RowType {
     fields: Vec<Field>,
     positions: HashMap<String, usize>,
+    /// As a schema declares it.
+    text: String,
 }
 
 impl Kind {
+    /// Stands for a decimal whose values each have their own number of digits.
+    pub const ANY_DECIMAL: Self = Self::Decimal { precision: PRECISION_MAX, scale: 0 };
+
+    pub fn nullable(self) -> Type {
+        Type { kind: self, is_nullable: true, id: None }
+    }
+
+    /// Returns the least and the greatest value of an integer type that can be declared.
+    #[inline]
+    pub fn integer_range(&self) -> Option<RangeInclusive<i64>> {
+        Some(match self {
+            Self::TinyInt => i8::MIN.into()..=i8::MAX.into(),
+            Self::SmallInt => i16::MIN.into()..=i16::MAX.into(),
+            Self::Int => i32::MIN.into()..=i32::MAX.into(),
+            Self::BigInt => i64::MIN..=i64::MAX,
+            _ => return None,
+        })
+    }
+
+    pub fn is_temporal(&self) -> bool {
+        matches!(self, Self::Date | Self::Time(_) | Self::Timestamp(_) | Self::TimestampLtz(_))
+    }
+
+    /// Returns the types in it: of its items, of its keys and values, or of its fields.
+    pub fn parts(&self) -> Vec<&Type> {
+        match self {
+            Self::Array(item) => vec![item],
+            Self::Map(key, value) => vec![key, value],
+            Self::Row(row) => row.fields.iter().map(|field| &field.of).collect(),
+            _ => Vec::new(),
+        }
+    }
+
     pub fn is_scalar(&self) -> bool {
         !matches!(self, Self::Array(_) | Self::Map(..) | Self::Row(_))
     }
@@ -76,11 +117,13 @@ impl RowType {
     /// # Errors
     /// If there are no fields, or two have the same name.
     pub fn new(fields: impl IntoIterator<Item = (String, Type)>) -> Result<Self, String> {
-        let mut row = Self { fields: Vec::new(), positions: HashMap::new() };
+        let mut row = Self { fields: Vec::new(), positions: HashMap::new(), text: String::new() };
         for (name, of) in fields {
             if row.positions.insert(name.clone(), row.fields.len()).is_some() {
                 return Err(format!("a row has the field \"{}\" twice", shortened(&name)));
             }
+            let comma = if row.fields.is_empty() { "" } else { ", " };
+            row.text.push_str(&format!("{comma}`{}` {of}", name.replace('`', "``")));
             row.fields.push(Field { label: label(&name), name, of });
         }
         if row.fields.is_empty() { Err("a row has no fields".to_owned()) } else { Ok(row) }
@@ -91,8 +134,18 @@ impl RowType {
         &self.fields
     }
 
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
     pub fn position(&self, name: &str) -> Option<usize> {
         self.positions.get(name).copied()
+    }
+
+    /// Finds a stored field for a declared name. Hive and Impala store all names in lower case.
+    pub fn find(&self, name: &str) -> Option<usize> {
+        let mut similar = (0..self.fields.len()).filter(|at| self.fields[*at].name.eq_ignore_ascii_case(name));
+        self.position(name).or_else(|| similar.next().filter(|_| similar.next().is_none()))
     }
 }
 
@@ -110,6 +163,7 @@ impl fmt::Display for Kind {
             Self::SmallInt => "SMALLINT",
             Self::Int => "INT",
             Self::BigInt => "BIGINT",
+            Self::Unsigned => "BIGINT UNSIGNED",
             Self::Float => "FLOAT",
             Self::Double => "DOUBLE",
             Self::String => "STRING",
@@ -120,5 +174,19 @@ impl fmt::Display for Kind {
             Self::Map(..) => "MAP",
             Self::Row(_) => "ROW",
         })
+    }
+}
+
+/// Shows the type as a schema declares it.
+impl fmt::Display for Type {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.kind)?;
+        match &self.kind {
+            Kind::Array(item) => write!(f, "<{item}>")?,
+            Kind::Map(key, value) => write!(f, "<{key}, {value}>")?,
+            Kind::Row(row) => write!(f, "<{}>", row.text)?,
+            _ => {}
+        }
+        f.write_str(if self.is_nullable { "" } else { " NOT NULL" })
     }
 }

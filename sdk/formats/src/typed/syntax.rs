@@ -2,11 +2,11 @@
 
 use std::str::FromStr;
 
+#[cfg(feature = "registry")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, de};
 
-use super::schema::{DEPTH_MAX, Kind, PRECISION_MAX, RowType, Type};
-use crate::COLUMNS_MAX;
+use super::schema::{DEPTH_MAX, FIELDS_MAX, Kind, PRECISION_MAX, RowType, Type};
 use crate::json::shortened;
 
 /// The digits of a second's fraction: the most, and the default of timestamps.
@@ -32,6 +32,7 @@ impl<'de> Deserialize<'de> for RowType {
     }
 }
 
+#[cfg(feature = "registry")]
 impl JsonSchema for RowType {
     fn schema_name() -> std::borrow::Cow<'static, str> {
         "schema".into()
@@ -53,8 +54,8 @@ impl<'a> Parser<'a> {
         let mut fields = Vec::new();
         while fields.is_empty() || self.skip(',') {
             self.fields += 1;
-            if self.fields > COLUMNS_MAX {
-                return Err(format!("it has more than {COLUMNS_MAX} fields"));
+            if self.fields > FIELDS_MAX {
+                return Err(format!("it has more than {FIELDS_MAX} fields"));
             }
             fields.push((self.name()?, self.of(depth)?));
         }

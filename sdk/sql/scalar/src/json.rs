@@ -6,6 +6,7 @@ use std::fmt::Write;
 
 use crate::limits::ELEMENTS_MAX;
 use crate::numerals::Numeral;
+use millrace_formats::json::json_escape;
 
 const DEPTH_MAX: usize = 256;
 
@@ -183,27 +184,4 @@ fn unescape(mut text: &str) -> Option<String> {
         text = &rest[length..];
     }
     Some(out + text)
-}
-
-/// Returns the character that follows a backslash, and the length of its escape.
-pub fn json_escape(bytes: &[u8]) -> Option<(char, usize)> {
-    let unit = |bytes: &[u8]| {
-        bytes.get(..4)?.iter().try_fold(0, |unit, digit| Some(unit * 16 + char::from(*digit).to_digit(16)? as u16))
-    };
-    let letter = match bytes.first()? {
-        byte @ (b'"' | b'\\' | b'/') => char::from(*byte),
-        b'b' => '\u{8}',
-        b'f' => '\u{c}',
-        b'n' => '\n',
-        b'r' => '\r',
-        b't' => '\t',
-        b'u' => {
-            let units = [unit(&bytes[1..])?, bytes[5..].strip_prefix(b"\\u").and_then(unit).unwrap_or(0)];
-            // Java turns half of a surrogate pair into a question mark.
-            let letter = char::decode_utf16(units).next()?.unwrap_or('?');
-            return Some((letter, 6 * letter.len_utf16() - 1));
-        }
-        _ => return None,
-    };
-    Some((letter, 1))
 }

@@ -2,7 +2,6 @@
 
 mod access;
 mod ambient;
-pub mod calendar;
 mod coercion;
 mod column;
 mod convert;
@@ -37,8 +36,8 @@ pub use column::{Buffer, Chunk, Column, ColumnReader};
 pub use evaluator::{Evaluator, call, fold};
 pub use expr::{Expr, ExprKind};
 pub use functions::{builds_json, function_names, is_function, is_volatile, takes_keywords};
-pub use json::json_escape;
 pub use literals::{interval_literal, number_literal, string_literal, typed_literal};
+pub use millrace_formats::calendar;
 pub use settings::Settings;
 pub use suggest::suggestion;
 pub use text::{parse_text, write_text};

@@ -106,7 +106,14 @@ pub struct TableDefinition {
 
 #[derive(Clone)]
 pub enum ColumnKind {
-    Stored { ty: Type, is_required: bool, has_required_parts: bool, metadata: Option<String>, is_virtual: bool },
+    Stored {
+        ty: Type,
+        is_required: bool,
+        has_required_parts: bool,
+        is_time_cut: bool,
+        metadata: Option<String>,
+        is_virtual: bool,
+    },
     Computed(Expr),
 }
 

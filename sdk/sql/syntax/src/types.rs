@@ -63,9 +63,10 @@ impl Parser {
             "BYTES" => Type::BYTES,
             "DATE" => Type::Date,
             "TIME" => {
-                let digits = self.size(0..=9, 0)?.min(3) as u8;
+                let digits = self.size(0..=9, 0)? as u8;
+                self.is_time_cut = digits > 3;
                 self.eat("WITHOUT TIME ZONE");
-                Type::Time(digits)
+                Type::Time(digits.min(3))
             }
             "TIMESTAMP" => {
                 let digits = self.size(0..=9, 6)? as u8;

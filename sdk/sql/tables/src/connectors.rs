@@ -75,7 +75,9 @@ pub fn check(table: &Table) -> Result<(), TableError> {
 }
 
 pub fn source(table: &Table, settings: &Settings) -> Result<Source, TableError> {
-    open(table, settings)?.source
+    let mut table = table.clone();
+    table.cut_times.iter().for_each(|at| table.columns[*at].ty = sql_scalar::Type::Time(9));
+    open(&table, settings)?.source
 }
 
 pub fn sink(table: &Table, settings: &Settings) -> Result<Sink, TableError> {

@@ -1,19 +1,16 @@
 //! Flink's format `csv`.
 
-use std::borrow::Cow;
-
+use millrace_formats::csv::{CsvParser, Syntax};
 use sql_scalar::{Field, Type, Value};
 
 use crate::dialect::{Decimals, Dialect};
+use crate::native::Native;
 use crate::options::Options;
 use crate::table::TableError;
 use crate::text;
 
 /// Flink quotes a longer text without looking at it.
 const UNQUOTED_CHARS_MAX: usize = 24;
-
-/// The first field of a line, and what follows its delimiter.
-type Split<'a> = (Cow<'a, [u8]>, Option<&'a [u8]>);
 
 #[derive(Clone)]
 pub struct Csv {
@@ -22,6 +19,8 @@ pub struct Csv {
     pub is_file: bool,
     /// Whether readers leave out a line that has only delimiters.
     pub skips_empty_rows: bool,
+    /// The number of fields after the record's own, in which the host gives its partition.
+    pub partitions: usize,
     trims_spaces: bool,
     has_empty_strings: bool,
     /// Whether records are read as lines, so that no field may contain a line break.
@@ -53,6 +52,7 @@ impl Csv {
             quote: (!options.is_on(&key("disable-quote-character"))?).then_some(quote),
             escape: character(options, &key("escape-character"))?,
             is_file: false,
+            partitions: 0,
             skips_empty_rows: false,
             trims_spaces: options.is_on(&key("trim-spaces"))?,
             has_empty_strings: !options.is_on(&key("empty-string-as-null"))?,
@@ -62,7 +62,7 @@ impl Csv {
         })
     }
 
-    /// Returns whether the syntax is that of RFC 4180, which the host parses.
+    /// Returns whether the syntax is that of RFC 4180.
     pub fn is_standard(&self) -> bool {
         self.quote == Some(b'"') && self.escape.is_none() && !self.allows_comments
     }
@@ -75,43 +75,30 @@ impl Csv {
         }
     }
 
-    pub fn split<'a>(&self, line: &'a [u8]) -> Result<Split<'a>, &'static str> {
-        // MySQL and Hive write null as `\N`, which is no escape.
-        match self.null_literal.as_ref().and_then(|null| Some((null.len(), line.strip_prefix(null.as_bytes())?))) {
-            Some((end, rest)) if rest.first().is_none_or(|next| *next == self.delimiter) => {
-                return Ok((Cow::Borrowed(&line[..end]), rest.get(1..)));
-            }
-            _ => {}
+    pub fn parser(&self) -> CsvParser {
+        let Self { delimiter, quote, escape, allows_comments: has_comments, .. } = *self;
+        let null_literal = self.null_literal.clone();
+        CsvParser::new(
+            Syntax { delimiter, quote, escape, null_literal, has_comments, is_strict: true },
+            true,
+            usize::MAX,
+        )
+    }
+
+    /// Tells the host's source how the syntax differs from that of RFC 4180.
+    pub fn configure(&self, source: &mut Native) {
+        let text = |sign: Option<u8>| String::from_iter(sign.map(char::from));
+        source.set("delimiter", text(Some(self.delimiter)));
+        if self.quote != Some(b'"') {
+            source.set("quote", text(self.quote));
         }
-        let mut is_quoted = self.quote.is_some() && line.first() == self.quote.as_ref();
-        if !is_quoted && self.escape.is_none() {
-            let end = memchr::memchr(self.delimiter, line).unwrap_or(line.len());
-            return Ok((Cow::Borrowed(&line[..end]), line.get(end + 1..)));
+        if self.escape.is_some() {
+            source.set("escape", text(self.escape));
+            source.set("null-literal", self.null_literal.clone());
         }
-        let mut field = Vec::new();
-        let mut rest = line[usize::from(is_quoted)..].iter();
-        while let Some(&byte) = rest.next() {
-            if is_quoted && Some(byte) == self.quote {
-                match rest.as_slice().first() {
-                    Some(next) if *next == byte => field.extend(rest.next()),
-                    Some(next) if *next != self.delimiter => return Err("a quote within a field has to be doubled"),
-                    _ => is_quoted = false,
-                }
-            } else if Some(byte) == self.escape {
-                field.push(match rest.next().ok_or("it ends with the escape character")? {
-                    b'0' => 0,
-                    b'n' => b'\n',
-                    b'r' => b'\r',
-                    b't' => b'\t',
-                    other => *other,
-                });
-            } else if !is_quoted && byte == self.delimiter {
-                return Ok((Cow::Owned(field), Some(rest.as_slice())));
-            } else {
-                field.push(byte);
-            }
+        if self.allows_comments {
+            source.set("comments", true);
         }
-        if is_quoted { Err("a quoted field does not end in its line") } else { Ok((Cow::Owned(field), None)) }
     }
 
     pub fn parse(&self, field: &str, ty: &Type) -> Result<Value, String> {

@@ -8,14 +8,17 @@ use millrace::Error;
 use sql_scalar::{Change, Type, Value};
 
 use crate::fields::Fields;
-use crate::json::{self, Dialect, Reader};
+use crate::json::{self, Dialect, ReadValues, Reader};
 use crate::kafka_record::{part_names, read_headers};
 use crate::layout::{Envelope, Layout};
 use crate::metadata::{Metadata, Origin};
 use crate::payload::{Codec, Debezium, Payload};
 use crate::rows::Rows;
 use crate::table::{ChangelogMode, Decoder, Endpoint, Source, Table, TableError};
-use crate::text::utf8;
+use crate::text::{self, utf8};
+
+/// What the host gives in a list of fields for a partition that is null.
+const NULL_PARTITION: &str = "__HIVE_DEFAULT_PARTITION__";
 
 pub fn source(table: &Table, endpoint: Endpoint, is_bounded: bool, layout: Layout) -> Result<Source, TableError> {
     let is_upsert = endpoint.mode == ChangelogMode::Upsert;
@@ -32,7 +35,7 @@ pub fn source(table: &Table, endpoint: Endpoint, is_bounded: bool, layout: Layou
         let needed: Vec<_> = (0..plan.table.columns.len()).map(is_needed).collect();
         Box::new(RecordDecoder { plan: plan.clone(), key: Rows::new(needed.clone()), rows: Rows::new(needed) })
     };
-    Ok(Source { endpoint, is_bounded, decoder: Rc::new(decoder) })
+    Ok(Source { endpoint, is_bounded, decoder: Rc::new(decoder), projection: None })
 }
 
 struct Plan {
@@ -159,12 +162,26 @@ impl RecordDecoder {
 impl Plan {
     fn metadata(&self, column: &Metadata, timestamp: i64, record: &[u8], value: &[u8]) -> Result<Value, String> {
         let number = |number| if column.ty.is_timestamp() { Value::Timestamp(number, 0) } else { Value::Int(number) };
+        let in_event = |path: &[&str]| {
+            let event = json::member(utf8(value)?, "payload")?.map_or_else(|| utf8(value), Ok)?;
+            match at_path(event, path, if column.ty.is_timestamp() { &Type::BigInt } else { &column.ty })? {
+                Value::Int(millis) => Ok(number(millis)),
+                other => Ok(other),
+            }
+        };
         match &column.origin {
             Origin::Timestamp => Ok(number(timestamp)),
             Origin::Envelope(name) => at_path(utf8(record)?, &[name], &column.ty),
-            Origin::Event(path) => at_path(utf8(value)?, path, &column.ty),
+            Origin::Event(path) => in_event(path),
             Origin::CommitTime if json::member(utf8(value)?, "op")? == Some("\"r\"") => Ok(number(0)),
-            Origin::CommitTime => at_path(utf8(value)?, &["source", "ts_ms"], &column.ty),
+            Origin::CommitTime => in_event(&["source", "ts_ms"]),
+            Origin::Partition(from_end) => {
+                let fields = Fields::parse(record)?;
+                match utf8(fields.get(fields.count().wrapping_sub(*from_end))?)? {
+                    NULL_PARTITION => Ok(Value::Null),
+                    given => text::parse(given, &column.ty, Dialect::TYPED),
+                }
+            }
             Origin::Kafka(name) => {
                 let part = Fields::parse(record)?.get(self.parts.iter().take_while(|part| *part != name).count())?;
                 match *name {
@@ -182,5 +199,5 @@ fn at_path(mut text: &str, path: &[&str], ty: &Type) -> Result<Value, String> {
         let Some(inner) = json::member(text, name)? else { return Ok(Value::Null) };
         text = inner;
     }
-    Reader::new(text, Dialect::AVRO).value(ty).map_err(|reason| format!("`{}`: {reason}", path.join(".")))
+    Reader::new(text, Dialect::TYPED).value(ty).map_err(|reason| format!("`{}`: {reason}", path.join(".")))
 }

@@ -6,8 +6,6 @@ pub enum Times {
     Sql,
     /// `2026-01-31T08:00:00`
     Iso,
-    /// Days, or the unit that the type's precision implies, as in Avro.
-    Numbers,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,6 +32,8 @@ pub struct Dialect {
     pub omits_nulls: bool,
     /// Whether Debezium's placeholder for a value that was not sent is an error.
     pub refuses_placeholders: bool,
+    /// Whether the host sends `{"@error":…}` for a value that does not fit its declared type.
+    pub has_errors: bool,
 }
 
 impl Dialect {
@@ -47,9 +47,9 @@ impl Dialect {
         requires_fields: false,
         omits_nulls: false,
         refuses_placeholders: false,
+        has_errors: false,
     };
     pub const FLINK: Self = Self { times: Times::Sql, decimals: Decimals::Scientific, coerces: true, ..Self::TYPED };
-    pub const AVRO: Self = Self { times: Times::Numbers, ..Self::TYPED };
     /// Every row has all columns, so a missing one is misspelled.
-    pub const POSTGRES: Self = Self { requires_fields: true, ..Self::TYPED };
+    pub const POSTGRES: Self = Self { requires_fields: true, has_errors: true, ..Self::TYPED };
 }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use millrace::Error;
 use millrace::batch::BatchWriter;
+use millrace_formats::numbers;
 use sql_scalar::{Change, Value};
 
 use crate::json::{self, Dialect};
@@ -12,7 +13,7 @@ use crate::layout::{Envelope, Layout};
 use crate::metadata::{Metadata, Origin};
 use crate::payload::{Codec, Payload};
 use crate::table::{ChangelogMode, Encoder, Endpoint, Sink, Table};
-use crate::{fields, numbers, text};
+use crate::{fields, text};
 
 pub fn sink(table: &Table, endpoint: Endpoint, layout: Layout) -> Sink {
     let encoder = RecordEncoder { table: table.name.clone(), mode: endpoint.mode, layout, line: Vec::new() };

@@ -1,12 +1,14 @@
 //! Maps SQL's tables to the host's connectors, and their records to rows.
 
 mod avro_schema;
+mod chunks;
 mod connectors;
 mod csv;
 mod decoder;
 mod dialect;
 mod encoder;
 mod fields;
+mod filter;
 mod functions;
 mod json;
 mod kafka_record;
@@ -16,12 +18,12 @@ mod maps;
 mod metadata;
 mod native;
 mod nexmark;
-mod numbers;
 mod options;
 mod payload;
 mod raw;
 mod results;
 mod rows;
+mod schema;
 mod table;
 mod text;
 mod times;
@@ -31,7 +33,7 @@ pub use connectors::{check, lookup, sink, source};
 pub use functions::{check_function_type, function};
 pub use results::results;
 pub use table::{
-    ChangelogMode, Column, Decoder, DecoderFactory, Encoder, Endpoint, Remote, RemoteCodec, Sink, Source, Table,
-    TableError,
+    ChangelogMode, Column, Decoder, DecoderFactory, Encoder, Endpoint, Projection, Remote, RemoteCodec, Sink, Source,
+    Table, TableError,
 };
 pub use units::duration_ms;

@@ -17,6 +17,8 @@ pub enum Origin {
     Kafka(&'static str),
     /// A member of the JSON object around the payload.
     Envelope(String),
+    /// One of the last fields of a record that the host has split, counted from its end.
+    Partition(usize),
     /// A path into Debezium's event.
     Event(&'static [&'static str]),
     /// When PostgreSQL has committed a change. As in Flink, a row of the snapshot has been valid since 1970.

@@ -1,10 +1,13 @@
 //! Builds the options of the host's connectors from those of a table.
 
+use std::rc::Rc;
+
 use millrace::graph::{Format, NativeConnector};
 use serde_json::{Map, Value as Json};
+use sql_scalar::Expr;
 
 use crate::options::Options;
-use crate::table::{ChangelogMode, Endpoint, TableError};
+use crate::table::{ChangelogMode, Endpoint, Source, TableError};
 use crate::units;
 
 /// How the text of an option is read.
@@ -120,6 +123,22 @@ impl Native {
             is_at_least_once,
             is_unchecked: false,
         }
+    }
+}
+
+impl Source {
+    pub(crate) fn projected(
+        self,
+        native: Native,
+        narrow: impl Fn(&mut Native, &[bool], &[Vec<Expr>]) + 'static,
+    ) -> Self {
+        let projection = move |needed: &[bool], uses: &[Vec<Expr>]| {
+            let mut native = native.clone();
+            narrow(&mut native, needed, uses);
+            native.connector()
+        };
+        let connector = projection(&[], &[Vec::new()]);
+        Self { endpoint: Endpoint { connector, ..self.endpoint }, projection: Some(Rc::new(projection)), ..self }
     }
 }
 

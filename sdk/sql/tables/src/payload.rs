@@ -1,5 +1,6 @@
 //! Says which columns a record, a key or a value has, and in which format.
 
+use crate::schema::schema;
 use millrace::graph::Format;
 use sql_scalar::{Field, Type};
 
@@ -67,8 +68,7 @@ impl Codec {
                 let order = options.choice(&format!("{prefix}endianness"), &["big-endian", "little-endian"])?;
                 Self::Raw(Raw { is_little_endian: order == Some("little-endian") })
             }
-            "avro-confluent" => Self::Json(Dialect::AVRO),
-            "debezium-avro-confluent" => Self::Debezium(Debezium::from_options(options, Dialect::AVRO)?),
+            "debezium-avro-confluent" => Self::Debezium(Debezium::from_options(options, Dialect::TYPED)?),
             _ => Self::Json(Dialect::TYPED),
         })
     }
@@ -155,6 +155,18 @@ impl Payload {
     pub fn without(table: &Table, codec: Codec, excluded: &[usize]) -> Result<Self, TableError> {
         let is_included = |at: &usize| table.columns[*at].metadata.is_none() && !excluded.contains(at);
         Self::new(table, codec, (0..table.columns.len()).filter(is_included).collect())
+    }
+
+    /// Returns the host's schema of the fields that are needed, if any is. Columns beyond the list are needed.
+    pub fn schema(&self, needed: &[bool]) -> Option<String> {
+        let fields = self.fields.iter().zip(&self.positions).filter(|(_, at)| needed.get(**at) != Some(&false));
+        Some(schema(fields.map(|(field, _)| field))).filter(|schema| !schema.is_empty())
+    }
+
+    /// As `schema`, for whole records, which may be Debezium's events.
+    pub fn row_type(&self, needed: &[bool]) -> Option<String> {
+        let row = self.schema(needed)?;
+        Some(if self.codec.has_changes() { format!("before ROW<{row}>, after ROW<{row}>, op STRING") } else { row })
     }
 
     pub fn names(&self) -> Vec<&str> {

@@ -2,13 +2,14 @@
 
 use millrace::batch::BatchWriter;
 use millrace::graph::Format;
+use millrace_formats::numbers;
 use sql_scalar::{Change, Field, Settings, Type, Value};
 
 use crate::dialect::Dialect;
 use crate::encoder::sink_of;
 use crate::native::Native;
 use crate::table::{ChangelogMode, Encoder, Sink};
-use crate::{maps, numbers, text, times};
+use crate::{maps, text, times};
 
 /// The significant digits that are shown. Later ones depend on the order of a sum.
 const DOUBLE_DIGITS: u8 = 12;

@@ -2,11 +2,15 @@
 
 use std::collections::VecDeque;
 
+use millrace_formats::connect::to_declared;
+use millrace_formats::csv::CsvParser;
+use millrace_formats::json::Json;
+use millrace_formats::typed::Kind;
 use sql_scalar::{Change, Value};
 
 use crate::csv::Csv;
 use crate::fields::Fields;
-use crate::json::{Dialect, Reader};
+use crate::json::{Dialect, ReadValues, Reader};
 use crate::lost_changes;
 use crate::payload::{Codec, Debezium, Payload};
 use crate::text::{shown, utf8};
@@ -27,6 +31,9 @@ pub struct Rows {
     pub needed: Vec<bool>,
     /// The number of malformed records that were left out.
     pub skipped: i64,
+    parser: Option<Box<CsvParser>>,
+    /// The last schema of a Debezium event as text and parsed, and the type that is declared for events.
+    event_types: Option<(String, Json<'static>, Kind)>,
 }
 
 impl Rows {
@@ -64,7 +71,9 @@ impl Rows {
             Codec::Json(dialect) => self.read_json(payload, *dialect, bytes),
             Codec::Debezium(debezium) => utf8(bytes).and_then(|text| self.read_event(payload, *debezium, text, true)),
             Codec::Csv(csv) => self.read_line(payload, csv, bytes),
-            Codec::Fields(csv) => self.read_fields(payload, csv, bytes),
+            Codec::Fields(csv) => Fields::parse(bytes).and_then(|fields| {
+                self.read_csv(payload, csv, fields.count().saturating_sub(csv.partitions), |index| fields.get(index))
+            }),
             Codec::Raw(raw) => raw.parse(bytes, &payload.fields[0].ty).map(|value| {
                 self.after[payload.positions[0]] = value;
                 self.has_after = true;
@@ -104,11 +113,12 @@ impl Rows {
             return reader.end();
         }
         let mut operation = None;
-        let mut inner = None;
+        let (mut schema, mut inner) = (None, None);
         self.before.fill(Value::Null);
         reader.members(|reader, name| match name {
             "payload" if is_outer => reader.skip().map(|json| inner = Some(json)),
             _ if reader.eat_null() => Ok(()),
+            "schema" => reader.skip().map(|json| schema = Some(json)),
             "op" => reader.string().map(|text| operation = Some(text)),
             "after" => read_object(reader, payload, &self.needed, &mut self.after).map(|()| self.has_after = true),
             "before" if debezium.is_upsert => {
@@ -120,13 +130,30 @@ impl Rows {
             _ => reader.skip().map(drop),
         })?;
         reader.end()?;
-        match (operation, inner) {
-            (Some(operation), _) => self.apply_operation(&operation, debezium),
-            (None, Some(inner)) => self.read_event(payload, debezium, inner, false),
-            (None, None) => {
+        match (operation, inner, schema) {
+            (Some(operation), ..) => self.apply_operation(&operation, debezium),
+            (None, Some(inner), Some(schema)) if inner != "null" => {
+                let event = self.convert_event(payload, schema, inner)?;
+                self.read_event(payload, debezium, utf8(&event)?, false)
+            }
+            (None, Some(inner), _) => self.read_event(payload, debezium, inner, false),
+            (None, None, _) => {
                 Err("it has no \"op\", so it is not an event of Debezium; rows are the format 'json'".to_owned())
             }
         }
+    }
+
+    /// Converts an event from the types of its schema to the declared ones.
+    fn convert_event(&mut self, payload: &Payload, schema: &str, event: &str) -> Result<Vec<u8>, String> {
+        let (_, parsed, declared) = match &mut self.event_types {
+            Some(known) if known.0 == schema => known,
+            other => {
+                let declared = payload.row_type(&self.needed).unwrap_or_else(|| "op STRING".to_owned());
+                let declared = Kind::Row(declared.parse()?);
+                other.insert((schema.to_owned(), Json::parse(schema.as_bytes())?.to_static(), declared))
+            }
+        };
+        to_declared(parsed, declared, event, payload.codec.ignores_errors())
     }
 
     fn apply_operation(&mut self, operation: &str, debezium: Debezium) -> Result<(), String> {
@@ -148,29 +175,33 @@ impl Rows {
     }
 
     fn read_line(&mut self, payload: &Payload, csv: &Csv, line: &[u8]) -> Result<(), String> {
-        let line = line.strip_suffix(b"\r\n").or_else(|| line.strip_suffix(b"\n")).unwrap_or(line);
-        let is_comment = csv.allows_comments && line.trim_ascii_start().starts_with(b"#");
-        if is_comment || (line.is_empty() && (payload.fields.len() > 1 || csv.is_file && csv.quote.is_some())) {
-            return Ok(());
-        }
-        let mut rest = Some(line);
-        let mut count = 0;
-        // As in Flink, a line may end with a delimiter.
-        while let Some(line) = rest.filter(|rest| count != payload.fields.len() || !rest.is_empty()) {
-            let field;
-            (field, rest) = csv.split(line)?;
-            self.read_field(payload, csv, count, &field)?;
-            count += 1;
-        }
-        self.end_csv(payload, csv, count)
+        let mut parser = self.parser.take().unwrap_or_else(|| Box::new(csv.parser()));
+        let is_value = payload.fields.len() == 1 && !(csv.is_file && csv.quote.is_some());
+        let result = parser.parse(line).and_then(|record| match record {
+            Some(record) => self.read_csv(payload, csv, record.len(), |index| Ok(record.field(index))),
+            None if is_value && line.trim_ascii().is_empty() => self.read_csv(payload, csv, 1, |_| Ok(b"")),
+            None => Ok(()),
+        });
+        self.parser = Some(parser);
+        result
     }
 
-    fn read_fields(&mut self, payload: &Payload, csv: &Csv, record: &[u8]) -> Result<(), String> {
-        let fields = Fields::parse(record)?;
+    fn read_csv<'a>(
+        &mut self,
+        payload: &Payload,
+        csv: &Csv,
+        count: usize,
+        field: impl Fn(usize) -> Result<&'a [u8], &'static str>,
+    ) -> Result<(), String> {
         let width = payload.fields.len();
-        let count = if fields.count() == width + 1 && fields.get(width)?.is_empty() { width } else { fields.count() };
-        self.end_csv(payload, csv, count)?;
-        (0..count).try_for_each(|index| self.read_field(payload, csv, index, fields.get(index)?))
+        // As in Flink, a line may end with a delimiter.
+        let count = if count == width + 1 && field(width)?.is_empty() { width } else { count };
+        if count > width || (count < width && !csv.dialect.ignores_errors) {
+            let hint = if count == 1 { "; check 'csv.field-delimiter'" } else { "" };
+            return Err(format!("it has {count} fields, but the table has {width}{hint}"));
+        }
+        self.has_after = true;
+        (0..count).try_for_each(|index| self.read_field(payload, csv, index, field(index)?))
     }
 
     fn read_field(&mut self, payload: &Payload, csv: &Csv, index: usize, bytes: &[u8]) -> Result<(), String> {
@@ -187,16 +218,6 @@ impl Rows {
             };
             format!("`{}`: {reason}{hint}", field.name)
         })?;
-        Ok(())
-    }
-
-    fn end_csv(&mut self, payload: &Payload, csv: &Csv, count: usize) -> Result<(), String> {
-        let expected = payload.fields.len();
-        if count > expected || (count < expected && !csv.dialect.ignores_errors) {
-            let hint = if count == 1 { "; check 'csv.field-delimiter'" } else { "" };
-            return Err(format!("it has {count} fields, but the table has {expected}{hint}"));
-        }
-        self.has_after = true;
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use millrace::Result;
 use millrace::batch::BatchWriter;
 use millrace::graph::{Format, NativeConnector, NodeKind};
-use sql_scalar::{Change, Type, Value};
+use sql_scalar::{Change, Expr, Type, Value};
 
 /// A table without its computed columns. As a sink it has no virtual columns either.
 #[derive(Debug, Clone)]
@@ -19,6 +19,8 @@ pub struct Table {
     /// The columns that are `NOT NULL`, and those that have such parts.
     pub required: Vec<usize>,
     pub with_required_parts: Vec<usize>,
+    /// The columns that are declared as a `TIME` with more digits than SQL has. A source refuses values that need them.
+    pub cut_times: Vec<usize>,
     /// The `WITH` clause. No key occurs twice.
     pub options: Vec<(String, String)>,
 }
@@ -74,11 +76,16 @@ pub struct Endpoint {
 /// Creates a decoder. It may leave those columns null for which the argument is `false`.
 pub type DecoderFactory = Rc<dyn Fn(&[bool]) -> Box<dyn Decoder>>;
 
+/// Returns a connector that reads less. It gets the columns that are needed, and the conditions of each use of the table. It
+/// may still give rows that meet none.
+pub type Projection = Rc<dyn Fn(&[bool], &[Vec<Expr>]) -> NativeConnector>;
+
 #[derive(Clone)]
 pub struct Source {
     pub endpoint: Endpoint,
     pub is_bounded: bool,
     pub decoder: DecoderFactory,
+    pub projection: Option<Projection>,
 }
 
 pub trait Decoder {
@@ -107,6 +114,9 @@ pub struct Sink {
 pub trait Encoder {
     /// Appends the records of a change to a batch without keys and timestamps. For upserts, both rows have the same key.
     fn encode(&mut self, change: Change<'_>, out: &mut BatchWriter) -> Result<()>;
+
+    /// Appends the rows that are held back to share a record.
+    fn flush(&mut self, _out: &mut BatchWriter) {}
 }
 
 /// A node outside the SQL runtime that answers each JSON record with one JSON record: a user's function, or a look-up.

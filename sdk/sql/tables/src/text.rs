@@ -1,27 +1,21 @@
 //! The text of a value that has no parts, as CSV and JSON share it.
 
+pub use millrace_formats::json::shown;
+use millrace_formats::numbers;
+use millrace_formats::typed::Kind;
+use std::ops::RangeInclusive;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sql_scalar::{Settings, Type, Value, write_text};
 
 use crate::dialect::{Decimals, Dialect, Times};
-use crate::{numbers, times};
-
-/// Maximum length of a value in an error, in characters.
-const SHOWN_CHARS_MAX: usize = 80;
+use crate::times;
 
 const TRUTHS: [&str; 12] = ["true", "false", "t", "f", "yes", "no", "y", "n", "1", "0", "on", "off"];
 
 pub fn utf8(bytes: &[u8]) -> Result<&str, String> {
     sql_scalar::utf8(bytes).ok_or_else(|| "it is not UTF-8 text".to_owned())
-}
-
-pub fn shown(text: &str) -> String {
-    let mut shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
-    if shown.len() < text.len() {
-        shown.push('…');
-    }
-    format!("'{}'", shown.replace(char::is_control, " "))
 }
 
 pub fn is_nested(ty: &Type) -> bool {
@@ -34,6 +28,7 @@ pub fn misfit(text: &str, ty: &Type) -> String {
         _ if times::is_temporal(ty) && text.parse::<i64>().is_ok() => {
             "; declare the column as BIGINT, and convert it in a computed column"
         }
+        Type::Time(4..) => times::TOO_FINE,
         Type::Date => {
             ", such as '2026-01-31'; for another spelling, declare it as STRING, and add a column such as d AS TO_DATE(text, 'dd.MM.yyyy')"
         }
@@ -92,8 +87,17 @@ fn parse_trimmed(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
 }
 
 pub fn integer(number: i64, ty: &Type) -> Option<Value> {
-    let (least, greatest) = numbers::integer_range(ty);
-    (least..=greatest).contains(&number).then_some(Value::Int(number))
+    integer_range(ty).contains(&number).then_some(Value::Int(number))
+}
+
+pub fn integer_range(ty: &Type) -> RangeInclusive<i64> {
+    let kind = match ty {
+        Type::TinyInt => &Kind::TinyInt,
+        Type::SmallInt => &Kind::SmallInt,
+        Type::Int => &Kind::Int,
+        _ => &Kind::BigInt,
+    };
+    kind.integer_range().unwrap_or(i64::MIN..=i64::MAX)
 }
 
 /// Writes a value without quotes or escapes.
@@ -101,7 +105,7 @@ pub fn write(value: &Value, ty: &Type, dialect: Dialect, out: &mut Vec<u8>) {
     match (value, ty) {
         (Value::Str(text), _) => out.extend_from_slice(text.as_bytes()),
         (Value::Bool(truth), _) => out.extend_from_slice(if *truth { b"true" } else { b"false" }),
-        (Value::Bytes(bytes), _) => out.extend_from_slice(STANDARD.encode(bytes).as_bytes()),
+        (Value::Bytes(bytes), _) => millrace_formats::text::put_base64(out, bytes),
         (_, Type::Decimal(_, scale)) => {
             let is_scientific = dialect.decimals == Decimals::Scientific;
             let write = if is_scientific { numbers::write_scientific } else { numbers::write_plain };

@@ -58,12 +58,14 @@ def kafka() -> Iterator[Kafka]:
 
 @pytest.fixture(scope="session")
 def postgres() -> Iterator[Postgres]:
-    with tempfile.NamedTemporaryFile("w") as rules:
+    with tempfile.NamedTemporaryFile("w") as rules, tempfile.TemporaryDirectory() as locales:
         rules.write("host all test 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n")
         rules.flush()
         # Under root, the server runs as another user.
         os.chmod(rules.name, 0o644)
-        with server("postgres", f"hba_file={rules.name}") as address:
+        os.chmod(locales, 0o755)
+        run("localedef", "-i", "ja_JP", "-f", "UTF-8", f"{locales}/ja_JP.UTF-8")
+        with server("postgres", f"hba_file={rules.name}", LOCPATH=locales) as address:
             setup = f"CREATE ROLE shop SUPERUSER LOGIN PASSWORD '{PASSWORD}'; CREATE DATABASE shop OWNER shop;"
             run("psql", "-Xq", "-vON_ERROR_STOP=1", f"postgres://test@127.0.0.1:{address['port']}/postgres", text=setup)
             yield Postgres(address["port"])

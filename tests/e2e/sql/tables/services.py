@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -29,10 +30,10 @@ def run(*command: str | Path, text: str = "") -> str:
 
 
 @contextlib.contextmanager
-def server(kind: str, *settings: str) -> Iterator[dict[str, Any]]:
+def server(kind: str, *settings: str, **variables: str) -> Iterator[dict[str, Any]]:
     """Yields the address of a new server, which ends with its input."""
     command: list[str | Path] = [ROOT / "target/debug/millrace-test-server", kind, *settings]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=os.environ | variables) as process:
         assert process.stdout
         yield json.loads(process.stdout.readline())
 

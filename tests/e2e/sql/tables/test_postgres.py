@@ -24,7 +24,7 @@ def test_values_survive_a_copy(sql: Sql, postgres: Postgres) -> None:
         + "INSERT INTO o SELECT * FROM t"
     )
     assert postgres.run("TABLE typed_copy") == postgres.run("TABLE typed")
-    with pytest.raises(RuntimeError, match="no field `A`"):
+    with pytest.raises(RuntimeError, match='no column "A"'):
         sql.rows(table("t", "A BIGINT", postgres.jdbc("typed")) + "SELECT * FROM t")
     columns = "op_ts TIMESTAMP_LTZ(3) METADATA, table_name STRING METADATA, a BIGINT"
     snapshot = table("t", columns, postgres.cdc("typed") + "scan.startup.mode=snapshot")

@@ -10,17 +10,15 @@ use http::{Method as HttpMethod, Request, Response, StatusCode, Uri};
 use millrace_connector_api::{AsyncFunction, AsyncOperator, AsyncRow, ConnectorError, OperatorConnector, Reach};
 use millrace_connector_net::http_client::{HttpClient, NoResponse, retry_after};
 use millrace_graph::Format;
+use millrace_types::Backoff;
 use tokio::time::Instant;
 
 use super::body;
 use super::options::{HttpLookupPlan, Method};
 use super::record::{Record, RecordFormat};
 
-/// First pause before a retry; each later pause is twice as long.
-const RETRY_PAUSE: Duration = Duration::from_millis(50);
-
-/// Longest pause between retries.
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::from_ms(50, 5_000);
 
 impl OperatorConnector for HttpLookupPlan {
     fn accepts(&self) -> Format {
@@ -85,8 +83,9 @@ impl HttpLookup {
         // the job, although there is a response for it.
         let has_time =
             |wait: Duration| self.plan.settings.timeout.is_none_or(|limit| began.elapsed() + wait < limit / 2);
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = BACKOFF;
         for _ in 0..self.plan.retries {
+            let pause = backoff.pause();
             let wait = match self.client.send(request).await {
                 Ok(response) => {
                     let wait = retry_after(&response).unwrap_or_default().max(pause);
@@ -102,7 +101,6 @@ impl HttpLookup {
                 Err(error) => return Err(error),
             };
             tokio::time::sleep(wait).await;
-            pause = (pause * 2).min(RETRY_PAUSE_MAX);
         }
         self.client.send(request).await
     }

@@ -4,6 +4,7 @@
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_connector_api::Pending;
 use millrace_connector_api::options::parse_options;
 use millrace_connector_api::{
     BadRecords, ConnectorError, LeaderLink, Reach, Sink, SinkConnector, SinkContext, unexpected_answer,
@@ -88,7 +89,8 @@ impl SinkConnector for StreamSink {
         if checkpointed {
             leader.call(LeaderCall::DropEarlier { stream: stream.clone(), writer, parallelism }).await?;
         }
-        let (buffer, next, pending, prepared) = Default::default();
+        let (buffer, next) = Default::default();
+        let pending = Pending::new(&format!("stream {}", stream.name));
         Ok(Box::new(Writer {
             leader,
             stream,
@@ -98,7 +100,6 @@ impl SinkConnector for StreamSink {
             buffer,
             next,
             pending,
-            prepared,
             bad_records: BadRecords::default(),
         }))
     }
@@ -128,9 +129,7 @@ struct Writer {
     /// The number of the next part.
     next: u64,
     /// The parts that are staged and not committed, in order.
-    pending: Vec<StagedPart>,
-    /// A checkpoint may refer to the parts before this number.
-    prepared: u64,
+    pending: Pending<StagedPart>,
 }
 
 impl Writer {
@@ -162,7 +161,7 @@ impl Writer {
         if self.buffer.is_empty() {
             return Ok(());
         }
-        if self.pending.len() >= PENDING_MAX {
+        if self.pending.items().len() >= PENDING_MAX {
             let what = format!("too much output for the stream \"{}\" waits for a checkpoint", self.stream.name);
             return Err(ConnectorError::Limit {
                 what,
@@ -178,10 +177,12 @@ impl Writer {
             return self.leader.call(LeaderCall::Append { stream, key, lines }).await.map(drop);
         }
         match self.leader.call(LeaderCall::Stage { stream, writer, number, lines }).await? {
-            LeaderAnswer::Staged(part) => self.pending.push(part),
-            _ => return Err(unexpected_answer()),
+            LeaderAnswer::Staged(part) => {
+                let committable = postcard::to_stdvec(&Committable::V1(self.stream.clone(), part));
+                self.pending.push(committable.map_err(|_| UNREADABLE)?.into(), part)
+            }
+            _ => Err(unexpected_answer()),
         }
-        Ok(())
     }
 }
 
@@ -207,34 +208,28 @@ impl Sink for Writer {
 
     async fn prepare(&mut self, _checkpoint: CheckpointId, kind: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
         self.flush().await?;
-        self.prepared = self.next;
-        if let Some(&upto) = self.pending.last().filter(|_| kind.is_savepoint()) {
+        let committables = self.pending.prepare();
+        if let Some(&upto) = self.pending.items().last().filter(|_| kind.is_savepoint()) {
             self.leader.call(LeaderCall::Keep { stream: self.stream.clone(), upto }).await?;
         }
-        let encode = |part: &StagedPart| postcard::to_stdvec(&Committable::V1(self.stream.clone(), *part));
-        self.pending.iter().map(|part| encode(part).map(Bytes::from).map_err(|_| UNREADABLE)).collect()
+        Ok(committables)
     }
 
     async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
-        for (stream, mut parts) in by_stream(committables)? {
-            parts.retain(|part| self.pending.binary_search(part).is_ok());
-            if !parts.is_empty() {
-                self.leader.call(LeaderCall::Commit { stream, parts: parts.clone() }).await?;
-                self.pending.retain(|part| !parts.contains(part));
-            }
+        let parts = self.pending.due(committables);
+        if !parts.is_empty() {
+            self.leader.call(LeaderCall::Commit { stream: self.stream.clone(), parts }).await?;
         }
+        self.pending.remove(committables);
         Ok(())
     }
 
     async fn finish(&mut self) -> Result<(), ConnectorError> {
-        if self.pending.is_empty() && self.buffer.is_empty() {
-            return Ok(());
-        }
-        Err(ConnectorError::Uncommitted { path: format!("stream {}", self.stream.name) })
+        self.pending.check_end(true, !self.buffer.is_empty())
     }
 
     async fn abort(&mut self) {
-        let parts: Vec<_> = self.pending.iter().copied().filter(|part| part.number >= self.prepared).collect();
+        let parts: Vec<_> = self.pending.take_unprepared();
         if !parts.is_empty() {
             let call = LeaderCall::Discard { stream: self.stream.clone(), parts };
             let _left_to_the_next_attempt = self.leader.call_within(call, std::time::Duration::ZERO).await;

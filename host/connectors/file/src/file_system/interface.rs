@@ -6,7 +6,7 @@ use bytes::Bytes;
 use millrace_connector_api::ConnectorError;
 use serde::{Deserialize, Serialize};
 
-use crate::local::Need;
+use super::listing::Need;
 
 /// Maximum number of files that one subtask completes or publishes at a time.
 const PARALLEL_MAX: usize = 8;
@@ -66,6 +66,14 @@ pub trait FileSystem: Send + Sync {
     /// visible.
     fn publish(&self, file: &Staged) -> Result<bool, ConnectorError>;
 
+    /// Gives a file another path, durably. Returns false if it does not exist.
+    fn rename(&self, from: &str, to: &str) -> Result<bool, ConnectorError>;
+
+    /// Returns the paths of the files in a folder, hidden ones included, and with `is_deep` of those below it.
+    fn paths_in(&self, folder: &str, is_deep: bool) -> Result<Vec<String>, ConnectorError>;
+
+    fn exists(&self, path: &str) -> Result<bool, ConnectorError>;
+
     /// Removes a staged file that no checkpoint can refer to.
     fn discard(&self, file: &Staged) -> Result<(), ConnectorError>;
 
@@ -82,6 +90,32 @@ pub trait Input: Send + Sync {
 impl Input for Bytes {
     fn read_at(&self, start: u64, length: usize) -> Result<Bytes, ConnectorError> {
         Ok(self.slice(start as usize..start as usize + length))
+    }
+}
+
+/// Keeps the error of a file system. Decoders wrap it in their own, and would call an unreachable file damaged.
+pub struct Watched {
+    input: Arc<dyn Input>,
+    failure: Mutex<Option<ConnectorError>>,
+}
+
+impl Watched {
+    pub fn new(input: Arc<dyn Input>) -> Self {
+        Self { input, failure: Mutex::default() }
+    }
+
+    /// Returns the result of decoding, unless a read has failed meanwhile.
+    pub fn explain<T>(&self, decoded: Result<T, ConnectorError>) -> Result<T, ConnectorError> {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner).take().map_or(decoded, Err)
+    }
+}
+
+impl Input for Watched {
+    fn read_at(&self, start: u64, length: usize) -> Result<Bytes, ConnectorError> {
+        self.input.read_at(start, length).map_err(|error| {
+            *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
+            ConnectorError::Interrupted
+        })
     }
 }
 

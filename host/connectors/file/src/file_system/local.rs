@@ -13,7 +13,8 @@ use millrace_types::stored_bytes;
 use tokio::runtime::Handle;
 
 use super::interface::{FileSystem, Found, Input, Staged, Upload};
-use crate::local::{FileStamp, FoundFile, Need, check_paths, list_files, sync_folder};
+use super::listing::{Need, check_paths, list_files};
+use super::stamp::{FileStamp, FoundFile};
 
 /// Time without writes after which a file counts as complete, in milliseconds.
 const FRESH_MS: i128 = 2_000;
@@ -58,7 +59,8 @@ fn text_of(path: &Path) -> Result<String, ConnectorError> {
 }
 
 fn sync_folder_of(file: &Path) -> Result<(), ConnectorError> {
-    file.parent().map_or(Ok(()), sync_folder)
+    let Some(folder) = file.parent() else { return Ok(()) };
+    File::open(folder).and_then(|folder| folder.sync_all()).map_err(ConnectorError::io("write the folder", folder))
 }
 
 impl FileSystem for Local {
@@ -120,17 +122,46 @@ impl FileSystem for Local {
     }
 
     fn publish(&self, file: &Staged) -> Result<bool, ConnectorError> {
-        let (hidden, path) = (self.roots.resolve(&file.hidden)?, self.roots.resolve(&file.path)?);
-        let failed = || ConnectorError::io("publish", &path);
-        if hidden.try_exists().map_err(failed())? {
-            match fs::rename(&hidden, self.make_room_for(&file.path)?) {
-                // Another attempt was faster.
-                Err(error) if error.kind() == io::ErrorKind::NotFound && !hidden.exists() => {}
-                renamed => return renamed.map_err(failed()).and_then(|()| sync_folder_of(&path)).map(|()| true),
+        Ok(self.rename(&file.hidden, &file.path)? || self.exists(&file.path)?)
+    }
+
+    fn rename(&self, from: &str, to: &str) -> Result<bool, ConnectorError> {
+        let (from, failed) = (self.roots.resolve(from)?, || ConnectorError::io("publish", Path::new(to)));
+        if !from.try_exists().map_err(failed())? {
+            return Ok(false);
+        }
+        let to = self.make_room_for(to)?;
+        match fs::rename(&from, &to) {
+            // Another attempt was faster.
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !from.exists() => Ok(false),
+            renamed => renamed.map_err(failed()).and_then(|()| sync_folder_of(&to)).map(|()| true),
+        }
+    }
+
+    fn paths_in(&self, folder: &str, is_deep: bool) -> Result<Vec<String>, ConnectorError> {
+        let (mut paths, mut folders) = (Vec::new(), vec![self.roots.resolve(folder)?]);
+        while let Some(folder) = folders.pop().filter(|folder| folder.exists()) {
+            let failed = || ConnectorError::io("list the folder", &folder);
+            for entry in folder.read_dir().map_err(failed())? {
+                match entry.map_err(failed())? {
+                    entry if entry.file_type().is_ok_and(|it| it.is_dir()) => {
+                        folders.extend(is_deep.then(|| entry.path()))
+                    }
+                    entry => paths.extend(text_of(&entry.path()).ok()),
+                }
             }
         }
+        Ok(paths)
+    }
+
+    fn exists(&self, path: &str) -> Result<bool, ConnectorError> {
+        let path = self.roots.resolve(path)?;
         // The attempt that renamed it may have died before it synced the folder.
-        if path.try_exists().map_err(failed())? { sync_folder_of(&path).map(|()| true) } else { Ok(false) }
+        if path.try_exists().map_err(ConnectorError::io("look at", &path))? {
+            sync_folder_of(&path).map(|()| true)
+        } else {
+            Ok(false)
+        }
     }
 
     fn discard(&self, file: &Staged) -> Result<(), ConnectorError> {
@@ -169,7 +200,7 @@ impl Input for LocalInput {
 struct LocalUpload {
     local: Local,
     staged: Staged,
-    /// The hidden file, from the first write on.
+    /// The hidden file, from the first write until it is staged.
     file: Option<(PathBuf, File)>,
 }
 
@@ -204,10 +235,20 @@ impl Upload for LocalUpload {
     fn stage(&mut self) -> Result<Staged, ConnectorError> {
         let (path, file) = self.file()?;
         file.sync_all().map_err(ConnectorError::io("write", path))?;
-        sync_folder_of(path).map(|()| self.staged.clone())
+        sync_folder_of(path)?;
+        self.file = None;
+        Ok(self.staged.clone())
     }
 
     fn discard(&mut self) -> Result<(), ConnectorError> {
         self.local.discard(&self.staged)
+    }
+}
+
+impl Drop for LocalUpload {
+    fn drop(&mut self) {
+        if let Some((path, _)) = &self.file {
+            let _left_to_the_next_attempt = fs::remove_file(path);
+        }
     }
 }

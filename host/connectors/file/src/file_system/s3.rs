@@ -1,25 +1,24 @@
 //! S3. A file is staged as a multipart upload, and published by completing that.
 //!
-//! Invariant: an upload that a checkpoint may refer to is never aborted.
+//! Invariants:
+//! - An upload that a checkpoint may refer to is never aborted.
+//! - The path of an object has its key exactly, whichever characters and slashes that has.
 
 use std::collections::BTreeMap;
-use std::error::Error;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use http::{Method, Response, StatusCode, header};
 use millrace_connector_api::{ConnectorError, Reach};
-use object_store::aws::AmazonS3;
-use object_store::list::{PaginatedListOptions, PaginatedListStore};
-use object_store::multipart::{MultipartStore, PartId};
-use object_store::path::Path as Key;
-use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt};
+use serde::Deserialize;
 use tokio::runtime::Handle;
 
 use super::interface::{FileSystem, Found, Input, Staged, Upload};
-use super::s3_client::{RESPONSE_BYTES_MAX, client};
+use super::listing::{Need, is_glob};
+use super::s3_client::{Client, RESPONSE_BYTES_MAX, Refusal, Request, escaped_key};
+use super::s3_options::{S3_SCHEME, S3Options};
 use super::s3_pattern::Pattern;
-use crate::local::{Need, S3_SCHEME, S3Options, is_glob};
 
 /// Size of each part of an upload but the last, in bytes. S3 wants at least 5 MiB, and some servers want equal parts.
 const PART_BYTES: usize = 8 * 1024 * 1024;
@@ -28,23 +27,42 @@ const PART_BYTES: usize = 8 * 1024 * 1024;
 const OBJECTS_MAX: usize = 1_000_000;
 const PAGES_MAX: usize = 10_000;
 
-/// Maximum length of the server's words in an error, in characters.
-const MESSAGE_CHARS_MAX: usize = 1_000;
-
 pub struct S3 {
     options: S3Options,
     reach: Reach,
     runtime: Handle,
     /// By bucket. Options and checkpoints name a limited number of them.
-    clients: Mutex<BTreeMap<String, AmazonS3>>,
+    clients: Mutex<BTreeMap<String, Arc<Client>>>,
 }
 
 /// An object or a folder that the job may use.
 struct Object {
-    path: String,
-    key: Key,
-    client: AmazonS3,
-    runtime: Handle,
+    key: String,
+    client: Arc<Client>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Page {
+    contents: Vec<Listed>,
+    is_truncated: Option<bool>,
+    next_continuation_token: Option<String>,
+    encoding_type: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Listed {
+    key: String,
+    size: u64,
+    #[serde(default)]
+    e_tag: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Begun {
+    upload_id: String,
 }
 
 impl S3 {
@@ -60,15 +78,17 @@ impl S3 {
         if !bucket.starts_with(|first: char| first.is_ascii_alphanumeric()) || !bucket.bytes().all(is_plain) {
             return Err(refuse("the name of a bucket has lower-case letters, digits, '-' and '.'"));
         }
-        let key = Key::parse(key).map_err(|_| refuse("it has an empty name, \".\", \"..\" or a control character"))?;
-        let path = format!("{S3_SCHEME}{bucket}/{key}").trim_end_matches('/').to_owned();
-        if self.is_reserved(&path) {
+        if key.split('/').any(|name| matches!(name, "." | "..")) {
+            return Err(refuse("no URL can name a key with the folder \".\" or \"..\""));
+        }
+        if self.is_reserved(path) {
             return Err(refuse("the cluster keeps its own files there"));
         }
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        let client = clients.get(bucket).cloned().map_or_else(|| client(&self.options, bucket, &self.reach), Ok)?;
-        clients.entry(bucket.to_owned()).or_insert_with(|| client.clone());
-        Ok(Object { path, key, client, runtime: self.runtime.clone() })
+        let new = || Client::new(&self.options, bucket, &self.reach, self.runtime.clone()).map(Arc::new);
+        let client = clients.get(bucket).cloned().map_or_else(new, Ok)?;
+        clients.insert(bucket.to_owned(), Arc::clone(&client));
+        Ok(Object { key: key.to_owned(), client })
     }
 
     /// Returns whether a path may lead into the cluster's own storage. An endpoint can name a bucket by its host, and the
@@ -86,79 +106,100 @@ impl S3 {
         is_reserved(path) || by_host.any(|path| is_reserved(&path))
     }
 
-    fn list(&self, base: &Object, pattern: &Pattern<'_>) -> Result<Vec<Found>, ConnectorError> {
-        let prefix = (!base.key.is_root()).then(|| format!("{}/", base.key));
-        let (mut files, mut page_token, mut objects) = (Vec::new(), None, 0);
-        for _ in 0..PAGES_MAX {
-            let options = PaginatedListOptions { page_token, ..PaginatedListOptions::default() };
-            let page = base.run("list", base.client.list_paginated(prefix.as_deref(), options))?;
-            // Each counts once more for every kilobyte, since only a hostile server sends more than one.
-            let weight = |meta: &ObjectMeta| {
-                1 + (meta.location.as_ref().len() + meta.e_tag.as_ref().map_or(0, String::len)) / 1024
-            };
-            objects += page.result.objects.iter().map(weight).sum::<usize>();
-            if objects > OBJECTS_MAX {
-                break;
-            }
-            for meta in page.result.objects {
-                let below = meta.location.as_ref().strip_prefix(base.key.as_ref()).unwrap_or_default();
-                let below = below.trim_start_matches('/');
-                let path = format!("{}/{below}", base.path);
-                if !below.is_empty() && pattern.matches(below) && !self.is_reserved(&path) {
-                    files.push(found(path, meta));
-                }
-            }
-            page_token = page.page_token;
-            if page_token.is_none() {
-                return Ok(files);
-            }
-        }
-        let what = format!("there are too many objects below \"{}\"", base.path);
-        Err(ConnectorError::Limit { what, limit: OBJECTS_MAX as u64, remedy: "name longer prefixes" })
+    /// Returns the objects below a folder, for whose paths below it a condition holds.
+    fn below(&self, folder: &Object, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Found>, ConnectorError> {
+        let prefix = if folder.key.is_empty() { String::new() } else { format!("{}/", folder.key) };
+        let mut files = Vec::new();
+        folder.list(&prefix, |below, file| {
+            files.extend((!below.is_empty() && is_wanted(below) && !self.is_reserved(&file.path)).then_some(file));
+            true
+        })?;
+        Ok(files)
     }
 }
 
-fn found(path: String, meta: ObjectMeta) -> Found {
-    Found { path, bytes: meta.size, version: meta.e_tag.unwrap_or_default(), is_fresh: false }
+fn header_of(response: &Response<Bytes>, name: header::HeaderName) -> &str {
+    response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 impl Object {
-    fn run<T>(
-        &self,
-        action: &str,
-        request: impl Future<Output = object_store::Result<T>>,
-    ) -> Result<T, ConnectorError> {
-        self.runtime.block_on(request).map_err(|error| self.failed(action, error))
+    fn path_of(&self, key: &str) -> String {
+        format!("{S3_SCHEME}{}/{key}", self.client.bucket)
     }
 
-    fn failed(&self, action: &str, error: object_store::Error) -> ConnectorError {
-        let error = match error {
-            object_store::Error::Generic { store, source } => match source.downcast::<ConnectorError>() {
-                Ok(of_secret) => return *of_secret,
-                Err(source) => object_store::Error::Generic { store, source },
-            },
-            other => other,
+    fn request<'a>(&'a self, action: &'a str, method: Method) -> Request<'a> {
+        Request { action, method, key: &self.key, ..Request::default() }
+    }
+
+    /// Passes on each object with a prefix, and the rest of its key, until `take` returns false.
+    fn list(&self, prefix: &str, mut take: impl FnMut(&str, Found) -> bool) -> Result<(), ConnectorError> {
+        let (mut token, mut objects) = (None::<String>, 0);
+        for _ in 0..PAGES_MAX {
+            // XML cannot have every character of a key.
+            let mut query = vec![("encoding-type", "url"), ("list-type", "2"), ("prefix", prefix)];
+            query.extend(token.as_deref().map(|token| ("continuation-token", token)));
+            let request = Request { action: "list", query: &query, ..Request::default() };
+            let page: Page = self.client.ask(&request)?;
+            for Listed { mut key, size, e_tag } in page.contents {
+                if page.encoding_type.is_some() {
+                    key = percent_encoding::percent_decode_str(&key.replace('+', " ")).decode_utf8_lossy().into_owned();
+                }
+                // Each counts once more for every kilobyte, since only a hostile server sends more than one.
+                objects += 1 + (key.len() + e_tag.len()) / 1024;
+                let below = key
+                    .strip_prefix(prefix)
+                    .ok_or_else(|| self.client.failed(&request, "its answer has other keys"))?;
+                if !take(below, Found { path: self.path_of(&key), bytes: size, version: e_tag, is_fresh: false }) {
+                    return Ok(());
+                }
+            }
+            match (page.next_continuation_token.filter(|token| !token.is_empty()), page.is_truncated) {
+                (None, Some(true)) => {
+                    return Err(self.client.failed(&request, "its answer does not say how to get the rest"));
+                }
+                (None, _) | (_, Some(false)) => return Ok(()),
+                _ if objects > OBJECTS_MAX => break,
+                (next, _) => token = next,
+            }
+        }
+        let what = format!("there are too many objects below \"{}\"", self.path_of(prefix));
+        Err(ConnectorError::Limit { what, limit: OBJECTS_MAX as u64, remedy: "name longer prefixes" })
+    }
+
+    fn head(&self) -> Result<Result<Option<Found>, Box<Refusal>>, ConnectorError> {
+        let request = self.request("look at", Method::HEAD);
+        let response = match self.client.send(&request)? {
+            Err(refusal) => return Ok(if refusal.status == StatusCode::NOT_FOUND { Ok(None) } else { Err(refusal) }),
+            Ok(response) => response,
         };
-        let mut words = error.source().unwrap_or(&error).to_string();
-        if let Some(cause) =
-            std::iter::successors(error.source(), |&cause| cause.source()).last().map(ToString::to_string)
-            && !words.contains(&cause)
-        {
-            words = format!("{words}: {cause}");
-        }
-        let words: String = words.chars().take(MESSAGE_CHARS_MAX).collect();
-        ConnectorError::Service {
-            message: format!("cannot {action} \"{}\": {words}", self.path),
-            remedy: "check the bucket, the endpoint and region in \"s3\", and what its key may do",
-        }
+        let bytes = header_of(&response, header::CONTENT_LENGTH).parse();
+        let bytes = bytes.map_err(|_| self.client.failed(&request, "its answer has no length"))?;
+        let version = header_of(&response, header::ETAG).to_owned();
+        Ok(Ok(Some(Found { path: self.path_of(&self.key), bytes, version, is_fresh: false })))
+    }
+
+    /// Returns `None` if it cannot be listed.
+    fn is_listed(&self) -> Option<bool> {
+        let mut is_first = false;
+        let listed = self.list(&self.key, |rest, _| {
+            is_first = rest.is_empty();
+            false
+        });
+        listed.ok().map(|()| is_first)
     }
 
     /// Returns `None` if the object does not exist.
-    fn look(&self) -> Result<Option<ObjectMeta>, ConnectorError> {
-        match self.runtime.block_on(self.client.head(&self.key)) {
-            Err(object_store::Error::NotFound { .. }) => Ok(None),
-            other => other.map(Some).map_err(|error| self.failed("look at", error)),
+    fn look(&self) -> Result<Option<Found>, ConnectorError> {
+        match self.head()? {
+            // A key that may list only a prefix gets this answer for a missing object, too.
+            Err(refusal) if refusal.status == StatusCode::FORBIDDEN && self.is_listed() == Some(false) => Ok(None),
+            answer => Ok(answer?),
         }
+    }
+
+    fn abort(&self, upload: &str) -> Result<(), ConnectorError> {
+        let request = Request { query: &[("uploadId", upload)], ..self.request("abort the upload of", Method::DELETE) };
+        Ok(self.client.send(&request)?.map(drop)?)
     }
 }
 
@@ -168,49 +209,61 @@ impl FileSystem for S3 {
     }
 
     fn folder(&self, path: &str) -> Result<String, ConnectorError> {
-        if is_glob(path) {
-            return Err(ConnectorError::Path { path: path.to_owned(), reason: "it has a wildcard".to_owned() });
+        let refuse = |reason: &str| Err(ConnectorError::Path { path: path.to_owned(), reason: reason.to_owned() });
+        // Sinks have always dropped a slash at the beginning of the key.
+        let object = self.object(path)?;
+        match object.key.strip_prefix('/').unwrap_or(&object.key).trim_end_matches('/') {
+            _ if is_glob(path) => refuse("it has a wildcard"),
+            key if key.contains("//") || key.contains(char::is_control) => {
+                refuse("it has an empty name or a control character")
+            }
+            key => Ok(object.path_of(key).trim_end_matches('/').to_owned()),
         }
-        Ok(self.object(path)?.path)
     }
 
     fn find(&self, path: &str, need: Need) -> Result<Vec<Found>, ConnectorError> {
         let pattern = Pattern::parse(path)?;
         let base = self.object(pattern.base)?;
-        // Tools show empty objects as folders.
-        let may_be_file = pattern.is_literal() && !path.ends_with('/') && !base.key.is_root();
-        if may_be_file && let Some(meta) = base.look()?.filter(|meta| meta.size > 0) {
-            return Ok(vec![found(base.path, meta)]);
+        let may_be_file = pattern.is_literal() && !path.ends_with('/') && !base.key.is_empty();
+        let refusal = match may_be_file.then(|| base.head()).transpose()? {
+            // Tools show empty objects as folders.
+            Some(Ok(Some(file))) if file.bytes > 0 => return Ok(vec![file]),
+            // A key that may see only what is in a folder may not ask whether that is a file.
+            Some(Err(refusal)) if refusal.status == StatusCode::FORBIDDEN => Some(refusal),
+            Some(Err(refusal)) => return Err(refusal.error),
+            _ => None,
+        };
+        let mut files = self.below(&base, |below| pattern.matches(below))?;
+        match refusal.filter(|_| files.is_empty()) {
+            Some(refusal) if need == Need::Files => return Err(refusal.error),
+            _ if files.is_empty() && need == Need::Files => {
+                return Err(ConnectorError::Service {
+                    message: format!("no object matches \"{path}\""),
+                    remedy: "check the path",
+                });
+            }
+            _ => files.sort_by(|a, b| a.path.cmp(&b.path)),
         }
-        let mut files = self.list(&base, &pattern)?;
-        if files.is_empty() && need == Need::Files {
-            return Err(ConnectorError::Service {
-                message: format!("no object matches \"{path}\""),
-                remedy: "check the path",
-            });
-        }
-        files.sort_by(|a, b| a.path.cmp(&b.path));
         Ok(files)
     }
 
     fn open(&self, file: &Found) -> Result<Arc<dyn Input>, ConnectorError> {
-        let version = Some(file.version.clone()).filter(|version| !version.is_empty());
-        Ok(Arc::new(S3Input { object: self.object(&file.path)?, version }))
+        Ok(Arc::new(S3Input { object: self.object(&file.path)?, version: file.version.clone() }))
     }
 
     fn read(&self, path: &str, bytes_max: u64) -> Result<Option<Bytes>, ConnectorError> {
         let object = self.object(path)?;
-        let Some(ObjectMeta { size, e_tag, .. }) = object.look()? else { return Ok(None) };
-        if size > bytes_max {
-            let what = format!("\"{path}\" has {size} bytes");
+        let Some(Found { bytes, version, .. }) = object.look()? else { return Ok(None) };
+        if bytes > bytes_max {
+            let what = format!("\"{path}\" has {bytes} bytes");
             return Err(ConnectorError::Limit { what, limit: bytes_max, remedy: "check who has written the file" });
         }
-        S3Input { object, version: e_tag }.read_at(0, size as usize).map(Some)
+        S3Input { object, version }.read_at(0, bytes as usize).map(Some)
     }
 
-    fn put(&self, path: &str, content: Bytes) -> Result<(), ConnectorError> {
+    fn put(&self, path: &str, body: Bytes) -> Result<(), ConnectorError> {
         let object = self.object(path)?;
-        object.run("write", object.client.put(&object.key, content.into())).map(drop)
+        Ok(object.client.send(&Request { body, ..object.request("write", Method::PUT) })?.map(drop)?)
     }
 
     fn create(&self, path: &str, _hidden: &str) -> Result<Box<dyn Upload>, ConnectorError> {
@@ -220,53 +273,89 @@ impl FileSystem for S3 {
 
     fn publish(&self, file: &Staged) -> Result<bool, ConnectorError> {
         let object = self.object(&file.path)?;
-        let parts = file.parts.iter().map(|tag| PartId { content_id: tag.clone() }).collect();
-        let Err(error) = object.runtime.block_on(object.client.complete_multipart(&object.key, &file.hidden, parts))
-        else {
-            return Ok(true);
+        let part = |(number, tag): (u32, &String)| {
+            format!(
+                "<Part><PartNumber>{number}</PartNumber><ETag>{}</ETag></Part>",
+                quick_xml::escape::partial_escape(tag)
+            )
         };
-        // Servers differ in what they answer if an upload was completed before.
-        match object.look()? {
-            Some(meta) if meta.size == file.bytes => Ok(true),
-            None if error.to_string().contains("NoSuchUpload") => Ok(false),
-            _ => Err(object.failed("publish", error)),
+        let parts: String = (1..).zip(&file.parts).map(part).collect();
+        let body = format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>").into();
+        let request = Request { query: &[("uploadId", &file.hidden)], body, ..object.request("publish", Method::POST) };
+        let answer = object.client.send(&request)?;
+        // Servers differ in what they answer if an upload was completed before, and some say yes even if its object is gone.
+        match (answer, object.look()) {
+            (_, Ok(Some(found))) if found.bytes == file.bytes => Ok(true),
+            (Ok(_), found) => Ok(!matches!(found, Ok(None))),
+            (Err(refusal), Ok(None)) if refusal.code == "NoSuchUpload" => Ok(false),
+            (Err(refusal), _) => Err(refusal.error),
         }
     }
 
+    fn rename(&self, from: &str, to: &str) -> Result<bool, ConnectorError> {
+        let (source, target) = (self.object(from)?, self.object(to)?);
+        let source = format!("{}/{}", source.client.bucket, escaped_key(&source.key));
+        match target
+            .client
+            .send(&Request { headers: &[("x-amz-copy-source", &source)], ..target.request("write", Method::PUT) })?
+        {
+            Err(refusal) if refusal.code == "NoSuchKey" => Ok(false),
+            copied => copied.map(|_| self.delete(from).map(|()| true))?,
+        }
+    }
+
+    fn paths_in(&self, folder: &str, is_deep: bool) -> Result<Vec<String>, ConnectorError> {
+        let files = self.below(&self.object(folder)?, |below| is_deep || !below.contains('/'))?;
+        Ok(files.into_iter().map(|file| file.path).collect())
+    }
+
+    fn exists(&self, path: &str) -> Result<bool, ConnectorError> {
+        Ok(self.object(path)?.look()?.is_some())
+    }
+
     fn discard(&self, file: &Staged) -> Result<(), ConnectorError> {
-        let object = self.object(&file.path)?;
-        object.run("abort the upload of", object.client.abort_multipart(&object.key, &file.hidden))
+        self.object(&file.path)?.abort(&file.hidden)
     }
 
     fn delete(&self, path: &str) -> Result<(), ConnectorError> {
         let object = self.object(path)?;
-        match object.runtime.block_on(object.client.delete(&object.key)) {
-            Err(object_store::Error::NotFound { .. }) => Ok(()),
-            deleted => deleted.map_err(|error| object.failed("remove", error)),
+        match object.client.send(&object.request("remove", Method::DELETE))? {
+            Err(refusal) if refusal.status != StatusCode::NOT_FOUND => Err(refusal.error),
+            _ => Ok(()),
         }
     }
 }
 
 struct S3Input {
     object: Object,
-    version: Option<String>,
+    version: String,
 }
 
 impl Input for S3Input {
     fn read_at(&self, start: u64, length: usize) -> Result<Bytes, ConnectorError> {
-        let Object { path, key, client, runtime } = &self.object;
-        let lost = |detail: &str| ConnectorError::FileLost { path: path.clone(), detail: detail.to_owned() };
+        let Self { object, version } = self;
+        let lost =
+            |detail: &str| ConnectorError::FileLost { path: object.path_of(&object.key), detail: detail.to_owned() };
         let (end, mut pieces) = (start + length as u64, Vec::new());
         for from in (start..end).step_by(RESPONSE_BYTES_MAX) {
-            let range = from..end.min(from + RESPONSE_BYTES_MAX as u64);
-            let wanted = range.end - range.start;
-            let options =
-                GetOptions { if_match: self.version.clone(), range: Some(range.into()), ..GetOptions::default() };
-            pieces.push(match runtime.block_on(async { client.get_opts(key, options).await?.bytes().await }) {
-                Ok(piece) if piece.len() as u64 == wanted => piece,
-                Err(object_store::Error::NotFound { .. }) => return Err(lost("it does not exist")),
-                Ok(_) | Err(object_store::Error::Precondition { .. }) => return Err(lost("it was replaced")),
-                Err(error) => return Err(self.object.failed("read", error)),
+            let wanted = (end - from).min(RESPONSE_BYTES_MAX as u64);
+            let range = format!("bytes={from}-{}", from + wanted - 1);
+            let headers = &[("range", &range[..]), ("if-match", version)][..1 + usize::from(!version.is_empty())];
+            let request = Request { headers, ..object.request("read", Method::GET) };
+            pieces.push(match object.client.send(&request)? {
+                Ok(piece) if piece.body().len() as u64 == wanted => piece.into_body(),
+                Ok(piece) if piece.status() == StatusCode::OK => {
+                    return Err(object.client.failed(&request, "the server ignores ranges"));
+                }
+                Ok(_) => return Err(lost("it was replaced")),
+                Err(refusal) => match refusal.status.as_u16() {
+                    412 | 416 => return Err(lost("it was replaced")),
+                    // Only a listing tells a removed object from one that this server cannot be asked for.
+                    status @ (403 | 404) if !object.is_listed().unwrap_or(status == 403) => {
+                        return Err(lost("it does not exist"));
+                    }
+                    _ => return Err(refusal.error),
+                },
             });
         }
         Ok(if let [piece] = &pieces[..] { piece.clone() } else { pieces.concat().into() })
@@ -284,12 +373,14 @@ impl S3Upload {
     fn send_part(&mut self) -> Result<(), ConnectorError> {
         let Self { object, staged, part } = self;
         if staged.hidden.is_empty() {
-            staged.hidden = object.run("write", object.client.create_multipart(&object.key))?;
+            let request = Request { query: &[("uploads", "")], ..object.request("write", Method::POST) };
+            staged.hidden = object.client.ask::<Begun>(&request)?.upload_id;
         }
         staged.bytes += part.len() as u64;
-        let request =
-            object.client.put_part(&object.key, &staged.hidden, staged.parts.len(), std::mem::take(part).into());
-        staged.parts.push(object.run("write", request)?.content_id);
+        let (number, body) = ((staged.parts.len() + 1).to_string(), std::mem::take(part).into());
+        let query = &[("partNumber", &number[..]), ("uploadId", &staged.hidden)];
+        let response = object.client.send(&Request { query, body, ..object.request("write", Method::PUT) })??;
+        staged.parts.push(header_of(&response, header::ETAG).to_owned());
         Ok(())
     }
 }
@@ -317,10 +408,6 @@ impl Upload for S3Upload {
     }
 
     fn discard(&mut self) -> Result<(), ConnectorError> {
-        let Self { object, staged, .. } = self;
-        if staged.hidden.is_empty() {
-            return Ok(());
-        }
-        object.run("abort the upload of", object.client.abort_multipart(&object.key, &staged.hidden))
+        if self.staged.hidden.is_empty() { Ok(()) } else { self.object.abort(&self.staged.hidden) }
     }
 }

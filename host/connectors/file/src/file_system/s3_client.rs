@@ -1,26 +1,22 @@
-//! Sets up the client of a bucket.
+//! Sends requests to a bucket. The library only signs them: its own paths cannot have every key that S3 allows.
 //!
-//! Invariants:
-//! - Credentials come only from the secrets that the options name: never from the environment, the cluster's options or
-//!   the machine's role.
-//! - Every request goes through the connectors' HTTP client, which checks its origin and follows no redirect.
+//! Invariant: every request goes through the connectors' HTTP client, which checks its origin and follows no redirect.
 
-use std::fmt;
-use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use async_trait::async_trait;
-use http_body_util::BodyExt;
-use millrace_connector_api::{ConnectorError, Reach, SecretName, Secrets};
-use millrace_connector_net::http_client::{HttpClient, NoResponse};
+use bytes::Bytes;
+use http::{Method, Response, StatusCode};
+use millrace_connector_api::{ConnectorError, Origin, Reach};
+use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
 use millrace_connector_net::http_headers::Headers;
-use object_store::aws::{AmazonS3, AmazonS3Builder, AwsCredential};
-use object_store::client::{self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService};
-use object_store::{BackoffConfig, ClientOptions, CredentialProvider, RetryConfig};
-use tokio::sync::Mutex;
-use tokio::time::Instant;
+use millrace_types::{Backoff, ROLE_SCHEME};
+use object_store::aws::AwsAuthorizer;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use tokio::runtime::Handle;
 
-use crate::local::S3Options;
+use super::s3_key::Key;
+use super::s3_options::{S3_SCHEME, S3Options};
 
 /// Maximum length of a response, in bytes.
 pub const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -28,132 +24,154 @@ pub const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Time limit of one request, including its body.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Limits of the retries after a failed connection or a transient error. The task fails then.
-const RETRIES_MAX: usize = 20;
+/// The retries after a failed connection or a transient error. The task fails after that time.
+const BACKOFF: Backoff = Backoff::from_ms(100, 5_000);
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// How long a key is used before its secrets are read again.
-const KEY_CACHED_FOR: Duration = Duration::from_secs(5);
+/// Maximum length of the server's words in an error, in characters.
+const MESSAGE_CHARS_MAX: usize = 1_000;
 
-/// Returns what is wrong with the option `s3`.
-pub fn check_options(options: Option<&S3Options>) -> Result<(), String> {
-    let Some(options) = options else { return Ok(()) };
-    let region = options.region();
-    if region.is_empty() || !region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
-        return Err("option \"s3.region\": write a name such as eu-west-1".to_owned());
-    }
-    // A path could name a bucket, and so hide it from the check for the cluster's own storage.
-    let is_origin = |endpoint: &str| {
-        let host = endpoint.strip_prefix("https://").or_else(|| endpoint.strip_prefix("http://"));
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte);
-        host.is_some_and(|host| !host.is_empty() && host.trim_end_matches('/').bytes().all(is_plain))
-    };
-    if !options.endpoint.as_deref().is_none_or(is_origin) {
-        return Err("option \"s3.endpoint\": write https://HOST or http://HOST:PORT, without a path".to_owned());
-    }
-    let has_key = options.access_key.is_some();
-    if has_key != options.secret_key.is_some() || (options.session_token.is_some() && !has_key) {
-        return Err("option \"s3\": set both \"access-key\" and \"secret-key\"".to_owned());
-    }
-    Ok(())
+pub struct Client {
+    pub bucket: String,
+    /// Without a slash at its end.
+    url: String,
+    region: String,
+    key: Key,
+    http: HttpClient,
+    runtime: Handle,
 }
 
-/// Returns the client of a bucket with a valid name, if its address is allowed. Sends no request.
-pub fn client(options: &S3Options, bucket: &str, reach: &Reach) -> Result<AmazonS3, ConnectorError> {
-    let amazon = format!("https://s3.{}.amazonaws.com", options.region());
-    let endpoint = options.endpoint.as_deref().unwrap_or(&amazon).trim_end_matches('/');
-    let is_path_style = options.path_style.unwrap_or(options.endpoint.is_some());
-    let endpoint =
-        if is_path_style { endpoint.to_owned() } else { endpoint.replacen("://", &format!("://{bucket}."), 1) };
-    reach.endpoints.check_url(&endpoint)?;
-    let http = HttpClient::new(reach, Headers::default(), options.tls.clone().unwrap_or_default(), RESPONSE_BYTES_MAX);
-    let backoff = BackoffConfig { max_backoff: BACKOFF_MAX, ..BackoffConfig::default() };
-    let key = Key { options: options.clone(), secrets: reach.secrets.clone(), cached: Mutex::default() };
-    let builder = AmazonS3Builder::new()
-        .with_bucket_name(bucket)
-        .with_region(options.region())
-        .with_endpoint(endpoint)
-        .with_virtual_hosted_style_request(!is_path_style)
-        // Without a provider, the library would ask the machine's metadata service.
-        .with_credentials(Arc::new(key))
-        .with_skip_signature(options.access_key.is_none())
-        .with_disable_bulk_delete(true)
-        .with_retry(RetryConfig { backoff, max_retries: RETRIES_MAX, retry_timeout: RETRY_TIMEOUT })
-        .with_http_connector(Checked(Arc::new(http)));
-    let unusable = |error| format!("no client of the bucket \"{bucket}\" can be set up: {error}");
-    builder.build().map_err(|error| ConnectorError::Service { message: unusable(error), remedy: "correct \"s3\"" })
+#[derive(Default)]
+pub struct Request<'a> {
+    /// What an error says could not be done.
+    pub action: &'a str,
+    pub method: Method,
+    pub key: &'a str,
+    pub query: &'a [(&'a str, &'a str)],
+    pub headers: &'a [(&'a str, &'a str)],
+    pub body: Bytes,
 }
 
-struct Key {
-    options: S3Options,
-    secrets: Secrets,
-    cached: Mutex<Option<(Instant, Arc<AwsCredential>)>>,
+/// The answer of a server that refuses.
+pub struct Refusal {
+    pub status: StatusCode,
+    /// Such as `NoSuchKey`; empty if the answer has no body.
+    pub code: String,
+    pub error: ConnectorError,
 }
 
-impl fmt::Debug for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Key").finish_non_exhaustive()
+impl From<Box<Refusal>> for ConnectorError {
+    fn from(refusal: Box<Refusal>) -> Self {
+        refusal.error
     }
 }
 
-impl Key {
-    async fn secret(&self, name: Option<&SecretName>) -> object_store::Result<Option<String>> {
-        let Some(name) = name else { return Ok(None) };
-        let value = self.secrets.get(name).await.and_then(|value| {
-            // The library panics if it cannot put them into a header.
-            let message = "a secret of the option \"s3\" has blanks or characters other than ASCII".to_owned();
-            let is_plain = value.bytes().all(|byte| byte.is_ascii_graphic());
-            if is_plain { Ok(value) } else { Err(ConnectorError::Service { message, remedy: "store it again" }) }
-        });
-        value.map(Some).map_err(|error| object_store::Error::Generic { store: "S3", source: error.into() })
-    }
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Complaint {
+    code: String,
+    message: String,
 }
 
-#[async_trait]
-impl CredentialProvider for Key {
-    type Credential = AwsCredential;
+pub fn escaped_key(key: &str) -> String {
+    key.split('/').map(escaped).collect::<Vec<_>>().join("/")
+}
 
-    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
-        let mut cached = self.cached.lock().await;
-        if let Some((_, key)) = cached.as_ref().filter(|(read_at, _)| read_at.elapsed() < KEY_CACHED_FOR) {
-            return Ok(Arc::clone(key));
+impl Client {
+    /// Returns the client of a bucket with a valid name, if its address is allowed. Sends no request.
+    pub fn new(options: &S3Options, bucket: &str, reach: &Reach, runtime: Handle) -> Result<Self, ConnectorError> {
+        let amazon = format!("https://s3.{}.amazonaws.com", options.region());
+        let endpoint = options.endpoint.as_deref().unwrap_or(&amazon).trim_end_matches('/');
+        let url = match options.path_style.unwrap_or(options.endpoint.is_some()) {
+            true => format!("{endpoint}/{bucket}"),
+            false => endpoint.replacen("://", &format!("://{bucket}."), 1),
+        };
+        reach.endpoints.check_url(&url)?;
+        if let (true, Ok((origin, _))) = (options.role, Origin::split(&url)) {
+            reach.endpoints.check(ROLE_SCHEME, &origin.host, origin.port)?;
         }
-        let key = Arc::new(AwsCredential {
-            key_id: self.secret(self.options.access_key.as_ref()).await?.unwrap_or_default(),
-            secret_key: self.secret(self.options.secret_key.as_ref()).await?.unwrap_or_default(),
-            token: self.secret(self.options.session_token.as_ref()).await?,
-        });
-        *cached = Some((Instant::now(), Arc::clone(&key)));
-        Ok(key)
+        let http =
+            HttpClient::new(reach, Headers::default(), options.tls.clone().unwrap_or_default(), RESPONSE_BYTES_MAX);
+        let (bucket, region, key) = (bucket.to_owned(), options.region().to_owned(), Key::new(options, &reach.secrets));
+        Ok(Self { bucket, url, region, key, http, runtime })
     }
-}
 
-#[derive(Clone)]
-struct Checked(Arc<HttpClient>);
-
-impl fmt::Debug for Checked {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Checked").finish_non_exhaustive()
-    }
-}
-
-impl HttpConnector for Checked {
-    fn connect(&self, _: &ClientOptions) -> object_store::Result<client::HttpClient> {
-        Ok(client::HttpClient::new(self.clone()))
-    }
-}
-
-#[async_trait]
-impl HttpService for Checked {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let (head, body) = request.into_parts();
-        let request = http::Request::from_parts(head, body.collect().await?.to_bytes());
-        match self.0.send_within(Ok(request), REQUEST_TIMEOUT).await {
-            Ok(response) => Ok(response.map(Into::into)),
-            // Each of our requests may be repeated. At worst that begins an upload that is never used.
-            Err(error @ NoResponse::Unreached(_)) => Err(HttpError::new(HttpErrorKind::Request, error)),
-            Err(error) => Err(HttpError::new(HttpErrorKind::Unknown, error)),
+    pub fn failed(&self, request: &Request<'_>, words: &str) -> ConnectorError {
+        let prefix = request.query.iter().find(|(name, _)| *name == "prefix").map_or("", |(_, prefix)| prefix);
+        let words: String = words.chars().take(MESSAGE_CHARS_MAX).collect();
+        ConnectorError::Service {
+            message: format!(
+                "cannot {} \"{S3_SCHEME}{}/{}{prefix}\": {words}",
+                request.action, self.bucket, request.key
+            ),
+            remedy: "check the bucket, the endpoint and region in \"s3\", and what its key may do",
         }
     }
+
+    /// Sends a request that answers with XML.
+    pub fn ask<T: DeserializeOwned>(&self, request: &Request<'_>) -> Result<T, ConnectorError> {
+        let body = self.send(request)??.into_body();
+        quick_xml::de::from_reader(&body[..])
+            .map_err(|error| self.failed(request, &format!("its answer is damaged: {error}")))
+    }
+
+    /// Sends a request until it gets a lasting answer. Each may be repeated: at worst that begins an unused upload.
+    pub fn send(&self, request: &Request<'_>) -> Result<Result<Response<Bytes>, Box<Refusal>>, ConnectorError> {
+        let (began, mut backoff, mut is_first) = (Instant::now(), BACKOFF, true);
+        loop {
+            // A request that hangs takes all the time.
+            let may_hang = std::mem::take(&mut is_first);
+            let has_time = || may_hang || began.elapsed() < RETRY_TIMEOUT;
+            match self.runtime.block_on(self.attempt(request))? {
+                // A server that has begun to answer a slow request can report its failure only in the body.
+                Ok(response)
+                    if response.status().is_success()
+                        && (request.method == Method::GET && !request.key.is_empty() || !is_error(response.body())) =>
+                {
+                    return Ok(Ok(response));
+                }
+                Ok(response) => {
+                    let Complaint { code, message } =
+                        quick_xml::de::from_reader(&response.body()[..]).unwrap_or_default();
+                    let status = response.status();
+                    let is_transient = status.is_server_error()
+                        || matches!(status.as_u16(), 408 | 429)
+                        || matches!(code.as_str(), "InternalError" | "SlowDown" | "RequestTimeout");
+                    if !is_transient || !has_time() {
+                        let error = self.failed(request, format!("{status} {code} {message}").trim_end());
+                        return Ok(Err(Box::new(Refusal { status, code, error })));
+                    }
+                }
+                Err(NoResponse::Unreached(_)) if has_time() => {}
+                Err(error) => return Err(self.failed(request, &error.to_string())),
+            }
+            // The pause also ends with the runtime.
+            self.runtime.block_on(async { tokio::time::sleep(backoff.pause()).await });
+        }
+    }
+
+    async fn attempt(&self, request: &Request<'_>) -> Result<Result<Response<Bytes>, NoResponse>, ConnectorError> {
+        let Request { method, key, query, headers, body, .. } = request;
+        if key.split('/').any(|name| matches!(name, "." | "..")) {
+            return Err(self.failed(request, "no URL can name a key with the folder \".\" or \"..\""));
+        }
+        let query: Vec<_> = query.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
+        let (slash, mark) = (if key.is_empty() { "" } else { "/" }, if query.is_empty() { "" } else { "?" });
+        let url = format!("{}{slash}{}{mark}{}", self.url, escaped_key(key), query.join("&"));
+        let mut builder = http::Request::builder().method(method).uri(url);
+        if matches!(*method, Method::PUT | Method::POST) {
+            builder = builder.header(http::header::CONTENT_LENGTH, body.len());
+        }
+        let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(*name, *value));
+        let mut signed = builder.body(body.clone().into()).map_err(|error| self.failed(request, &error.to_string()))?;
+        if let Some(key) = self.key.get().await? {
+            let signature = AwsAuthorizer::new(&key, "s3", &self.region).try_authorize(&mut signed, None);
+            signature.map_err(|error| self.failed(request, &error.to_string()))?;
+        }
+        Ok(self.http.send_within(Ok(signed.map(|_| body.clone())), REQUEST_TIMEOUT).await)
+    }
+}
+
+fn is_error(body: &[u8]) -> bool {
+    memchr::memmem::find(body, b"<Error>").is_some()
 }

@@ -3,7 +3,8 @@
 use globset::{GlobBuilder, GlobMatcher};
 use millrace_connector_api::ConnectorError;
 
-use crate::local::{S3_SCHEME, is_glob};
+use super::listing::is_glob;
+use super::s3_options::S3_SCHEME;
 
 /// Limits of a pattern: its length in bytes, and its number of `{`, into which globset recurses.
 const PATTERN_BYTES_MAX: usize = 2 * 1024;
@@ -39,7 +40,7 @@ impl<'a> Pattern<'a> {
         };
         let rest = rest.trim_end_matches('/');
         Ok(Self {
-            base: base.trim_end_matches('/'),
+            base: base.strip_suffix('/').unwrap_or(base),
             glob: (!rest.is_empty()).then(|| matcher(rest)).transpose()?,
             hidden: rest.split('/').filter(|name| is_hidden(name)).map(matcher).collect::<Result<_, _>>()?,
         })

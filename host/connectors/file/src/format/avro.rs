@@ -3,9 +3,7 @@
 mod container;
 mod input;
 mod output;
-mod values;
 
 pub use container::Container;
-pub use input::{AvroInput, read_all};
+pub use input::{AvroRows, read_all};
 pub use output::AvroOutput;
-pub use values::{is_name, put_bytes, put_long, put_value, schema_of};

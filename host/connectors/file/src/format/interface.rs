@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use millrace_connector_api::ConnectorError;
-use millrace_formats::typed::{Field, Row, RowType};
+use millrace_formats::typed::{Chunk, Field, RowType};
 use millrace_wire::BatchBuilder;
 use serde::{Deserialize, Serialize};
 
@@ -18,8 +18,6 @@ pub struct Piece {
     /// The length of the file.
     pub bytes: u64,
     pub range: Range<u64>,
-    /// Fields to add to each row unless the file has them: the name, and `"NAME":VALUE`.
-    pub constants: Vec<(String, Vec<u8>)>,
 }
 
 impl Piece {
@@ -31,10 +29,9 @@ impl Piece {
         }
     }
 
-    /// Returns what ends the JSON of each row: the constants that the file lacks, and the closing brace.
-    pub fn row_end(&self, has_field: impl Fn(&str) -> bool) -> Vec<u8> {
-        let lacking = self.constants.iter().filter(|(name, _)| !has_field(name));
-        lacking.flat_map(|(_, member)| b",".iter().chain(member)).chain(b"}").copied().collect()
+    /// Returns the error for a file whose types cannot become the declared ones.
+    pub fn misfit(&self, reason: String) -> ConnectorError {
+        ConnectorError::Types { what: format!("\"{}\"", self.path), reason }
     }
 }
 
@@ -47,25 +44,19 @@ pub struct Position {
     pub rows: u64,
 }
 
-pub trait InputFormat: Send + Sync {
-    /// Returns whether several readers can share a file.
-    fn can_split(&self, _path: &str) -> bool {
-        true
-    }
-
-    /// Opens a piece at a position that its rows have had, or else at its first row.
-    fn open(&self, piece: Piece, resumed: Option<Position>) -> Result<Box<dyn Rows>, ConnectorError>;
-}
-
 /// The unread rows of a piece.
 pub trait Rows: Send {
-    /// Appends the next row, or goes on without one. Returns false at the end.
+    /// Appends the next record, or goes on without one. Returns false at the end.
     fn next(&mut self, out: &mut BatchBuilder) -> Result<bool, ConnectorError>;
 
     /// Returns whether [`Self::next`] has a row without reading or decoding, and so needs no blocking thread.
-    fn is_ready(&self) -> bool {
-        false
-    }
+    fn is_ready(&self) -> bool;
+
+    /// Returns whether the last call of [`Self::next`] has set a row aside.
+    fn has_skipped(&self) -> bool;
+
+    /// Returns the declared fields that the file lacks.
+    fn lacking(&self) -> Vec<String>;
 
     fn position(&self) -> Position;
 }
@@ -95,10 +86,24 @@ pub trait OutputFormat: Send + Sync {
     fn begin(&self) -> Result<Box<dyn Encoder>, String>;
 }
 
+/// The rows that a sink gets.
+pub struct Records<'a> {
+    /// One for each row, unless they have come as a chunk.
+    pub payloads: &'a [&'a [u8]],
+    /// Their values, if the sink has a schema.
+    pub chunk: Option<&'a Chunk>,
+}
+
+impl Records<'_> {
+    pub fn typed(&self) -> Result<&Chunk, String> {
+        self.chunk.ok_or_else(|| "the format needs a schema".to_owned())
+    }
+}
+
 /// Encodes one file. After an error, the file must be discarded.
 pub trait Encoder: Send {
-    /// Takes a record. `row` has its values if the sink has a schema.
-    fn write(&mut self, payload: &[u8], row: &Row) -> Result<(), String>;
+    /// Takes some of the records.
+    fn write(&mut self, records: &Records<'_>, rows: Range<usize>) -> Result<(), String>;
 
     /// Returns about how much memory the file needs.
     fn held_bytes(&self) -> usize;

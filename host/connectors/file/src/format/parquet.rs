@@ -1,7 +1,8 @@
 //! Apache Parquet. The library encodes and decodes the pages of single columns; this module converts between those
-//! columns and rows, by their definition and repetition levels.
+//! and typed columns, by their definition and repetition levels.
 
 mod assemble;
+mod bounds;
 mod column;
 mod dictionary;
 mod footer;
@@ -12,11 +13,10 @@ mod output;
 mod page_limits;
 mod pages;
 mod plan;
-mod rendered;
 mod scalar;
 mod schema;
 mod shred;
 mod statistics;
 
-pub use input::ParquetInput;
+pub use input::ParquetRows;
 pub use output::ParquetOutput;

@@ -1,12 +1,13 @@
 //! Writes lines, CSV and JSON lines. Each block is compressed by itself, so an open file needs no compressor's memory.
 
 use std::io::Write;
+use std::ops::Range;
 
 use flate2::write::GzEncoder;
-use millrace_formats::typed::{Cell, Kind, Row};
+use millrace_formats::typed::{Cell, Kind};
 
-use super::interface::{Columns, Encoder, OutputFormat};
-use crate::local::SinkCompression;
+use super::interface::{Columns, Encoder, OutputFormat, Records};
+use crate::sink::options::SinkCompression;
 
 /// Size of the text that is compressed and written at a time, in bytes.
 const BLOCK_BYTES: usize = 1024 * 1024;
@@ -71,34 +72,34 @@ impl OutputFormat for TextOutput {
 }
 
 impl Encoder for TextOutput {
-    fn write(&mut self, payload: &[u8], row: &Row) -> Result<(), String> {
-        let (start, text) = (self.text.len(), &mut self.text);
-        match &self.rows {
-            // In JSON, a line end can only stand between tokens.
-            TextRows::Json if payload.contains(&b'\n') => {
-                text.extend(payload.iter().filter(|it| !b"\r\n".contains(it)))
-            }
-            TextRows::Json | TextRows::Lines => text.extend_from_slice(payload),
-            TextRows::FirstField => match row.fields().first() {
-                None | Some(Cell::Null) => {}
-                Some(cell) => row.put_text(&Kind::String, *cell, text),
-            },
-            TextRows::Csv(columns) => {
-                for (position, field) in columns.iter() {
-                    match row.fields()[position] {
-                        Cell::Null => {}
-                        cell => put_field(text, |text| row.put_text(&field.of.kind, cell, text)),
+    fn write(&mut self, records: &Records<'_>, rows: Range<usize>) -> Result<(), String> {
+        for row in rows {
+            let (start, text) = (self.text.len(), &mut self.text);
+            match (&self.rows, records.payloads.get(row)) {
+                // In JSON, a line end can only stand between tokens.
+                (TextRows::Json, Some(payload)) if payload.contains(&b'\n') => {
+                    text.extend(payload.iter().filter(|it| !b"\r\n".contains(it)))
+                }
+                (TextRows::Json | TextRows::Lines, Some(payload)) => text.extend_from_slice(payload),
+                (TextRows::Json | TextRows::Lines, None) => records.typed()?.put_json(row, text),
+                (TextRows::FirstField, _) => records.typed()?.get(0, row).put_text(&Kind::String, text),
+                (TextRows::Csv(columns), _) => {
+                    for (position, field) in columns.iter() {
+                        match records.typed()?.get(position, row) {
+                            Cell::Null => {}
+                            cell => put_field(text, |text| cell.put_text(&field.of.kind, text)),
+                        }
+                        text.push(b',');
                     }
-                    text.push(b',');
-                }
-                text.pop();
-                // Readers skip an empty line.
-                if text.len() == start {
-                    text.extend_from_slice(b"\"\"");
+                    text.pop();
+                    // Readers skip an empty line.
+                    if text.len() == start {
+                        text.extend_from_slice(b"\"\"");
+                    }
                 }
             }
+            text.push(b'\n');
         }
-        text.push(b'\n');
         Ok(())
     }
 

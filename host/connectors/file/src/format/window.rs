@@ -14,7 +14,9 @@ const AHEAD_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 pub struct Window {
     input: Arc<dyn Input>,
+    /// The length of the next request, which grows to the maximum.
     ahead_bytes: u64,
+    ahead_bytes_max: u64,
     /// No byte from here on is read.
     end: u64,
     position: u64,
@@ -25,12 +27,26 @@ pub struct Window {
 impl Window {
     pub fn new(piece: &Piece, position: u64, end: u64, ahead_bytes: u64) -> Self {
         let ahead_bytes = ahead_bytes.clamp(AHEAD_BYTES_MIN, AHEAD_BYTES_MAX);
-        Self { input: Arc::clone(&piece.input), ahead_bytes, end: end.min(piece.bytes), position, buffer: Bytes::new() }
+        Self {
+            input: Arc::clone(&piece.input),
+            ahead_bytes,
+            ahead_bytes_max: ahead_bytes,
+            end: end.min(piece.bytes),
+            position,
+            buffer: Bytes::new(),
+        }
     }
 
     /// Reads from a position to the end of the file, with requests that suit the length of the piece.
     pub fn of_piece(piece: &Piece, position: u64) -> Self {
         Self::new(piece, position, piece.bytes, piece.range.end.saturating_sub(position) + AHEAD_BYTES_MIN)
+    }
+
+    /// As [`Self::of_piece`], but reads little ahead of the file's head, which the readers of all pieces look at.
+    pub fn of_text(piece: &Piece, position: u64) -> Self {
+        let is_own = position + AHEAD_BYTES_MIN >= piece.range.start;
+        let ahead_bytes_max = if is_own { Self::of_piece(piece, position).ahead_bytes } else { AHEAD_BYTES_MIN };
+        Self { ahead_bytes_max, ..Self::new(piece, position, piece.bytes, AHEAD_BYTES_MIN) }
     }
 
     pub fn position(&self) -> u64 {
@@ -55,6 +71,7 @@ impl Window {
         if held < remaining.min(length as u64) {
             let more = (length as u64 - held).max(self.ahead_bytes).min(remaining - held);
             let read = self.input.read_at(self.position + held, more as usize).map_err(io::Error::other)?;
+            self.ahead_bytes = self.ahead_bytes_max.min(16 * self.ahead_bytes);
             self.buffer = if held == 0 { read } else { [&self.buffer[..], &read].concat().into() };
         }
         Ok(&self.buffer)
@@ -72,7 +89,7 @@ impl Window {
 
 impl Read for Window {
     fn read(&mut self, target: &mut [u8]) -> io::Result<usize> {
-        let count = self.peek(1)?.read(target)?;
+        let count = self.peek(if self.buffer.is_empty() { target.len() } else { 1 })?.read(target)?;
         self.seek(self.position + count as u64);
         Ok(count)
     }

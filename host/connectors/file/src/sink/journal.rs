@@ -13,7 +13,7 @@ use crate::file_system::FileSystems;
 
 /// Size at which a segment is written before the next barrier, and a bound for one with the longest batch, in bytes.
 const SEGMENT_BYTES: usize = 16 * 1024 * 1024;
-pub const SEGMENT_BYTES_MAX: u64 = 512 * 1024 * 1024;
+const SEGMENT_BYTES_MAX: u64 = 512 * 1024 * 1024;
 
 /// The files roll early if a restore would have to read more segments, or more bytes of rows.
 const SEGMENTS_MAX: u32 = 3_600;

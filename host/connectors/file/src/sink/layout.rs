@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::partition::Partitioner;
 use bytes::Bytes;
-use millrace_formats::typed::{Row, RowType};
+use millrace_formats::typed::RowType;
 
 use crate::file_system::Staged;
 use crate::format::{ColumnStatistics, OutputFormat};
@@ -14,6 +15,10 @@ pub struct Layout {
     pub folder: String,
     /// The canonical folder that gets a hidden one for journals and staged files.
     pub base: String,
+    /// Whether the files have short names, and are hidden in their own folder.
+    pub is_plain: bool,
+    /// Whether the folder is the tenant's own, so that the output of another tenant or cluster stays where it is.
+    pub is_own_folder: bool,
     pub prefix: String,
     pub suffix: String,
     pub schema: Option<Arc<RowType>>,
@@ -23,15 +28,6 @@ pub struct Layout {
     /// `None` to roll at every barrier.
     pub roll_interval: Option<Duration>,
     pub publication: Publication,
-}
-
-/// Decides which rows may share a file.
-pub trait Partitioner: Send + Sync {
-    /// Appends the key of a record's partition.
-    fn put_key(&self, row: &Row, timestamp_ms: Option<i64>, key: &mut Vec<u8>) -> Result<(), String>;
-
-    /// Returns the folder of a partition below the sink's: empty, or with a slash at its end.
-    fn folder(&self, key: &[u8]) -> String;
 }
 
 /// A complete file.

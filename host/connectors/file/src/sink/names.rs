@@ -1,69 +1,201 @@
 //! The names of a subtask's files.
 //!
-//! Invariant: a name has the run of the job, the sink, the subtask and the attempt. So no file is ever overwritten, and
-//! a new attempt knows what earlier ones have left.
+//! Invariant: a name has the job, the sink, the subtask, the attempt, and the first checkpoint that can cover the file. So
+//! no attempt damages the files of another, and a new one knows what earlier ones have left.
 
 use millrace_connector_api::SinkContext;
+use millrace_types::JobId;
 
 use super::layout::Layout;
 
 /// The folder of journals and staged files. Readers skip names that begin with `_`.
 const WORK_FOLDER: &str = "_millrace";
 
-/// The endings of the files in that folder.
-pub const STAGED: &str = ".staged";
 pub const JOURNAL: &str = ".journal";
-/// Marks an attempt whose staged files a savepoint refers to.
-pub const SAVEPOINT: &str = ".savepoint";
+
+/// The endings of a staged file: while only checkpoints refer to it, and once a savepoint does. It is renamed from the first
+/// to the second, and never back. A commit that searches in this order therefore always finds it.
+const PENDING: &str = ".pending";
+const PREPARED: &str = ".prepared";
+
+/// The ending of a file that only savepoints refer to, after the number of the attempt that has taken its rows back.
+const KEPT: &str = ".kept";
+
+/// The ending of an empty object that says that an attempt has gone back to a checkpoint. Hiding an upload is not possible.
+const FENCE: &str = ".fence";
+
+/// Releases up to 0.3 gave an open file this ending, and the number of its attempt.
+const IN_PROGRESS: &str = ".inprogress.";
+
+/// Follows the job's id in the name of a file that another job has published.
+const RESTORED: &str = "restored-";
 
 /// Returns what tells a sink in one run of a job from all others. Users may give several runs the same id.
 pub fn run_of(context: &SinkContext) -> String {
     format!("{}-{:x}-{}", context.job, context.submitted_at.0, context.node)
 }
 
+pub fn pending(folder: &str, name: &str) -> String {
+    format!("{folder}/.{name}{PENDING}")
+}
+
+/// Returns the path that a staged file has once a savepoint refers to it. An upload has none.
+pub fn prepared(hidden: &str) -> Option<String> {
+    hidden.strip_suffix(PENDING).map(|stem| format!("{stem}{PREPARED}"))
+}
+
+pub fn name_of(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}
+
+/// Returns the path that a file gets if another job publishes it. The job that wrote it does not take this name for its
+/// own, and so leaves the rows alone.
+pub fn restored_path(path: &str) -> String {
+    let mut end = path.len() - name_of(path).len();
+    for piece in name_of(path).split_inclusive('-') {
+        end += piece.len();
+        if piece.strip_suffix('-').is_some_and(|piece| piece.parse::<JobId>().is_ok()) {
+            return format!("{}{RESTORED}{}", &path[..end], &path[end..]);
+        }
+    }
+    path.to_owned()
+}
+
 #[derive(Clone)]
 pub struct Names {
-    /// With a slash at its end.
     pub work_folder: String,
     run: String,
-    subtask: u32,
-    parallelism: u32,
-    attempt: u32,
+    /// What precedes and what follows the numbers of a name.
+    stem: String,
+    suffix: String,
+    is_plain: bool,
+    subtask: u64,
+    parallelism: u64,
+    attempt: u64,
+}
+
+/// How an attempt cleans up a file of an earlier one.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Leftover {
+    /// Nothing can refer to it.
+    Remove,
+    /// A savepoint may refer to it, so it gets this hidden path.
+    Keep(String),
 }
 
 impl Names {
     pub fn new(layout: &Layout, context: &SinkContext) -> Self {
-        let SinkContext { subtask, parallelism, attempt, .. } = *context;
+        let (Layout { base, prefix, suffix, is_plain, .. }, run) = (layout, run_of(context));
         Self {
-            work_folder: format!("{}/{WORK_FOLDER}/", layout.base),
-            run: run_of(context),
-            subtask,
-            parallelism,
-            attempt,
+            work_folder: if *is_plain { base.clone() } else { format!("{base}/{WORK_FOLDER}") },
+            stem: if *is_plain {
+                format!("{prefix}-{}-{}-", context.job, context.node)
+            } else {
+                format!("{prefix}-{run}-")
+            },
+            run,
+            suffix: suffix.clone(),
+            is_plain: *is_plain,
+            subtask: context.subtask.into(),
+            parallelism: context.parallelism.max(1).into(),
+            attempt: context.attempt.into(),
         }
     }
 
-    /// Returns the path of a part. `after` is the newest checkpoint that cannot cover it.
-    pub fn part(&self, layout: &Layout, partition: &[u8], after: u64, number: u64) -> String {
-        let (Self { run, subtask, attempt, .. }, Layout { folder, prefix, suffix, .. }) = (self, layout);
-        let partition = layout.partitioner.folder(partition);
-        format!("{folder}/{partition}{prefix}-{run}-{subtask}-{attempt}-{after}-{number}{suffix}")
+    /// Returns the name of a file. `after` is the newest checkpoint that cannot cover it.
+    pub fn part(&self, after: u64, number: u64) -> String {
+        let Self { stem, subtask, attempt, suffix, .. } = self;
+        let [first, second] = if self.is_plain { [after + 1, *attempt] } else { [*attempt, after] };
+        format!("{stem}{subtask}-{first}-{second}-{number}{suffix}")
     }
 
-    /// Returns the path of a file in the work folder.
-    pub fn work(&self, number: u64, ending: &str) -> String {
+    /// Returns the shorter path of a plain file whose writer has taken part in no checkpoint.
+    pub fn ended(&self, path: &str) -> Option<String> {
+        let [subtask, 1, _, number] = self.numbers(name_of(path)).filter(|_| self.is_plain)?[..] else { return None };
+        Some(format!("{}/{}{subtask}-{number}{}", self.work_folder, self.stem, self.suffix))
+    }
+
+    /// Returns the beginning of the paths of a journal's segments.
+    pub fn journal(&self, number: u64) -> String {
         let Self { work_folder, run, subtask, attempt, .. } = self;
-        format!("{work_folder}{run}-{subtask}-{attempt}-{number}{ending}")
+        format!("{work_folder}/{run}-{subtask}-{attempt}-{number}")
     }
 
-    /// Parses the path of a file that an earlier attempt has written, if this subtask has to clean up after that. As
-    /// with committables, subtask n is left to subtask n modulo the parallelism. Returns the subtask, the attempt and the
-    /// next number in the name.
-    pub fn of_earlier_attempt(&self, path: &str) -> Option<[u64; 3]> {
-        let name = path.rsplit('/').next()?;
-        let mut numbers = name.split_once(&format!("{}-", self.run))?.1.split(['-', '.']).map(|text| text.parse().ok());
-        let found @ [subtask, attempt, _]: [u64; 3] = [numbers.next()??, numbers.next()??, numbers.next()??];
-        let is_own = subtask % u64::from(self.parallelism.max(1)) == u64::from(self.subtask);
-        (is_own && attempt < self.attempt.into()).then_some(found)
+    pub fn fence(&self, restored: u64) -> String {
+        format!("{}/{}-{}-{restored}{FENCE}", self.work_folder, self.run, self.attempt)
     }
+
+    /// Returns the hidden path of a file whose rows were taken back by the later attempt that has put up this fence.
+    pub fn behind_fence(&self, fence: &str, path: &str) -> Option<String> {
+        let numbers = name_of(fence).strip_prefix(&self.run)?.strip_prefix('-')?.strip_suffix(FENCE)?;
+        let (attempt, restored) = numbers.split_once('-')?;
+        let attempt = attempt.parse().ok().filter(|attempt| *attempt > self.attempt)?;
+        match (Self { attempt, subtask: 0, parallelism: 1, ..self.clone() }).leftover(path, restored.parse().ok())? {
+            Leftover::Keep(hidden) => Some(hidden),
+            Leftover::Remove => None,
+        }
+    }
+
+    pub fn is_own(&self, path: &str) -> bool {
+        name_of(path).starts_with(&self.stem)
+    }
+
+    /// Returns whether a hidden file is this one, kept for savepoints, and this attempt may publish it. An outdated attempt
+    /// must not, because a later one has gone back and writes the rows again.
+    pub fn is_kept(&self, hidden: &str, path: &str) -> bool {
+        let kept = name_of(hidden).strip_prefix('.').and_then(|name| name.strip_suffix(KEPT)?.rsplit_once('.'));
+        let is_earlier = |attempt: &str| attempt.parse().is_ok_and(|attempt: u64| attempt < self.attempt);
+        kept.is_some_and(|(name, attempt)| name == name_of(path) && (is_earlier(attempt) || !self.is_own(path)))
+    }
+
+    fn numbers(&self, name: &str) -> Option<Vec<u64>> {
+        name.strip_prefix(&self.stem)?.strip_suffix(&self.suffix)?.split('-').map(|text| text.parse().ok()).collect()
+    }
+
+    /// As with committables, subtask n is left to subtask n modulo the parallelism.
+    fn cleans_up_for(&self, subtask: u64) -> bool {
+        subtask % self.parallelism == self.subtask
+    }
+
+    pub fn is_earlier_journal(&self, path: &str) -> bool {
+        let rest = name_of(path).strip_prefix(&self.run).filter(|rest| rest.ends_with(JOURNAL)).unwrap_or_default();
+        let mut numbers = rest.split('-').skip(1).map_while(|text| text.parse().ok());
+        numbers.next().is_some_and(|it| self.cleans_up_for(it)) && numbers.next().is_some_and(|it| it < self.attempt)
+    }
+
+    /// Returns what an attempt that resumes from `restored` does with a file. Those that the checkpoint covers stay, even
+    /// if they wait for their commit: another subtask may have to commit them.
+    pub fn leftover(&self, path: &str, restored: Option<u64>) -> Option<Leftover> {
+        let (name, ending) = split_ending(name_of(path))?;
+        let (subtask, attempt, after) = match (&self.numbers(name)?[..], ending.strip_prefix(IN_PROGRESS)) {
+            (&[subtask, _], Some(attempt)) => (subtask, attempt.parse().ok()?, u64::MAX),
+            // Its writer had finished before any checkpoint that can be restored.
+            (&[subtask, _], None) => {
+                return (restored.is_none() && self.cleans_up_for(subtask)).then_some(Leftover::Remove);
+            }
+            (&[subtask, first, attempt, _], _) if self.is_plain => (subtask, attempt, first.checked_sub(1)?),
+            (&[subtask, attempt, after, _], _) => (subtask, attempt, after),
+            _ => return None,
+        };
+        (self.cleans_up_for(subtask) && attempt <= self.attempt && after >= restored.unwrap_or(0)).then(|| match ending
+        {
+            // A name does not show whether a savepoint referred to the file before it was published.
+            "" | PREPARED => Leftover::Keep(format!("{}/.{name}.{}{KEPT}", self.work_folder, self.attempt)),
+            _ => Leftover::Remove,
+        })
+    }
+
+    /// Returns whether a file is a staged one of an earlier attempt that no savepoint refers to. Once this attempt has
+    /// completed a checkpoint, all restored files are committed, so nothing needs it.
+    pub fn is_stale(&self, path: &str) -> bool {
+        let earlier = Self { attempt: self.attempt.saturating_sub(1), ..self.clone() };
+        self.attempt > 0 && name_of(path).starts_with('.') && earlier.leftover(path, None) == Some(Leftover::Remove)
+    }
+}
+
+/// Splits a name into the final one, and the ending that hides it. No prefix begins with a dot.
+fn split_ending(name: &str) -> Option<(&str, &str)> {
+    let Some(hidden) = name.strip_prefix('.') else { return Some((name, "")) };
+    let staged = [PENDING, PREPARED].into_iter().find_map(|ending| hidden.strip_suffix(ending)).map(str::len);
+    staged.or_else(|| hidden.rfind(IN_PROGRESS)).map(|end| hidden.split_at(end))
 }

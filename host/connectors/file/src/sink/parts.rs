@@ -3,16 +3,18 @@
 //! Invariant: the number of open files and their memory are limited, however many partitions the rows have.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use millrace_connector_api::{BadRecords, ConnectorError};
-use millrace_formats::typed::Row;
-use millrace_wire::{BatchBuilder, BatchView};
+use millrace_connector_api::ConnectorError;
+use millrace_formats::typed::{Cell, Chunk};
+use millrace_wire::BatchView;
 
 use super::layout::{Closed, Layout};
-use super::names::{Names, STAGED};
+use super::names::{Names, pending};
+use super::records::{chunk_of, unwritable};
 use crate::file_system::{FileSystems, Upload, in_parallel};
-use crate::format::Encoder;
+use crate::format::{Encoder, Records};
 
 /// Maximum number of open files. One more closes the file that has had no row for the longest time.
 const OPEN_MAX: usize = 500;
@@ -21,7 +23,10 @@ const OPEN_MAX: usize = 500;
 const HELD_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// Maximum number of files that wait for their commit.
-pub const PARTS_MAX: usize = 100_000;
+const PARTS_MAX: usize = 100_000;
+
+/// The number of values at which the rows that have come as JSON are written. A short record can stand for many nulls.
+const TYPED_VALUES_MAX: usize = 64 * 1024;
 
 struct Part {
     partition: Vec<u8>,
@@ -32,30 +37,6 @@ struct Part {
     bytes: u64,
     /// The count of all rows at its last row.
     used_at: u64,
-}
-
-impl Layout {
-    /// Returns a batch without the rows that do not fit the schema or have no partition. The writer gets its rows later,
-    /// and also from its journal, when they can no longer be set aside.
-    pub fn without_bad_records(&self, batch: &BatchView, bad: &BadRecords) -> Result<BatchView, ConnectorError> {
-        let (mut kept, mut row, mut key) = (BatchBuilder::new(batch.flags()), Row::default(), Vec::new());
-        for record in batch.rows() {
-            key.clear();
-            let read = self.schema.as_ref().map_or(Ok(()), |schema| row.read(schema, record.payload));
-            match read.and_then(|()| self.partitioner.put_key(&row, record.timestamp, &mut key)) {
-                Ok(()) => kept.push_encoded(record.bytes),
-                Err(reason) => bad.add(record.payload, None, unwritable(self, &reason))?,
-            }
-        }
-        Ok(kept.finish_view())
-    }
-}
-
-fn unwritable(layout: &Layout, reason: &str) -> ConnectorError {
-    ConnectorError::Service {
-        message: format!("a record cannot be written to \"{}\": {reason}", layout.base),
-        remedy: "make the application's records and the schema agree",
-    }
 }
 
 impl Part {
@@ -97,13 +78,15 @@ pub struct Parts {
     begun: u64,
     rows: u64,
     held_bytes: usize,
-    row: Row,
+    /// Keeps its memory for the rows that come as JSON.
+    typed: Option<Chunk>,
     key: Vec<u8>,
 }
 
 impl Parts {
     pub fn new(layout: Arc<Layout>, names: Names, systems: FileSystems, after: u64) -> Self {
         Self {
+            typed: None,
             layout,
             names,
             systems,
@@ -115,7 +98,6 @@ impl Parts {
             begun: 0,
             rows: 0,
             held_bytes: 0,
-            row: Row::default(),
             key: Vec::new(),
         }
     }
@@ -126,24 +108,79 @@ impl Parts {
 
     pub fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         let layout = Arc::clone(&self.layout);
+        let mut typed = self.typed.take().or_else(|| layout.schema.clone().map(Chunk::new));
         let wrong = |reason: String| unwritable(&layout, &reason);
-        let block_bytes = layout.format.block_bytes().min(usize::try_from(layout.roll_bytes).unwrap_or(usize::MAX));
-        for record in batch.rows() {
-            if let Some(schema) = &layout.schema {
-                self.row.read(schema, record.payload).map_err(wrong)?;
+        let (mut payloads, mut timestamps, mut values) = (Vec::new(), Vec::new(), 0);
+        // The end of the batch ends the run of JSON records, as a chunk does.
+        for record in batch.rows().map(Some).chain([None]) {
+            let chunk =
+                record.as_ref().map(|record| chunk_of(&layout, record.payload)).transpose().map_err(wrong)?.flatten();
+            if let Some(record) = record.as_ref().filter(|_| chunk.is_none()) {
+                values += typed.as_mut().map_or(Ok(0), |typed| typed.push_json(record.payload)).map_err(wrong)?;
+                payloads.push(record.payload);
+                timestamps.push(record.timestamp);
+                if values < TYPED_VALUES_MAX {
+                    continue;
+                }
             }
-            self.key.clear();
-            layout.partitioner.put_key(&self.row, record.timestamp, &mut self.key).map_err(wrong)?;
+            let bytes = payloads.iter().map(|payload| payload.len() + 1).sum::<usize>() + values;
+            self.write_rows(&Records { payloads: &payloads, chunk: typed.as_ref() }, &timestamps, bytes)?;
+            typed.iter_mut().for_each(|typed| typed.rows.truncate(0));
+            payloads.clear();
+            timestamps.clear();
+            values = 0;
+            if let Some((record, chunk)) = record.zip(chunk) {
+                let records = Records { payloads: &[], chunk: Some(&chunk) };
+                self.write_rows(&records, &vec![record.timestamp; chunk.len()], record.payload.len())?;
+            }
+        }
+        self.typed = typed;
+        Ok(())
+    }
+
+    /// Writes each run of rows with one partition. `bytes` is about the size of all rows.
+    fn write_rows(
+        &mut self,
+        records: &Records<'_>,
+        timestamps: &[Option<i64>],
+        bytes: usize,
+    ) -> Result<(), ConnectorError> {
+        let (layout, mut start, mut key) = (Arc::clone(&self.layout), 0, Vec::new());
+        let row_bytes = bytes.div_ceil(timestamps.len().max(1)).max(1);
+        for (row, timestamp) in timestamps.iter().enumerate().take_while(|_| !layout.partitioner.is_single()) {
+            key.clear();
+            let values = records.chunk.map_or(Cell::Null, |chunk| Cell::Nested(&chunk.rows, row));
+            layout.partitioner.put_key(values, *timestamp, &mut key).map_err(|reason| unwritable(&layout, &reason))?;
+            if key != self.key {
+                self.write_run(records, std::mem::replace(&mut start, row)..row, row_bytes)?;
+                std::mem::swap(&mut key, &mut self.key);
+            }
+        }
+        self.write_run(records, start..timestamps.len(), row_bytes)
+    }
+
+    /// Writes rows of the partition `key`.
+    fn write_run(
+        &mut self,
+        records: &Records<'_>,
+        mut rows: Range<usize>,
+        row_bytes: usize,
+    ) -> Result<(), ConnectorError> {
+        let block_bytes =
+            self.layout.format.block_bytes().min(usize::try_from(self.layout.roll_bytes).unwrap_or(usize::MAX));
+        while !rows.is_empty() {
             if self.open.get(self.last).is_none_or(|part| part.partition != self.key) {
                 self.last = self.positions.get(&self.key).copied().map_or_else(|| self.begin(), Ok)?;
             }
             let part = &mut self.open[self.last];
             let before = part.encoder.held_bytes();
-            part.encoder.write(record.payload, &self.row).map_err(wrong)?;
-            let held_bytes = part.encoder.held_bytes();
-            self.rows += 1;
-            (part.rows, part.used_at) = (part.rows + 1, self.rows);
-            self.held_bytes += held_bytes - before;
+            let count = (block_bytes.saturating_sub(part.encoder.unflushed_bytes()) / row_bytes).clamp(1, rows.len());
+            part.encoder
+                .write(records, rows.start..rows.start + count)
+                .map_err(|reason| unwritable(&self.layout, &reason))?;
+            (rows.start, self.rows) = (rows.start + count, self.rows + count as u64);
+            (part.rows, part.used_at) = (part.rows + count as u64, self.rows);
+            self.held_bytes += part.encoder.held_bytes() - before;
             if part.encoder.unflushed_bytes() >= block_bytes {
                 self.flush(self.last)?;
             }
@@ -162,8 +199,9 @@ impl Parts {
         if self.closed.len() >= PARTS_MAX {
             return Err(too_many_parts(&self.layout));
         }
-        let path = self.names.part(&self.layout, &self.key, self.after, self.begun);
-        let upload = self.systems.of(&path).create(&path, &self.names.work(self.begun, STAGED))?;
+        let name = self.names.part(self.after, self.begun);
+        let path = format!("{}/{}{name}", self.layout.folder, self.layout.partitioner.folder(&self.key));
+        let upload = self.systems.of(&path).create(&path, &pending(&self.names.work_folder, &name))?;
         let encoder = self.layout.format.begin().map_err(|reason| unwritable(&self.layout, &reason))?;
         self.begun += 1;
         self.held_bytes += encoder.held_bytes();
@@ -224,7 +262,7 @@ impl Parts {
     }
 }
 
-pub fn too_many_parts(layout: &Layout) -> ConnectorError {
+fn too_many_parts(layout: &Layout) -> ConnectorError {
     ConnectorError::Limit {
         what: format!("a subtask of the sink to \"{}\" has too many uncommitted files", layout.base),
         limit: PARTS_MAX as u64,

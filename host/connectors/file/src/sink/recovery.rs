@@ -3,39 +3,89 @@
 use std::collections::HashSet;
 use std::sync::{Mutex, PoisonError};
 
+use bytes::Bytes;
 use millrace_connector_api::{ConnectorError, SinkContext};
 use millrace_types::{CrashPoint, CrashPoints};
 
 use super::committable::Committable;
-use super::journal::{SEGMENT_BYTES_MAX, Segments};
+use super::journal::Segments;
 use super::layout::{Layout, Publication};
-use super::names::{JOURNAL, Names, SAVEPOINT, STAGED};
-use crate::file_system::{FileSystems, in_parallel};
-use crate::local::Need;
+use super::names::{Leftover, Names, prepared, restored_path};
+use crate::file_system::s3_options::S3_SCHEME;
+use crate::file_system::{FileSystems, Staged, in_parallel};
+
+/// Who commits a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Committer {
+    /// A running attempt. It no longer owns the files if the job has since gone back to an earlier checkpoint.
+    Running,
+    /// A new attempt that resumes from a checkpoint or savepoint.
+    Restored,
+}
+
+/// Makes a file visible, under whichever hidden name it waits. Repeating that changes nothing, also at the same time in
+/// another attempt. Returns false if the file is gone.
+fn publish(file: &Staged, names: &Names, committer: Committer, systems: &FileSystems) -> Result<bool, ConnectorError> {
+    let (system, restored) = (systems.of(&file.path), restored_path(&file.path));
+    let target = if names.is_own(&file.path) { &file.path } else { &restored };
+    // An upload has had its name from the start.
+    let (is_done, work_folder) = match file.path.starts_with(S3_SCHEME) {
+        true => (system.publish(file)?, names.work_folder.as_str()),
+        false => {
+            let of_savepoint = || prepared(&file.hidden).map_or(Ok(false), |hidden| system.rename(&hidden, target));
+            let is_done = system.rename(&file.hidden, target)? || of_savepoint()? || system.exists(&file.path)?;
+            (is_done, file.hidden.rsplit_once('/').map_or("", |(folder, _)| folder))
+        }
+    };
+    if is_done || system.exists(&restored)? {
+        return Ok(true);
+    }
+    // Only jobs that start from an old savepoint get this far, unless readers move files away.
+    if committer == Committer::Restored && work_folder.starts_with(S3_SCHEME) == file.path.starts_with(S3_SCHEME) {
+        for hidden in system.paths_in(work_folder, false)?.iter().filter(|hidden| names.is_kept(hidden, &file.path)) {
+            if system.rename(hidden, target)? {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
 
 /// Publishes the files, and then deletes the spent journals. Returns the paths of the files that are not there.
 pub fn commit(
     committables: &[Committable],
+    (names, committer): (&Names, Committer),
     systems: &FileSystems,
     crash_points: &CrashPoints,
 ) -> Result<Vec<String>, ConnectorError> {
     let missing = Mutex::new(Vec::new());
-    in_parallel(committables.iter(), |committable| {
-        let Committable::File(file) = committable else { return Ok(()) };
-        if systems.of(&file.path).publish(file)? {
+    let files =
+        || committables.iter().filter_map(|it| if let Committable::File(file) = it { Some(file) } else { None });
+    let system = systems.of(&names.work_folder);
+    let fences = || match names.work_folder.starts_with(S3_SCHEME) && files().any(|file| names.is_own(&file.path)) {
+        true => system.paths_in(&names.work_folder, false),
+        false => Ok(Vec::new()),
+    };
+    let hidden = |fences: &[String], file: &Staged| fences.iter().find_map(|it| names.behind_fence(it, &file.path));
+    let before = fences()?;
+    in_parallel(files().collect::<Vec<_>>().into_iter(), |file| {
+        if hidden(&before, file).is_none() && publish(file, names, committer, systems)? {
             crash_points.pass(CrashPoint::Renamed);
         } else {
             missing.lock().unwrap_or_else(PoisonError::into_inner).push(file.path.clone());
         }
         Ok(())
     })?;
+    // This process may have been suspended since it has looked. The later attempt puts up its fence, and then lists files.
+    let after = fences()?;
+    files().try_for_each(|file| hidden(&after, file).map_or(Ok(()), |to| system.rename(&file.path, &to).map(drop)))?;
     let missing = missing.into_inner().unwrap_or_else(PoisonError::into_inner);
     let spent =
         || committables.iter().filter_map(|it| if let Committable::Spent(journal) = it { Some(journal) } else { None });
     // A journal is deleted right after its files are published. So these were not, and it has the last copy of their rows.
     if let Some(file) = missing.first() {
         for path in spent().filter_map(|journal| journal.paths().next()) {
-            if systems.of(&path).read(&path, SEGMENT_BYTES_MAX)?.is_some() {
+            if systems.of(&path).exists(&path)? {
                 return Err(ConnectorError::Service {
                     message: format!(
                         "cannot publish \"{file}\": its upload or staged file is gone, and its rows are only in \"{path}\""
@@ -59,28 +109,43 @@ pub fn roll_back(
     kept: &[Segments],
     context: &SinkContext,
 ) -> Result<(), ConnectorError> {
-    if context.attempt == 0 {
+    // A plain name does not tell the runs of a job apart.
+    if context.attempt == 0 && !layout.is_plain {
         return Ok(());
     }
-    let system = systems.of(&layout.base);
-    let left_in = |folder: &str| -> Result<Vec<_>, ConnectorError> {
-        let files = system.find(folder, Need::Nothing)?.into_iter();
-        Ok(files.filter_map(|file| Some((names.of_earlier_attempt(&file.path)?, file.path))).collect())
-    };
-    let work = left_in(&names.work_folder)?;
-    let kept: HashSet<String> = kept.iter().flat_map(Segments::paths).collect();
-    let saved = work.iter().filter(|(_, path)| path.ends_with(SAVEPOINT));
-    let saved: HashSet<_> = saved.map(|([subtask, attempt, _], _)| (*subtask, *attempt)).collect();
-    let is_stale = |([subtask, attempt, _], path): &([u64; 3], String)| {
-        (path.ends_with(JOURNAL) && !kept.contains(path))
-            || (path.ends_with(STAGED) && !saved.contains(&(*subtask, *attempt)))
-    };
-    let mut stale: Vec<_> = work.into_iter().filter(is_stale).collect();
+    let (system, restored) = (systems.of(&layout.base), context.restored.as_ref());
+    let mut paths = system.paths_in(&names.work_folder, false)?;
     // Without checkpoints, a subtask publishes its files when it ends, and may still have to start over.
-    if !context.checkpointed && matches!(layout.publication, Publication::InFolder { .. }) {
-        let restored = context.restored.as_ref().map_or(0, |restored| restored.checkpoint.0);
-        stale
-            .extend(left_in(&format!("{}/", layout.folder))?.into_iter().filter(|([.., after], _)| *after >= restored));
+    let may_have_published = !context.checkpointed || restored.is_none_or(|restored| restored.is_fallback);
+    if may_have_published && !layout.is_plain && matches!(layout.publication, Publication::InFolder { .. }) {
+        if layout.base.starts_with(S3_SCHEME) {
+            let fence = names.fence(restored.map_or(0, |restored| restored.checkpoint.0));
+            // Another subtask may have put it up.
+            system.put(&fence, Bytes::new()).or_else(|error| system.exists(&fence)?.then_some(()).ok_or(error))?;
+        }
+        paths.extend(system.paths_in(&layout.folder, true)?.into_iter().filter(|path| names.is_own(path)));
     }
-    in_parallel(stale.into_iter(), |(_, path)| system.delete(&path))
+    let kept: HashSet<String> = kept.iter().flat_map(Segments::paths).collect();
+    let leftover = |path: String| match names.is_earlier_journal(&path) {
+        true => (!kept.contains(&path)).then_some((Leftover::Remove, path)),
+        false => Some((names.leftover(&path, restored.map(|restored| restored.checkpoint.0))?, path)),
+    };
+    in_parallel(paths.into_iter().filter_map(leftover).collect::<Vec<_>>().into_iter(), |leftover| match leftover {
+        (Leftover::Remove, path) => system.delete(&path),
+        (Leftover::Keep(hidden), path) => system.rename(&path, &hidden).map(drop),
+    })
+}
+
+/// Removes the staged files that an earlier attempt had open, or has written after it was suspended. They only cost room,
+/// so a failure is left to the next sweep.
+pub fn sweep(names: &Names, systems: &FileSystems) {
+    let system = systems.of(&names.work_folder);
+    // Uploads cannot be listed.
+    let paths = (!names.work_folder.starts_with(S3_SCHEME)).then(|| system.paths_in(&names.work_folder, false).ok());
+    paths
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter(|path| names.is_stale(path))
+        .for_each(|path| drop(system.delete(&path)));
 }

@@ -10,6 +10,7 @@ use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
 
 use super::layout::Layout;
+use super::records::without_bad_records;
 use super::writer::Writer;
 use crate::file_system::FileSystems;
 
@@ -71,11 +72,15 @@ impl Sink for PartSink {
 
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         self.bytes += batch.byte_len();
-        self.batches.push(match self.bad_records.are_skipped() {
-            true => self.layout.without_bad_records(batch, &self.bad_records)?,
+        self.batches.push(match self.bad_records.are_skipped() && !self.layout.is_plain {
+            true => without_bad_records(&self.layout, batch, &self.bad_records)?,
             false => batch.clone(),
         });
-        if self.bytes >= CHUNK_BYTES { self.with_writer(|_| Ok(())).await } else { Ok(()) }
+        if self.bytes as u64 >= self.layout.roll_bytes.min(CHUNK_BYTES as u64) {
+            self.with_writer(|_| Ok(())).await
+        } else {
+            Ok(())
+        }
     }
 
     fn transactional(&self) -> bool {
@@ -110,5 +115,14 @@ impl Sink for PartSink {
             Ok(())
         });
         let _goes_on_in_its_thread = tokio::time::timeout(ABORT_TIMEOUT, aborted).await;
+    }
+}
+
+/// A task that is dropped cannot wait for a server, but removes its local files.
+impl Drop for PartSink {
+    fn drop(&mut self) {
+        if let (true, Ok(mut writer)) = (self.layout.is_plain, self.writer.try_lock()) {
+            writer.abort();
+        }
     }
 }

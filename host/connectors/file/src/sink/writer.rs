@@ -1,10 +1,11 @@
 //! One attempt of a subtask: decides when its files roll, and keeps what is prepared until it is committed.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::file_system::s3_options::S3_SCHEME;
 use bytes::Bytes;
-use millrace_connector_api::{ConnectorError, SinkContext, now_ms};
+use millrace_connector_api::{ConnectorError, Pending, SinkContext, now_ms};
 use millrace_types::{CheckpointId, CrashPoints, SnapshotKind};
 use millrace_wire::BatchView;
 
@@ -12,12 +13,10 @@ use super::committable::Committable;
 use super::field_ids::FieldIds;
 use super::journal::{Journal, Segments};
 use super::layout::{Layout, Publication};
-use super::names::{Names, SAVEPOINT};
-use super::parts::{PARTS_MAX, Parts, too_many_parts};
-use super::recovery::{commit, roll_back};
+use super::names::{Names, prepared};
+use super::parts::Parts;
+use super::recovery::{Committer, commit, roll_back, sweep};
 use crate::file_system::{FileSystems, in_parallel};
-use crate::local::commit_restored;
-use crate::stored;
 
 pub struct Writer {
     pub layout: Arc<Layout>,
@@ -36,14 +35,13 @@ pub struct Writer {
     /// Whether the next barrier rolls. Rows then need no journal.
     is_due: bool,
     /// Staged files and spent journals that are not committed.
-    prepared: Vec<Bytes>,
-    /// Whether the work folder says that a savepoint refers to staged files.
-    is_marked: bool,
+    pending: Pending<Committable>,
+    commits: u64,
     pub for_committer: Vec<Bytes>,
 }
 
-/// Some of Hadoop's committers write a summary into the file that signals success.
-const SUCCESS_BYTES_MAX: u64 = 1 << 20;
+/// Number of commits between two searches for stale files. Each search lists the work folder.
+const COMMITS_PER_SWEEP: u64 = 100;
 
 /// Puts the file that signals success beside those that were published.
 fn mark_folders(layout: &Layout, published: &[Committable], systems: &FileSystems) -> Result<(), ConnectorError> {
@@ -55,24 +53,47 @@ fn mark_folders(layout: &Layout, published: &[Committable], systems: &FileSystem
         files.filter_map(|file| Some(format!("{}/{name}", file.path.rsplit_once('/')?.0))).collect();
     let mark = |path: &String| match systems.of(path).put(path, Bytes::new()) {
         // An earlier commit or another subtask has made it.
-        Err(_) if systems.of(path).read(path, SUCCESS_BYTES_MAX)?.is_some() => Ok(()),
+        Err(_) if systems.of(path).exists(path)? => Ok(()),
         outcome => outcome,
     };
-    in_parallel(marks.iter(), mark).map(drop)
+    in_parallel(marks.iter(), mark)
+}
+
+fn is_out_of_reach(path: &str, context: &SinkContext) -> bool {
+    let is_refused = matches!(
+        context.reach.files.resolve(path),
+        Err(ConnectorError::OutsideRoots { .. } | ConnectorError::Path { .. })
+    );
+    is_refused && !path.starts_with(S3_SCHEME)
 }
 
 impl Writer {
     /// Commits the restored checkpoint, cleans up after earlier attempts, and writes the rows of its journals again.
     pub fn open(layout: Layout, systems: FileSystems, context: &SinkContext) -> Result<Self, ConnectorError> {
-        let restored = context.restored.iter().flat_map(|restored| &restored.committables).cloned();
-        let (own, of_local_lines): (Vec<_>, Vec<_>) = restored.partition(|bytes| stored::is_encoded(bytes));
-        let own: Vec<_> = own.iter().map(Committable::decode).collect::<Result<_, _>>()?;
-        let missing = commit_restored(&of_local_lines, &layout.prefix, context)?;
-        let missing = missing.iter().map(|path| path.display().to_string());
-        for path in missing.chain(commit(&own, &systems, &context.crash_points)?) {
+        let restored = context.restored.iter().flat_map(|restored| &restored.committables);
+        let (names, mut own) =
+            (Names::new(&layout, context), restored.map(Committable::decode).collect::<Result<Vec<_>, _>>()?);
+        // For any other folder, a file that is out of reach is an error, since its rows would be lost.
+        let mut missing = Vec::new();
+        own.retain(|committable| match committable {
+            Committable::File(file)
+                if layout.is_own_folder && !names.is_own(&file.path) && is_out_of_reach(&file.path, context) =>
+            {
+                missing.push(file.path.clone());
+                false
+            }
+            _ => true,
+        });
+        if layout.is_plain {
+            context.reach.files.create_folder(&layout.folder)?;
+        }
+        missing.extend(commit(&own, (&names, Committer::Restored), &systems, &context.crash_points)?);
+        own.retain(|it| !matches!(it, Committable::File(file) if missing.contains(&file.path)));
+        for path in missing {
             context.log.line(&format!(
                 "\"{path}\" is part of the restored checkpoint and is not there: it was moved away or removed after it \
-                 had been published, or its staged file or upload was removed before"
+                 had been published, its staged file or upload was removed before, or it lies in the folder of another \
+                 tenant or cluster"
             ));
         }
         mark_folders(&layout, &own, &systems)?;
@@ -84,15 +105,15 @@ impl Writer {
                 replayed.push(rows);
             }
         }
-        let names = Names::new(&layout, context);
         roll_back(&layout, &names, &systems, &replayed, context)?;
         let (layout, after) = (Arc::new(layout), context.restored.as_ref().map_or(0, |restored| restored.checkpoint.0));
         let mut parts = Parts::new(Arc::clone(&layout), names.clone(), systems.clone(), after);
         let written = replayed.iter().try_for_each(|journal| journal.replay(&systems, |batch| parts.write(batch)));
         written.inspect_err(|_| parts.discard())?;
         Ok(Self {
-            journal: Journal::new(names.work(0, "")),
+            journal: Journal::new(names.journal(0)),
             field_ids,
+            pending: Pending::new(&layout.base),
             layout,
             names,
             systems,
@@ -104,8 +125,7 @@ impl Writer {
             replayed,
             rolls: 0,
             period: None,
-            prepared: Vec::new(),
-            is_marked: false,
+            commits: 0,
             for_committer: Vec::new(),
         })
     }
@@ -133,13 +153,11 @@ impl Writer {
     /// Completes all files. Their journals are spent once a checkpoint has them.
     pub fn roll(&mut self) -> Result<(), ConnectorError> {
         self.parts.close_all()?;
-        if self.prepared.len() + self.parts.closed.len() > PARTS_MAX {
-            return Err(too_many_parts(&self.layout));
-        }
         match &self.layout.publication {
             Publication::InFolder { .. } => {
-                self.prepared
-                    .extend(self.parts.closed.drain(..).map(|it| stored::encode(&Committable::File(it.staged))));
+                for file in self.parts.closed.drain(..).map(|closed| Committable::File(closed.staged)) {
+                    self.pending.push(file.encode(), file)?;
+                }
             }
             Publication::ByCommitter(describe) => {
                 in_parallel(self.parts.closed.iter(), |file| {
@@ -150,9 +168,9 @@ impl Writer {
             }
         }
         self.rolls += 1;
-        let journal = std::mem::replace(&mut self.journal, Journal::new(self.names.work(self.rolls, "")));
+        let journal = std::mem::replace(&mut self.journal, Journal::new(self.names.journal(self.rolls)));
         let spent = self.replayed.drain(..).chain([journal.written]).filter(|journal| journal.count > 0);
-        self.prepared.extend(spent.map(|journal| stored::encode(&Committable::Spent(journal))));
+        spent.map(Committable::Spent).try_for_each(|journal| self.pending.push(journal.encode(), journal))?;
         (self.period, self.is_due) = (None, false);
         Ok(())
     }
@@ -165,45 +183,65 @@ impl Writer {
             self.roll()?;
         }
         self.journal.sync(&self.systems)?;
-        if !kind.is_savepoint() {
+        if kind.is_savepoint() {
+            for committable in self.pending.items() {
+                // An earlier savepoint may refer to the file, or an interrupted commit have published it.
+                if let Committable::File(file) = committable
+                    && let Some(hidden) = prepared(&file.hidden).filter(|_| !file.path.starts_with(S3_SCHEME))
+                {
+                    self.systems.of(&hidden).rename(&file.hidden, &hidden)?;
+                }
+            }
+        } else {
             self.parts.after = checkpoint.0;
-        } else if !self.is_marked && !self.prepared.is_empty() {
-            let path = self.names.work(0, SAVEPOINT);
-            self.systems.of(&path).put(&path, Bytes::from_static(b"A savepoint refers to this attempt's files.\n"))?;
-            self.is_marked = true;
         }
         let journal = Some(self.journal.written.clone()).filter(|journal| journal.count > 0);
-        let journal = journal.map(|journal| stored::encode(&Committable::Journal(journal, self.field_ids.clone())));
-        Ok(self.prepared.iter().cloned().chain(journal).collect())
+        let journal = journal.map(|journal| Committable::Journal(journal, self.field_ids.clone()).encode());
+        Ok(self.pending.prepare().into_iter().chain(journal).collect())
     }
 
     pub fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
-        let given: HashSet<&Bytes> = committables.iter().collect();
-        // Checkpoints that overlap repeat files, and readers may have moved those that are published.
-        let pending = self.prepared.iter().filter(|prepared| given.contains(prepared));
-        let pending: Vec<_> = pending.map(Committable::decode).collect::<Result<_, _>>()?;
-        if let Some(path) = commit(&pending, &self.systems, &self.crash_points)?.pop() {
-            return Err(ConnectorError::PreparedLost { path });
+        self.publish(&self.pending.due(committables))?;
+        self.pending.remove(committables);
+        if self.commits.is_multiple_of(COMMITS_PER_SWEEP) {
+            sweep(&self.names, &self.systems);
         }
-        mark_folders(&self.layout, &pending, &self.systems)?;
-        self.prepared.retain(|prepared| !given.contains(prepared));
-        if self.is_marked && self.prepared.is_empty() {
-            let path = self.names.work(0, SAVEPOINT);
-            self.systems.of(&path).delete(&path)?;
-            self.is_marked = false;
-        }
+        self.commits += 1;
         Ok(())
     }
 
-    pub fn finish(&mut self) -> Result<(), ConnectorError> {
-        if !self.parts.is_empty() || (self.checkpointed && !self.prepared.is_empty()) {
-            return Err(ConnectorError::Uncommitted { path: self.layout.base.clone() });
+    fn publish(&self, due: &[Committable]) -> Result<(), ConnectorError> {
+        match commit(due, (&self.names, Committer::Running), &self.systems, &self.crash_points)?.pop() {
+            Some(path) => Err(ConnectorError::PreparedLost { path }),
+            None => mark_folders(&self.layout, due, &self.systems),
         }
-        self.commit(&self.prepared.clone())
+    }
+
+    /// Without checkpoints, publishes all files.
+    pub fn finish(&mut self) -> Result<(), ConnectorError> {
+        self.roll()?;
+        self.pending.check_end(self.checkpointed, false)?;
+        let (mut all, prepared) = (self.pending.items().cloned().collect::<Vec<_>>(), self.pending.prepared());
+        for committable in all.iter_mut().skip(prepared).filter(|_| self.parts.after == 0) {
+            if let Committable::File(file) = committable {
+                file.path = self.names.ended(&file.path).unwrap_or_else(|| file.path.clone());
+            }
+        }
+        self.publish(&all)?;
+        self.pending = Pending::new(&self.layout.base);
+        if self.commits > 0 {
+            sweep(&self.names, &self.systems);
+        }
+        Ok(())
     }
 
     /// Journals stay, since only the JobMaster knows which checkpoint is complete.
     pub fn abort(&mut self) {
         self.parts.discard();
+        for committable in self.pending.take_unprepared() {
+            if let Committable::File(file) = committable {
+                let _left_to_the_next_attempt = self.systems.of(&file.path).discard(&file);
+            }
+        }
     }
 }

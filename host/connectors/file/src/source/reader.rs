@@ -1,143 +1,309 @@
-//! Reads splits in blocking threads, and keeps the last one open between polls.
+//! The reader of the `file` source: keeps the last split open between polls, and deals with files that change.
 //!
-//! Invariant: whenever the reader gives up on rows, it writes why to the task's log and counts an error.
+//! Invariants:
+//! - At most one file is open.
+//! - Whenever the reader gives up on records, it writes why to the task's log and counts an error.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{HashMap, HashSet};
+use std::path::PathBuf;
+use std::sync::Arc;
 
+use super::typed::TypedReader;
+use crate::file_system::Found;
+use crate::format::{Position, Wanted};
+use crate::partition::Partition;
+use crate::stored;
 use async_trait::async_trait;
-use bytes::Bytes;
-use millrace_connector_api::{ConnectorError, PollStatus, Polled, SourceContext, SourceReader, TaskLog, blocking};
+use millrace_connector_api::{
+    Backlog, BadRecords, ConnectorError, PollStatus, Polled, SourceReader, TaskLog, blocking,
+};
 use millrace_wire::BatchBuilder;
 
-use super::split::{Split, decode};
-use crate::file_system::{FileSystems, Input};
-use crate::format::{InputFormat, Piece, Rows};
-use crate::local::{FileSourceOptions, LostFiles};
-use crate::partition::constants_of;
-use crate::stored;
+use super::options::{FileSourceOptions, LostFiles};
+use super::reading::Reading;
+use super::split::{FileSplit, decode, decode_offset, encode_offset, unreadable};
+use super::unread::Unread;
+use crate::file_system::stamp::FileStamp;
+use crate::follow::locate::sees_removal;
+use crate::text::split_reader::{SplitReader, Stopped};
+use crate::text::waiting::{Patience, Wait};
 
-/// Maximum number of steps in one poll. Blank lines add no rows, and must not keep a barrier waiting.
-const STEPS_MAX: usize = 1_000_000;
+/// An error includes a line number only if the record lies within this many bytes. Otherwise it gives only the offset.
+const COUNTED_BYTES_MAX: u64 = 8 * 1024 * 1024 * 1024;
 
-pub struct Reader {
-    opener: Arc<Opener>,
+/// Returns what is wanted of a file, unless no row of its partition can meet the filter.
+pub fn wanted(options: &FileSourceOptions, path: &str) -> Result<Option<Wanted>, ConnectorError> {
+    let partition = Partition::of(path, options.partitions.as_ref(), options.partition_null.as_deref())?;
+    let may_match = options.filter.as_ref().is_none_or(|filter| filter.may_match(&|name| partition.bounds(name)));
+    Ok(may_match.then(|| Wanted {
+        schema: options.schema.clone().map(Arc::new),
+        columns: options.columns.clone(),
+        partition,
+        filter: options.filter.clone(),
+        chunks: options.chunks,
+        bad_records: BadRecords::default(),
+    }))
+}
+
+/// Reads splits of the `file` source.
+pub struct FileReader {
+    reading: Reading,
     log: Arc<dyn TaskLog>,
-    /// Taken out while it is read, so that an abandoned or failed poll leaves no partial state behind.
-    current: Option<Open>,
+    /// The last split, if it has more to read. Taken out while it is read, so that an abandoned or failed poll leaves
+    /// no partial state behind.
+    current: Option<Current>,
+    /// The task's splits that wait for their files.
+    waiting: HashMap<Vec<u8>, Wait>,
+    /// The task's splits whose wait has ended, until they are opened again.
+    woken: HashMap<Vec<u8>, Patience>,
+    /// Whether the job ends with the input that exists.
+    is_ending: bool,
     errors: u64,
-    last_split: Vec<u8>,
+    /// The declared columns that the log has named, since a file lacks them.
+    lacking: HashSet<String>,
+    unread: Arc<Unread>,
+    origins: Origins,
+    passes_undecodable: bool,
+    bad_records: BadRecords,
 }
 
-struct Opener {
-    options: Arc<FileSourceOptions>,
-    format: Arc<dyn InputFormat>,
-    systems: FileSystems,
+/// Where the rows of the last poll came from.
+#[derive(Default)]
+struct Origins {
+    split: Vec<u8>,
+    path: PathBuf,
+    positions: Vec<u64>,
 }
 
-struct Open {
+struct Current {
     split: Vec<u8>,
     offset: Vec<u8>,
-    input: Arc<Watched>,
-    rows: Box<dyn Rows>,
+    reader: Open,
 }
 
-/// Keeps the error of a file system. Decoders wrap it in their own, and would call an unreachable file damaged.
-struct Watched {
-    input: Arc<dyn Input>,
-    failure: Mutex<Option<ConnectorError>>,
+enum Open {
+    Text(Box<SplitReader>),
+    Typed(TypedReader),
 }
 
-impl Watched {
-    fn explain(&self, error: ConnectorError) -> ConnectorError {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner).take().unwrap_or(error)
+impl FileReader {
+    pub fn new(reading: Reading, log: Arc<dyn TaskLog>) -> Self {
+        let is_ending = reading.options.monitor_interval.is_none() || !reading.options.follows();
+        let (waiting, woken, unread) = Default::default();
+        Self {
+            reading,
+            log,
+            current: None,
+            waiting,
+            woken,
+            is_ending,
+            errors: 0,
+            lacking: HashSet::new(),
+            unread,
+            origins: Origins::default(),
+            passes_undecodable: false,
+            bad_records: BadRecords::default(),
+        }
     }
-}
 
-impl Input for Watched {
-    fn read_at(&self, start: u64, length: usize) -> Result<Bytes, ConnectorError> {
-        self.input.read_at(start, length).map_err(|error| {
-            *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
-            ConnectorError::Interrupted
+    /// Looks whether a split still has to wait. Returns `None` if it does not wait.
+    async fn look_at_waiting(&mut self, split: &[u8]) -> Result<Option<PollStatus>, ConnectorError> {
+        let Some(wait) = self.waiting.get_mut(split) else { return Ok(None) };
+        let path = wait.path.clone();
+        let stamp = blocking(move || Ok(path.metadata().ok().as_ref().map(FileStamp::of))).await?;
+        let Some(patience) = wait.outcome(stamp) else {
+            if let Some(report) = wait.report() {
+                self.log.line(&report);
+            }
+            return Ok(Some(PollStatus::Idle { wait_ms: wait.poll_ms() }));
+        };
+        self.waiting.remove(split);
+        self.woken.insert(split.to_vec(), patience);
+        // Without rows, so that the task can first give the split a watermark again.
+        Ok(Some(PollStatus::More))
+    }
+
+    /// Returns `None` if no row of the split's partition can meet the filter.
+    async fn open(&mut self, split: &[u8], offset: &[u8]) -> Result<Option<Open>, ConnectorError> {
+        let patience = self.woken.remove(split).unwrap_or(Patience::UntilTimeout);
+        let patience = if self.is_ending { Patience::None } else { patience };
+        let split = FileSplit::decode(split)?;
+        let (reading, bad_records) = (self.reading.clone(), self.bad_records.clone());
+        let Some(mut wanted) = wanted(&reading.options, &split.path().to_string_lossy())? else { return Ok(None) };
+        if !reading.options.format.is_text() {
+            // A record that is skipped must be one row.
+            wanted.chunks &= !self.passes_undecodable && !bad_records.are_skipped();
+            wanted.bad_records = bad_records;
+            let file = split.once.ok_or_else(|| unreadable(()))?;
+            let (path, resumed) = (file.path.clone(), (!offset.is_empty()).then(|| decode(offset)).transpose()?);
+            let reader =
+                blocking(move || TypedReader::open(&reading, (&file, split.start..split.end), wanted, resumed)).await?;
+            for name in reader.rows.lacking().into_iter().filter(|name| self.lacking.insert(name.clone())) {
+                self.log.warn(&format!("\"{path}\" has no column {name:?}: it is null there, and in other such files"));
+            }
+            return Ok(Some(Open::Typed(reader)));
+        }
+        let reader =
+            SplitReader::open(&split, decode_offset(offset)?, &reading, patience, wanted.partition, bad_records)
+                .await?;
+        if reader.begins_late {
+            self.give_up(&format!(
+                "a line of \"{}\" was continued after a pause: if the job had read it by then, the rest of it is \
+                 skipped; raise \"last-line-timeout\"",
+                split.path().display()
+            ));
+        }
+        Ok(Some(Open::Text(Box::new(reader))))
+    }
+
+    /// Appends rows. Moves `offset` past them, even if it fails.
+    async fn read(
+        &mut self,
+        split: &[u8],
+        offset: &mut Vec<u8>,
+        out: &mut BatchBuilder,
+        max_bytes: usize,
+    ) -> Result<PollStatus, ConnectorError> {
+        let open = match self.current.take() {
+            Some(current) if current.split == split && current.offset == *offset => Some(current.reader),
+            _ => self.open(split, offset).await?,
+        };
+        self.origins.positions.clear();
+        split.clone_into(&mut self.origins.split);
+        let mut reader = match open {
+            None => return Ok(PollStatus::Finished),
+            Some(Open::Text(reader)) => reader,
+            Some(Open::Typed(reader)) => {
+                let Some(reader) = reader.read(out, max_bytes).await? else { return Ok(PollStatus::Finished) };
+                *offset = stored::encode(&reader.rows.position()).into();
+                self.current =
+                    Some(Current { split: split.to_vec(), offset: offset.clone(), reader: Open::Typed(reader) });
+                return Ok(PollStatus::More);
+            }
+        };
+        std::mem::swap(&mut reader.row_positions, &mut self.origins.positions);
+        reader.passes_undecodable = self.passes_undecodable;
+        let stopped = reader.read(out, max_bytes).await;
+        std::mem::swap(&mut reader.row_positions, &mut self.origins.positions);
+        self.origins.path.clone_from(&reader.opened().found.path);
+        if let Some(mark) = reader.mark() {
+            *offset = match stored::is_encoded(split) {
+                true => stored::encode(&Position { block: mark.position, rows: 0 }).into(),
+                false => encode_offset(&mark),
+            };
+        }
+        Ok(match stopped? {
+            Stopped::Full => {
+                self.current =
+                    Some(Current { split: split.to_vec(), offset: offset.clone(), reader: Open::Text(reader) });
+                PollStatus::More
+            }
+            Stopped::End if reader.opened().is_short_copy => {
+                let path = reader.opened().found.path.display();
+                self.give_up(&format!("\"{path}\" lacks lines that were written between the copy and the truncation"));
+                PollStatus::Finished
+            }
+            Stopped::End => PollStatus::Finished,
+            Stopped::Waits(wait) if self.is_ending => {
+                self.give_up(&format!("\"{}\" is truncated: only its complete records were read", wait.path.display()));
+                PollStatus::Finished
+            }
+            Stopped::Waits(wait) => {
+                let wait_ms = wait.poll_ms();
+                self.waiting.insert(split.to_vec(), wait);
+                PollStatus::Idle { wait_ms }
+            }
         })
     }
-}
 
-impl Opener {
-    fn open(&self, split: Vec<u8>, offset: Vec<u8>) -> Result<Open, ConnectorError> {
-        let Split { file, start, end } = decode(&split)?;
-        let resumed = (!offset.is_empty()).then(|| decode(&offset)).transpose()?;
-        let constants = self.options.partitions.as_ref().map(|fields| constants_of(&file.path, fields)).transpose()?;
-        let input = Arc::new(Watched { input: self.systems.of(&file.path).open(&file)?, failure: Mutex::default() });
-        let (path, bytes, constants) = (file.path, file.bytes, constants.unwrap_or_default());
-        let piece = Piece { input: input.clone(), path, bytes, range: start..end, constants };
-        let rows = self.format.open(piece, resumed).map_err(|error| input.explain(error))?;
-        Ok(Open { split, offset, input, rows })
-    }
-
-    fn skips_lost(&self, split: &[u8]) -> bool {
-        let is_shown = |Split { file, .. }| self.systems.of(&file.path).shows_loss(&file);
-        match self.options.lost_files {
-            Some(choice) => choice == LostFiles::Skip,
-            None => self.options.monitor_interval.is_some() && decode(split).is_ok_and(is_shown),
-        }
-    }
-}
-
-impl Open {
-    /// Takes the rows that are ready. Returns whether they have filled the batch.
-    fn take_ready(&mut self, out: &mut BatchBuilder, limit: usize) -> Result<bool, ConnectorError> {
-        while self.rows.is_ready() && self.rows.next(out)? {
-            if out.byte_len() >= limit {
-                self.offset = stored::encode(&self.rows.position()).into();
-                return Ok(true);
+    /// Decides how a split goes on after an error.
+    async fn recover(&mut self, split: &[u8], error: ConnectorError) -> Result<PollStatus, ConnectorError> {
+        let split = FileSplit::decode(split)?;
+        let options = &self.reading.options;
+        let is_monitored = options.monitor_interval.is_some();
+        let skips = match (&error, options.lost_files) {
+            // The next poll looks for a copy.
+            (ConnectorError::Changed { .. }, _) if is_monitored => return Ok(PollStatus::More),
+            (ConnectorError::Changed { .. } | ConnectorError::FileLost { .. }, Some(LostFiles::Skip)) => true,
+            (ConnectorError::FileLost { .. }, None) if is_monitored => {
+                let (split, systems) = (split.clone(), self.reading.systems.clone());
+                let of_once = move |file: &Found| systems.of(&file.path).shows_loss(file);
+                blocking(move || Ok(split.once.as_ref().map_or_else(|| sees_removal(&split), of_once))).await?
             }
+            // A drain leaves the rest of a split unread anyway. It must not fail for a line that is being written.
+            (ConnectorError::BadRecord { .. }, _) => is_monitored && self.is_ending && split.once.is_none(),
+            _ => false,
+        };
+        if !skips {
+            return Err(self.with_line(&split, error).await);
         }
-        Ok(false)
+        self.give_up(&format!(
+            "{error}; the job goes on without the unread part of its former bytes {} to {}",
+            split.start, split.end
+        ));
+        Ok(PollStatus::Finished)
     }
 
-    /// Returns the split again unless it has ended.
-    fn read(mut self, out: &mut BatchBuilder, limit: usize) -> Result<Option<Self>, ConnectorError> {
-        for _ in 0..STEPS_MAX {
-            if !self.rows.next(out).map_err(|error| self.input.explain(error))? {
-                return Ok(None);
-            }
-            if out.byte_len() >= limit {
-                break;
-            }
-        }
-        self.offset = stored::encode(&self.rows.position()).into();
-        Ok(Some(self))
+    fn give_up(&mut self, why: &str) {
+        self.errors += 1;
+        self.log.line(why);
     }
-}
 
-impl Reader {
-    pub fn new(options: Arc<FileSourceOptions>, format: Arc<dyn InputFormat>, context: SourceContext) -> Self {
-        let systems = FileSystems::new(&context.reach, options.s3.as_ref());
-        Self {
-            opener: Arc::new(Opener { options, format, systems }),
-            log: context.log,
-            current: None,
-            errors: 0,
-            last_split: Vec::new(),
+    /// Adds the line number to the error for a record. Lines are counted only now, since a split may begin anywhere in
+    /// its file.
+    async fn with_line(&mut self, split: &FileSplit, mut error: ConnectorError) -> ConnectorError {
+        if let ConnectorError::BadRecord { offset, line, .. } = &mut error
+            && *offset <= COUNTED_BYTES_MAX
+            && let Ok(mut input) = self.reading.open(split).await
+        {
+            let offset = *offset;
+            *line = blocking(move || input.line_number(offset)).await.ok();
         }
+        error
     }
 }
 
 #[async_trait]
-impl SourceReader for Reader {
+impl SourceReader for FileReader {
+    fn backlog(&self) -> Option<Arc<dyn Backlog>> {
+        Some(self.unread.clone())
+    }
+
     fn take_errors(&mut self) -> u64 {
         std::mem::take(&mut self.errors)
     }
 
-    fn origin(&mut self, _: u32) -> Option<String> {
-        Some(format!("\"{}\"", decode::<Split>(&self.last_split).ok()?.file.path))
+    fn pass_undecodable(&mut self) {
+        self.passes_undecodable = true;
+    }
+
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
+    fn origin(&mut self, row: u32) -> Option<String> {
+        Some(match self.origins.positions.get(row as usize) {
+            Some(position) => format!("byte {position} of \"{}\"", self.origins.path.display()),
+            None => format!("\"{}\"", FileSplit::decode(&self.origins.split).ok()?.path().display()),
+        })
     }
 
     async fn explain_rejected(&mut self, row: u32, reason: &str) -> Option<ConnectorError> {
-        Some(ConnectorError::Service {
-            message: format!("a record of {} cannot be decoded: {reason}", self.origin(row)?),
-            remedy: "correct the record or the declared types, or skip it: docs/write/failed-records.md",
-        })
+        let remedy = "correct the record or the declared types, or skip it: docs/write/failed-records.md";
+        if !self.reading.options.format.is_text() {
+            let message = format!("a record of {} cannot be decoded: {reason}", self.origin(row)?);
+            return Some(ConnectorError::Service { message, remedy });
+        }
+        let Origins { split, path, positions } = &self.origins;
+        let error =
+            ConnectorError::bad_record(&path.display().to_string(), *positions.get(row as usize)?, reason, remedy);
+        Some(self.with_line(&FileSplit::decode(split).ok()?, error).await)
+    }
+
+    fn drain(&mut self) {
+        self.is_ending = true;
+        self.current = None;
+        self.waiting.clear();
     }
 
     async fn poll(
@@ -147,40 +313,18 @@ impl SourceReader for Reader {
         out: &mut BatchBuilder,
         max_bytes: usize,
     ) -> Result<Polled, ConnectorError> {
-        split.clone_into(&mut self.last_split);
-        let limit = out.byte_len().saturating_add(max_bytes);
-        let mut current = self.current.take().filter(|open| open.split == split && open.offset == offset);
-        // Waking a thread costs as much as assembling a batch of decoded rows.
-        if let Some(open) = &mut current
-            && open.take_ready(out, limit)?
-        {
-            let offset = open.offset.clone();
-            self.current = current;
-            return Ok(Polled { offset, status: PollStatus::More });
+        let (from, rows) = (offset, out.rows());
+        let mut offset = offset.to_vec();
+        if let Some(status) = self.look_at_waiting(split).await? {
+            return Ok(Polled { offset, status });
         }
-        let (opener, wanted) = (Arc::clone(&self.opener), (split.to_vec(), offset.to_vec()));
-        let mut rows = std::mem::replace(out, BatchBuilder::new(self.flags()));
-        let read = blocking(move || {
-            let open = current.map_or_else(|| opener.open(wanted.0, wanted.1), Ok);
-            Ok((open.and_then(|open| open.read(&mut rows, limit)), rows))
-        });
-        let result;
-        (result, *out) = read.await?;
-        match result {
-            Ok(open) => self.current = open,
-            Err(error @ ConnectorError::FileLost { .. }) => {
-                let (opener, split) = (Arc::clone(&self.opener), split.to_vec());
-                if !blocking(move || Ok(opener.skips_lost(&split))).await? {
-                    return Err(error);
-                }
-                self.errors += 1;
-                self.log.line(&format!("{error}; the job goes on without its unread rows"));
-            }
-            Err(error) => return Err(error),
+        let status = match self.read(split, &mut offset, out, max_bytes).await {
+            Ok(status) => status,
+            Err(error) => self.recover(split, error).await?,
+        };
+        if self.reading.options.format.is_text() {
+            self.unread.polled(split, (from, &offset), out.rows().saturating_sub(rows), status);
         }
-        Ok(match &self.current {
-            Some(open) => Polled { offset: open.offset.clone(), status: PollStatus::More },
-            None => Polled { offset: offset.to_vec(), status: PollStatus::Finished },
-        })
+        Ok(Polled { offset, status })
     }
 }

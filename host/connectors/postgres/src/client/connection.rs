@@ -84,6 +84,18 @@ pub struct Outcome {
     pub error: Option<ServerError>,
 }
 
+/// How a session spells the type `money`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Money {
+    /// The digits after the point.
+    pub digits: u8,
+    pub point: char,
+}
+
+impl Money {
+    pub const CENTS: Self = Self { digits: 2, point: '.' };
+}
+
 pub struct Connection {
     input: Input,
     output: Output,
@@ -91,12 +103,13 @@ pub struct Connection {
     is_busy: bool,
     /// The server's major version.
     pub version: u32,
+    pub money: Money,
 }
 
 impl Connection {
     /// Takes over a connection on which the login has succeeded.
     pub(super) fn new(input: Input, output: Output) -> Self {
-        Self { input, output, is_busy: true, version: 0 }
+        Self { input, output, is_busy: true, version: 0, money: Money::CENTS }
     }
 
     /// Runs statements without parameters. This is all that a replication connection can do.

@@ -11,7 +11,7 @@ use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-use super::connection::Connection;
+use super::connection::{Connection, Money};
 use super::login::Login;
 use super::messages::{split, within};
 use super::tls::negotiate;
@@ -30,17 +30,18 @@ const KEEPALIVE: Duration = Duration::from_secs(10);
 const PING_AFTER: Duration = Duration::from_secs(1);
 
 /// Fixes the text form of values, and overrides defaults of the user or the database that would lose rows or end long
-/// reads. Has the server notice a dead client, whose locks would hold up the next attempt.
+/// reads. Only the locale says what the stored number of `money` means, so it stays unless it has cents. Has the server notice a dead client, whose locks would hold up the next attempt.
 const SETTINGS: &str = "\
     SET DateStyle = 'ISO, YMD'; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET extra_float_digits = 3; \
-    SET bytea_output = hex; SET lc_monetary = 'C'; SET array_nulls = on; SET transform_null_equals = off; \
+    SET bytea_output = hex; SET array_nulls = on; SET transform_null_equals = off; \
     SET statement_timeout = 0; SET lock_timeout = 0; SET idle_in_transaction_session_timeout = 0; \
     SET idle_session_timeout = 0; SET default_transaction_isolation = 'read committed'; \
     SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 10; SET tcp_keepalives_count = 5; \
     SELECT set_config('client_connection_check_interval', '5s', false) WHERE version() LIKE '%linux%'; \
     SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'; \
     SELECT set_config(name, 'on', false) FROM pg_settings WHERE name = 'synchronous_commit' AND setting = 'off'; \
-    SELECT current_setting('server_version_num')::int / 10000";
+    SELECT set_config('lc_monetary', 'C', false) WHERE scale(0::money::numeric) = 2; \
+    SELECT current_setting('server_version_num')::int / 10000, scale(0::money::numeric), (1.1::money)::text";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
@@ -119,6 +120,8 @@ impl Database {
         let mut connection = Connection::new(input, output);
         let version = connection.execute(SETTINGS).await?.pop().ok_or(Error::Protocol("it names no version"))?;
         connection.version = version.get(0)?;
+        let point = version.get::<String>(2)?.chars().skip_while(|sign| *sign != '1').nth(1).unwrap_or('.');
+        connection.money = Money { digits: version.get(1)?, point };
         Ok(connection)
     }
 }

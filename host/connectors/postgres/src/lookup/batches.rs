@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_connector_api::ConnectorError;
+use millrace_formats::typed::RowType;
 use serde_json::value::RawValue;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -41,6 +42,7 @@ pub struct Query {
     pub table: String,
     pub key: Vec<String>,
     pub columns: Option<Vec<String>>,
+    pub row_type: Option<RowType>,
     pub ignores_invalid_keys: bool,
 }
 
@@ -175,7 +177,7 @@ fn of_key(error: Error) -> Error {
 fn key_text(kind: &Kind, json: &str) -> Result<Option<String>> {
     let text = serde_json::from_str::<&RawValue>(json)
         .map_err(|error| error.to_string())
-        .and_then(|value| to_text(kind, value));
+        .and_then(|value| to_text(kind, None, value));
     text.map_err(|reason| Error::unusable(format!("{} cannot be a key: {reason}", shortened(json)), INVALID_KEY))
 }
 
@@ -206,7 +208,8 @@ async fn plan(connection: &mut Connection, query: &Query) -> Result<Plan> {
     );
     let parse = |at: usize| format!("(SELECT count(k::{}) FROM unnest(${}::text[]) k)", key[at].type_name, at + 1);
     let check_sql = format!("SELECT {}", each(", ", &parse));
-    let members = columns.iter().map(|column| Member::new(&column.name, column.kind.clone())).collect();
+    let members =
+        columns.iter().map(|column| Member::new(&column.name, column.kind.clone(), query.row_type.as_ref())).collect();
     Ok(Plan {
         sql,
         check_sql,

@@ -3,6 +3,7 @@
 use millrace_connector_api::options::{Span, parse_options};
 use millrace_connector_api::{ConnectorError, SecretName};
 use millrace_connector_net::tls_options::TlsOptions;
+use millrace_formats::typed::RowType;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,8 @@ pub struct Options {
     /// What the records are.
     #[serde(default)]
     pub format: RecordFormat,
+    /// Fields with their [declared types](postgres.md#declared-types), from which their values are converted.
+    pub row_type: Option<RowType>,
     /// Whether fields without a column are left out. Otherwise the record does not fit.
     #[serde(default)]
     pub ignore_unknown_fields: bool,

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use millrace_formats::typed::RowType;
 use tokio::time::Instant;
 
 use super::options::{Options, RecordFormat, Rejected};
@@ -24,6 +25,7 @@ pub struct Target {
     pub merges: bool,
     pub described: Instant,
     ignores_unknown_fields: bool,
+    row_type: Option<RowType>,
 }
 
 /// The columns that a record has, by their positions, with their values as text.
@@ -75,6 +77,7 @@ impl Target {
             key: positions,
             table,
             described: Instant::now(),
+            row_type: options.row_type.clone(),
             ignores_unknown_fields: options.ignore_unknown_fields,
         })
     }
@@ -107,7 +110,8 @@ impl Target {
             if may_be_partial && is_unavailable(value.get()) {
                 values.is_partial = true;
             } else if !column.is_generated {
-                let text = to_text(&column.kind, value).and_then(|text| check_length(column, text));
+                let declared = self.row_type.as_ref().and_then(|row| Some(&row.fields()[row.position(name)?].of.kind));
+                let text = to_text(&column.kind, declared, value).and_then(|text| check_length(column, text));
                 let text = text
                     .map_err(|reason| self.misfit(name, &format!("cannot be {}: {reason}", shortened(value.get()))))?;
                 values.columns.push(at);

@@ -170,15 +170,17 @@ impl<'a> Changes<'a> {
         let mut members = Vec::new();
         for column in columns {
             let kind = self.kinds.of(self.session.connection().await?, column.type_oid).await?;
-            members.push(Member::new(column.name, kind));
+            members.push(Member::new(column.name, kind, self.options.row_type.as_ref()));
         }
+        let names: Vec<String> = columns.iter().map(|column| column.name.to_owned()).collect();
+        let added = table.added_columns(&mut self.session, &names, self.options).await?;
         let key = table.key.iter().filter_map(|key| columns.iter().position(|column| column.name == key.name));
         let relation = Relation {
             at,
-            names: columns.iter().map(|column| column.name.to_owned()).collect(),
+            names,
             key: key.collect(),
             hash: columns_hash(columns.iter().map(|column| (column.name, column.type_oid, column.type_modifier))),
-            events: Events::new(&self.options.url.database, &table.table.name, members),
+            events: Events::new(&self.options.url.database, &table.table.name, members, added),
         };
         self.relations.insert(oid, relation);
         Ok(())

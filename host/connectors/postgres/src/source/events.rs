@@ -6,7 +6,8 @@ use super::offset::Lsn;
 use super::pgoutput::Value;
 use crate::catalog::TableName;
 use crate::error::{Error, Result};
-use crate::to_json::{Member, UNAVAILABLE, write_string};
+use crate::to_json::{Member, UNAVAILABLE};
+use millrace_formats::text::write_string;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operation {
@@ -30,18 +31,20 @@ pub struct Origin {
 pub struct Events {
     pub name: TableName,
     members: Vec<Member>,
+    /// The declared columns that were added after these events, each with the value that it has in older rows.
+    added: Vec<(Member, Option<String>)>,
     /// The constant beginning of `source`.
     source: Vec<u8>,
 }
 
 impl Events {
-    pub fn new(database: &str, name: &TableName, members: Vec<Member>) -> Self {
+    pub fn new(database: &str, name: &TableName, members: Vec<Member>, added: Vec<(Member, Option<String>)>) -> Self {
         let mut source = br#","source":{"connector":"postgresql""#.to_vec();
         for (label, text) in [(r#","db":"#, database), (r#","schema":"#, &name.schema), (r#","table":"#, &name.table)] {
             source.extend_from_slice(label.as_bytes());
             write_string(text, &mut source);
         }
-        Self { name: name.clone(), members, source }
+        Self { name: name.clone(), members, added, source }
     }
 
     pub fn write(
@@ -90,6 +93,7 @@ impl Events {
                 Value::NotSent => {}
             }
         }
+        self.added.iter().try_for_each(|(member, value)| member.write(value.as_ref().map(String::as_bytes), out))?;
         out.push(b'}');
         Ok(())
     }

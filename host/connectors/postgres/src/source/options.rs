@@ -5,6 +5,7 @@ use std::num::NonZeroU16;
 use millrace_connector_api::options::{Span, parse_options};
 use millrace_connector_api::{ConnectorError, SecretName};
 use millrace_connector_net::tls_options::TlsOptions;
+use millrace_formats::typed::RowType;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +38,8 @@ pub struct Options {
     /// Whether to refuse tables without `REPLICA IDENTITY FULL`, so that `before` and `after` are always whole rows.
     #[serde(default)]
     pub full_rows: bool,
+    /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
+    pub row_type: Option<RowType>,
     /// What happens when the columns of a table have changed.
     #[serde(default)]
     pub schema_changes: SchemaChanges,

@@ -1,14 +1,16 @@
 //! A table as the source reads it: its columns, and the order in which its rows are copied.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use millrace_formats::typed::RowType;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use super::offset::Membership;
 use super::options::{Options, SnapshotMode};
 use crate::catalog::{Column, Table};
-use crate::client::{Connection, identifier};
+use crate::client::{Connection, Session, identifier};
 use crate::error::{Error, Result};
+use crate::to_json::Member;
 use crate::types::Kinds;
 
 /// Finds the tables of the options, and checks that their rows can be read.
@@ -19,6 +21,14 @@ pub async fn find(connection: &mut Connection, kinds: &mut Kinds, options: &Opti
         if options.snapshot != SnapshotMode::Never {
             // Row security would hide rows from the snapshot, but not their changes.
             connection.execute(&format!("SET row_security = off; SELECT * FROM {} LIMIT 0", table.alone())).await?;
+        }
+        for field in options.row_type.iter().flat_map(RowType::fields) {
+            let column = &table.columns[table.position(&field.name)?];
+            column.kind.check(&field.of.kind).map_err(|reason| {
+                let message =
+                    format!("the column {:?} of {} is a {}: {reason}", field.name, table.name, column.declared_type);
+                Error::unusable(message, "declare its own type or STRING, and convert the value in the query")
+            })?;
         }
         if found.insert(table.oid) {
             tables.push(table);
@@ -62,6 +72,44 @@ impl SourceTable {
         let key: Option<_> =
             names.iter().map(|name| columns.iter().find(|column| column.name == *name).cloned()).collect();
         Self { key: key.unwrap_or_default(), table, selection, columns }
+    }
+
+    /// Returns the declared columns that the stream's description of the table lacks, with their values in its rows.
+    ///
+    /// # Errors
+    /// Unless they were added later. They may have been dropped, or have had another name.
+    pub async fn added_columns(
+        &self,
+        session: &mut Session,
+        sent: &[String],
+        options: &Options,
+    ) -> Result<Vec<(Member, Option<String>)>> {
+        const COLUMNS: &str = "SELECT attname, array_to_string(attmissingval, '') FROM pg_attribute \
+                               WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''";
+        let declared = options.row_type.iter().flat_map(RowType::fields);
+        let mut added = Vec::new();
+        for name in declared.map(|field| &field.name).filter(|name| !sent.contains(name)) {
+            let rows = session.connection().await?.query(COLUMNS, &[&self.table.oid.to_string()]).await?;
+            let now =
+                rows.iter().map(|row| Ok((row.get(0)?, row.optional(1)?))).collect::<Result<BTreeMap<String, _>>>()?;
+            // Columns are added at the end, and keep their place when they are renamed.
+            let place = |name: &String| self.columns.iter().position(|column| column.name == *name);
+            let kept = sent.iter().rposition(|name| now.contains_key(name));
+            let is_added = kept.map_or(sent.is_empty(), |at| at + 1 == sent.len() && place(&sent[at]) < place(name));
+            let Some((value, at)) = now.get(name).cloned().zip(place(name)).filter(|_| is_added) else {
+                let message = format!(
+                    "a change of {} lacks the column {name:?}, and has only {}",
+                    self.table.name,
+                    sent.join(", ")
+                );
+                return Err(Error::unusable(
+                    message,
+                    "declare the columns that the changes have, or start from a new snapshot",
+                ));
+            };
+            added.push((Member::new(name, self.columns[at].kind.clone(), options.row_type.as_ref()), value));
+        }
+        Ok(added)
     }
 
     /// Returns the columns that the order depends on.

@@ -6,19 +6,17 @@
 //! - It can be cancelled meanwhile.
 //! - It leaves the list only when its JobMaster is in the registry or its end is written.
 
-use std::time::Duration;
-
 use futures::StreamExt;
 use millrace_job_core::Input;
+use millrace_types::Backoff;
 use millrace_types::{Failure, JobId, JobStatus, TenantId};
 
 use super::resuming::{KnownManifests, RESUMED_AT_ONCE, Resumer, end, resume};
 use crate::job::unready_jobs::UnreadyJobs;
 use crate::records::Records;
 
-/// The first and the longest pause between attempts to resume the unready jobs. The pause doubles each time.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::from_ms(1_000, 10_000);
 
 /// A job, and the failure that keeps it from running.
 #[derive(Debug, Clone)]
@@ -40,9 +38,9 @@ pub(super) fn resume_later(resumer: Resumer, list: UnreadyJobs, jobs: Vec<Unread
 }
 
 async fn retry_until_ready(resumer: Resumer, list: UnreadyJobs, mut jobs: Vec<UnreadyJob>) {
-    let mut pause = PAUSE_MIN;
+    let mut backoff = BACKOFF;
     while let Some(UnreadyJob { job, because, .. }) = jobs.first() {
-        let jobs_waiting = jobs.len();
+        let (jobs_waiting, pause) = (jobs.len(), backoff.pause());
         let pause_s = pause.as_secs();
         tracing::warn!(
             jobs_waiting, pause_s, %job, %because,
@@ -52,7 +50,6 @@ async fn retry_until_ready(resumer: Resumer, list: UnreadyJobs, mut jobs: Vec<Un
             () = tokio::time::sleep(pause) => {}
             () = one_is_cancelled(&resumer.records, &jobs) => {}
         }
-        pause = (pause * 2).min(PAUSE_MAX);
         // A new cache, so that bundles that could not be read are read again.
         let known = KnownManifests::default();
         let attempts = jobs.iter().map(|unready| attempt(&resumer, &list, &known, unready));

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use millrace_types::NodeId;
 
 use super::Chain;
+use crate::metrics::rows_in;
 use crate::run::segment::Segment;
 use crate::run::shared::{TaskError, connector_failed};
 
@@ -20,7 +21,7 @@ impl Chain {
         // All operators get the same batch, so a row that several of them reject counts once.
         let mut rejected = BTreeMap::new();
         for (target, batch) in deliveries {
-            self.metrics.operator_in(target.node, batch.len(), batch.byte_len());
+            self.metrics.operator_in(target.node, rows_in(&batch), batch.byte_len());
             // A source is the head of its chain.
             let processed = match self.segments.get_disjoint_mut([0, target.segment]) {
                 Ok([Segment::Source(source), Segment::Guest(guest)]) => {

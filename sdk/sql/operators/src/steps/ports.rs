@@ -75,6 +75,9 @@ impl Port {
     }
 
     fn emit(&mut self) {
+        if let Encoding::Sink { encoder: Some(encoder), .. } = &mut self.encoding {
+            encoder.flush(&mut self.writer);
+        }
         if !self.writer.is_empty() {
             self.host.emit(self.node, self.port, self.writer.finish());
             self.writer.clear();

@@ -10,8 +10,10 @@ use sql_operators::keyed::{self, Head};
 use sql_operators::remote::Messages;
 use sql_operators::stateless::{self, Input};
 use sql_operators::steps::{Step, StepTree};
+use sql_scalar::Expr;
 use sql_scalar::Settings;
 use sql_syntax::{Position, Result};
+use sql_tables::Projection;
 use sql_tables::{DecoderFactory, RemoteCodec};
 
 use super::flow::{Digest, Flow, Tail};
@@ -36,6 +38,9 @@ pub(super) enum Code {
     Decode {
         decoder: DecoderFactory,
         needed: Vec<bool>,
+        /// The conditions on the rows of each use, the source's node, and how that reads less.
+        uses: Vec<Vec<Expr>>,
+        projection: Option<(usize, Projection)>,
         upsert_key: Option<Vec<usize>>,
     },
     Responses(Rc<dyn RemoteCodec>),
@@ -281,7 +286,7 @@ fn factory(code: Code, steps: StepTree) -> Option<RawFactory> {
     Some(match code {
         Code::Foreign => return None,
         Code::Unit => Box::new(move |context| stateless::open(&context, Input::Unit, &steps)),
-        Code::Decode { decoder, needed, upsert_key } => Box::new(move |context| {
+        Code::Decode { decoder, needed, upsert_key, .. } => Box::new(move |context| {
             stateless::open(&context, Input::Source { decoder: decoder(&needed), upsert_key }, &steps)
         }),
         Code::Responses(codec) => {

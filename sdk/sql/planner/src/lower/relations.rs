@@ -79,7 +79,10 @@ impl Lowering<'_> {
         let has_state = matches!(rel.op, Op::Aggregate { .. } | Op::Join { .. } | Op::Rank(_) | Op::Over { .. });
         let enclosing = self.feeds_state;
         self.feeds_state |= has_state;
-        let partial = self.operation(rel, &needed)?;
+        let partial = match &rel.op {
+            Op::Scan(scan) => self.filtered_scan(rel.at, scan, &needed, conditions, false)?,
+            _ => self.operation(rel, &needed)?,
+        };
         self.feeds_state = enclosing;
         let [conditions, mut exprs] =
             [conditions, exprs].map(|list| list.iter().map(|expr| partial.rewrite(expr)).collect::<Vec<_>>());

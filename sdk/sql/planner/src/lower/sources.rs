@@ -7,6 +7,7 @@ use millrace::graph::{Format, NativeConnector, NodeKind};
 use sql_operators::changelog::{Check, Latest, Updates};
 use sql_operators::keyed::Factory;
 use sql_operators::steps::Step;
+use sql_scalar::Expr;
 use sql_syntax::{Position, Result};
 use sql_tables::ChangelogMode;
 
@@ -34,6 +35,18 @@ impl Lowering<'_> {
 
     /// For a look-up, one subtask reads the table, and sends no watermark before its end.
     pub(super) fn scan(&mut self, at: Position, scan: &Scan, needed: &[usize], is_lookup: bool) -> Result<Partial> {
+        self.filtered_scan(at, scan, needed, &[], is_lookup)
+    }
+
+    /// The source may leave out rows that do not meet the conditions.
+    pub(super) fn filtered_scan(
+        &mut self,
+        at: Position,
+        scan: &Scan,
+        needed: &[usize],
+        conditions: &[Expr],
+        is_lookup: bool,
+    ) -> Result<Partial> {
         let known = self
             .graph
             .scans
@@ -42,8 +55,14 @@ impl Lowering<'_> {
         let flow = known.map(|(.., flow)| flow.clone()).map_or_else(|| self.add_source(at, scan, is_lookup), Ok)?;
         let mut used = columns_in(scan.watermark.iter().flat_map(|watermark| [&watermark.time, &watermark.value]));
         used.extend(needed.iter().chain(&scan.table.table.primary_key));
-        if let Code::Decode { needed, .. } = &mut self.graph.nodes[flow.tails[0].node].code {
+        // Without the other rows, the watermark of an endless source could stand still.
+        let conditions = if scan.watermark.is_some() && self.graph.has_endless_source { &[] } else { conditions };
+        if let Code::Decode { needed, uses, projection, .. } = &mut self.graph.nodes[flow.tails[0].node].code {
             needed.iter_mut().enumerate().for_each(|(column, is_needed)| *is_needed |= used.contains(&column));
+            uses.push(conditions.iter().map(|condition| folded(condition, &self.session.settings)).collect());
+            if let Some((source, connector)) = projection.as_ref().map(|(node, narrow)| (*node, narrow(needed, uses))) {
+                self.graph.nodes[source].node.kind = NodeKind::NativeSource(connector);
+            }
         }
         Ok(Partial { columns: (0..flow.width()).collect(), flow })
     }
@@ -51,7 +70,7 @@ impl Lowering<'_> {
     fn add_source(&mut self, at: Position, scan: &Scan, is_lookup: bool) -> Result<Flow> {
         let table = &scan.table.table;
         let settings = &self.session.settings;
-        let sql_tables::Source { endpoint, is_bounded, decoder } =
+        let sql_tables::Source { endpoint, is_bounded, decoder, projection } =
             scan.table.locate(sql_tables::source(table, settings))?;
         if is_lookup && (!is_bounded || scan.mode != ChangelogMode::Append) {
             return at.fail(
@@ -68,7 +87,8 @@ impl Lowering<'_> {
             self.graph.add(&format!("source {}", table.name), identity, &table.name, kind, Code::Foreign, is_single);
         self.graph.connect_decoder(source, endpoint.format);
         let upsert_key = (scan.mode == ChangelogMode::Upsert).then(|| table.primary_key.clone());
-        let code = Code::Decode { decoder, needed: vec![false; table.columns.len()], upsert_key };
+        let (needed, projection) = (vec![false; table.columns.len()], projection.map(|narrow| (source, narrow)));
+        let code = Code::Decode { decoder, needed, uses: Vec::new(), projection, upsert_key };
         let title = format!("Decode {}", table.name);
         let node = self.graph.add(&title, identity, &title, own_kind(), code, is_single);
         // A change of unused columns still prolongs the life of its row.

@@ -42,14 +42,15 @@ impl ResolvedTable {
     pub fn new(definition: &TableDefinition, hint: &Options, folder: Option<&str>, is_sink: bool) -> Result<Self> {
         let mut columns = Vec::new();
         let mut required = Vec::new();
-        let mut with_required_parts = Vec::new();
+        let (mut with_required_parts, mut cut_times) = (Vec::new(), Vec::new());
         for (name, kind) in &definition.columns {
-            if let ColumnKind::Stored { ty, is_required, has_required_parts, metadata, is_virtual } = kind
+            if let ColumnKind::Stored { ty, is_required, has_required_parts, is_time_cut, metadata, is_virtual } = kind
                 && !(is_sink && *is_virtual)
             {
                 if *is_required || definition.primary_key.iter().any(|key| key.text == name.text) {
                     required.push(columns.len());
                 }
+                cut_times.extend((*is_time_cut && metadata.is_none()).then_some(columns.len()));
                 with_required_parts.extend(has_required_parts.then_some(columns.len()));
                 columns.push(Column { name: name.text.clone(), ty: ty.clone(), metadata: metadata.clone() });
             }
@@ -93,6 +94,7 @@ impl ResolvedTable {
                 columns,
                 required,
                 with_required_parts,
+                cut_times,
                 options: texts(&options),
             },
             hint: texts(hint),

@@ -17,7 +17,7 @@ use crate::metadata::{self, Direction};
 use crate::native::Native;
 use crate::options::Options;
 use crate::table::{ChangelogMode, Decoder, Source, TableError};
-use crate::{maps, numbers, text, times};
+use crate::{maps, text, times};
 
 /// Flink's defaults.
 const ROWS_PER_SECOND: u64 = 10_000;
@@ -75,7 +75,7 @@ pub fn open(options: &Options<'_>, settings: &Settings) -> Result<Access, TableE
         Box::new(Rows { columns: columns.clone(), needed: needed.to_vec(), row: vec![Value::Null; columns.len()] })
     };
     let endpoint = native.endpoint(Format::Raw, ChangelogMode::Append, &table.name);
-    let source = Source { endpoint, is_bounded: builder.rows.is_some(), decoder: Rc::new(decoder) };
+    let source = Source { endpoint, is_bounded: builder.rows.is_some(), decoder: Rc::new(decoder), projection: None };
     Ok(Access { source: Ok(source), ..Access::none(options) })
 }
 
@@ -159,7 +159,7 @@ impl Builder<'_> {
             Type::Float => [0.0, f32::MAX.into()].map(Value::Float),
             Type::Double => [0.0, f64::MAX].map(Value::Float),
             Type::Decimal(precision, _) => [0, 10i128.saturating_pow((*precision).into()) - 1].map(Value::decimal),
-            _ if ty.is_integer() => <[i64; 2]>::from(numbers::integer_range(ty)).map(Value::Int),
+            _ if ty.is_integer() => <[i64; 2]>::from(text::integer_range(ty).into_inner()).map(Value::Int),
             _ => [0, 120_000].map(Value::Int),
         };
         let key = format!("{path}.max");

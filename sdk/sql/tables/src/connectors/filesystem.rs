@@ -1,18 +1,21 @@
 //! The connector `filesystem`. The host converts Parquet and Avro; text is converted here.
 
+use crate::schema::schema;
 use millrace::graph::Format;
 use sql_scalar::{Field, Settings, Type, Value};
 
 use super::access::Access;
 use super::lake;
 use crate::csv::Csv;
+use crate::dialect::Dialect;
+use crate::filter::filter;
 use crate::layout::{Envelope, Layout};
 use crate::metadata::{self, Direction, Metadata, Origin};
 use crate::native::{FAIL_OR_SKIP, Kind, Mapping, Native};
 use crate::options::Options;
 use crate::payload::{Codec, Payload, fields_at, names_at};
-use crate::table::{Endpoint, Sink, Table, TableError};
-use crate::{decoder, encoder, text, units};
+use crate::table::{Endpoint, Sink, Source, Table, TableError};
+use crate::{chunks, decoder, encoder, text, units};
 
 const FORMATS: [&str; 6] = ["csv", "json", "debezium-json", "raw", "parquet", "avro"];
 
@@ -31,6 +34,7 @@ const SINK: &[Mapping<'_>] = &[
 ];
 
 const IGNORED: &[&str] = &[
+    "partition.default-name",
     "source.report-statistics",
     "sink.rolling-policy.check-interval",
     "sink.rolling-policy.inactivity-interval",
@@ -44,8 +48,7 @@ const IGNORED: &[&str] = &[
 struct Files {
     source: Native,
     sink: Native,
-    /// How the source's records are read, or why they cannot be.
-    reading: Result<(Format, Layout), TableError>,
+    reading: (Format, Layout),
     writing: (Format, Layout),
 }
 
@@ -57,7 +60,6 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     let format = options.choice("format", &FORMATS)?.ok_or_else(|| options.missing("format"))?;
     options.ignore(IGNORED);
     options.choice("auto-compaction", &["false"])?;
-    options.choice("partition.default-name", &["__HIVE_DEFAULT_PARTITION__"])?;
 
     let mut source = Native::new("file");
     lake::copy_s3(options, &mut source)?;
@@ -73,25 +75,44 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     let warning = copy_success_file(options, &mut sink)?;
     if !table.partition_keys.is_empty() {
         sink.set("partition-by", names_at(table, &table.partition_keys));
+        source.set("partitions", schema(&fields_at(table, &table.partition_keys)));
+        for native in [&mut source, &mut sink] {
+            native.copy(options, &[("partition.default-name", "partition-null", Kind::Text)])?;
+        }
     }
-    let configure = if matches!(format, "parquet" | "avro") { typed_files } else { text_files };
+    let is_typed = matches!(format, "parquet" | "avro");
+    let configure = if is_typed { typed_files } else { text_files };
     let Files { source, sink, reading, writing: (edge, layout) } = configure(options, format, source, sink)?;
 
     // Subtasks would share a file in pieces, and write a file each.
     let is_single = layout.payload.codec.has_changes();
     let is_bounded = options.text("source.monitor-interval").is_none();
-    let source = reading.and_then(|(edge, layout)| {
-        let endpoint = source.endpoint(edge, layout.payload.codec.source_mode(), &path);
-        decoder::source(table, Endpoint { is_single, ..endpoint }, is_bounded, layout)
+    let endpoint = Endpoint { is_single, ..source.endpoint(reading.0, layout.payload.codec.source_mode(), &path) };
+    let source = decoder::source(table, endpoint, is_bounded, reading.1).and_then(|opened| match is_typed {
+        true => chunks::source(table, projected(table, opened, source, true)?, layout.payload.clone()),
+        false if table.partition_keys.is_empty() => Ok(opened),
+        false => projected(table, opened, source, false),
     });
     let endpoint = Endpoint { is_single, ..sink.endpoint(edge, layout.payload.codec.sink_mode(), &path) };
     let sink = match (format == "csv").then(|| options.text("csv.skip-lines")).flatten().filter(|lines| *lines != "0") {
         Some(_) => {
             Err(TableError::at("csv.skip-lines", "a sink writes no lines above its header; leave the option out"))
         }
-        None => Ok(Sink { warning, ..encoder::sink(table, endpoint, layout) }),
+        None if is_typed => chunks::sink(table, endpoint, layout.payload),
+        None => Ok(encoder::sink(table, endpoint, layout)),
     };
-    Ok(Access { source, sink, lookup: None })
+    Ok(Access { source, sink: sink.map(|sink| Sink { warning, ..sink }), lookup: None })
+}
+
+/// Lets the host leave out the partitions, row groups and columns that no query uses.
+fn projected(table: &Table, source: Source, native: Native, is_typed: bool) -> Result<Source, TableError> {
+    let (stored, table) = (Payload::without(table, Codec::Json(Dialect::TYPED), &table.partition_keys)?, table.clone());
+    Ok(source.projected(native, move |native, needed, uses| {
+        if is_typed {
+            native.set("schema", stored.schema(needed).unwrap_or_else(|| schema(stored.fields.first())));
+        }
+        filter(&table, uses).into_iter().for_each(|filter| native.set("filter", filter));
+    }))
 }
 
 /// Returns a warning if the file is asked for at a time that the sink does not know.
@@ -139,20 +160,18 @@ fn check_partitions(table: &Table) -> Result<(), TableError> {
 fn typed_files(options: &Options<'_>, format: &str, mut source: Native, mut sink: Native) -> Result<Files, TableError> {
     let table = options.table;
     let payload = Payload::without(table, Codec::from_options(options, "", format)?, &[])?;
-    source.set("format", format);
-    sink.set("format", format);
-    sink.set("schema", lake::schema(&payload.fields));
-    if !table.partition_keys.is_empty() {
-        source.set("partitions", lake::schema(&fields_at(table, &table.partition_keys)));
+    for native in [&mut source, &mut sink] {
+        native.set("format", format);
+        native.set("chunks", true);
     }
+    sink.set("schema", schema(&payload.fields));
     if format == "parquet" {
-        source.set("columns", Payload::without(table, payload.codec.clone(), &table.partition_keys)?.names());
         options.choice("parquet.utc-timezone", &["true"])?;
         options.choice("parquet.write.int64.timestamp", &["true"])?;
     }
     lake::copy_compression(options, if format == "parquet" { "parquet.compression" } else { "avro.codec" }, &mut sink)?;
-    let writing = (Format::Json, Layout::plain(payload));
-    Ok(Files { source, sink, reading: Ok(writing.clone()), writing })
+    let writing = (Format::Raw, Layout::plain(payload));
+    Ok(Files { source, sink, reading: writing.clone(), writing })
 }
 
 fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink: Native) -> Result<Files, TableError> {
@@ -185,36 +204,33 @@ fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink:
             let origin = Origin::Envelope(field.name.clone());
             layout.metadata.push(Metadata { position, ty: field.ty.clone(), origin, cast: None });
         }
-        source.set("partitions", lake::schema(&fields));
         fields.insert(0, Field { name: LINE.to_owned(), ty: Type::STRING });
-        sink.set("schema", lake::schema(&fields));
+        sink.set("schema", schema(&fields));
         layout.envelope = Envelope::Json(LINE);
         edge = Format::Json;
     }
-    let mut files = Files { source, sink, reading: Ok((edge, layout.clone())), writing: (edge, layout.clone()) };
+    let mut files = Files { source, sink, reading: (edge, layout.clone()), writing: (edge, layout.clone()) };
     if let Codec::Csv(csv) = codec {
         files.configure_csv(options, csv, layout.payload)?;
     } else if edge == Format::Raw && codec.edge_format() == Format::Json && !codec.ignores_errors() {
         // The host then need not wait for the line end after the last object of a monitored file.
         files.source.set("format", "json-lines");
-        files.reading = Ok((Format::Json, layout));
+        files.reading = (Format::Json, layout);
     }
     Ok(files)
 }
 
-fn needs_host(options: &Options<'_>) -> Result<bool, TableError> {
-    Ok(options.is_on("csv.header")? || options.is_on("csv.ignore-first-line")? || options.is_on("csv.multiline")?)
-}
-
 fn is_split_by_host(options: &Options<'_>, csv: &Csv) -> Result<bool, TableError> {
-    Ok(csv.is_standard()
-        && options.table.partition_keys.is_empty()
-        && (needs_host(options)? || !csv.dialect.ignores_errors))
+    let is_plain = csv.is_standard() && options.table.partition_keys.is_empty() && !csv.dialect.ignores_errors;
+    Ok(is_plain
+        || options.is_on("csv.header")?
+        || options.is_on("csv.ignore-first-line")?
+        || options.is_on("csv.multiline")?)
 }
 
 impl Files {
     /// Lets the host split the records where it can: only it knows where a file begins, and sees more than one line.
-    fn configure_csv(&mut self, options: &Options<'_>, csv: Csv, payload: Payload) -> Result<(), TableError> {
+    fn configure_csv(&mut self, options: &Options<'_>, mut csv: Csv, payload: Payload) -> Result<(), TableError> {
         let is_by_name = options.is_on("csv.header")?;
         let has_header = options.is_on("csv.ignore-first-line")? || is_by_name;
         let multiline = options.flag("csv.multiline")?;
@@ -233,18 +249,18 @@ impl Files {
             self.source.set("format", "csv");
             self.source.set("header", has_header);
             self.source.set("multiline", multiline.unwrap_or(true));
-            self.source.set("delimiter", char::from(csv.delimiter).to_string());
+            csv.configure(&mut self.source);
             if csv.skips_empty_rows {
                 self.source.set("skip-empty-rows", true);
             }
             if is_by_name {
                 self.source.set("columns", payload.names());
             }
-            self.reading = Ok((Format::Fields, Layout::plain(Payload { codec: Codec::Fields(csv), ..payload })));
-        } else if needs_host(options)? {
-            let message = "CSV with a header or 'csv.multiline' can be read only without partitions, comments, \
-                           escapes and other quotes";
-            self.reading = Err(TableError::at("format", message));
+            let mut metadata = std::mem::take(&mut self.reading.1.metadata);
+            csv.partitions = metadata.len();
+            (1..).zip(metadata.iter_mut().rev()).for_each(|(from_end, it)| it.origin = Origin::Partition(from_end));
+            let layout = Layout { metadata, ..Layout::plain(Payload { codec: Codec::Fields(csv), ..payload }) };
+            self.reading = (Format::Fields, layout);
         }
         Ok(())
     }

@@ -1,14 +1,18 @@
 //! The connector `iceberg`, which appends to a table of a REST catalog.
 
+use crate::schema::schema;
+use millrace::graph::Format;
 use sql_scalar::Settings;
 
-use super::access::{Access, plain_sink};
+use super::access::Access;
 use super::lake;
+use crate::chunks;
 use crate::dialect::Dialect;
+use crate::metadata::{self, Direction};
 use crate::native::{Kind, Mapping, Native};
 use crate::options::Options;
 use crate::payload::{Codec, Payload, names_at};
-use crate::table::TableError;
+use crate::table::{ChangelogMode, TableError};
 
 const OPTIONS: &[Mapping<'_>] = &[
     ("warehouse", "catalog.warehouse", Kind::Text),
@@ -34,7 +38,8 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     let mut native = Native::new("iceberg");
     native.set("catalog.url", options.required("uri")?);
     native.set("table", name.as_str());
-    native.set("schema", lake::schema(&payload.fields));
+    native.set("schema", schema(&payload.fields));
+    native.set("chunks", true);
     native.copy(options, OPTIONS)?;
     native.copy_tls(options, "catalog.tls")?;
     lake::copy_s3(options, &mut native)?;
@@ -50,5 +55,7 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
         }
         _ => options.refuse("credential", "has to be 'ID:${secret:NAME}'")?,
     }
-    Ok(Access { sink: plain_sink(table, &native, &name, payload), ..Access::none(options) })
+    let endpoint = native.endpoint(Format::Raw, ChangelogMode::Append, &name);
+    let sink = metadata::refuse_all(table, Direction::Write).and_then(|()| chunks::sink(table, endpoint, payload));
+    Ok(Access { sink, ..Access::none(options) })
 }

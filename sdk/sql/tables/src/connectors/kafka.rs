@@ -88,8 +88,19 @@ impl<'a> Topic<'a> {
         let is_single = self.configure_sink(&mut sink)?;
 
         let (edge, layout) = self.layout(Direction::Read, settings, &mut source)?;
-        let source =
-            decoder::source(table, source.endpoint(edge, mode(codec.source_mode()), &topics), is_bounded, layout);
+        let has_origin = layout.metadata.iter().any(|column| matches!(column.origin, Origin::Event(_)));
+        let (key, value) = (self.key.clone(), self.value.clone());
+        let endpoint = source.endpoint(edge, mode(codec.source_mode()), &topics);
+        let source = decoder::source(table, endpoint, is_bounded, layout).map(|opened| {
+            opened.projected(source, move |native, needed, _| {
+                key.iter().for_each(|key| key.declare(needed, "", native));
+                value.declare(
+                    needed,
+                    if has_origin { ", ts_ms BIGINT, source MAP<STRING, STRING>" } else { "" },
+                    native,
+                );
+            })
+        });
         let sink = self.layout(Direction::Write, settings, &mut sink).and_then(|(edge, layout)| {
             if self.options.list("topic").is_none_or(|topics| topics.len() != 1) {
                 return Err(TableError::at("topic", "a table that is written needs exactly one 'topic'"));
@@ -136,6 +147,7 @@ impl<'a> Topic<'a> {
         let guarantee = options.choice("sink.delivery-guarantee", &["at-least-once", "exactly-once", "none"])?;
         sink.set("guarantee", guarantee.filter(|guarantee| *guarantee != "none").unwrap_or("at-least-once"));
         self.configure_formats(Direction::Write, sink)?;
+        self.key.iter().chain([&self.value]).for_each(|part| part.declare(&[], "", sink));
         // Changes without a key stay in order only within one partition.
         let is_single = self.value.payload.codec.has_changes() && self.key.is_none();
         let has_changes = self.is_upsert || self.value.payload.codec.has_changes();
@@ -154,7 +166,7 @@ impl<'a> Topic<'a> {
     ) -> Result<(Format, Layout), TableError> {
         let metadata = metadata::resolve(self.options.table, &self.offers(direction), direction, settings)?;
         if self.key.is_none() && metadata.is_empty() && self.value.format != "raw" {
-            let edge = if self.value.is_for_host() { Format::Json } else { Format::Raw };
+            let edge = if self.value.is_for_host(self.options) { Format::Json } else { Format::Raw };
             return Ok((edge, Layout::plain(self.value.payload.clone())));
         }
         let parts = part_names(&metadata);

@@ -9,6 +9,7 @@ use crate::payload::{Codec, Payload};
 use crate::table::TableError;
 
 /// A key or a value.
+#[derive(Clone)]
 pub struct Part {
     /// What stands before the format's name in its options.
     pub scope: &'static str,
@@ -24,11 +25,25 @@ impl Part {
         options.choice(&format!("{scope}avro.encoding"), &["binary"])?;
         // The two mappings differ only in the names of the logical types.
         options.flag(&format!("{scope}avro.timestamp_mapping.legacy"))?;
-        Ok(Codec::Json(Dialect::AVRO))
+        Ok(Codec::Json(Dialect::TYPED))
     }
 
-    pub fn is_for_host(&self) -> bool {
-        !matches!(self.format, "json" | "csv" | "raw")
+    /// Returns whether the host decodes or encodes it. Only the host can pass an event on to another topic.
+    pub fn is_for_host(&self, options: &Options<'_>) -> bool {
+        match self.format {
+            "debezium-json" => options.text("scan.dead-letter-topic").is_some(),
+            format => !matches!(format, "json" | "csv" | "raw"),
+        }
+    }
+
+    /// Declares the types from or to which the host converts the values of a schema. `further` are more fields.
+    pub fn declare(&self, needed: &[bool], further: &str, native: &mut Native) {
+        let prefix = if self.scope == "key." { "key-" } else { "" };
+        let format = native.text(&format!("{prefix}format")).unwrap_or_default();
+        let has_types = format.contains("avro") || format == "debezium-json";
+        if let Some(fields) = self.payload.row_type(needed).filter(|_| has_types) {
+            native.set(&format!("{prefix}row-type"), fields + further);
+        }
     }
 
     pub fn configure(
@@ -37,7 +52,7 @@ impl Part {
         direction: Direction,
         native: &mut Native,
     ) -> Result<(), TableError> {
-        if !self.is_for_host() {
+        if !self.is_for_host(options) {
             return Ok(());
         }
         let is_key = self.scope == "key.";

@@ -1,6 +1,4 @@
-//! What files and Iceberg share: access to S3, and the schemas of the host's typed rows.
-
-use sql_scalar::{Field, Type};
+//! What files and Iceberg share: access to S3, and compression.
 
 use crate::native::{Kind, Mapping, Native};
 use crate::options::Options;
@@ -14,6 +12,7 @@ const S3: &[Mapping<'_>] = &[
     ("s3.access-key", "s3.access-key", Kind::Secret),
     ("s3.secret-key", "s3.secret-key", Kind::Secret),
     ("s3.session-token", "s3.session-token", Kind::Secret),
+    ("s3.role", "s3.role", Kind::Flag),
     ("client.region", "s3.region", Kind::Text),
     ("s3.path-style-access", "s3.path-style", Kind::Flag),
     ("s3.access-key-id", "s3.access-key", Kind::Secret),
@@ -36,21 +35,4 @@ pub fn copy_compression(options: &Options<'_>, key: &str, native: &mut Native) -
     };
     native.set("compression", codec);
     Ok(())
-}
-
-pub fn schema(fields: &[Field]) -> String {
-    let field = |field: &Field| format!("`{}` {}", field.name.replace('`', "``"), stored_type(&field.ty));
-    fields.iter().map(field).collect::<Vec<_>>().join(", ")
-}
-
-fn stored_type(ty: &Type) -> String {
-    match ty {
-        Type::Binary(_) => "BYTES".to_owned(),
-        Type::YearMonthInterval | Type::DayTimeInterval => "BIGINT".to_owned(),
-        Type::Array(element) => format!("ARRAY<{}>", stored_type(element)),
-        Type::Multiset(element) => format!("MAP<{}, INT>", stored_type(element)),
-        Type::Map(key, value) => format!("MAP<{}, {}>", stored_type(key), stored_type(value)),
-        Type::Row(fields) => format!("ROW<{}>", schema(fields)),
-        _ => ty.to_string(),
-    }
 }

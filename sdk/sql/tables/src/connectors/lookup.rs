@@ -7,7 +7,7 @@ use millrace::Error;
 use millrace::graph::NodeKind;
 use sql_scalar::{Field, Value};
 
-use crate::json::{self, Dialect, Reader};
+use crate::json::{self, Dialect, ReadValues, Reader};
 use crate::native::Native;
 use crate::payload::{Payload, fields_at};
 use crate::table::{Remote, RemoteCodec, Table};

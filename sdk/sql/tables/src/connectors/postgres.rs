@@ -14,7 +14,7 @@ use crate::metadata::{self, Direction, INSTANT, Origin};
 use crate::native::{FAIL_OR_SKIP, Kind, Mapping, Native};
 use crate::options::Options;
 use crate::payload::{Codec, Debezium, Payload, names_at};
-use crate::table::{ChangelogMode, Encoder, Endpoint, Sink, Table, TableError};
+use crate::table::{ChangelogMode, Encoder, Endpoint, Sink, Source, Table, TableError};
 
 const DEFAULT_PORT: u16 = 5432;
 
@@ -122,7 +122,19 @@ pub fn cdc(options: &Options<'_>, settings: &Settings) -> Result<Access, TableEr
     let metadata = metadata::resolve(table, &offers, Direction::Read, settings)?;
     let layout = Layout { metadata, ..Layout::plain(Payload::without(table, codec, &[])?) };
     let endpoint = Endpoint { is_single: true, ..native.endpoint(Format::Json, mode, &format!("{database}.{name}")) };
-    Ok(Access { source: Ok(decoder::source(table, endpoint, is_bounded, layout)?), ..Access::none(options) })
+    Ok(Access { source: Ok(typed_source(table, native, endpoint, is_bounded, layout)?), ..Access::none(options) })
+}
+
+fn typed_source(
+    table: &Table,
+    native: Native,
+    endpoint: Endpoint,
+    is_bounded: bool,
+    layout: Layout,
+) -> Result<Source, TableError> {
+    let row = layout.payload.clone();
+    let source = decoder::source(table, endpoint, is_bounded, layout)?;
+    Ok(source.projected(native, move |native, needed, _| native.set("row-type", row.schema(needed))))
 }
 
 pub fn jdbc(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
@@ -150,6 +162,7 @@ pub fn jdbc(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     source.set("snapshot", "initial-only");
 
     let row = Payload::without(table, Codec::Json(Dialect::POSTGRES), &[])?;
+    sink.set("row-type", row.schema(&[]));
     let codec = Codec::Debezium(Debezium {
         dialect: Dialect::POSTGRES,
         is_upsert: false,
@@ -158,11 +171,12 @@ pub fn jdbc(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     });
     let endpoint = source.endpoint(Format::Json, ChangelogMode::Append, &data);
     Ok(Access {
-        source: decoder::source(table, endpoint, true, Layout::plain(Payload { codec, ..row.clone() })),
+        source: typed_source(table, source, endpoint, true, Layout::plain(Payload { codec, ..row.clone() })),
         sink: jdbc_sink(table, sink, &data, row.clone()),
         lookup: Some(Box::new(move |table, keys, needed| {
             asker.set("key", names_at(table, keys));
             asker.set("columns", names_at(table, needed));
+            asker.set("row-type", row.schema(&Vec::from_iter((0..table.columns.len()).map(|at| needed.contains(&at)))));
             Ok(lookup::remote(table, keys, needed, row, &asker, Service::Postgres))
         })),
     })

@@ -1,9 +1,10 @@
 //! Writes the arguments of functions. They are typed rows, except that bytes are numbers: serde reads those as `Vec<u8>`.
 
+use millrace_formats::numbers;
 use sql_scalar::{Field, Type, Value};
 
 use crate::json::{self, Dialect};
-use crate::{maps, numbers, text};
+use crate::{maps, text};
 
 /// Returns the JSON by which Python and JavaScript choose the class of an argument.
 pub fn describe(ty: &Type) -> String {
@@ -38,7 +39,7 @@ fn describe_field(field: &Field) -> String {
 pub fn write(value: &Value, ty: &Type, out: &mut Vec<u8>) -> Result<(), String> {
     match (value, ty, maps::entry_types(ty)) {
         (Value::Bytes(bytes), ..) => write_each(*b"[]", bytes.iter(), out, |byte, out| {
-            numbers::write_integer((*byte).into(), out);
+            numbers::write_integer(*byte, out);
             Ok(())
         }),
         (Value::List(values), Type::Array(element), _) => {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use millrace_formats::numbers;
 use sql_scalar::{Field, Type, Value};
 
 use crate::json::{Dialect, Reader};
-use crate::{maps, numbers, text, times};
+use crate::{maps, text, times};
 
 /// A float from here on may have been rounded.
 const EXACT_FLOATS_END: u128 = 1 << 53;

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use millrace_formats::numbers;
 use sql_scalar::{Field, Type, Value};
 
-use super::tokens::Reader;
-use crate::dialect::{Dialect, Times};
-use crate::{lost_changes, maps, numbers, text, times};
+use crate::dialect::Dialect;
+use crate::{lost_changes, maps, text};
+
+pub type Reader<'a> = millrace_formats::json::Reader<'a, Dialect>;
 
 /// What Debezium sends for a large value that an update has not changed: as text, as bytes, and in an array.
 const PLACEHOLDERS: [&[u8]; 3] = [
@@ -28,16 +30,29 @@ pub fn member<'a>(object: &'a str, name: &str) -> Result<Option<&'a str>, String
     Ok(found)
 }
 
-impl Reader<'_> {
-    pub fn value(&mut self, ty: &Type) -> Result<Value, String> {
+pub trait ReadValues {
+    fn value(&mut self, ty: &Type) -> Result<Value, String>;
+
+    /// Reads an object into a row of nulls. `target` gives the place of each field that is needed.
+    fn object(&mut self, fields: &[Field], target: &Target<'_>, row: &mut [Value]) -> Result<(), String>;
+}
+
+type Target<'a> = dyn Fn(usize) -> Option<usize> + 'a;
+
+impl ReadValues for Reader<'_> {
+    fn value(&mut self, ty: &Type) -> Result<Value, String> {
         if self.eat_null() {
             return Ok(Value::Null);
         }
         if self.dialect.refuses_placeholders && PLACEHOLDERS.iter().any(|text| self.rest().starts_with(text)) {
             return Err(lost_changes::UNSENT_VALUE.to_owned());
         }
+        if self.dialect.has_errors && self.rest().starts_with(b"{\"@error\":") {
+            let reason = Reader::new(member(self.skip()?, "@error")?.unwrap_or(""), self.dialect).string()?;
+            return Err(format!("{reason}; declare a type that holds it, such as STRING, and CAST it in the query"));
+        }
         let start = self.position;
-        match self.present(ty) {
+        match present(self, ty) {
             Err(reason) if self.dialect.ignores_errors && !lost_changes::is_one(&reason) => {
                 self.position = start;
                 self.skip().map(|_| Value::Null)
@@ -46,44 +61,7 @@ impl Reader<'_> {
         }
     }
 
-    fn present(&mut self, ty: &Type) -> Result<Value, String> {
-        match (self.peek(), ty) {
-            (Some(b'"'), _) => text::parse(&self.string()?, ty, self.dialect),
-            (Some(b'['), Type::Array(element)) => {
-                let mut values = Vec::new();
-                self.elements(&mut |reader| reader.value(element).map(|value| values.push(value)))?;
-                Ok(Value::List(values.into()))
-            }
-            (Some(b'{'), Type::Row(fields)) => {
-                let mut values = vec![Value::Null; fields.len()];
-                self.object(fields, &Some, &mut values)?;
-                Ok(Value::List(values.into()))
-            }
-            (Some(b'[' | b'{'), _) => match maps::entry_types(ty) {
-                Some((key, value)) => self.map(key, value),
-                None if ty.is_string() => Ok(Value::Str(compact(self.skip()?).into())),
-                None => Err(text::misfit(self.skip()?, ty)),
-            },
-            _ => unquoted(self.word()?, ty, self.dialect),
-        }
-    }
-
-    fn map(&mut self, key: &Type, value: &Type) -> Result<Value, String> {
-        let mut entries = BTreeMap::new();
-        self.members(|reader, name| {
-            entries.insert(text::parse(name, key, reader.dialect)?, reader.value(value)?);
-            Ok(())
-        })?;
-        Ok(maps::from_entries(entries))
-    }
-
-    /// Reads an object into a row of nulls. `target` gives the place of each field that is needed.
-    pub fn object(
-        &mut self,
-        fields: &[Field],
-        target: &dyn Fn(usize) -> Option<usize>,
-        row: &mut [Value],
-    ) -> Result<(), String> {
+    fn object(&mut self, fields: &[Field], target: &Target<'_>, row: &mut [Value]) -> Result<(), String> {
         let start = self.position;
         let mut next = 0;
         // Counts the fields that have come in their order, so a repeated member cannot stand in for a missing one.
@@ -112,6 +90,37 @@ impl Reader<'_> {
     }
 }
 
+fn present(json: &mut Reader<'_>, ty: &Type) -> Result<Value, String> {
+    match (json.peek(), ty) {
+        (Some(b'"'), _) => text::parse(&json.string()?, ty, json.dialect),
+        (Some(b'['), Type::Array(element)) => {
+            let mut values = Vec::new();
+            json.elements(&mut |reader| reader.value(element).map(|value| values.push(value)))?;
+            Ok(Value::List(values.into()))
+        }
+        (Some(b'{'), Type::Row(fields)) => {
+            let mut values = vec![Value::Null; fields.len()];
+            json.object(fields, &Some, &mut values)?;
+            Ok(Value::List(values.into()))
+        }
+        (Some(b'[' | b'{'), _) => match maps::entry_types(ty) {
+            Some((key, value)) => map(json, key, value),
+            None if ty.is_string() => Ok(Value::Str(compact(json.skip()?).into())),
+            None => Err(text::misfit(json.skip()?, ty)),
+        },
+        _ => unquoted(json.word()?, ty, json.dialect),
+    }
+}
+
+fn map(json: &mut Reader<'_>, key: &Type, value: &Type) -> Result<Value, String> {
+    let mut entries = BTreeMap::new();
+    json.members(|reader, name| {
+        entries.insert(text::parse(name, key, reader.dialect)?, reader.value(value)?);
+        Ok(())
+    })?;
+    Ok(maps::from_entries(entries))
+}
+
 fn unquoted(word: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
     let value = match ty {
         _ if ty.is_integer() => {
@@ -120,13 +129,6 @@ fn unquoted(word: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
                 i64::try_from(scaled.truncated).ok()
             };
             word.parse().ok().or_else(with_fraction).and_then(|number| text::integer(number, ty))
-        }
-        _ if dialect.times == Times::Numbers && times::is_temporal(ty) => {
-            return word
-                .parse()
-                .ok()
-                .and_then(|number| times::from_number(number, ty))
-                .ok_or_else(|| format!("{}, or declare the precision 6 for microseconds", text::misfit(word, ty)));
         }
         Type::Binary(_) | Type::Varbinary(_) => None,
         _ => return text::parse(word, ty, dialect),

@@ -1,9 +1,10 @@
 //! Writes values of given types as JSON.
 
+use millrace_formats::text::write_string;
 use sql_scalar::{Field, Type, Value};
 
-use crate::dialect::{Decimals, Dialect, Times};
-use crate::{maps, numbers, text, times};
+use crate::dialect::{Decimals, Dialect};
+use crate::{maps, text};
 
 /// The greatest integer that JavaScript tells from its successor.
 const SAFE_INTEGER_MAX: u64 = (1 << 53) - 1;
@@ -22,10 +23,6 @@ pub fn write(value: &Value, ty: &Type, dialect: Dialect, out: &mut Vec<u8>) -> R
             close(b']', out);
         }
         (Value::List(entries), _) => write_map(entries, ty, dialect, out)?,
-        _ if dialect.times == Times::Numbers && times::is_temporal(ty) => {
-            let number = times::to_number(value, ty).ok_or("it does not fit 64 bits; declare a lower precision")?;
-            numbers::write_integer(number, out);
-        }
         _ if is_quoted(value, ty, dialect) => write_quoted(value, ty, dialect, out),
         _ => text::write(value, ty, dialect, out),
     }
@@ -87,38 +84,4 @@ fn write_map(entries: &[Value], ty: &Type, dialect: Dialect, out: &mut Vec<u8>) 
     }
     close(b'}', out);
     Ok(())
-}
-
-fn first_to_escape(text: &[u8]) -> Option<usize> {
-    let needs_escape = |byte: &u8| matches!(byte, ..b' ' | b'"' | b'\\');
-    let each = |byte| u64::from_le_bytes([byte; 8]);
-    // Has a high bit set exactly if some byte is below the bound.
-    let below = |word: u64, bound| word.wrapping_sub(each(bound)) & !word;
-    let is_plain = |bytes: &&[u8; 8]| {
-        let word = u64::from_le_bytes(**bytes);
-        (below(word, b' ') | below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1)) & each(0x80) == 0
-    };
-    let plain = 8 * text.as_chunks().0.iter().take_while(is_plain).count();
-    text[plain..].iter().position(needs_escape).map(|at| plain + at)
-}
-
-pub fn write_string(text: &str, out: &mut Vec<u8>) {
-    out.push(b'"');
-    let mut rest = text.as_bytes();
-    while let Some(at) = first_to_escape(rest) {
-        out.extend_from_slice(&rest[..at]);
-        out.push(b'\\');
-        match rest[at] {
-            8 => out.push(b'b'),
-            12 => out.push(b'f'),
-            b'\n' => out.push(b'n'),
-            b'\r' => out.push(b'r'),
-            b'\t' => out.push(b't'),
-            byte @ ..b' ' => out.extend_from_slice(format!("u{byte:04X}").as_bytes()),
-            byte => out.push(byte),
-        }
-        rest = &rest[at + 1..];
-    }
-    out.extend_from_slice(rest);
-    out.push(b'"');
 }

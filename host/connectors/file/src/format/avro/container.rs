@@ -6,10 +6,11 @@ use std::io::{self, Read, Write};
 use bytes::Bytes;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
+use millrace_formats::avro::encode::put_bytes;
+use millrace_formats::varint::{self, put as put_long};
 
-use super::values::{put_bytes, put_long};
 use crate::format::window::Window;
-use crate::local::SinkCompression;
+use crate::sink::options::SinkCompression;
 
 const MAGIC: &[u8] = b"Obj\x01";
 pub const MARKER_BYTES: usize = 16;
@@ -138,15 +139,11 @@ fn check_length(length: usize) -> io::Result<usize> {
 }
 
 fn take_long(file: &mut Window) -> io::Result<i64> {
-    let mut zigzag = 0_u64;
-    for shift in (0..64).step_by(7) {
-        let byte = file.next_bytes(1)?[0];
-        zigzag |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
-        }
-    }
-    Err(io::Error::other("a number is too long"))
+    let (start, mut rest) = (file.position(), file.peek(10)?);
+    let (before, number) = (rest.len(), varint::take(&mut rest));
+    let taken = before - rest.len();
+    file.seek(start + taken as u64);
+    number.ok_or_else(|| io::Error::other("a number is truncated or too long"))
 }
 
 fn take_bytes(file: &mut Window) -> io::Result<Bytes> {

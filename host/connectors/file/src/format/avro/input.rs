@@ -5,36 +5,30 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use millrace_connector_api::ConnectorError;
-use millrace_formats::AvroSchema;
+use millrace_formats::avro::Schema;
+use millrace_formats::typed::{Chunk, RowType};
 use millrace_wire::BatchBuilder;
 use serde_json::Value;
 
 use super::container::{Container, MARKER_BYTES};
-use crate::format::interface::{InputFormat, Piece, Position, Rows};
+use crate::format::emitter::{Emitter, Wanted};
+use crate::format::interface::{Piece, Position, Rows};
 use crate::format::window::{AHEAD_BYTES_MIN, Window};
 
 /// Maximum length of the JSON that [`read_all`] parses, in bytes.
 const ALL_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-pub struct AvroInput;
-
-impl InputFormat for AvroInput {
-    fn open(&self, piece: Piece, resumed: Option<Position>) -> Result<Box<dyn Rows>, ConnectorError> {
-        let mut rows = AvroRows::open(&piece, resumed).map_err(|error| piece.unreadable("Avro", error))?;
-        for _ in 0..resumed.map_or(0, |position| position.rows) {
-            rows.next_value()?;
-        }
-        Ok(Box::new(rows))
-    }
-}
+/// The size at which the rows of a block become a chunk, in bytes.
+const CHUNK_BYTES: usize = 256 * 1024;
 
 /// Returns all values of a file that is in memory.
 pub fn read_all(path: &str, content: Bytes) -> Result<Vec<Value>, ConnectorError> {
     let (path, bytes) = (path.to_owned(), content.len() as u64);
-    let piece = Piece { input: Arc::new(content), path, bytes, range: 0..bytes, constants: Vec::new() };
-    let mut rows = AvroRows::open(&piece, None).map_err(|error| piece.unreadable("Avro", error))?;
+    let piece = Piece { input: Arc::new(content), path, bytes, range: 0..bytes };
+    let mut rows = AvroRows::open(&piece, Wanted::default(), None)?;
     let (mut values, mut json_bytes) = (Vec::new(), 0);
-    while rows.next_value()? {
+    while rows.has_value()? {
+        rows.take_json()?;
         json_bytes += rows.json.len();
         if json_bytes > ALL_BYTES_MAX {
             return Err(piece.unreadable("Avro", format!("as JSON it has more than {ALL_BYTES_MAX} bytes")));
@@ -44,13 +38,17 @@ pub fn read_all(path: &str, content: Bytes) -> Result<Vec<Value>, ConnectorError
     Ok(values)
 }
 
-struct AvroRows {
+pub struct AvroRows {
     piece: Piece,
     container: Container,
-    schema: AvroSchema,
-    /// Replaces the closing brace of each row; empty if the values are not records.
-    row_end: Vec<u8>,
+    schema: Schema,
+    /// The names of the fields.
+    names: Vec<String>,
+    /// The declared fields that do not come from the path.
+    declared: Option<Arc<RowType>>,
+    emitter: Emitter,
     file: Window,
+    /// That of the next row to emit.
     position: Position,
     /// The unread values of the block, and their number.
     values: Bytes,
@@ -59,49 +57,87 @@ struct AvroRows {
 }
 
 impl AvroRows {
-    fn open(piece: &Piece, resumed: Option<Position>) -> io::Result<Self> {
-        let ahead_bytes = if piece.range.start == 0 { piece.range.end } else { AHEAD_BYTES_MIN };
-        let mut file = Window::new(piece, 0, piece.bytes, ahead_bytes);
-        let (container, text) = Container::take_header(&mut file)?;
-        let schema = AvroSchema::parse([text.as_str()]).map_err(io::Error::other)?.with_times_as_text();
-        let described: Value = serde_json::from_str(&text).unwrap_or_default();
-        let row_end = match described["fields"].as_array().filter(|fields| !fields.is_empty()) {
-            Some(fields) => piece.row_end(|name| fields.iter().any(|field| field["name"] == name)),
-            None if piece.constants.is_empty() => Vec::new(),
-            None => return Err(io::Error::other("its values are not records, as \"partitions\" needs")),
-        };
-        if let Some(position) = resumed {
-            file = Window::of_piece(piece, position.block);
-        } else if piece.range.start + MARKER_BYTES as u64 > file.position() {
-            file = Window::of_piece(piece, piece.range.start);
-            pass_marker(&mut file, &container.marker, piece.range.end)?;
+    pub fn open(piece: &Piece, wanted: Wanted, resumed: Option<Position>) -> Result<Self, ConnectorError> {
+        let mut rows = Self::begin(piece.clone(), wanted, resumed).map_err(|error| piece.unreadable("Avro", error))?;
+        if let Some(declared) = &rows.declared {
+            rows.schema.check(declared).map_err(|reason| piece.misfit(reason))?;
         }
-        let (position, piece) = (Position { block: file.position(), rows: 0 }, piece.clone());
-        Ok(Self { piece, container, schema, row_end, file, position, values: Bytes::new(), left: 0, json: Vec::new() })
+        for _ in 0..resumed.map_or(0, |position| position.rows) {
+            if rows.has_value()? {
+                rows.take_json()?;
+            }
+        }
+        Ok(rows)
     }
 
-    /// Reads the next value into `json`. Returns false at the end.
-    fn next_value(&mut self) -> Result<bool, ConnectorError> {
-        let Self { piece, file, position, .. } = self;
-        let wrong =
-            |block: u64, reason: &str| piece.unreadable("Avro", format!("in the block at byte {block}: {reason}"));
+    fn begin(piece: Piece, wanted: Wanted, resumed: Option<Position>) -> io::Result<Self> {
+        let ahead_bytes = if piece.range.start == 0 { piece.range.end } else { AHEAD_BYTES_MIN };
+        let mut file = Window::new(&piece, 0, piece.bytes, ahead_bytes);
+        let (container, text) = Container::take_header(&mut file)?;
+        let schema = Schema::parse([text.as_str()]).map_err(io::Error::other)?.with_times_as_text();
+        let described: Value = serde_json::from_str(&text).unwrap_or_default();
+        let fields = described["fields"].as_array();
+        if fields.is_none() && !wanted.partition.is_empty() {
+            return Err(io::Error::other("its values are not records, as \"partitions\" needs"));
+        }
+        let names = fields.into_iter().flatten().filter_map(|field| Some(field["name"].as_str()?.to_owned())).collect();
+        if let Some(position) = resumed {
+            file = Window::of_piece(&piece, position.block);
+        } else if piece.range.start + MARKER_BYTES as u64 > file.position() {
+            file = Window::of_piece(&piece, piece.range.start);
+            pass_marker(&mut file, &container.marker, piece.range.end)?;
+        }
+        let (position, declared, emitter) =
+            (Position { block: file.position(), rows: 0 }, wanted.in_file(), Emitter::new(wanted));
+        let (values, json) = Default::default();
+        Ok(Self { piece, container, schema, names, declared, emitter, file, position, values, left: 0, json })
+    }
+
+    fn wrong(&self, reason: &str) -> ConnectorError {
+        self.piece.unreadable("Avro", format!("in the block at byte {}: {reason}", self.position.block))
+    }
+
+    /// Goes to the next block that has values, if this one has no more. Returns false at the end.
+    fn has_value(&mut self) -> Result<bool, ConnectorError> {
         while self.left == 0 {
             if !self.values.is_empty() {
-                return Err(wrong(position.block, "it has bytes after its last value"));
+                return Err(self.wrong("it has bytes after its last value"));
             }
-            *position = Position { block: file.position(), rows: 0 };
-            if file.remaining() == 0 || position.block >= piece.range.end + MARKER_BYTES as u64 {
+            self.position = Position { block: self.file.position(), rows: 0 };
+            if self.file.remaining() == 0 || self.position.block >= self.piece.range.end + MARKER_BYTES as u64 {
                 return Ok(false);
             }
-            let block = self.container.take_block(file);
-            (self.left, self.values) = block.map_err(|error| wrong(position.block, &error.to_string()))?;
+            let block = self.container.take_block(&mut self.file);
+            (self.left, self.values) = block.map_err(|error| self.wrong(&error.to_string()))?;
         }
+        Ok(true)
+    }
+
+    /// Reads the next value into `json`, with the types of the file.
+    fn take_json(&mut self) -> Result<(), ConnectorError> {
         self.json.clear();
         let mut rest = &self.values[..];
-        self.schema.read_next(&mut rest, &mut self.json).map_err(|reason| wrong(position.block, &reason))?;
+        self.schema.read_next(&mut rest, &mut self.json).map_err(|reason| self.wrong(&reason))?;
         self.values.advance(self.values.len() - rest.len());
-        (self.left, position.rows) = (self.left - 1, position.rows + 1);
-        Ok(true)
+        (self.left, self.position.rows) = (self.left - 1, self.position.rows + 1);
+        Ok(())
+    }
+
+    /// Gives the emitter the next rows of the block, up to one that does not fit. Returns the reason if that is the first.
+    fn load(&mut self, declared: Arc<RowType>) -> Result<(), String> {
+        let (mut chunk, mut rest) = (Chunk::new(declared), &self.values[..]);
+        while (chunk.len() as u64) < self.left && (chunk.len() % 16 > 0 || chunk.rows.byte_len() < CHUNK_BYTES) {
+            let mut after = rest;
+            match self.schema.read_row(&mut after, &mut chunk) {
+                Ok(()) => rest = after,
+                Err(reason) if chunk.is_empty() => return Err(reason),
+                Err(_) => break,
+            }
+        }
+        self.values.advance(self.values.len() - rest.len());
+        self.left -= chunk.len() as u64;
+        self.emitter.load(chunk);
+        Ok(())
     }
 }
 
@@ -125,15 +161,36 @@ fn pass_marker(file: &mut Window, marker: &[u8], end: u64) -> io::Result<()> {
 
 impl Rows for AvroRows {
     fn next(&mut self, out: &mut BatchBuilder) -> Result<bool, ConnectorError> {
-        if !self.next_value()? {
+        if !self.emitter.is_ready() && !self.has_value()? {
             return Ok(false);
         }
-        if !self.row_end.is_empty() {
-            self.json.pop();
-            self.json.extend_from_slice(&self.row_end);
+        let Position { block, rows } = self.position;
+        let origin = |piece: &Piece| format!("row {rows} of the block at byte {block} of \"{}\"", piece.path);
+        match self.declared.clone().filter(|_| !self.emitter.is_ready()).map(|declared| self.load(declared)) {
+            Some(Err(reason)) => {
+                self.take_json()?;
+                self.emitter.set_aside(&self.json, origin(&self.piece), &reason)?;
+            }
+            None if self.declared.is_none() => {
+                self.take_json()?;
+                self.emitter.wanted.partition.add_to(&mut self.json, |name| self.names.iter().any(|own| own == name));
+                self.emitter.emit(&self.json, out, || origin(&self.piece))?;
+            }
+            _ => self.position.rows += self.emitter.next(out, || origin(&self.piece))? as u64,
         }
-        out.push(None, None, &self.json);
         Ok(true)
+    }
+
+    fn is_ready(&self) -> bool {
+        self.emitter.is_ready()
+    }
+
+    fn has_skipped(&self) -> bool {
+        self.emitter.has_skipped
+    }
+
+    fn lacking(&self) -> Vec<String> {
+        self.emitter.wanted.lacking(|name| self.names.iter().any(|own| own.eq_ignore_ascii_case(name)))
     }
 
     fn position(&self) -> Position {

@@ -1,11 +1,10 @@
 //! Writes typed rows to container files.
 
-use millrace_formats::typed::Row;
+use millrace_formats::avro::encode::{put_value, record_of};
 
 use super::container::Container;
-use super::values::{put_value, record_of};
-use crate::format::interface::{Columns, Encoder, OutputFormat};
-use crate::local::SinkCompression;
+use crate::format::interface::{Columns, Encoder, OutputFormat, Records};
+use crate::sink::options::SinkCompression;
 
 /// Size of a block before compression, in bytes.
 const BLOCK_BYTES: usize = 1024 * 1024;
@@ -45,12 +44,16 @@ struct AvroEncoder {
 }
 
 impl Encoder for AvroEncoder {
-    fn write(&mut self, _payload: &[u8], row: &Row) -> Result<(), String> {
-        self.count += 1;
-        self.columns.iter().try_for_each(|(position, field)| {
-            let put = put_value(&mut self.values, &field.of, row.fields()[position], row);
-            put.map_err(|reason| format!("{:?}: {reason}", field.name))
-        })
+    fn write(&mut self, records: &Records<'_>, rows: std::ops::Range<usize>) -> Result<(), String> {
+        let chunk = records.typed()?;
+        self.count += rows.len() as u64;
+        for row in rows {
+            for (position, field) in self.columns.iter() {
+                let put = put_value(&mut self.values, &field.of, chunk.get(position, row));
+                put.map_err(|reason| format!("{:?}: {reason}", field.name))?;
+            }
+        }
+        Ok(())
     }
 
     fn held_bytes(&self) -> usize {

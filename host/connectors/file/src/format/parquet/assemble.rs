@@ -1,90 +1,100 @@
-//! Assembles the JSON of a row from the next values of its columns.
+//! Assembles a typed column from the values and levels of its leaves.
 //!
-//! Invariant: the first column below a node decides whether it is null, empty or goes on. If another column disagrees,
-//! the file is refused.
+//! Invariant: all leaves below a node agree on where it is null, empty or goes on. Otherwise the file is refused.
 
-use millrace_types::RECORD_BYTES_MAX;
+use millrace_formats::typed::{Column, Layout};
 
-use super::column::{Column, DAMAGED};
-use super::plan::{Label, Node, Shape};
+use super::column::Leaf;
+use super::plan::{Levels, Node, Shape};
 
-pub fn check_length(json: &[u8]) -> Result<(), String> {
-    let too_long = || format!("as JSON it has more than {RECORD_BYTES_MAX} bytes");
-    if json.len() > RECORD_BYTES_MAX as usize { Err(too_long()) } else { Ok(()) }
-}
+const DAMAGED: &str = "the levels of its values are damaged";
 
-/// Appends a field of a record, with the sign before it.
-#[inline]
-pub fn put_field(label: &Label, node: &Node, columns: &mut [Column], out: &mut Vec<u8>) -> Result<(), String> {
-    label.put(out);
-    let column = &mut columns[node.columns.start];
-    // Most values are scalars that are not null, and need no call.
-    let put = match node.shape {
-        Shape::Scalar if column.definition() >= node.defined => column.put(out),
-        _ => put(node, columns, out),
+/// `outer` has the levels of the innermost list around the node: those of its items.
+pub fn assemble(node: &Node, leaves: &[Leaf], outer: Levels) -> Result<Column, String> {
+    let own = &leaves[node.columns.clone()];
+    let (inner, layout, parts) = match &node.shape {
+        Shape::Scalar => return with_nulls(own[0].values()?, &own[0], node.defined, outer),
+        Shape::Record(fields) => (outer, Layout::Struct, fields),
+        Shape::Repeated { level, parts } => ((node.defined + 1, *level), Layout::List, parts),
     };
-    put.map_err(|reason| format!("{} {reason}", String::from_utf8_lossy(&label.text[1..])))
+    let children = parts.iter().map(|part| assemble(part, leaves, inner)).collect::<Result<Vec<_>, _>>()?;
+    let mut shapes = own.iter().map(|leaf| shape(leaf, layout, node.defined, (outer, inner)));
+    let first = shapes.next().ok_or(DAMAGED)?;
+    let items = first.offsets.last().map_or(first.len, |end| *end as usize);
+    if shapes.any(|other| other != first)
+        || children.iter().any(|child| child.len != items)
+        || first.offsets.first() > Some(&0)
+    {
+        return Err(DAMAGED.to_owned());
+    }
+    if layout == Layout::List && children.len() == 2 && !children[0].validity.is_empty() {
+        return Err("the key of a map is null".to_owned());
+    }
+    Ok(Column { children, ..first })
 }
 
-#[inline]
-fn put(node: &Node, columns: &mut [Column], out: &mut Vec<u8>) -> Result<(), String> {
-    let first = &mut columns[node.columns.start];
-    match &node.shape {
-        _ if first.definition() < node.defined => {
-            out.extend_from_slice(b"null");
-            columns[node.columns.clone()].iter_mut().try_for_each(|column| column.pass(node.defined))
+fn levels(leaf: &Leaf) -> impl Iterator<Item = Levels> {
+    let at = |levels: &[i16], at: usize| levels.get(at).copied().unwrap_or(0);
+    (0..leaf.levels).map(move |level| (at(&leaf.definitions, level), at(&leaf.repetitions, level)))
+}
+
+/// Returns whether the levels of a value begin an item of the list with these levels.
+fn begins((defined, repeated): Levels, list: Levels) -> bool {
+    defined >= list.0 && repeated <= list.1
+}
+
+/// Returns the bits of the slots that are not null, or none if no slot is.
+fn validity(defined: &[i16], least: i16) -> Vec<u8> {
+    if defined.iter().fold(true, |all, level| all & (*level >= least)) {
+        return Vec::new();
+    }
+    defined.chunks(8).map(|eight| eight.iter().rfold(0, |bits, level| bits << 1 | u8::from(*level >= least))).collect()
+}
+
+/// Returns a list or a record without its children.
+fn shape(leaf: &Leaf, layout: Layout, least: i16, (outer, inner): (Levels, Levels)) -> Column {
+    let (mut defined, mut offsets, mut items) = (Vec::new(), Vec::new(), 0);
+    for value in levels(leaf) {
+        if begins(value, outer) {
+            defined.push(value.0);
+            offsets.push(items);
         }
-        Shape::Scalar => first.put(out),
-        Shape::Record(fields) => {
-            fields.iter().try_for_each(|(label, node)| put_field(label, node, columns, out)).map(|()| out.push(b'}'))
-        }
-        Shape::Repeated { level, key, item } => put_items(node, *level, key.as_deref(), item, columns, out),
+        items += u32::from(begins(value, inner));
+    }
+    offsets.push(items);
+    offsets.retain(|_| layout == Layout::List);
+    Column {
+        len: defined.len(),
+        validity: validity(&defined, least),
+        offsets,
+        ..Column::with_children(layout, Vec::new())
     }
 }
 
-fn put_items(
-    node: &Node,
-    level: i16,
-    key: Option<&Node>,
-    item: &Node,
-    columns: &mut [Column],
-    out: &mut Vec<u8>,
-) -> Result<(), String> {
-    let [open, close] = if key.is_some() { *b"{}" } else { *b"[]" };
-    out.push(open);
-    if columns[node.columns.start].definition() == node.defined {
-        out.push(close);
-        return columns[node.columns.clone()].iter_mut().try_for_each(|column| column.pass(node.defined + 1));
+/// Gives each null among the values a slot.
+fn with_nulls(values: Column, leaf: &Leaf, least: i16, outer: Levels) -> Result<Column, String> {
+    if values.len == leaf.levels && leaf.repetitions.is_empty() {
+        return Ok(values);
     }
-    loop {
-        if let Some(key) = key {
-            put_key(key, columns, out)?;
-        }
-        put(item, columns, out)?;
-        check_length(out)?;
-        let next = columns[node.columns.start].repetition();
-        if next > level || columns[node.columns.clone()].iter().any(|column| column.repetition() != next) {
-            return Err(DAMAGED.to_owned());
-        }
-        if next < level {
-            out.push(close);
-            return Ok(());
-        }
-        out.push(b',');
+    let nested: Vec<i16>;
+    let defined = if leaf.repetitions.is_empty() {
+        &leaf.definitions
+    } else {
+        nested = levels(leaf).filter(|value| begins(*value, outer)).map(|(defined, _)| defined).collect();
+        &nested
+    };
+    if defined.iter().filter(|level| **level >= least).count() != values.len {
+        return Err(DAMAGED.to_owned());
     }
-}
-
-fn put_key(key: &Node, columns: &mut [Column], out: &mut Vec<u8>) -> Result<(), String> {
-    let start = out.len();
-    put(key, columns, out)?;
-    match &out[start..] {
-        b"null" => return Err("the key of a map is null".to_owned()),
-        [b'"', ..] => {}
-        _ => {
-            out.insert(start, b'"');
-            out.push(b'"');
+    let (mut column, mut taken) = (Column::with_children(values.layout, Vec::new()), 0);
+    column.values.reserve(values.layout.value_bytes(defined.len()).unwrap_or(values.values.len()));
+    for run in defined.chunk_by(|a, b| (*a >= least) == (*b >= least)) {
+        if run[0] >= least {
+            column.extend(&values, taken..taken + run.len());
+            taken += run.len();
+        } else {
+            column.pad(run.len());
         }
     }
-    out.push(b':');
-    Ok(())
+    Ok(Column { validity: validity(defined, least), ..column })
 }

@@ -1,6 +1,6 @@
 //! The decoded values and levels of one column, for a batch of rows.
 
-use millrace_formats::put_float;
+use millrace_formats::typed::{Cell, Column, Kind};
 use parquet::column::page::PageReader;
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl, get_column_reader};
 use parquet::data_type::{
@@ -9,9 +9,9 @@ use parquet::data_type::{
 use parquet::errors::Result as ParquetResult;
 use parquet::schema::types::ColumnDescPtr;
 
-use super::scalar::{Meaning, put_int96};
-
-pub const DAMAGED: &str = "the levels of its values are damaged";
+use super::dictionary::{Dictionary, no_pages};
+use super::pages::Pages;
+use super::scalar::Stored;
 
 struct Typed<T: DataType> {
     reader: ColumnReaderImpl<T>,
@@ -45,42 +45,46 @@ macro_rules! any_type {
     };
 }
 
-pub struct Column {
+/// A column of the file: a scalar, at any depth of the schema.
+pub struct Leaf {
     pub described: ColumnDescPtr,
-    pub meaning: Meaning,
+    stored: Stored,
+    /// Has the pages as long as they refer to it. Its values come first in a batch.
+    dictionary: Option<Dictionary>,
     values: Values,
-    /// One for each value or null.
-    definitions: Vec<i16>,
+    /// One for each value or null. Empty if the column has no nulls.
+    pub definitions: Vec<i16>,
     /// Empty unless the column is in a list or a map.
-    repetitions: Vec<i16>,
-    next_level: usize,
-    next_value: usize,
+    pub repetitions: Vec<i16>,
+    /// The number of values and nulls.
+    pub levels: usize,
 }
 
-impl Column {
-    pub fn new(described: ColumnDescPtr, meaning: Meaning, pages: Box<dyn PageReader>) -> Self {
-        fn typed<T: DataType>(reader: ColumnReaderImpl<T>) -> Typed<T> {
-            Typed { reader, values: Vec::new() }
-        }
-        let values = match get_column_reader(described.clone(), pages) {
-            ColumnReader::BoolColumnReader(reader) => Values::Boolean(typed(reader)),
-            ColumnReader::Int32ColumnReader(reader) => Values::Int32(typed(reader)),
-            ColumnReader::Int64ColumnReader(reader) => Values::Int64(typed(reader)),
-            ColumnReader::Int96ColumnReader(reader) => Values::Int96(typed(reader)),
-            ColumnReader::FloatColumnReader(reader) => Values::Float(typed(reader)),
-            ColumnReader::DoubleColumnReader(reader) => Values::Double(typed(reader)),
-            ColumnReader::ByteArrayColumnReader(reader) => Values::Bytes(typed(reader)),
-            ColumnReader::FixedLenByteArrayColumnReader(reader) => Values::Fixed(typed(reader)),
+fn values_of(described: &ColumnDescPtr, pages: Box<dyn PageReader>) -> Values {
+    fn typed<T: DataType>(reader: ColumnReaderImpl<T>) -> Typed<T> {
+        Typed { reader, values: Vec::new() }
+    }
+    match get_column_reader(described.clone(), pages) {
+        ColumnReader::BoolColumnReader(reader) => Values::Boolean(typed(reader)),
+        ColumnReader::Int32ColumnReader(reader) => Values::Int32(typed(reader)),
+        ColumnReader::Int64ColumnReader(reader) => Values::Int64(typed(reader)),
+        ColumnReader::Int96ColumnReader(reader) => Values::Int96(typed(reader)),
+        ColumnReader::FloatColumnReader(reader) => Values::Float(typed(reader)),
+        ColumnReader::DoubleColumnReader(reader) => Values::Double(typed(reader)),
+        ColumnReader::ByteArrayColumnReader(reader) => Values::Bytes(typed(reader)),
+        ColumnReader::FixedLenByteArrayColumnReader(reader) => Values::Fixed(typed(reader)),
+    }
+}
+
+impl Leaf {
+    pub fn open(stored: Stored, pages: Pages) -> ParquetResult<Self> {
+        let described = pages.column.clone();
+        let (dictionary, pages) = match Dictionary::open(pages)? {
+            Ok(dictionary) => (Some(dictionary), no_pages()),
+            Err(pages) => (None, pages as _),
         };
-        Self {
-            described,
-            meaning,
-            values,
-            definitions: Vec::new(),
-            repetitions: Vec::new(),
-            next_level: 0,
-            next_value: 0,
-        }
+        let (values, definitions, repetitions) = (values_of(&described, pages), Vec::new(), Vec::new());
+        Ok(Self { described, stored, dictionary, values, definitions, repetitions, levels: 0 })
     }
 
     /// Replaces the batch by the next rows. Returns their number, which is lower only at the column's end.
@@ -88,53 +92,53 @@ impl Column {
         let Self { definitions, repetitions, .. } = self;
         definitions.clear();
         repetitions.clear();
-        (self.next_level, self.next_value) = (0, 0);
-        let (rows, _, levels) = any_type!(&mut self.values, typed => {
-            typed.values.clear();
-            typed.reader.read_records(rows, Some(definitions), Some(repetitions), &mut typed.values)?
-        });
-        // A column without nulls stores no levels.
-        definitions.resize(levels, 0);
-        Ok(rows)
-    }
-
-    /// Returns the definition level of the next value; -1 at the end of the batch.
-    #[inline]
-    pub fn definition(&self) -> i16 {
-        self.definitions.get(self.next_level).copied().unwrap_or(-1)
-    }
-
-    /// Returns the repetition level of the next value; 0 at the end of the batch.
-    #[inline]
-    pub fn repetition(&self) -> i16 {
-        self.repetitions.get(self.next_level).copied().unwrap_or(0)
-    }
-
-    /// Passes a value that must be absent, with a definition level below this one.
-    #[inline]
-    pub fn pass(&mut self, defined: i16) -> Result<(), String> {
-        let is_absent = (0..defined).contains(&self.definition());
-        self.next_level += 1;
-        if is_absent { Ok(()) } else { Err(DAMAGED.to_owned()) }
-    }
-
-    /// Appends the next value, which must not be null.
-    #[inline(always)]
-    pub fn put(&mut self, out: &mut Vec<u8>) -> Result<(), String> {
-        let (at, meaning) = (self.next_value, self.meaning);
-        (self.next_level, self.next_value) = (self.next_level + 1, at + 1);
-        match &self.values {
-            Values::Int32(typed) => return meaning.put_i32(*typed.values.get(at).ok_or(DAMAGED)?, out),
-            Values::Int64(typed) => return meaning.put_i64(*typed.values.get(at).ok_or(DAMAGED)?, out),
-            Values::Bytes(typed) => return meaning.put_bytes(typed.values.get(at).ok_or(DAMAGED)?.data(), out),
-            Values::Fixed(typed) => return meaning.put_bytes(typed.values.get(at).ok_or(DAMAGED)?.data(), out),
-            Values::Int96(typed) => put_int96(typed.values.get(at).ok_or(DAMAGED)?, out),
-            Values::Float(typed) => put_float(out, *typed.values.get(at).ok_or(DAMAGED)?),
-            Values::Double(typed) => put_float(out, *typed.values.get(at).ok_or(DAMAGED)?),
-            Values::Boolean(typed) => {
-                out.extend_from_slice(if *typed.values.get(at).ok_or(DAMAGED)? { b"true" } else { b"false" });
+        let mut first = 0;
+        if let Some(dictionary) = &mut self.dictionary {
+            first = dictionary.load(rows, definitions)?;
+            if let Some(pages) = (first < rows).then(|| dictionary.take_pages()).flatten() {
+                self.values = values_of(&self.described, Box::new(pages));
             }
         }
-        Ok(())
+        let (rows, _, levels) = any_type!(&mut self.values, typed => {
+            typed.values.clear();
+            typed.reader.read_records(rows - first, Some(definitions), Some(repetitions), &mut typed.values)?
+        });
+        self.levels = first + levels;
+        Ok(first + rows)
+    }
+
+    /// Returns the length of the batch's texts and bytes. In the file, many of them may be one entry of a dictionary.
+    pub fn byte_len(&self) -> usize {
+        self.dictionary.as_ref().map_or(0, Dictionary::byte_len)
+            + match &self.values {
+                Values::Bytes(typed) => typed.values.iter().map(|value| value.len()).sum(),
+                Values::Fixed(typed) => typed.values.iter().map(|value| value.len()).sum(),
+                _ => 0,
+            }
+    }
+
+    /// Returns the values of the batch, without its nulls.
+    pub fn values(&self) -> Result<Column, String> {
+        let stored = &self.stored;
+        let column = match &self.values {
+            Values::Int32(typed) => stored.int32(&typed.values),
+            Values::Int64(typed) => stored.int64(&typed.values),
+            Values::Int96(typed) => stored.int96(&typed.values)?,
+            Values::Float(typed) => stored.fixed(&typed.values, f32::to_le_bytes),
+            Values::Double(typed) => stored.fixed(&typed.values, f64::to_le_bytes),
+            Values::Fixed(typed) => stored.bytes(typed.values.iter().map(|value| value.data()), self.byte_len())?,
+            Values::Bytes(typed) => {
+                let first = self.dictionary.iter().flat_map(Dictionary::values);
+                stored.bytes(first.chain(typed.values.iter().map(|value| value.data())), self.byte_len())?
+            }
+            Values::Boolean(typed) => {
+                let mut column = Column::new(&stored.kind);
+                typed.values.iter().try_for_each(|truth| column.push(Cell::Boolean(*truth))).map(|()| column)?
+            }
+        };
+        if matches!(stored.kind, Kind::String | Kind::Time(_)) {
+            column.check_values(&stored.kind)?;
+        }
+        Ok(column)
     }
 }

@@ -7,58 +7,71 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use millrace_connector_api::ConnectorError;
+use millrace_formats::json::within;
+use millrace_formats::typed::{RowType, check_pair};
+use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::BatchBuilder;
-use parquet::file::metadata::ParquetMetaData;
+use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
 
-use super::assemble::check_length;
+use super::bounds::bounds;
 use super::footer::{self, Fault};
 use super::group::Group;
 use super::pages::place_of;
 use super::plan::Plan;
-use crate::format::interface::{InputFormat, Piece, Position, Rows};
-
-/// A file up to this size is read with one request, in bytes.
-const SMALL_FILE_BYTES: u64 = 1024 * 1024;
-
-pub struct ParquetInput {
-    /// All unless set.
-    pub columns: Option<Vec<String>>,
-}
-
-impl InputFormat for ParquetInput {
-    fn open(&self, mut piece: Piece, resumed: Option<Position>) -> Result<Box<dyn Rows>, ConnectorError> {
-        if piece.bytes <= SMALL_FILE_BYTES {
-            piece.input = Arc::new(piece.input.read_at(0, piece.bytes as usize)?);
-        }
-        let metadata = guarded(|| footer::read(&piece)).map_err(|fault| piece.unreadable("Parquet", fault))?;
-        let schema = metadata.file_metadata().schema_descr();
-        let plan = Plan::new(schema, self.columns.as_deref()).map_err(|reason| piece.unreadable("Parquet", reason))?;
-        let row_end = piece.row_end(|name| match &self.columns {
-            Some(columns) => columns.iter().any(|column| column == name),
-            None => schema.root_schema().get_fields().iter().any(|field| field.name() == name),
-        });
-        let (position, json) = (resumed.unwrap_or_default(), Vec::new());
-        Ok(Box::new(ParquetRows { piece, metadata, plan, row_end, position, group: None, json }))
-    }
-}
+use crate::format::emitter::{Emitter, Wanted};
+use crate::format::interface::{Piece, Position, Rows};
 
 /// The library panics on some damaged files.
 fn guarded<T>(work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| Err("it is damaged".into()))
 }
 
-struct ParquetRows {
+pub struct ParquetRows {
     piece: Piece,
     metadata: ParquetMetaData,
     plan: Plan,
-    row_end: Vec<u8>,
+    declared: Option<Arc<RowType>>,
+    emitter: Emitter,
     position: Position,
     /// The row group of the position, once it is open.
     group: Option<Group>,
-    json: Vec<u8>,
+    /// Lowered when a batch of the group has turned out too large.
+    batch_rows_max: u64,
 }
 
 impl ParquetRows {
+    pub fn open(piece: Piece, wanted: Wanted, resumed: Option<Position>) -> Result<Self, ConnectorError> {
+        let metadata = guarded(|| footer::read(&piece)).map_err(|fault| piece.unreadable("Parquet", fault))?;
+        let plan = Plan::new(metadata.file_metadata().schema_descr(), &wanted)
+            .map_err(|reason| piece.unreadable("Parquet", reason))?;
+        let declared = wanted.in_file();
+        for field in declared.iter().flat_map(|declared| declared.fields()) {
+            let Some(at) = plan.schema.find(&field.name).filter(|at| *at < plan.fields.len()) else { continue };
+            // Writers make up a type for a column that has only nulls.
+            let has_values = |group: &RowGroupMetaData| {
+                let first = group.columns().get(plan.columns[plan.fields[at].columns.start].0);
+                first.is_none_or(|it| {
+                    it.statistics().and_then(|it| it.null_count_opt()) != Some(it.num_values().unsigned_abs())
+                }) && first.is_none_or(|it| {
+                    it.column_descr().logical_type_ref() != Some(&parquet::basic::LogicalType::Unknown)
+                })
+            };
+            if metadata.row_groups().iter().any(has_values) {
+                check_pair(&plan.fields[at].kind, &field.of.kind)
+                    .map_err(|reason| piece.misfit(within(&field.name, &reason)))?;
+            }
+        }
+        let (position, emitter) = (resumed.unwrap_or_default(), Emitter::new(wanted));
+        Ok(Self { piece, metadata, plan, declared, emitter, position, group: None, batch_rows_max: u64::MAX })
+    }
+
+    fn may_match(&self, group: &RowGroupMetaData) -> bool {
+        let Wanted { filter: Some(filter), partition, .. } = &self.emitter.wanted else { return true };
+        filter.may_match(&|name| {
+            partition.bounds(name).or_else(|| bounds(&self.plan, group, self.declared.as_ref()?, name))
+        })
+    }
+
     /// Loads the batch that begins at the position, or at the next row group. Returns false at the end of the piece.
     fn load(&mut self) -> Result<bool, Fault> {
         loop {
@@ -66,46 +79,60 @@ impl ParquetRows {
             let (start, _) = place_of(metadata.columns().first().ok_or("a row group has no columns")?)?;
             // Some piece has to own a group, and to report it, even if the footer puts it outside the file.
             let is_own = self.piece.range.contains(&start.min(self.piece.bytes - 1));
-            if is_own && self.position.rows < metadata.num_rows().try_into()? {
-                let opened = self.group.take().map_or_else(|| Group::open(&self.piece, &self.plan, metadata), Ok)?;
-                let group = self.group.insert(opened);
-                while group.loaded < self.position.rows {
-                    group.load(self.position.rows)?;
-                }
-                return group.load(group.rows).map(|()| true);
+            if !is_own
+                || self.position.rows >= metadata.num_rows().try_into()?
+                || self.group.is_none() && !self.may_match(metadata)
+            {
+                (self.position, self.group) = (Position { block: self.position.block + 1, rows: 0 }, None);
+                self.batch_rows_max = u64::MAX;
+                continue;
             }
-            (self.position, self.group) = (Position { block: self.position.block + 1, rows: 0 }, None);
+            let mut group = self
+                .group
+                .take()
+                .map_or_else(|| Group::open(&self.piece, &self.plan, metadata, self.batch_rows_max), Ok)?;
+            while group.loaded < self.position.rows {
+                group.load(self.position.rows)?;
+            }
+            group.load(group.rows)?;
+            match group.chunk(&self.plan)? {
+                Some(chunk) => {
+                    self.emitter.load(chunk);
+                    self.group = Some(group);
+                    return Ok(true);
+                }
+                None if group.batch == 1 => return Err(format!("it has more than {RECORD_BYTES_MAX} bytes").into()),
+                // Columns cannot go back, so the group is opened again.
+                None => self.batch_rows_max = group.batch.div_ceil(8) as u64,
+            }
         }
-    }
-
-    fn next_row(&mut self) -> Result<bool, Fault> {
-        if !self.is_ready() && !guarded(|| self.load())? {
-            return Ok(false);
-        }
-        let Some(group) = &mut self.group else { return Ok(false) };
-        self.json.clear();
-        group.put_row(&self.plan, self.position.rows, &mut self.json)?;
-        self.json.extend_from_slice(&self.row_end);
-        check_length(&self.json)?;
-        self.position.rows += 1;
-        Ok(true)
     }
 }
 
 impl Rows for ParquetRows {
     fn next(&mut self, out: &mut BatchBuilder) -> Result<bool, ConnectorError> {
-        let has_row = self.next_row().map_err(|fault| {
-            let Position { block, rows } = self.position;
-            self.piece.unreadable("Parquet", format!("in row group {block}, from row {rows} on: {fault}"))
-        })?;
-        if has_row {
-            out.push(None, None, &self.json);
+        let has_rows = if self.is_ready() { Ok(true) } else { guarded(|| self.load()) };
+        let (Position { block, rows }, piece) = (self.position, &self.piece);
+        if !has_rows.map_err(|fault| {
+            piece.unreadable("Parquet", format!("in row group {block}, from row {rows} on: {fault}"))
+        })? {
+            return Ok(false);
         }
-        Ok(has_row)
+        self.position.rows +=
+            self.emitter.next(out, || format!("row {rows} of row group {block} of \"{}\"", piece.path))? as u64;
+        Ok(true)
     }
 
     fn is_ready(&self) -> bool {
-        self.group.as_ref().is_some_and(|group| self.position.rows < group.loaded)
+        self.emitter.is_ready()
+    }
+
+    fn has_skipped(&self) -> bool {
+        self.emitter.has_skipped
+    }
+
+    fn lacking(&self) -> Vec<String> {
+        self.emitter.wanted.lacking(|name| self.plan.schema.find(name).is_some())
     }
 
     fn position(&self) -> Position {

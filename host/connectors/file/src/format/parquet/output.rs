@@ -1,8 +1,9 @@
 //! Writes typed rows to files. Each flush encodes a row group.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use millrace_formats::typed::Row;
+use millrace_formats::typed::{Column, Layout};
 use parquet::basic::{Compression, GzipLevel, Type as Physical, ZstdLevel};
 use parquet::errors::Result as ParquetResult;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
@@ -10,17 +11,13 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::{SchemaDescriptor, TypePtr};
 
 use super::schema::schema_of;
-use super::shred::{Block, Column, Shredder};
+use super::shred::write;
 use super::statistics::statistics_of;
-use crate::format::interface::{ColumnStatistics, Columns, Encoder, OutputFormat};
-use crate::local::SinkCompression;
+use crate::format::interface::{ColumnStatistics, Columns, Encoder, OutputFormat, Records};
+use crate::sink::options::SinkCompression;
 
 /// Memory for the values of a row group before they are encoded, in bytes.
 const ROW_GROUP_BYTES: usize = 64 * 1024 * 1024;
-
-/// The values of this many rows share their allocations. Those of a whole row group would be copied as they grow, and
-/// compete for the same lines of the processor's cache.
-const BLOCK_ROWS: usize = 1024;
 
 /// About how much memory a column needs without any values, in bytes.
 const COLUMN_BYTES: usize = 128;
@@ -65,8 +62,7 @@ impl OutputFormat for ParquetOutput {
     fn begin(&self) -> Result<Box<dyn Encoder>, String> {
         let file = SerializedFileWriter::new(Vec::new(), Arc::clone(&self.schema), Arc::clone(&self.properties));
         let file = file.map_err(|error| error.to_string())?;
-        let (fields, columns, blocks) = (self.columns.clone(), Vec::new(), Vec::new());
-        Ok(Box::new(ParquetEncoder { fields, file, columns, blocks, rows: 0, held_bytes: 0 }))
+        Ok(Box::new(ParquetEncoder { fields: self.columns.clone(), file, columns: Vec::new(), held_bytes: 0 }))
     }
 }
 
@@ -75,10 +71,6 @@ struct ParquetEncoder {
     file: SerializedFileWriter<Vec<u8>>,
     /// Empty while the row group has no rows.
     columns: Vec<Column>,
-    /// The columns of the row group's earlier rows, [`BLOCK_ROWS`] at a time.
-    blocks: Vec<Vec<Block>>,
-    /// The number of rows in `columns`.
-    rows: usize,
     held_bytes: usize,
 }
 
@@ -88,33 +80,40 @@ impl ParquetEncoder {
             return Ok(());
         }
         let mut group = self.file.next_row_group()?;
-        self.blocks.push(std::mem::take(&mut self.columns).into_iter().map(|mut column| column.take_block()).collect());
-        let mut blocks: Vec<_> = self.blocks.drain(..).map(Vec::into_iter).collect();
-        while let Some(mut writer) = group.next_column()? {
-            for column in blocks.iter_mut().filter_map(Iterator::next) {
-                column.encode(writer.untyped())?;
-            }
-            writer.close()?;
+        for ((_, field), column) in self.fields.iter().zip(std::mem::take(&mut self.columns)) {
+            write(&mut vec![(&field.of, &column)], &mut group)?;
         }
-        (self.rows, self.held_bytes) = (0, 0);
+        self.held_bytes = 0;
         group.close()?;
         Ok(self.file.flush()?)
     }
 }
 
-impl Encoder for ParquetEncoder {
-    fn write(&mut self, _payload: &[u8], row: &Row) -> Result<(), String> {
-        if self.columns.is_empty() {
-            self.columns = self.file.schema_descr().columns().iter().map(|column| Column::new(column)).collect();
-            self.held_bytes = self.columns.len() * COLUMN_BYTES;
-        } else if self.rows == BLOCK_ROWS {
-            self.blocks.push(self.columns.iter_mut().map(Column::take_block).collect());
-            (self.rows, self.held_bytes) = (0, self.held_bytes + self.columns.len() * COLUMN_BYTES);
+/// Refuses the times that a file cannot have, while their record is known.
+fn check_nanos(column: &Column, rows: Range<usize>) -> Result<(), String> {
+    let is_near = |row| column.is_null(row) || i64::try_from(i128::from_le_bytes(column.fixed(row))).is_ok();
+    let inner = match column.layout {
+        Layout::Instant128 if !rows.clone().all(is_near) => {
+            return Err("it is too far from 1970 for 64 bits: declare fewer digits of a fraction".to_owned());
         }
-        self.rows += 1;
-        let mut shredder = Shredder { row, columns: &mut self.columns, next: 0, bytes: 0 };
-        shredder.fields(&self.fields)?;
-        self.held_bytes += shredder.bytes;
+        Layout::List => column.offsets[rows.start] as usize..column.offsets[rows.end] as usize,
+        _ => rows,
+    };
+    column.children.iter().try_for_each(|child| check_nanos(child, inner.clone()))
+}
+
+impl Encoder for ParquetEncoder {
+    fn write(&mut self, records: &Records<'_>, rows: Range<usize>) -> Result<(), String> {
+        let given = &records.typed()?.rows.children;
+        if self.columns.is_empty() {
+            self.columns = self.fields.iter().map(|(_, field)| Column::new(&field.of.kind)).collect();
+        }
+        self.held_bytes = self.file.schema_descr().num_columns() * COLUMN_BYTES;
+        for ((position, field), column) in self.fields.iter().zip(&mut self.columns) {
+            check_nanos(&given[position], rows.clone()).map_err(|reason| format!("{:?}: {reason}", field.name))?;
+            column.extend(&given[position], rows.clone());
+            self.held_bytes += column.byte_len();
+        }
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use parquet::schema::types::ColumnDescriptor;
 pub const PAGE_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// Maximum number of rows that are decoded at once.
-pub const BATCH_ROWS_MAX: u64 = 1024;
+pub const BATCH_ROWS_MAX: u64 = 4096;
 
 /// Maximum number of values in a page of lengths. The library decodes them all at once, to four bytes each.
 const LENGTHS_MAX: u32 = 16_000_000;

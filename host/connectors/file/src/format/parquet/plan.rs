@@ -1,39 +1,18 @@
 //! Turns the schema of a file into the shape of its rows, for the wanted columns. Lists and maps may be in any of the
 //! forms that Parquet's specification asks readers to know.
 
-use std::collections::HashSet;
 use std::ops::Range;
+use std::sync::Arc;
 
-use millrace_formats::typed::{label, put_front};
+use millrace_formats::typed::{self, Kind, RowType};
 use parquet::basic::{ConvertedType, Repetition};
 use parquet::schema::types::{SchemaDescriptor, Type};
 
-use super::scalar::Meaning;
+use super::scalar::Stored;
+use crate::format::emitter::{Wanted, no_fields};
 
 /// Maximum number of column names in an error.
 const NAMES_SHOWN_MAX: usize = 50;
-
-/// The text before a field: `{"NAME":` or `,"NAME":`.
-pub struct Label {
-    pub text: Vec<u8>,
-    /// The text with zeros after it, if it is short.
-    block: Option<[u8; 32]>,
-}
-
-impl Label {
-    fn new(text: Vec<u8>) -> Self {
-        let block = std::array::from_fn(|at| text.get(at).copied().unwrap_or(0));
-        Self { block: Some(block).filter(|block| text.len() <= block.len()), text }
-    }
-
-    #[inline]
-    pub fn put(&self, out: &mut Vec<u8>) {
-        match &self.block {
-            Some(block) => put_front(out, block, self.text.len()),
-            None => out.extend_from_slice(&self.text),
-        }
-    }
-}
 
 pub struct Node {
     /// The value is null below this definition level.
@@ -41,31 +20,33 @@ pub struct Node {
     /// The columns of its values, as positions in [`Plan::columns`]. Never empty.
     pub columns: Range<usize>,
     pub shape: Shape,
+    pub kind: Kind,
 }
 
 pub enum Shape {
     Scalar,
-    Record(Vec<(Label, Node)>),
-    /// A list, or a map if it has keys. It has items above the node's definition level, and further ones have this
+    Record(Vec<Node>),
+    /// A list, or a map if it has two parts. It has items above the node's definition level, and further ones have this
     /// repetition level.
     Repeated {
         level: i16,
-        key: Option<Box<Node>>,
-        item: Box<Node>,
+        parts: Vec<Node>,
     },
 }
 
 pub struct Plan {
-    pub fields: Vec<(Label, Node)>,
+    /// The types of the fields in the file.
+    pub schema: Arc<RowType>,
+    pub fields: Vec<Node>,
     /// The columns to read, each with its number in the file.
-    pub columns: Vec<(usize, Meaning)>,
+    pub columns: Vec<(usize, Stored)>,
 }
 
 /// The definition level and the repetition level.
-type Levels = (i16, i16);
+pub type Levels = (i16, i16);
 
 impl Plan {
-    pub fn new(schema: &SchemaDescriptor, wanted: Option<&[String]>) -> Result<Self, String> {
+    pub fn new(schema: &SchemaDescriptor, wanted: &Wanted) -> Result<Self, String> {
         let all = schema.root_schema().get_fields();
         let find = |name: &String| {
             all.iter().position(|field| field.name() == name).ok_or_else(|| {
@@ -73,29 +54,49 @@ impl Plan {
                 format!("it has no column {name:?}; its columns are {names:?}")
             })
         };
-        let chosen: Vec<usize> =
-            wanted.map_or(Ok((0..all.len()).collect()), |names| names.iter().map(find).collect())?;
+        let chosen: Vec<usize> = match (wanted.in_file(), &wanted.columns) {
+            (Some(declared), _) => {
+                let is_declared =
+                    |name: &str| declared.fields().iter().any(|field| field.name.eq_ignore_ascii_case(name));
+                (0..all.len()).filter(|at| is_declared(all[*at].name())).collect()
+            }
+            (None, Some(names)) => names.iter().map(find).collect::<Result<_, _>>()?,
+            (None, None) => (0..all.len()).collect(),
+        };
         let roots: Vec<usize> = (0..schema.num_columns()).map(|column| schema.get_column_root_idx(column)).collect();
-        let mut planner = Planner { next: 0, columns: Vec::new() };
-        let mut nodes = Vec::new();
+        let mut planner = Planner { next: 0, wants_instants: false, columns: Vec::new() };
+        let (mut nodes, declared) = (Vec::new(), wanted.in_file());
         for root in chosen {
             planner.next = roots.partition_point(|other| *other < root);
+            let own =
+                declared.iter().flat_map(|it| it.fields()).find(|it| it.name.eq_ignore_ascii_case(all[root].name()));
+            planner.wants_instants = own.is_some_and(|field| has_instants(&field.of.kind));
             nodes.push((all[root].name(), planner.field(&all[root], (0, 0))?));
         }
-        Ok(Self { fields: labelled(nodes)?, columns: planner.columns })
+        let (schema, fields) = match no_fields().filter(|_| nodes.is_empty() && wanted.schema.is_some()) {
+            Some(schema) => (schema, Vec::new()),
+            None => row_of(nodes).map(|(schema, fields)| (Arc::new(schema), fields))?,
+        };
+        Ok(Self { schema, fields, columns: planner.columns })
     }
 }
 
-fn labelled(nodes: Vec<(&str, Node)>) -> Result<Vec<(Label, Node)>, String> {
-    let mut names = HashSet::new();
-    if let Some((name, _)) = nodes.iter().find(|(name, _)| !names.insert(*name)) {
-        return Err(format!("the field {name:?} is there twice"));
-    }
-    if nodes.is_empty() {
-        return Err("a group has no columns".to_owned());
-    }
-    let before = std::iter::once(b"{").chain(std::iter::repeat(b","));
-    Ok(before.zip(nodes).map(|(sign, (name, node))| (Label::new([&sign[..], &label(name)].concat()), node)).collect())
+fn row_of(nodes: Vec<(&str, Node)>) -> Result<(RowType, Vec<Node>), String> {
+    let schema = RowType::new(nodes.iter().map(|(name, node)| ((*name).to_owned(), node.kind.clone().nullable())))?;
+    Ok((schema, nodes.into_iter().map(|(_, node)| node).collect()))
+}
+
+fn list_of(level: i16, key: Option<Node>, item: Node) -> (Shape, Kind) {
+    let of = Box::new(item.kind.clone().nullable());
+    let kind = match &key {
+        Some(key) => Kind::Map(Box::new(typed::Type { is_nullable: false, ..key.kind.clone().nullable() }), of),
+        None => Kind::Array(of),
+    };
+    (Shape::Repeated { level, parts: key.into_iter().chain([item]).collect() }, kind)
+}
+
+fn has_instants(kind: &Kind) -> bool {
+    matches!(kind, Kind::TimestampLtz(_)) || kind.parts().iter().any(|of| has_instants(&of.kind))
 }
 
 fn is_repeated(field: &Type) -> bool {
@@ -105,7 +106,9 @@ fn is_repeated(field: &Type) -> bool {
 struct Planner {
     /// The number of the next column in the file.
     next: usize,
-    columns: Vec<(usize, Meaning)>,
+    /// Whether the field is declared with a `TIMESTAMP_LTZ`.
+    wants_instants: bool,
+    columns: Vec<(usize, Stored)>,
 }
 
 impl Planner {
@@ -113,35 +116,38 @@ impl Planner {
         if !is_repeated(field) {
             return self.value(field, (defined + i16::from(field.is_optional()), repeated));
         }
-        let item = Box::new(self.value(field, (defined + 1, repeated + 1))?);
-        Ok(Node {
-            defined,
-            columns: item.columns.clone(),
-            shape: Shape::Repeated { level: repeated + 1, key: None, item },
-        })
+        let item = self.value(field, (defined + 1, repeated + 1))?;
+        let (columns, (shape, kind)) = (item.columns.clone(), list_of(repeated + 1, None, item));
+        Ok(Node { defined, columns, shape, kind })
     }
 
     /// Plans a field whose own repetition is part of the levels.
     fn value(&mut self, field: &Type, levels: Levels) -> Result<Node, String> {
         let first = self.columns.len();
-        let shape = if field.is_primitive() {
-            self.columns.push((self.next, Meaning::of(field)?));
+        let (shape, kind) = if field.is_primitive() {
+            let mut stored = Stored::of(field)?;
+            // Spark and Flink store both kinds of timestamps in it.
+            if self.wants_instants && field.get_physical_type() == parquet::basic::Type::INT96 {
+                stored.kind = Kind::TimestampLtz(9);
+            }
+            self.columns.push((self.next, stored.clone()));
             self.next += 1;
-            Shape::Scalar
+            (Shape::Scalar, stored.kind)
         } else {
             self.group(field, levels)?
         };
-        Ok(Node { defined: levels.0, columns: first..self.columns.len(), shape })
+        Ok(Node { defined: levels.0, columns: first..self.columns.len(), shape, kind })
     }
 
-    fn group(&mut self, group: &Type, levels: Levels) -> Result<Shape, String> {
+    fn group(&mut self, group: &Type, levels: Levels) -> Result<(Shape, Kind), String> {
         let annotation = group.get_basic_info().converted_type();
         let is_map = matches!(annotation, ConvertedType::MAP | ConvertedType::MAP_KEY_VALUE);
         let entry = match group.get_fields() {
             [entry] if is_repeated(entry) && (is_map || annotation == ConvertedType::LIST) => entry,
             fields => {
                 let nodes = fields.iter().map(|field| Ok((field.name(), self.field(field, levels)?)));
-                return labelled(nodes.collect::<Result<_, String>>()?).map(Shape::Record);
+                let (schema, fields) = row_of(nodes.collect::<Result<_, String>>()?)?;
+                return Ok((Shape::Record(fields), Kind::Row(schema)));
             }
         };
         let inner = (levels.0 + 1, levels.1 + 1);
@@ -154,6 +160,6 @@ impl Planner {
             // The repeated field is the item itself. For a map whose keys are nested, it has a key and a value.
             _ => (None, self.value(entry, inner)?),
         };
-        Ok(Shape::Repeated { level: inner.1, key: key.map(Box::new), item: Box::new(item) })
+        Ok(list_of(inner.1, key, item))
     }
 }

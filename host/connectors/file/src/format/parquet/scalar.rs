@@ -1,42 +1,36 @@
-//! What the stored values of a column mean, and their JSON.
+//! The type of a column's stored values, and those values in a typed column.
 
-use millrace_formats::typed::{
-    SECONDS_PER_DAY, put_base64, put_date, put_decimal, put_integer, put_long, put_string, put_time_of_day,
-    put_timestamp, put_uuid, quoted, split_instant,
-};
-use millrace_formats::{format_decimal, put_float};
-use parquet::basic::{ConvertedType, LogicalType, TimeUnit};
+use millrace_formats::calendar::DAY_SECONDS;
+use millrace_formats::decimal::format_decimal;
+use millrace_formats::numbers::from_signed_bytes;
+use millrace_formats::time::from_unit;
+use millrace_formats::typed::{Cell, Column, Kind, Layout, PRECISION_MAX};
+use parquet::basic::{ConvertedType, LogicalType, TimeUnit, Type as Physical};
 use parquet::data_type::Int96;
 use parquet::schema::types::Type;
 
 /// Maximum scale of a decimal: that of Arrow's widest.
-const SCALE_MAX: usize = 76;
-
-/// A text up to this length is checked byte by byte, which is faster than calling the vectorised checks.
-const SHORT_BYTES: usize = 16;
+const SCALE_MAX: i32 = 76;
 
 /// The Julian day of the 1st of January 1970.
 const JULIAN_1970: i64 = 2_440_588;
 
-/// Times have the number of digits of their fractions.
+#[derive(Debug, Clone)]
+pub struct Stored {
+    pub kind: Kind,
+    coding: Coding,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Meaning {
-    /// The value as it is stored.
+enum Coding {
     Plain,
     Unsigned,
     Half,
-    Decimal(usize),
-    Text,
-    Uuid,
-    Date,
-    Time(u8),
-    Timestamp {
-        digits: u8,
-        is_utc: bool,
-    },
+    /// A decimal with this scale and more digits than any type has. It becomes text.
+    Wide(i32),
 }
 
-impl Meaning {
+impl Stored {
     /// The library has checked that the annotation suits the stored type. Older files have only converted types.
     pub fn of(column: &Type) -> Result<Self, String> {
         let digits = |unit: &TimeUnit| match unit {
@@ -44,87 +38,114 @@ impl Meaning {
             TimeUnit::MICROS => 6,
             TimeUnit::NANOS => 9,
         };
-        let info = column.get_basic_info();
-        Ok(match (info.logical_type_ref(), info.converted_type()) {
-            (Some(LogicalType::Time(time)), _) => Self::Time(digits(&time.unit)),
-            (Some(LogicalType::Timestamp(time)), _) => {
-                Self::Timestamp { digits: digits(&time.unit), is_utc: time.is_adjusted_to_u_t_c }
+        let (info, coded) = (column.get_basic_info(), |kind, coding| Ok(Self { kind, coding }));
+        let kind = match (info.logical_type_ref(), info.converted_type()) {
+            (Some(LogicalType::Time(time)), _) => Kind::Time(digits(&time.unit)),
+            (Some(LogicalType::Timestamp(time)), _) if time.is_adjusted_to_u_t_c => {
+                Kind::TimestampLtz(digits(&time.unit))
             }
-            (Some(LogicalType::Uuid), _) => Self::Uuid,
-            (Some(LogicalType::Float16), _) => Self::Half,
-            (_, ConvertedType::UTF8 | ConvertedType::ENUM | ConvertedType::JSON) => Self::Text,
-            (_, ConvertedType::DECIMAL) => {
-                let scale = usize::try_from(column.get_scale()).ok().filter(|scale| *scale <= SCALE_MAX);
-                Self::Decimal(scale.ok_or_else(|| format!("the scale of {:?} is above {SCALE_MAX}", column.name()))?)
+            (Some(LogicalType::Timestamp(time)), _) => Kind::Timestamp(digits(&time.unit)),
+            (Some(LogicalType::Uuid), _) => Kind::Uuid,
+            (Some(LogicalType::Float16), _) => return coded(Kind::Double, Coding::Half),
+            (_, ConvertedType::UTF8 | ConvertedType::ENUM | ConvertedType::JSON) => Kind::String,
+            (_, ConvertedType::DECIMAL) => match (column.get_precision(), column.get_scale()) {
+                (precision, scale) if precision <= PRECISION_MAX.into() => {
+                    Kind::Decimal { precision: precision as u8, scale: scale as u8 }
+                }
+                (_, scale @ 0..=SCALE_MAX) => return coded(Kind::String, Coding::Wide(scale)),
+                _ => return Err(format!("the scale of {:?} is above {SCALE_MAX}", column.name())),
+            },
+            (_, ConvertedType::DATE) => Kind::Date,
+            (_, ConvertedType::TIME_MILLIS) => Kind::Time(3),
+            (_, ConvertedType::TIME_MICROS) => Kind::Time(6),
+            (_, ConvertedType::TIMESTAMP_MILLIS) => Kind::TimestampLtz(3),
+            (_, ConvertedType::TIMESTAMP_MICROS) => Kind::TimestampLtz(6),
+            (_, ConvertedType::UINT_64) => return coded(Kind::Unsigned, Coding::Unsigned),
+            (_, ConvertedType::UINT_8 | ConvertedType::UINT_16 | ConvertedType::UINT_32) => {
+                return coded(Kind::BigInt, Coding::Unsigned);
             }
-            (_, ConvertedType::DATE) => Self::Date,
-            (_, ConvertedType::TIME_MILLIS) => Self::Time(3),
-            (_, ConvertedType::TIME_MICROS) => Self::Time(6),
-            (_, ConvertedType::TIMESTAMP_MILLIS) => Self::Timestamp { digits: 3, is_utc: true },
-            (_, ConvertedType::TIMESTAMP_MICROS) => Self::Timestamp { digits: 6, is_utc: true },
-            (_, ConvertedType::UINT_8 | ConvertedType::UINT_16 | ConvertedType::UINT_32 | ConvertedType::UINT_64) => {
-                Self::Unsigned
-            }
-            _ => Self::Plain,
-        })
+            _ => match column.get_physical_type() {
+                Physical::BOOLEAN => Kind::Boolean,
+                Physical::INT32 => Kind::Int,
+                Physical::INT64 => Kind::BigInt,
+                // The timestamp of Hive, Impala and Spark, which states no zone.
+                Physical::INT96 => Kind::Timestamp(9),
+                Physical::FLOAT => Kind::Float,
+                Physical::DOUBLE => Kind::Double,
+                Physical::BYTE_ARRAY | Physical::FIXED_LEN_BYTE_ARRAY => Kind::Bytes,
+            },
+        };
+        coded(kind, Coding::Plain)
+    }
+
+    /// Returns whether the values have the order of what is stored.
+    pub fn is_plain(&self) -> bool {
+        self.coding == Coding::Plain
+    }
+
+    /// Returns values of a fixed length.
+    #[inline]
+    pub fn fixed<T: Copy, const N: usize>(&self, values: &[T], bytes: impl Fn(T) -> [u8; N]) -> Column {
+        let all: Vec<[u8; N]> = values.iter().map(|value| bytes(*value)).collect();
+        Column { len: values.len(), values: all.into_flattened(), ..Column::new(&self.kind) }
+    }
+
+    pub fn int32(&self, values: &[i32]) -> Column {
+        match Layout::of(&self.kind) {
+            Layout::Int32 => self.fixed(values, i32::to_le_bytes),
+            _ if self.is_plain() => self.fixed(values, |value| i64::from(value).to_le_bytes()),
+            _ => self.fixed(values, |value| i64::from(value.cast_unsigned()).to_le_bytes()),
+        }
+    }
+
+    pub fn int64(&self, values: &[i64]) -> Column {
+        match Layout::of(&self.kind).value_bytes(1) {
+            Some(8) => self.fixed(values, i64::to_le_bytes),
+            _ if self.is_plain() => self.fixed(values, |value| i128::from(value).to_le_bytes()),
+            _ => self.fixed(values, |value| i128::from(value.cast_unsigned()).to_le_bytes()),
+        }
+    }
+
+    /// Each has the nanoseconds of a day, and the Julian day.
+    pub fn int96(&self, values: &[Int96]) -> Result<Column, String> {
+        let mut column = Column::new(&self.kind);
+        for words in values.iter().map(Int96::data) {
+            let (seconds, nanos) = from_unit((u64::from(words[1]) << 32 | u64::from(words[0])).cast_signed(), 9);
+            column.push(Cell::Instant(
+                (i64::from(words[2].cast_signed()) - JULIAN_1970) * DAY_SECONDS + seconds,
+                nanos,
+            ))?;
+        }
+        Ok(column)
     }
 
     #[inline]
-    pub fn put_i32(self, number: i32, out: &mut Vec<u8>) -> Result<(), String> {
-        match self {
-            Self::Plain => put_long(out, number.into()),
-            Self::Unsigned => put_integer(out, number.cast_unsigned()),
-            Self::Date => quoted(out, |out| put_date(out, number.into())),
-            _ => return self.put_i64(number.into(), out),
-        }
-        Ok(())
-    }
-
-    #[inline]
-    pub fn put_i64(self, number: i64, out: &mut Vec<u8>) -> Result<(), String> {
-        if self != Self::Plain {
-            return self.put_annotated(number, out);
-        }
-        put_long(out, number);
-        Ok(())
-    }
-
-    fn put_annotated(self, number: i64, out: &mut Vec<u8>) -> Result<(), String> {
-        match self {
-            Self::Unsigned => put_integer(out, number.cast_unsigned()),
-            Self::Decimal(scale) => quoted(out, |out| put_decimal(out, number.into(), scale)),
-            Self::Time(digits) => return quoted(out, |out| put_time_of_day(out, number, digits)),
-            Self::Timestamp { digits, is_utc } => {
-                let (seconds, nanos) = split_instant(number, digits);
-                quoted(out, |out| put_timestamp(out, seconds, nanos, is_utc));
+    pub fn bytes<'a>(&self, mut values: impl Iterator<Item = &'a [u8]>, length: usize) -> Result<Column, String> {
+        let mut column = Column::new(&self.kind);
+        match (self.coding, &self.kind) {
+            (Coding::Wide(scale), _) => {
+                values
+                    .try_for_each(|bytes| column.push(Cell::Bytes(format_decimal(bytes, scale.into())?.as_bytes())))?;
             }
-            _ => put_integer(out, number),
-        }
-        Ok(())
-    }
-
-    pub fn put_bytes(self, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\');
-        match (self, bytes) {
-            (Self::Text, _) if bytes.len() <= SHORT_BYTES && bytes.iter().all(is_plain) => {
-                quoted(out, |out| out.extend_from_slice(bytes));
+            (Coding::Half, _) => values.try_for_each(|bytes| {
+                column.push(Cell::Double(half(u16::from_le_bytes(*bytes.first_chunk().ok_or("a float is truncated")?))))
+            })?,
+            (_, Kind::Decimal { precision, .. }) => values.try_for_each(|bytes| {
+                let digits =
+                    from_signed_bytes(bytes).filter(|digits| *precision > 18 || i64::try_from(*digits).is_ok());
+                column.push(Cell::Decimal(digits.ok_or("a decimal has more digits than its type")?))
+            })?,
+            _ => {
+                column.values.reserve(length);
+                column.offsets.extend(values.map(|bytes| {
+                    column.values.extend_from_slice(bytes);
+                    column.values.len() as u32
+                }));
+                column.len = column.offsets.len() - 1;
             }
-            (Self::Text, _) => put_string(out, std::str::from_utf8(bytes).map_err(|_| "a string is not valid UTF-8")?),
-            (Self::Decimal(scale), _) => put_string(out, &format_decimal(bytes, scale as i64)?),
-            (Self::Uuid, _) => quoted(out, |out| put_uuid(out, bytes)),
-            (Self::Half, [low, high]) => put_float(out, half(u16::from_le_bytes([*low, *high]))),
-            _ => quoted(out, |out| put_base64(out, bytes)),
         }
-        Ok(())
+        Ok(column)
     }
-}
-
-/// Appends a timestamp of Hive, Impala and Spark: the nanoseconds of a day, and the Julian day. It states no zone.
-pub fn put_int96(value: &Int96, out: &mut Vec<u8>) {
-    let words = value.data();
-    let (seconds, nanos) = split_instant((u64::from(words[1]) << 32 | u64::from(words[0])).cast_signed(), 9);
-    let days = i64::from(words[2].cast_signed()) - JULIAN_1970;
-    quoted(out, |out| put_timestamp(out, days * SECONDS_PER_DAY + seconds, nanos, false));
 }
 
 /// Returns the value of a float of 16 bits.

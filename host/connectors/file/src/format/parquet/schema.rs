@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use millrace_formats::numbers::decimal_bytes;
+use millrace_formats::time::unit_digits;
 use millrace_formats::typed::{Kind, Type as RowType};
 use parquet::basic::{LogicalType, Repetition, TimeUnit, Type as Stored};
 use parquet::errors::Result;
 use parquet::schema::types::{Type, TypePtr};
 
 use crate::format::interface::Columns;
-use crate::format::units::{decimal_bytes, unit_digits};
 
 pub fn schema_of(columns: &Columns) -> Result<TypePtr> {
     let fields = columns.iter().map(|(_, field)| field_of(&field.name, &field.of)).collect::<Result<_>>()?;
@@ -52,7 +53,7 @@ fn scalar_of(kind: &Kind) -> (Stored, Option<LogicalType>, i32) {
         Kind::TinyInt => (Stored::INT32, Some(LogicalType::integer(8, true))),
         Kind::SmallInt => (Stored::INT32, Some(LogicalType::integer(16, true))),
         Kind::Int => (Stored::INT32, None),
-        Kind::BigInt => (Stored::INT64, None),
+        Kind::BigInt | Kind::Unsigned => (Stored::INT64, None),
         Kind::Float => (Stored::FLOAT, None),
         Kind::Double => (Stored::DOUBLE, None),
         Kind::Decimal { precision, scale } => {

@@ -37,6 +37,18 @@ async fn large_values_that_are_not_sent_are_never_taken_for_null() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn changes_from_before_a_column_was_added_have_its_default() -> Result<()> {
+    let (server, mut psql) = server(&[], ONE_ROW)?;
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["t"], "row-type": "k INT" })))?;
+    reading.events(1).await?;
+    psql.run("INSERT INTO t VALUES (2); ALTER TABLE t ADD note text, ADD n int DEFAULT 7")?;
+    reading.options["row-type"] = json!("k INT, note STRING, n INT");
+    reading.restore(&reading.offset.clone())?;
+    assert_eq!(reading.events(1).await?, json!([["c", null, { "k": 2, "v": null, "note": null, "n": 7 }]]));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn keys_truncation_and_new_columns_give_debeziums_events() -> Result<()> {
     let (server, mut psql) = server(&[], ONE_ROW)?;
     let mut reading = Reading::start(on(&server, json!({ "tables": ["public.t"], "schema-changes": "fail" })))?;

@@ -171,8 +171,11 @@ impl Writing {
             parallelism: 1,
             attempt: 0,
             checkpointed: true,
-            restored: (!restored.is_empty())
-                .then(|| RestoredSink { checkpoint: CheckpointId(1), committables: restored.to_vec() }),
+            restored: (!restored.is_empty()).then(|| RestoredSink {
+                is_fallback: false,
+                checkpoint: CheckpointId(1),
+                committables: restored.to_vec(),
+            }),
             lineage: None,
             reach: Reach::unrestricted(),
             crash_points: CrashPoints::default(),

@@ -1,0 +1,67 @@
+//! The option `s3` of connectors, which says how they reach S3 or a compatible server.
+
+use millrace_connector_api::SecretName;
+use millrace_connector_net::tls_options::TlsOptions;
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// The beginning of paths in S3.
+pub const S3_SCHEME: &str = "s3://";
+
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct S3Options {
+    /// The server, as `https://HOST` or `http://HOST:PORT`; Amazon's for the region unless set. The cluster has to allow
+    /// that address.
+    pub endpoint: Option<String>,
+    /// The region of the buckets.
+    #[schemars(extend("default" = REGION))]
+    region: Option<String>,
+    /// Whether requests name the bucket in the path instead of the host name. Unless set: whether `endpoint` is set.
+    pub path_style: Option<bool>,
+    /// Id of the key. Without one and without `role`, requests are anonymous.
+    pub access_key: Option<SecretName>,
+    /// The key.
+    pub secret_key: Option<SecretName>,
+    /// The token of a temporary key.
+    pub session_token: Option<SecretName>,
+    /// Whether to use the role of the TaskManager's machine or pod. The address needs a grant `aws-role=HOST:PORT` as well.
+    #[serde(default)]
+    pub role: bool,
+    /// Certificates for `https://`.
+    pub tls: Option<TlsOptions>,
+}
+
+const REGION: &str = "us-east-1";
+
+impl S3Options {
+    pub fn region(&self) -> &str {
+        self.region.as_deref().unwrap_or(REGION)
+    }
+}
+
+/// Returns what is wrong with the option `s3`.
+pub fn check_options(options: Option<&S3Options>) -> Result<(), String> {
+    let Some(options) = options else { return Ok(()) };
+    let region = options.region();
+    if region.is_empty() || !region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
+        return Err("option \"s3.region\": write a name such as eu-west-1".to_owned());
+    }
+    // A path could name a bucket, and so hide it from the check for the cluster's own storage.
+    let is_origin = |endpoint: &str| {
+        let host = endpoint.strip_prefix("https://").or_else(|| endpoint.strip_prefix("http://"));
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte);
+        host.is_some_and(|host| !host.is_empty() && host.trim_end_matches('/').bytes().all(is_plain))
+    };
+    if !options.endpoint.as_deref().is_none_or(is_origin) {
+        return Err("option \"s3.endpoint\": write https://HOST or http://HOST:PORT, without a path".to_owned());
+    }
+    let has_key = options.access_key.is_some();
+    if has_key != options.secret_key.is_some() || (options.session_token.is_some() && !has_key) {
+        return Err("option \"s3\": set both \"access-key\" and \"secret-key\"".to_owned());
+    }
+    if has_key && options.role {
+        return Err("option \"s3.role\": it replaces \"access-key\"".to_owned());
+    }
+    Ok(())
+}

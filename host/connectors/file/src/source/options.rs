@@ -1,0 +1,370 @@
+//! The options of the `file` source.
+
+use crate::format::filter::Filter;
+use millrace_connector_api::ConnectorError;
+use millrace_connector_api::options::{ByteSize, Span, parse_options};
+use millrace_formats::csv::{DELIMITER, Syntax, delimiter};
+use millrace_formats::typed::{FIELDS_MAX, RowType};
+use millrace_graph::Format;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::file_system::listing::Need;
+use crate::file_system::s3_options::{S3_SCHEME, S3Options, check_options};
+use crate::text::compression::Codec;
+
+/// Maximum number of paths of one source.
+const PATHS_MAX: usize = 10_000;
+
+/// Format of the files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum FileFormat {
+    /// each line is a record, including empty ones
+    #[default]
+    Lines,
+    /// RFC 4180
+    Csv,
+    /// each line is a JSON value
+    JsonLines,
+    /// Apache Parquet, as typed rows
+    Parquet,
+    /// Avro's container files, as typed rows
+    Avro,
+}
+
+impl FileFormat {
+    pub fn is_text(self) -> bool {
+        !matches!(self, Self::Parquet | Self::Avro)
+    }
+}
+
+/// Compression of the files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Compression {
+    /// by the file name: `.gz`, `.gzip`, `.zst` or `.zstd`
+    #[default]
+    Auto,
+    /// none
+    None,
+    /// all files are gzip
+    Gzip,
+    /// all files are Zstandard
+    Zstd,
+}
+
+/// What to do about a lost file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum LostFiles {
+    /// the job fails
+    Fail,
+    /// the job names the file in its log, and goes on
+    Skip,
+}
+
+/// Reads local files and objects in S3. By default it reads the files that exist when the job starts, up to their length
+/// at that time. [object-storage.md](object-storage.md) is about S3, Parquet, Avro and partitions.
+///
+/// Text is UTF-8, or UTF-16 with a byte order mark. Lines end with a line feed, optionally after a carriage return; in
+/// a file without line feeds they end with a carriage return. Several subtasks share a large file. Compressed files,
+/// UTF-16 and CSV with `multiline` are read by one subtask each.
+///
+/// Other programs may append to a followed file while the job reads it. The job does not read what they append, except for the
+/// rest of an unfinished last line. If a file is replaced, shortened or changed in another way, the job fails.
+///
+/// With `monitor-interval` the job does not end: it also reads new files, and what is appended to known ones. Logs may
+/// be rotated by renaming or by copying, and be compressed. [files.md](files.md) says what the job does for each thing
+/// that can happen to a file.
+///
+/// A quote inside a quoted CSV field has to be doubled. An undoubled quote is kept as text if it clearly does not end
+/// the field, like the middle quote in `"5" pipe"`. If that is ambiguous, the record is refused.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct FileSourceOptions {
+    /// Files, folders and globs, local or `s3://BUCKET/KEY`. Folders and wildcards skip names that begin with `.` or `_`.
+    pub paths: Vec<String>,
+    /// Format of the files.
+    #[serde(default)]
+    pub format: FileFormat,
+    /// CSV: the columns to read, in this order; unless set, all of them in each file's own order. The header may have
+    /// them in another letter case. In files without a header: the names of all columns. Parquet: the columns to read.
+    pub columns: Option<Vec<String>>,
+    /// As `columns`, with their types. Records are then typed rows. In Parquet and Avro, each value is converted to its type,
+    /// and a column that a file lacks is null.
+    pub schema: Option<RowType>,
+    /// CSV with `schema`: the text that stands for null. Unless set, an empty field is null if it is not a `STRING`. With
+    /// `escape`: a field that is not unescaped, such as `\N`.
+    pub null_literal: Option<String>,
+    /// Fields that are added to each row, from the folders `NAME=VALUE` in its file's path.
+    /// With `lines`, a record is then JSON, and has the line in `@line`.
+    pub partitions: Option<RowType>,
+    /// The `VALUE` that stands for null, besides those of Hive and Flink.
+    pub partition_null: Option<String>,
+    /// A condition on `partitions` and `schema`. Partitions and row groups in which no row can meet it are not read.
+    pub filter: Option<Filter>,
+    /// With `schema`: whether records may be [chunks of columns](typed-rows.md#columns). The stream's format is then `raw`.
+    #[serde(default)]
+    pub chunks: bool,
+    /// Whether files may grow and be rotated, or are written once. Unless set: whether they are local text without `partitions`.
+    follow: Option<bool>,
+    /// CSV: the field delimiter, one ASCII character.
+    #[schemars(extend("default" = char::from(DELIMITER)))]
+    delimiter: Option<String>,
+    /// CSV: the quote, one ASCII character, or an empty text for none.
+    #[schemars(extend("default" = "\""))]
+    quote: Option<String>,
+    /// CSV: an ASCII character after which the next one is data; `0`, `n`, `r` and `t` then stand for control characters.
+    escape: Option<char>,
+    /// CSV: whether a line that begins with `#` is left out.
+    #[serde(default)]
+    comments: bool,
+    /// CSV: whether the first record has the names of the columns.
+    #[schemars(extend("default" = HEADER))]
+    header: Option<bool>,
+    /// CSV: whether quoted fields may contain line ends.
+    #[schemars(extend("default" = MULTILINE))]
+    multiline: Option<bool>,
+    /// CSV with a header: the number of lines above it, such as a title.
+    #[serde(default)]
+    pub skip_lines: u16,
+    /// CSV: whether a line that has only delimiters, as spreadsheets save an empty row, is left out like an empty line.
+    /// Files named `part-…` keep it: that is how sinks write a row of nulls.
+    #[serde(default)]
+    pub skip_empty_rows: bool,
+    /// Whether a folder or glob without files is an empty input. Otherwise it is an error, unless it is monitored.
+    #[serde(default)]
+    pub may_be_empty: bool,
+    /// Compression of the files.
+    #[serde(default)]
+    pub compression: Compression,
+    /// Interval between searches for new files and lines; no searches unless set.
+    pub monitor_interval: Option<Span>,
+    /// With `monitor-interval`: time without writes after which a last line without a line end is read. Unless set,
+    /// a stop with `--drain` reads it; in compressed files, UTF-16 and CSV with `multiline`, the time is 5 s.
+    pub last_line_timeout: Option<Span>,
+    /// What to do if a file is removed or rewritten before the job has read it. Unless set: `skip` with
+    /// `monitor-interval`, otherwise `fail`.
+    pub lost_files: Option<LostFiles>,
+    /// Maximum size of the part of a file that one subtask reads at a time. Parts may be smaller to keep all subtasks
+    /// busy.
+    #[serde(default = "default_split_size")]
+    pub split_size: ByteSize,
+    /// Access to the paths that begin with `s3://`.
+    pub s3: Option<S3Options>,
+}
+
+const HEADER: bool = true;
+const MULTILINE: bool = false;
+
+fn default_split_size() -> ByteSize {
+    ByteSize(64 * 1024 * 1024)
+}
+
+impl FileSourceOptions {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        let mut options: Self = parse_options("source", "file", text)?;
+        options.check().map_err(|reason| ConnectorError::Options { kind: "source", connector: "file", reason })?;
+        if let (Some(schema), FileFormat::Csv) = (&options.schema, options.format) {
+            options.columns = Some(schema.fields().iter().map(|field| field.name.clone()).collect());
+        }
+        Ok(options)
+    }
+
+    /// Returns whether the files are local text, which may grow and be rotated.
+    fn is_local_text(&self) -> bool {
+        self.format.is_text() && !self.paths.iter().any(|path| path.starts_with(S3_SCHEME))
+    }
+
+    pub fn follows(&self) -> bool {
+        self.follow.unwrap_or(self.is_local_text() && self.partitions.is_none())
+    }
+
+    /// Returns what has to exist when a source starts that reads its files once.
+    pub fn need(&self) -> Need {
+        if self.may_be_empty { Need::Paths } else { Need::Files }
+    }
+
+    /// Returns whether a line of CSV above the header is left out. If columns go by position, it may be a header without names.
+    pub fn is_empty_row(&self, line: &[u8]) -> bool {
+        self.skip_empty_rows && self.columns.is_some() && line.iter().all(|byte| *byte == self.syntax().delimiter)
+    }
+
+    /// Returns the format of the rows' payloads.
+    pub fn emitted(&self) -> Format {
+        match self.format {
+            _ if self.chunks => Format::Raw,
+            FileFormat::Lines if self.partitions.is_some() => Format::Json,
+            FileFormat::Lines => Format::Raw,
+            FileFormat::Csv if self.schema.is_none() => Format::Fields,
+            FileFormat::Csv | FileFormat::JsonLines | FileFormat::Parquet | FileFormat::Avro => Format::Json,
+        }
+    }
+
+    fn check(&self) -> Result<(), String> {
+        if self.paths.is_empty() {
+            return Err("option \"paths\": at least one path is required".to_owned());
+        }
+        if self.paths.len() > PATHS_MAX {
+            return Err(format!("option \"paths\": it has {} paths, but the limit is {PATHS_MAX}", self.paths.len()));
+        }
+        if self.monitor_interval.is_some_and(|interval| interval.0.is_zero()) {
+            return Err("option \"monitor-interval\": it must not be 0".to_owned());
+        }
+        if self.last_line_timeout.is_some() && self.monitor_interval.is_none() {
+            return Err("option \"last-line-timeout\": it needs \"monitor-interval\"".to_owned());
+        }
+        if self.format != FileFormat::Csv {
+            let csv_only = [
+                ("columns", self.columns.is_some() && self.format != FileFormat::Parquet),
+                ("schema", self.schema.is_some() && self.format.is_text()),
+                ("null-literal", self.null_literal.is_some()),
+                ("quote", self.quote.is_some()),
+                ("escape", self.escape.is_some()),
+                ("comments", self.comments),
+                ("delimiter", self.delimiter.is_some()),
+                ("header", self.header.is_some()),
+                ("multiline", self.multiline.is_some()),
+                ("skip-lines", self.skip_lines > 0),
+                ("skip-empty-rows", self.skip_empty_rows),
+            ];
+            if let Some((name, _)) = csv_only.iter().find(|(_, given)| *given) {
+                return Err(format!("option \"{name}\": it needs \"format\": \"csv\""));
+            }
+        }
+        if self.columns.as_ref().is_some_and(|columns| columns.is_empty() || columns.len() > FIELDS_MAX) {
+            return Err(format!("option \"columns\": specify 1 to {FIELDS_MAX} columns"));
+        }
+        let delimiter = delimiter(self.delimiter.as_deref())?;
+        let is_sign = |sign: char| sign.is_ascii() && ![char::from(delimiter), '\r', '\n'].contains(&sign);
+        if self.quote.as_ref().is_some_and(|quote| quote.len() > 1 || !quote.chars().all(is_sign))
+            || !self.escape.is_none_or(is_sign)
+        {
+            return Err(
+                "options \"quote\" and \"escape\": use one ASCII character, other than the delimiter".to_owned()
+            );
+        }
+        check_options(self.s3.as_ref())?;
+        self.check_combinations()
+    }
+
+    fn check_combinations(&self) -> Result<(), String> {
+        let is_text = self.format.is_text();
+        let in_s3 = self.paths.iter().filter(|path| path.starts_with(S3_SCHEME)).count();
+        let is_nested =
+            |fields: &Option<RowType>| fields.iter().flat_map(RowType::fields).any(|it| !it.of.kind.is_scalar());
+        let wrong = [
+            (self.follows() && !self.is_local_text(), "follow", "only local text can grow"),
+            (self.chunks && self.schema.is_none(), "chunks", "it needs \"schema\""),
+            (self.partition_null.is_some() && self.partitions.is_none(), "partition-null", "it needs \"partitions\""),
+            (self.s3.is_some() && in_s3 == 0, "s3", "no path begins with s3://"),
+            (self.schema.is_some() && self.columns.is_some(), "columns", "\"schema\" names the columns already"),
+            (self.skip_lines > 0 && !self.header(), "skip-lines", "it needs a header"),
+            (
+                self.null_literal.is_some() && self.schema.is_none() && self.escape.is_none(),
+                "null-literal",
+                "it needs \"schema\" or \"escape\"",
+            ),
+            (self.compression != Compression::Auto && !is_text, "compression", "such files name their own"),
+            (
+                self.last_line_timeout.is_some() && !self.follows(),
+                "last-line-timeout",
+                "it is for files that are followed",
+            ),
+            (is_text && is_nested(&self.schema), "schema", "it cannot have arrays, maps or rows"),
+            (is_nested(&self.partitions), "partitions", "it cannot have arrays, maps or rows"),
+        ];
+        let first = wrong.into_iter().find(|(is_wrong, ..)| *is_wrong);
+        first.map_or(Ok(()), |(_, option, reason)| Err(format!("option \"{option}\": {reason}")))
+    }
+
+    /// Returns the compression of a file whose name implies `named`.
+    pub fn codec(&self, named: Codec) -> Codec {
+        match self.compression {
+            Compression::Auto => named,
+            Compression::None => Codec::None,
+            Compression::Gzip => Codec::Gzip,
+            Compression::Zstd => Codec::Zstd,
+        }
+    }
+
+    pub fn syntax(&self) -> Syntax {
+        let standard = Syntax::standard(delimiter(self.delimiter.as_deref()).unwrap_or(DELIMITER));
+        Syntax {
+            quote: self.quote.as_ref().map_or(standard.quote, |quote| quote.bytes().next()),
+            escape: self.escape.map(|escape| escape as u8),
+            null_literal: self.null_literal.clone().filter(|_| self.escape.is_some()),
+            has_comments: self.comments,
+            ..standard
+        }
+    }
+
+    pub fn header(&self) -> bool {
+        self.header.unwrap_or(HEADER)
+    }
+
+    pub fn multiline(&self) -> bool {
+        self.multiline.unwrap_or(MULTILINE)
+    }
+
+    /// Returns whether the user has said that each record of CSV has one line. The default only assumes it.
+    pub fn rules_out_multiline(&self) -> bool {
+        self.multiline == Some(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+    use crate::sink::options::{FileSinkOptions, SinkFormat};
+
+    #[test]
+    fn defaults_are_those_of_the_documentation() {
+        let options = FileSourceOptions::parse(r#"{"paths": ["/a"], "format": "csv"}"#).unwrap();
+        assert_eq!((options.syntax().delimiter, options.header(), options.multiline()), (b',', true, false));
+        assert_eq!((options.split_size, options.compression), (ByteSize(64 << 20), Compression::Auto));
+        let options = FileSinkOptions::parse(r#"{"path": "/a", "roll-size": "2 mb"}"#).unwrap();
+        assert_eq!((options.prefix.as_str(), options.suffix.as_str(), options.roll_size.0), ("part", "", 2 << 20));
+        assert_eq!(options.format, SinkFormat::Lines);
+    }
+
+    #[test]
+    fn what_is_wrong_with_the_options_is_named() {
+        for (text, named) in [
+            ("", "missing field `paths`"),
+            (r#"{"paths": [], "format": "lines"}"#, "\"paths\""),
+            (
+                r#"{"path": "/a"}"#,
+                "no option \"path\" (did you mean \"paths\"?); the options are \"paths\", \"format\"",
+            ),
+            (r#"{"paths": ["/a"], "Split_Size": 1}"#, "did you mean \"split-size\"?"),
+            (r#"{"paths": ["/a"], "zone": 1}"#, "no option \"zone\"; the options are"),
+            (r#"{"paths": "/a"}"#, "option \"paths\": invalid type"),
+            (r#"{"paths": ["/a", 3]}"#, "option \"paths[1]\": invalid type"),
+            (r#"{"paths": ["/a"], "format": "xml"}"#, "option \"format\": unknown variant `xml`"),
+            (r#"{"paths": ["/a"], "split-size": "many"}"#, "option \"split-size\": \"many\" is not an amount"),
+            (r#"{"paths": ["/a"], "split-size": 0}"#, "option \"split-size\""),
+            (r#"{"paths": ["/a"], "multiline": true}"#, "\"multiline\": it needs \"format\": \"csv\""),
+            (r#"{"paths": ["/a"], "format": "csv", "delimiter": "\""}"#, "\"delimiter\""),
+            (r#"{"paths": ["/a"], "format": "csv", "delimiter": "::"}"#, "\"delimiter\""),
+            (r#"{"paths": ["/a"], "format": "csv", "columns": []}"#, "\"columns\""),
+            (r#"{"paths": ["/a"], "last-line-timeout": "1 s"}"#, "it needs \"monitor-interval\""),
+            (r#"{"paths": ["/a"]} x"#, "trailing"),
+            ("[[\"/a\"]]", "not a JSON object"),
+        ] {
+            let message = FileSourceOptions::parse(text).unwrap_err().to_string();
+            assert!(message.contains(named), "{text}: {message}");
+        }
+        for (text, named) in [
+            (r#"{"path": "/a", "prefix": "a/b"}"#, "\"prefix\""),
+            (r#"{"path": "/a", "prefix": ".a"}"#, "\"prefix\""),
+            (r#"{"path": "/a", "suffix": "/../x"}"#, "\"suffix\""),
+            (r#"{"path": 7}"#, "option \"path\""),
+        ] {
+            let message = FileSinkOptions::parse(text).unwrap_err().to_string();
+            assert!(message.contains(named), "{text}: {message}");
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Reads the rows of one split of Parquet or Avro, in blocking threads.
+
+use std::sync::Arc;
+
+use millrace_connector_api::{ConnectorError, blocking};
+use millrace_wire::{BatchBuilder, BatchFlags};
+
+use super::options::FileFormat;
+use super::reading::Reading;
+use crate::file_system::{Found, Watched};
+use crate::format::avro::AvroRows;
+use crate::format::parquet::ParquetRows;
+use crate::format::{Position, Rows, Wanted};
+
+/// Maximum number of steps in one poll. Row groups that are left out add no rows, and must not keep a barrier waiting.
+const STEPS_MAX: usize = 1_000_000;
+
+pub struct TypedReader {
+    input: Arc<Watched>,
+    pub rows: Box<dyn Rows>,
+}
+
+impl TypedReader {
+    /// Opens a range of a file at a position that its rows have had, or else at its first row. Blocks.
+    pub fn open(
+        reading: &Reading,
+        (file, range): (&Found, std::ops::Range<u64>),
+        wanted: Wanted,
+        resumed: Option<Position>,
+    ) -> Result<Self, ConnectorError> {
+        let (piece, input) = reading.piece(file, range)?;
+        let rows = input.explain(match reading.options.format {
+            FileFormat::Avro => AvroRows::open(&piece, wanted, resumed).map(|rows| Box::new(rows) as Box<dyn Rows>),
+            _ => ParquetRows::open(piece, wanted, resumed).map(|rows| Box::new(rows) as _),
+        })?;
+        Ok(Self { input, rows })
+    }
+
+    /// Appends about `max_bytes` of rows. Returns the reader unless its split has ended.
+    pub async fn read(mut self, out: &mut BatchBuilder, max_bytes: usize) -> Result<Option<Self>, ConnectorError> {
+        let limit = out.byte_len().saturating_add(max_bytes);
+        // Waking a thread costs as much as emitting a batch of decoded rows.
+        while self.rows.is_ready() && self.rows.next(out)? {
+            if out.byte_len() >= limit || self.rows.has_skipped() {
+                return Ok(Some(self));
+            }
+        }
+        let mut rows = std::mem::replace(out, BatchBuilder::new(BatchFlags::default()));
+        let result;
+        (result, *out) = blocking(move || Ok((self.fill(&mut rows, limit), rows))).await?;
+        result
+    }
+
+    fn fill(mut self, out: &mut BatchBuilder, limit: usize) -> Result<Option<Self>, ConnectorError> {
+        for _ in 0..STEPS_MAX {
+            if !self.rows.next(out).or_else(|error| self.input.explain(Err(error)))? {
+                return Ok(None);
+            }
+            // A poll ends at a bad record, so that its task sets it aside in its turn.
+            if out.byte_len() >= limit || self.rows.has_skipped() {
+                break;
+            }
+        }
+        Ok(Some(self))
+    }
+}

@@ -1,0 +1,89 @@
+//! Chunks on random rows and on damaged records. `tests/e2e/lake/matrix.rs` tests the conversions.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::sync::Arc;
+
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use super::{Chunk, RowType};
+
+const SCHEMA: &str =
+    "b BOOLEAN, n TINYINT, s STRING, d DECIMAL(3, 1), t TIME(3), l ARRAY<ROW<a INT>>, m MAP<STRING, BIGINT>";
+
+fn rows() -> impl Strategy<Value = Vec<Value>> {
+    use prop::collection::{btree_map, vec};
+    use prop::option::of;
+    let list = vec(of(of(any::<i32>()).prop_map(|a| json!({ "a": a }))), 0..3);
+    let map = btree_map(".{0,2}", of(any::<i64>()), 0..3);
+    let fields = (any::<Option<bool>>(), any::<Option<i8>>(), of(".{0,4}"), of("[1-9]\\.[0-9]"), of(list), of(map));
+    vec(
+        fields
+            .prop_map(|(b, n, s, d, l, m)| json!({ "b": b, "n": n, "s": s, "d": d, "t": "08:00:00", "l": l, "m": m })),
+        0..20,
+    )
+}
+
+fn schema() -> Arc<RowType> {
+    Arc::new(SCHEMA.parse().unwrap())
+}
+
+fn encoded(rows: &[Value]) -> Vec<u8> {
+    let (mut chunk, mut record) = (Chunk::new(schema()), Vec::new());
+    for row in rows {
+        // A row that is refused leaves nothing behind.
+        chunk.push_json(br#"{"b":true,"s":"x","l":[{"a":1},{"a":"x"}]}"#).unwrap_err();
+        chunk.push_json(row.to_string().as_bytes()).unwrap();
+    }
+    chunk.encode(&mut record);
+    record
+}
+
+fn json_of(chunk: &Chunk) -> Vec<Value> {
+    let row = |row| {
+        let mut out = Vec::new();
+        chunk.put_json(row, &mut out);
+        serde_json::from_slice(&out).unwrap()
+    };
+    (0..chunk.len()).map(row).collect()
+}
+
+proptest! {
+    #[test]
+    fn rows_survive_a_record_and_a_slice(rows in rows(), a in 0..20_usize, b in 0..20_usize) {
+        let chunk = Chunk::decode(&encoded(&rows), &schema()).unwrap();
+        let part = a.min(b).min(rows.len())..a.max(b).min(rows.len());
+        prop_assert_eq!(json_of(&chunk.slice(part.clone())), &rows[part]);
+        prop_assert_eq!(json_of(&chunk), rows);
+    }
+
+    #[test]
+    fn a_damaged_record_is_refused_or_has_valid_rows(rows in rows(), damage in any::<[(prop::sample::Index, u8); 20]>()) {
+        for (at, byte) in damage {
+            let mut record = encoded(&rows);
+            *at.get_mut(&mut record) = byte;
+            let Ok(chunk) = Chunk::decode(&record, &schema()) else { continue };
+            let mut again = Chunk::new(chunk.schema.clone());
+            for row in json_of(&chunk) {
+                prop_assert_eq!(again.push_json(row.to_string().as_bytes()).err(), None);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_bytes_of_a_chunk_are_those_of_the_manual() {
+    let (mut chunk, mut record) = (Chunk::new(Arc::new("s STRING".parse().unwrap())), Vec::new());
+    for row in [r#"{"s":"ab"}"#, "{}"] {
+        chunk.push_json(row.as_bytes()).unwrap();
+    }
+    chunk.rows.children[0].validity[0] &= 3;
+    chunk.encode(&mut record);
+    let buffer = |bytes: &[u8]| {
+        let padding = vec![0; bytes.len().next_multiple_of(8) - bytes.len()];
+        [&(bytes.len() as u64).to_le_bytes(), bytes, &padding].concat()
+    };
+    let buffers = [chunk.schema.text().as_bytes(), &[1], &[0, 0, 0, 0, 2, 0, 0, 0, 2, 0, 0, 0], b"ab"].map(buffer);
+    assert_eq!(record, [b"\0MC1\x02\0\0\0", &buffers.concat()[..]].concat());
+}
