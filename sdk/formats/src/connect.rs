@@ -25,6 +25,9 @@ pub const DECIMAL: &str = "org.apache.kafka.connect.data.Decimal";
 /// The name of a struct with the fields `scale` and `value`.
 pub const VARIABLE_SCALE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
 
+const ISO_DATE: &str = "io.debezium.time.IsoDate";
+const ISO_TIME: &str = "io.debezium.time.IsoTime";
+
 /// What Debezium sends for PostgreSQL's `-infinity` and `infinity`, in any unit.
 const INFINITE: [i64; 2] = [-9_223_372_036_832_400_000, 9_223_372_036_825_200_000];
 
@@ -142,6 +145,10 @@ fn scalar(
         }
         _ if is_decimal || schema.text_at("name") == Some(DECIMAL) => {
             check_pair(&Kind::ANY_DECIMAL, declared).map(|()| Kind::String)?
+        }
+        // These have a zone that their types lack.
+        "string" if declared.is_temporal() && matches!(schema.text_at("name"), Some(ISO_DATE | ISO_TIME)) => {
+            return Ok(Some(Json::String(text.trim_end_matches('Z').to_owned().into())));
         }
         "string" if *declared == Kind::Bytes || is_infinite => Kind::String,
         "int8" | "int16" | "int32" | "int64" => Kind::BigInt,

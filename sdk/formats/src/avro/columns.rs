@@ -58,6 +58,7 @@ pub fn scalar_kind(types: &Types, place: Place, declared: &Kind) -> Option<Kind>
         Type::Int | Type::Long => types.number(place, declared),
         Type::Float => Kind::Float,
         Type::Double => Kind::Double,
+        Type::Fixed(16) if types.uuids.contains(&place) => Kind::Uuid,
         Type::Bytes | Type::Fixed(_) => Kind::Bytes,
         Type::String | Type::Enum(_) => Kind::String,
         Type::Decimal(_) => Kind::ANY_DECIMAL,

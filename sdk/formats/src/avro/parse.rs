@@ -73,7 +73,11 @@ impl Parser {
             "array" => Type::Array(self.add(part(schema, "items")?, namespace)?),
             "map" => Type::Map(self.add(part(schema, "values")?, namespace)?),
             "bytes" => decimal(schema, None)?.unwrap_or(Type::Bytes),
-            "record" | "error" | "enum" | "fixed" => return self.named(kind, schema, namespace),
+            "record" | "error" | "enum" | "fixed" => {
+                let place = self.named(kind, schema, namespace)?;
+                self.types.uuids.extend((schema.text_at("logicalType") == Some("uuid")).then_some(place));
+                return Ok(place);
+            }
             name => {
                 let place = self.find(name, namespace)?;
                 let time = schema.text_at("logicalType").and_then(|logical| logical_time(name, logical));

@@ -103,6 +103,7 @@ pub struct Types {
     pub times: HashMap<Place, Kind>,
     /// Those that only Kafka Connect's names show.
     pub connect_times: HashMap<Place, Kind>,
+    pub uuids: std::collections::HashSet<Place>,
     /// Whether they are in JSON as text. In a topic they are numbers.
     pub has_times_as_text: bool,
 }

@@ -18,6 +18,9 @@ use crate::{maps, text, times};
 /// A chunk is sent when it is this long, and at the end of each call.
 const CHUNK_BYTES: usize = 64 * 1024;
 
+/// Stands in if a query needs no column. The host does not look for it.
+pub const NO_FIELD: &str = " ";
+
 /// A million years. Functions of time calculate with more than that.
 const DAYS_MAX: i64 = 365_000_000;
 
@@ -36,7 +39,7 @@ pub fn source(table: &Table, source: Source, payload: Payload) -> Result<Source,
             payload: payload.clone(),
             declared: declared.clone(),
             chunk: Chunk::new(declared.clone()),
-            fields: (0..payload.fields.len()).collect(),
+            fields: Vec::new(),
             next: 0,
             row: vec![Value::Null; table.columns.len()],
         })
@@ -51,7 +54,7 @@ struct ChunkDecoder {
     declared: Arc<RowType>,
     chunk: Chunk,
     /// The payload's field for each column of the chunk.
-    fields: Vec<usize>,
+    fields: Vec<Option<usize>>,
     next: usize,
     row: Vec<Value>,
 }
@@ -60,9 +63,15 @@ impl ChunkDecoder {
     fn open(&mut self, record: &[u8]) -> Result<(), String> {
         let chunk = Chunk::decode(record, &self.chunk.schema)?;
         let place = |(field, column): (&typed::Field, _)| {
+            if field.name == NO_FIELD {
+                return Ok(None);
+            }
             let at = self.declared.position(&field.name).filter(|at| self.declared.fields()[*at].of == field.of);
             let at = at.ok_or_else(|| "it is not declared with this type".to_owned());
-            check_times(column, &field.of.kind).and(at).map_err(|reason| format!("`{}`: {reason}", field.name))
+            check_times(column, &field.of.kind)
+                .and(at)
+                .map(Some)
+                .map_err(|reason| format!("`{}`: {reason}", field.name))
         };
         self.fields = chunk.schema.fields().iter().zip(&chunk.rows.children).map(place).collect::<Result<_, _>>()?;
         (self.chunk, self.next) = (chunk, 0);
@@ -85,7 +94,8 @@ impl Decoder for ChunkDecoder {
         if self.next == self.chunk.len() {
             return None;
         }
-        for (column, &at) in self.chunk.rows.children.iter().zip(&self.fields) {
+        for (column, at) in self.chunk.rows.children.iter().zip(&self.fields) {
+            let Some(at) = *at else { continue };
             self.row[self.payload.positions[at]].set(value(column.get(self.next), &self.payload.fields[at].ty));
         }
         self.next += 1;

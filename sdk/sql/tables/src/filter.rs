@@ -31,7 +31,7 @@ fn joined(operator: &str, parts: impl Iterator<Item = Option<Json>>) -> Option<J
 fn of(table: &Table, condition: &Expr, depth: usize) -> Option<Json> {
     let (name, arguments) = condition.as_call().filter(|_| depth < DEPTH_MAX)?;
     let compare = |operator: &str, operand: &Expr, literal: &Expr| {
-        let column = &table.columns[column(operand)?];
+        let column = table.columns.get(column(operand)?)?;
         let (own, other) = (&column.ty, &literal.ty);
         let is_same_time = times::is_temporal(own) && std::mem::discriminant(own) == std::mem::discriminant(other);
         let is_exact = own == other
@@ -47,7 +47,7 @@ fn of(table: &Table, condition: &Expr, depth: usize) -> Option<Json> {
     match (name, arguments) {
         ("AND" | "OR", _) => joined(&name.to_lowercase(), arguments.iter().map(|part| of(table, part, depth + 1))),
         ("IS NULL" | "IS NOT NULL", [operand]) => {
-            Some(json!([name.to_lowercase(), table.columns[column(operand)?].name]))
+            Some(json!([name.to_lowercase(), table.columns.get(column(operand)?)?.name]))
         }
         ("IN", [operand, values @ ..]) => joined("or", values.iter().map(|value| compare("=", operand, value))),
         ("=" | "<>", [a, b]) => compare(name, a, b).or_else(|| compare(name, b, a)),
@@ -57,7 +57,7 @@ fn of(table: &Table, condition: &Expr, depth: usize) -> Option<Json> {
     }
 }
 
-/// Returns the column whose values an expression has.
+/// Returns the column whose values an expression has. One for a watermark follows those of the table.
 fn column(expr: &Expr) -> Option<usize> {
     let range = text::integer_range;
     let is_wider =

@@ -67,6 +67,9 @@ def test_older_files_lack_a_column_and_a_wrong_type_is_refused(sql: Sql) -> None
     pq.write_table(pa.table({"city": [b"Oslo"], "id": [2], "day": [2.5]}), sql.folder / "in/new")
     declared = table("t", "id BIGINT, city STRING, `day` DATE", files("in", "parquet"))
     assert sql.rows(declared + "SELECT id, city FROM t") == [[1, None], [2, "Oslo"]]
+    first_unfit = table("t", "`day` DATE, id INT, e AS TO_TIMESTAMP_LTZ(id, 0), WATERMARK FOR e AS e", files("in", "parquet"))
+    for condition in ["TRUE", "e IS NOT NULL"]:
+        assert sql.rows(first_unfit + f"SELECT COUNT(*) FROM t WHERE {condition}") == [[2]]
     with pytest.raises(RuntimeError, match=r"day.*DOUBLE cannot become.*DATE"):
         sql.rows(declared + "SELECT * FROM t")
 
@@ -135,6 +138,8 @@ def test_infinity_survives_a_copy_and_a_misfit_names_its_column(sql: Sql, postgr
     assert sql.rows(tables + "SELECT id FROM t WHERE ends > TIMESTAMP '9000-01-01 00:00:00'") == [[1]]
     sql.run(tables + "INSERT INTO o SELECT * FROM t")
     assert postgres.run("TABLE spans_copy") == postgres.run("TABLE spans")
+    found = "SELECT o.id FROM (SELECT *, PROCTIME() AS p FROM t) t JOIN o FOR SYSTEM_TIME AS OF t.p ON t.`day` = o.`day`"
+    assert sql.rows(tables + found) == [[1], [5000000000]]
     with pytest.raises(RuntimeError, match=r"`id`.*5000000000"):
         sql.rows(table("t", "id INT", postgres.jdbc("spans")) + "SELECT * FROM t")
 

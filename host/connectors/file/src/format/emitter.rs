@@ -33,7 +33,8 @@ impl Wanted {
 
     pub fn lacking(&self, has: impl Fn(&str) -> bool) -> Vec<String> {
         let names = self.schema.iter().flat_map(|schema| schema.fields()).map(|field| field.name.clone());
-        names.filter(|name| !has(name) && !self.partition.has(name)).collect()
+        // SQL declares a blank if it only counts rows.
+        names.filter(|name| name != " " && !has(name) && !self.partition.has(name)).collect()
     }
 }
 

@@ -22,6 +22,12 @@ impl CsvLayout {
     pub fn of(path: &str, first: &CsvRecord<'_>, options: &FileSourceOptions) -> Result<Self, ConnectorError> {
         let fields = first.len();
         let refuse = |reason| ConnectorError::Header { path: path.to_owned(), reason };
+        let has_return = |name: &[u8]| name.split(|byte| *byte == b'\r').skip(1).any(|rest| !rest.starts_with(b"\n"));
+        if options.header() && (0..fields).any(|at| has_return(first.field(at))) {
+            return Err(refuse(
+                "its lines end with carriage returns, and some with line feeds; use one kind".to_owned(),
+            ));
+        }
         let wanted = match &options.columns {
             None => (0..fields).collect(),
             Some(columns) if options.header() => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_connector_api::ConnectorError;
-use millrace_formats::typed::RowType;
+use millrace_formats::typed::{self, RowType};
 use serde_json::value::RawValue;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -132,7 +132,9 @@ impl Batches {
         };
         let mut parameters = Vec::new();
         for (at, kind) in plan.key.iter().enumerate() {
-            let texts: Vec<_> = keys.iter().map(|key| key_text(kind, &key[at])).collect::<Result<_>>()?;
+            let row = self.query.row_type.as_ref();
+            let declared = row.and_then(|row| Some(&row.fields()[row.position(&self.query.key[at])?].of.kind));
+            let texts: Vec<_> = keys.iter().map(|key| key_text(kind, declared, &key[at])).collect::<Result<_>>()?;
             parameters.push(Some(text_array(texts.iter().map(Option::as_deref))));
         }
         // Apart from the query, whose errors may also be about the table's data.
@@ -174,10 +176,10 @@ fn of_key(error: Error) -> Error {
     }
 }
 
-fn key_text(kind: &Kind, json: &str) -> Result<Option<String>> {
+fn key_text(kind: &Kind, declared: Option<&typed::Kind>, json: &str) -> Result<Option<String>> {
     let text = serde_json::from_str::<&RawValue>(json)
         .map_err(|error| error.to_string())
-        .and_then(|value| to_text(kind, None, value));
+        .and_then(|value| to_text(kind, declared, value));
     text.map_err(|reason| Error::unusable(format!("{} cannot be a key: {reason}", shortened(json)), INVALID_KEY))
 }
 

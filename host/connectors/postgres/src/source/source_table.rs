@@ -77,26 +77,28 @@ impl SourceTable {
     /// Returns the declared columns that the stream's description of the table lacks, with their values in its rows.
     ///
     /// # Errors
-    /// Unless they were added later. They may have been dropped, or have had another name.
+    /// Unless they were added later, with a known value. They may have been dropped, or have had another name.
     pub async fn added_columns(
         &self,
         session: &mut Session,
         sent: &[String],
         options: &Options,
     ) -> Result<Vec<(Member, Option<String>)>> {
-        const COLUMNS: &str = "SELECT attname, array_to_string(attmissingval, '') FROM pg_attribute \
+        const COLUMNS: &str = "SELECT attname, array_to_string(attmissingval, ''), \
+                               (atthasmissing OR NOT (atthasdef OR attnotnull))::int FROM pg_attribute \
                                WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''";
         let declared = options.row_type.iter().flat_map(RowType::fields);
         let mut added = Vec::new();
         for name in declared.map(|field| &field.name).filter(|name| !sent.contains(name)) {
             let rows = session.connection().await?.query(COLUMNS, &[&self.table.oid.to_string()]).await?;
-            let now =
-                rows.iter().map(|row| Ok((row.get(0)?, row.optional(1)?))).collect::<Result<BTreeMap<String, _>>>()?;
+            // The server forgets what the old rows got when it rewrites a table, and a partitioned one never knows it.
+            let now = rows.iter().map(|row| Ok((row.get(0)?, (row.get::<u8>(2)? == 1).then_some(row.optional(1)?))));
+            let now = now.collect::<Result<BTreeMap<String, _>>>()?;
             // Columns are added at the end, and keep their place when they are renamed.
             let place = |name: &String| self.columns.iter().position(|column| column.name == *name);
             let kept = sent.iter().rposition(|name| now.contains_key(name));
             let is_added = kept.map_or(sent.is_empty(), |at| at + 1 == sent.len() && place(&sent[at]) < place(name));
-            let Some((value, at)) = now.get(name).cloned().zip(place(name)).filter(|_| is_added) else {
+            let Some((value, at)) = now.get(name).cloned().flatten().zip(place(name)).filter(|_| is_added) else {
                 let message = format!(
                     "a change of {} lacks the column {name:?}, and has only {}",
                     self.table.name,

@@ -109,7 +109,7 @@ fn projected(table: &Table, source: Source, native: Native, is_typed: bool) -> R
     let (stored, table) = (Payload::without(table, Codec::Json(Dialect::TYPED), &table.partition_keys)?, table.clone());
     Ok(source.projected(native, move |native, needed, uses| {
         if is_typed {
-            native.set("schema", stored.schema(needed).unwrap_or_else(|| schema(stored.fields.first())));
+            native.set("schema", stored.schema(needed).unwrap_or_else(|| format!("`{}` BOOLEAN", chunks::NO_FIELD)));
         }
         filter(&table, uses).into_iter().for_each(|filter| native.set("filter", filter));
     }))

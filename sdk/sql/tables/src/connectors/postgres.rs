@@ -176,7 +176,12 @@ pub fn jdbc(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
         lookup: Some(Box::new(move |table, keys, needed| {
             asker.set("key", names_at(table, keys));
             asker.set("columns", names_at(table, needed));
-            asker.set("row-type", row.schema(&Vec::from_iter((0..table.columns.len()).map(|at| needed.contains(&at)))));
+            asker.set(
+                "row-type",
+                row.schema(&Vec::from_iter(
+                    (0..table.columns.len()).map(|at| needed.contains(&at) || keys.contains(&at)),
+                )),
+            );
             Ok(lookup::remote(table, keys, needed, row, &asker, Service::Postgres))
         })),
     })

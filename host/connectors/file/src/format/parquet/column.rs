@@ -127,6 +127,14 @@ impl Leaf {
             Values::Float(typed) => stored.fixed(&typed.values, f32::to_le_bytes),
             Values::Double(typed) => stored.fixed(&typed.values, f64::to_le_bytes),
             Values::Fixed(typed) => stored.bytes(typed.values.iter().map(|value| value.data()), self.byte_len())?,
+            Values::Bytes(typed)
+                if let Some(dictionary) = &self.dictionary
+                    && typed.values.is_empty()
+                    && stored.is_plain()
+                    && matches!(stored.kind, Kind::String | Kind::Bytes) =>
+            {
+                dictionary.column()
+            }
             Values::Bytes(typed) => {
                 let first = self.dictionary.iter().flat_map(Dictionary::values);
                 stored.bytes(first.chain(typed.values.iter().map(|value| value.data())), self.byte_len())?

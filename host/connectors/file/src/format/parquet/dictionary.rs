@@ -2,6 +2,7 @@
 //! reference for each value, so it gets a dictionary of the places of those texts instead.
 
 use bytes::Buf;
+use millrace_formats::typed::{Column, Layout};
 use parquet::basic::{Encoding, Type as Physical};
 use parquet::column::page::{Page, PageMetadata, PageReader};
 use parquet::column::reader::ColumnReaderImpl;
@@ -117,6 +118,25 @@ impl Dictionary {
     pub fn values(&self) -> impl Iterator<Item = &[u8]> {
         let texts = &self.page.buffer()[..];
         self.values.iter().map(|span| &texts[(span >> 32) as usize..][..*span as u32 as usize])
+    }
+
+    /// Returns the values as a column of text or bytes.
+    pub fn column(&self) -> Column {
+        // A copy of a fixed length needs no call. The next value overwrites what it has copied too much.
+        const SHORT: usize = 16;
+        let (texts, mut values, mut end) = (&self.page.buffer()[..], vec![0; self.byte_len() + SHORT], 0);
+        let mut column = Column::with_children(Layout::Bytes, Vec::new());
+        column.offsets.extend(self.values.iter().map(|span| {
+            let (text, length) = (&texts[(span >> 32) as usize..], *span as u32 as usize);
+            match text.first_chunk::<SHORT>().filter(|_| length <= SHORT) {
+                Some(short) => values[end..end + SHORT].copy_from_slice(short),
+                None => values[end..end + length].copy_from_slice(&text[..length]),
+            }
+            end += length;
+            end as u32
+        }));
+        values.truncate(end);
+        Column { len: self.values.len(), values, ..column }
     }
 
     /// Returns the unread pages. A later one may refer to the dictionary again.

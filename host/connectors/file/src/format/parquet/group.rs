@@ -15,8 +15,8 @@ use super::pages::{Held, Pages};
 use super::plan::Plan;
 use crate::format::interface::Piece;
 
-/// The size that a batch aims at if rows are long, in bytes.
-const BATCH_BYTES: u64 = 1024 * 1024;
+/// The size that a batch aims at, in bytes. It is copied several times, and should stay in the processor's cache.
+const BATCH_BYTES: u64 = 192 * 1024;
 
 /// How far all columns together read ahead, in bytes.
 const AHEAD_BYTES: u64 = 32 * 1024 * 1024;

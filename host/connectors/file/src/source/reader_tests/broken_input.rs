@@ -99,6 +99,7 @@ fn csv_that_does_not_fit_its_header_is_refused() {
 fn columns_that_are_not_there_are_named_with_those_that_are() {
     let case = |text: &str, options: &str| Case::new("t", text.as_bytes(), &format!(r#", "format": "csv" {options}"#));
     for (text, options, named) in [
+        ("a,b\r1,2\n", r#", "columns": ["a"]"#, "carriage returns"),
         ("a,b\n1,2\n", r#", "columns": ["c"]"#, "it has no column \"c\"; its columns are \"a\", \"b\""),
         ("a;b\n1;2\n", r#", "columns": ["a"]"#, "its columns are \"a;b\" (should \"delimiter\" be \";\"? In SQL"),
         ("a\u{feff} ,b\n1,2\n", r#", "columns": ["a"]"#, "its columns are \"a\\u{feff} \", \"b\""),

@@ -45,6 +45,10 @@ async fn changes_from_before_a_column_was_added_have_its_default() -> Result<()>
     reading.options["row-type"] = json!("k INT, note STRING, n INT");
     reading.restore(&reading.offset.clone())?;
     assert_eq!(reading.events(1).await?, json!([["c", null, { "k": 2, "v": null, "note": null, "n": 7 }]]));
+    psql.run("INSERT INTO t VALUES (3); ALTER TABLE t ADD r float DEFAULT random()")?;
+    reading.options["row-type"] = json!("k INT, r DOUBLE");
+    reading.restore(&reading.offset.clone())?;
+    assert!(error(reading.events(1).await).contains("lacks the column \"r\""));
     Ok(())
 }
 
