@@ -14,6 +14,8 @@ import pyarrow.parquet as pq
 
 TURNS = 5
 ROUNDS = 5
+# The limits that the binary gives its allocator.
+HEAP = {"MALLOC_MMAP_THRESHOLD_": str(256 * 1024), "MALLOC_TRIM_THRESHOLD_": str(4 * 1024 * 1024)}
 TYPES = {pa.int64(): "BIGINT", pa.string(): "STRING", pa.timestamp("ms", "UTC"): "TIMESTAMP_LTZ(3)"}
 
 
@@ -37,7 +39,7 @@ with tempfile.TemporaryDirectory() as folder:
         theirs.append(
             [fastest(lambda: pq.read_table(path, use_threads=False)), fastest(lambda: pq.write_table(table, f"{folder}/again"))]
         )
-        printed = subprocess.check_output(["target/release/examples/parquet_rate", path, schema, f"{folder}/{turn}"])
+        printed = subprocess.check_output(["target/release/examples/parquet_rate", path, schema, f"{folder}/{turn}"], env=HEAP)
         ours.append([float(seconds) for seconds in printed.split()])
     assert pq.read_table(glob.glob(f"{folder}/0/part-*")[0]).equals(table)
     for what, our, their in zip(["read", "write"], map(min, *ours), map(min, *theirs)):

@@ -49,7 +49,7 @@ pub trait Rows: Send {
     /// Appends the next record, or goes on without one. Returns false at the end.
     fn next(&mut self, out: &mut BatchBuilder) -> Result<bool, ConnectorError>;
 
-    /// Returns whether [`Self::next`] has a row without reading or decoding, and so needs no blocking thread.
+    /// Returns whether [`Self::next`] has a row without reading, and so needs no blocking thread.
     fn is_ready(&self) -> bool;
 
     /// Returns whether the last call of [`Self::next`] has set a row aside.

@@ -57,6 +57,10 @@ impl Window {
         self.end.saturating_sub(self.position)
     }
 
+    pub fn has_read_all(&self) -> bool {
+        self.buffer.len() as u64 >= self.remaining()
+    }
+
     pub fn seek(&mut self, position: u64) {
         match position.checked_sub(self.position).filter(|ahead| *ahead <= self.buffer.len() as u64) {
             Some(ahead) => self.buffer.advance(ahead as usize),

@@ -48,7 +48,9 @@ fn validity(defined: &[i16], least: i16) -> Vec<u8> {
     if defined.iter().fold(true, |all, level| all & (*level >= least)) {
         return Vec::new();
     }
-    defined.chunks(8).map(|eight| eight.iter().rfold(0, |bits, level| bits << 1 | u8::from(*level >= least))).collect()
+    let byte = |eight: &[i16]| eight.iter().rfold(0, |bits, level| bits << 1 | u8::from(*level >= least));
+    let (whole, rest) = defined.as_chunks::<8>();
+    whole.iter().map(|eight| byte(eight)).chain((!rest.is_empty()).then(|| byte(rest))).collect()
 }
 
 /// Returns a list or a record without its children.
@@ -83,18 +85,23 @@ fn with_nulls(values: Column, leaf: &Leaf, least: i16, outer: Levels) -> Result<
         nested = levels(leaf).filter(|value| begins(*value, outer)).map(|(defined, _)| defined).collect();
         &nested
     };
-    if defined.iter().filter(|level| **level >= least).count() != values.len {
-        return Err(DAMAGED.to_owned());
-    }
     let (mut column, mut taken) = (Column::with_children(values.layout, Vec::new()), 0);
     column.values.reserve(values.layout.value_bytes(defined.len()).unwrap_or(values.values.len()));
-    for run in defined.chunk_by(|a, b| (*a >= least) == (*b >= least)) {
-        if run[0] >= least {
-            column.extend(&values, taken..taken + run.len());
-            taken += run.len();
-        } else {
-            column.pad(run.len());
+    while column.len < defined.len() {
+        let rest = &defined[column.len..];
+        // Whole blocks are compared with vector instructions.
+        let is_full = |block: &&[i16; 32]| block.iter().fold(true, |all, level| all & (*level >= least));
+        let full = 32 * rest.as_chunks().0.iter().take_while(is_full).count();
+        let present = full + rest[full..].iter().take_while(|level| **level >= least).count();
+        if taken + present > values.len {
+            return Err(DAMAGED.to_owned());
         }
+        column.extend(&values, taken..taken + present);
+        column.pad(rest[present..].iter().take_while(|level| **level < least).count());
+        taken += present;
+    }
+    if taken != values.len {
+        return Err(DAMAGED.to_owned());
     }
     Ok(Column { validity: validity(defined, least), ..column })
 }

@@ -15,8 +15,9 @@ use super::pages::{Held, Pages};
 use super::plan::Plan;
 use crate::format::interface::Piece;
 
-/// The size that a batch aims at, in bytes. It is copied several times, and should stay in the processor's cache.
-const BATCH_BYTES: u64 = 192 * 1024;
+/// The size that a batch aims at, in bytes. It should stay in the processor's cache, and the allocator maps larger blocks
+/// anew each time.
+const BATCH_BYTES: u64 = 240 * 1024;
 
 /// How far all columns together read ahead, in bytes.
 const AHEAD_BYTES: u64 = 32 * 1024 * 1024;
@@ -47,6 +48,11 @@ impl Group {
         }
         let batch_rows = (BATCH_BYTES.saturating_mul(rows) / bytes).clamp(1, BATCH_ROWS_MAX.min(batch_rows_max));
         Ok(Self { leaves, held, batch_rows, rows, batch: 0, loaded: 0 })
+    }
+
+    /// Returns whether there is a further batch that needs nothing from the store.
+    pub fn is_ready(&self) -> bool {
+        self.loaded < self.rows && self.held.has_read_all()
     }
 
     /// Decodes the next batch, which ends at the row `end` at the latest.

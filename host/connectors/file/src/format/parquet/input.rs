@@ -102,8 +102,11 @@ impl ParquetRows {
                     return Ok(true);
                 }
                 None if group.batch == 1 => return Err(format!("it has more than {RECORD_BYTES_MAX} bytes").into()),
-                // Columns cannot go back, so the group is opened again.
-                None => self.batch_rows_max = group.batch.div_ceil(8) as u64,
+                // Columns cannot go back, so the next call opens the group again.
+                None => {
+                    self.batch_rows_max = group.batch.div_ceil(8) as u64;
+                    return Ok(true);
+                }
             }
         }
     }
@@ -111,12 +114,16 @@ impl ParquetRows {
 
 impl Rows for ParquetRows {
     fn next(&mut self, out: &mut BatchBuilder) -> Result<bool, ConnectorError> {
-        let has_rows = if self.is_ready() { Ok(true) } else { guarded(|| self.load()) };
+        let has_rows = if self.emitter.is_ready() { Ok(true) } else { guarded(|| self.load()) };
         let (Position { block, rows }, piece) = (self.position, &self.piece);
         if !has_rows.map_err(|fault| {
             piece.unreadable("Parquet", format!("in row group {block}, from row {rows} on: {fault}"))
         })? {
             return Ok(false);
+        }
+        if !self.emitter.is_ready() {
+            self.emitter.has_skipped = false;
+            return Ok(true);
         }
         self.position.rows +=
             self.emitter.next(out, || format!("row {rows} of row group {block} of \"{}\"", piece.path))? as u64;
@@ -124,7 +131,7 @@ impl Rows for ParquetRows {
     }
 
     fn is_ready(&self) -> bool {
-        self.emitter.is_ready()
+        self.emitter.is_ready() || self.group.as_ref().is_some_and(Group::is_ready)
     }
 
     fn has_skipped(&self) -> bool {

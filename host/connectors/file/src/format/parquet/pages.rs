@@ -47,9 +47,15 @@ pub struct Held {
     passed: AtomicU64,
     /// The decoded entries of dictionaries, in bytes.
     entries: AtomicU64,
+    windows: Mutex<Vec<Arc<Mutex<Window>>>>,
 }
 
 impl Held {
+    /// Returns whether the rest of the row group is in memory.
+    pub fn has_read_all(&self) -> bool {
+        self.windows.lock().is_ok_and(|windows| windows.iter().all(|window| locked(window).has_read_all()))
+    }
+
     pub fn begin_batch(&self) {
         self.repeated.store(0, Ordering::Relaxed);
         self.passed.store(0, Ordering::Relaxed);
@@ -89,6 +95,7 @@ impl Pages {
         }
         let (start, length) = place_of(column)?;
         let chunk = Chunk(Arc::new(Mutex::new(Window::new(piece, start, start + length, ahead_bytes))), piece.bytes);
+        held.windows.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::clone(&chunk.0));
         let compression = Some(column.compression()).filter(|codec| is_unbounded(*codec));
         let mut column =
             column.clone().into_builder().set_dictionary_page_offset(None).set_data_page_offset(start as i64);
