@@ -132,6 +132,7 @@ impl Snapshots {
             let mut expected = checkpoint.restore(&view.graph, vertex, task.attempt.subtask);
             // Only a start that may leave state behind does without the check.
             expected.checks_keys = true;
+            expected.is_fallback = self.pointers.iter().any(|id| *id > restore.checkpoint);
             assert_eq!(*restore, expected);
             // Files of a savepoint's folder are written again, into the job's folder.
             let own = restore.folder.is_none();

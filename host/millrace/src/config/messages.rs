@@ -98,7 +98,7 @@ fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
             && !is_test
             && path.file_name() != Some("messages.rs".as_ref())
             // This file lists the properties of Kafka's clients, some of which begin like our options.
-            && !path.ends_with("connector-kafka/src/pasted/known.rs")
+            && !path.ends_with("connectors/kafka/src/pasted/known.rs")
         {
             found.push(path);
         }

@@ -61,7 +61,7 @@ pub fn check_options(options: Option<&S3Options>) -> Result<(), String> {
         return Err("option \"s3\": set both \"access-key\" and \"secret-key\"".to_owned());
     }
     if has_key && options.role {
-        return Err("option \"s3.role\": it replaces \"access-key\"".to_owned());
+        return Err("option \"role\" of \"s3\": it replaces \"access-key\"".to_owned());
     }
     Ok(())
 }
