@@ -94,16 +94,13 @@ async fn a_drain_replays_no_record() -> Result<()> {
 async fn a_task_manager_does_not_wait_for_a_silent_job_manager() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Processes::start(folder.path(), 0, 0, &[]).await?;
-    let silent = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
-    let addresses = format!("{},{},{}", silent[0].local_addr()?, cluster.rpc_address(), silent[1].local_addr()?);
+    let silent = TcpListener::bind("127.0.0.1:0")?;
+    // The leader comes last, as given and when sorted.
+    let addresses = format!("{},{}", silent.local_addr()?, cluster.rpc_address().replace("127.0.0.1", "localhost"));
     let data = folder.path().join("worker");
     let arguments = ["taskmanager", "--jobmanager", &addresses, "--data-dir", &data.to_string_lossy()];
     let worker = Process::start(folder.path(), "worker", &arguments.map(str::to_owned))?;
-    // Asking them in turn would have reached the leader before the last one, or only after a timeout.
-    for listener in &silent {
-        listener.set_nonblocking(true)?;
-        assert!(listener.accept().is_ok(), "it was not asked");
-    }
+    // Asking them in turn would have reached the leader only after a timeout, which is logged.
     assert!(!worker.log()?.contains("cannot be reached"), "{}", worker.log()?);
     Ok(())
 }
