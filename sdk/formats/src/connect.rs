@@ -47,6 +47,16 @@ pub fn named_time(name: &str) -> Option<Kind> {
     )
 }
 
+/// As [`time_of`]. In nanoseconds, Debezium sends the least and the greatest number for infinity.
+pub fn debezium_time(number: i64, kind: &Kind) -> Result<Cell<'static>, String> {
+    match (kind, number) {
+        (Kind::TimestampLtz(9), i64::MIN | i64::MAX) => {
+            time_of(INFINITE[usize::from(number > 0)], &Kind::TimestampLtz(6))
+        }
+        _ => time_of(number, kind),
+    }
+}
+
 /// Returns the date or time that a number of its units stands for.
 pub fn time_of(number: i64, kind: &Kind) -> Result<Cell<'static>, String> {
     let infinite = INFINITE.into_iter().zip(INFINITE_DAYS).find(|(known, _)| *known == number);
@@ -159,7 +169,7 @@ fn scalar(
     };
     let (mut parsed, mut converted) = (Vec::new(), Vec::new());
     let (cell, stored) = match (parse_text(&stored, text, &mut parsed)?, time) {
-        (Cell::Integer(number), Some(time)) => (time_of(number, &time)?, time),
+        (Cell::Integer(number), Some(time)) => (debezium_time(number, &time)?, time),
         (cell, _) => (cell, stored),
     };
     Ok(Some(convert_scalar(cell, (&stored, declared), Digits::Drop, &mut converted)?.to_json(declared)))
@@ -204,7 +214,7 @@ impl Converter {
                     self.steps.take(if in_order.is_some() { 0 } else { fields.len() })?;
                     if let Some(field) = in_order.or_else(|| fields.iter().find(is_its)) {
                         let own = match declared {
-                            Some(Kind::Row(row)) => row.position(key).map(|at| &row.fields()[at].of.kind),
+                            Some(Kind::Row(row)) => row.kind_of(key),
                             _ => item,
                         };
                         self.value(field, own, value).map_err(|error| within(key, &error))?;

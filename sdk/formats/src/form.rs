@@ -2,9 +2,6 @@
 
 use std::str::FromStr;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-
 use super::json::{put, shortened};
 
 /// The key that names the type of a value, as in Protobuf's `Any`. No field can have this name.
@@ -45,7 +42,7 @@ pub fn parse_float<T: Copy + Into<f64> + FromStr>(text: &str) -> Result<T, Strin
 }
 
 pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    put(out, &STANDARD.encode(bytes));
+    crate::text::quoted(out, |out| crate::text::put_base64(out, bytes));
 }
 
 /// Names the type of the JSON object that begins at `start` and ends `out`.

@@ -127,6 +127,13 @@ impl<'a> TimeText<'a> {
         self.time().map(|(seconds, nanos)| (days * DAY_SECONDS + seconds, nanos))
     }
 
+    /// Takes a timestamp, and returns it in UTC. Unless it `needs_zone`, it may end without one.
+    #[inline]
+    pub fn moment(&mut self, needs_zone: bool) -> Option<(i64, u32)> {
+        let (seconds, nanos) = self.timestamp()?;
+        Some((seconds - if self.has_ended() && !needs_zone { 0 } else { self.offset()? }, nanos))
+    }
+
     /// Takes `Z`, `+01`, `+0100` or `+01:00`, and returns the seconds that the zone is ahead of UTC.
     pub fn offset(&mut self) -> Option<i64> {
         if self.skip(if self.is_flink { b"Z" } else { b"Zz" }) {

@@ -87,15 +87,14 @@ pub fn take(bytes: &mut &[u8]) -> Option<i64> {
 
 /// The slow path of `take`. It gets the slice by value, because `&mut &[u8]` would force the caller to keep the slice
 /// in memory instead of registers.
-fn take_long(bytes: &[u8]) -> Option<(i64, &[u8])> {
-    let mut value = 0u64;
-    for (at, byte) in bytes.iter().take(BYTES_MAX).enumerate() {
-        value |= u64::from(byte & 0x7f) << (7 * at);
-        if byte & 0x80 == 0 {
-            return Some(((value >> 1) as i64 ^ -((value & 1) as i64), bytes.get(at + 1..)?));
-        }
-    }
-    None
+fn take_long(mut bytes: &[u8]) -> Option<(i64, &[u8])> {
+    take_unsigned(&mut bytes).map(|value| ((value >> 1) as i64 ^ -((value & 1) as i64), bytes))
+}
+
+/// Takes an integer without a sign.
+pub fn take_unsigned(rest: &mut &[u8]) -> Option<u64> {
+    let bytes = rest.split_off(..=rest.iter().take(BYTES_MAX).position(|byte| *byte < 0x80)?)?;
+    Some(bytes.iter().rfold(0, |number, byte| number << 7 | u64::from(byte & 0x7f)))
 }
 
 #[cfg(test)]

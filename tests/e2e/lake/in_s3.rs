@@ -21,6 +21,7 @@ use super::job::{Job, numbered};
 async fn files_are_read_and_written_in_s3() -> Result<()> {
     let lake = &mut Lake::start()?;
     text_is_read_as_local_text_is(lake).await.context("text")?;
+    each_way_to_save_text_gives_the_same_rows(lake).await.context("encodings")?;
     folders_and_globs_find_objects(lake).await.context("paths")?;
     a_monitor_reads_each_version_once(lake).await.context("monitor")?;
     large_files_go_both_ways(lake).await.context("large files")?;
@@ -54,6 +55,38 @@ async fn text_is_read_as_local_text_is(lake: &mut Lake) -> Result<()> {
     // Each byte begins a split.
     let options = json!({ "paths": [lake.put("text/b", "a\n\nbc\r\nd\n")?], "s3": lake.s3(), "split-size": 1 });
     ensure!(read(&options, &lake.reach, 0).await? == ["a", "", "bc", "d"]);
+    Ok(())
+}
+
+async fn each_way_to_save_text_gives_the_same_rows(lake: &mut Lake) -> Result<()> {
+    let (folder, mut count) = (lake.folder.path().join("saved/p=7"), 0);
+    std::fs::create_dir_all(&folder)?;
+    for (at, end) in ["\n", "\r\n", "\r"].into_iter().enumerate() {
+        let text = format!("id,name{end}1,Zoë{end}2,\"🐕, b\"{}", if at == 1 { "" } else { end });
+        let marked = format!("\u{feff}{text}");
+        let utf16 = |bytes_of: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes_of).collect();
+        let encoded =
+            [text.into_bytes(), marked.clone().into_bytes(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)];
+        for (encoding, bytes) in encoded.into_iter().enumerate() {
+            let name = format!("{at}-{encoding}");
+            std::fs::write(folder.join(&name), bytes)?;
+            lake.oracle.call("formats.compress", json!([folder.join(&name)]))?;
+            for name in ["", ".gz", ".zst"].map(|suffix| format!("{name}{suffix}")) {
+                lake.put(&format!("saved/p=7/{name}"), std::fs::read(folder.join(&name))?)?;
+                count += 1;
+            }
+        }
+    }
+    let (local, remote) = (lake.folder.path().join("saved"), lake.server.prefix("saved"));
+    for place in [json!({ "paths": [local] }), json!({ "paths": [remote], "s3": lake.s3() })] {
+        for (more, added) in [(json!({}), ""), (json!({ "partitions": "p INT" }), r#","p":7"#)] {
+            let csv = json!({ "format": "csv", "schema": "id INT, name STRING", "split-size": 11 });
+            let options = with(&with(&place, &csv), &more);
+            let rows = [format!(r#"{{"id":1,"name":"Zoë"{added}}}"#), format!(r#"{{"id":2,"name":"🐕, b"{added}}}"#)];
+            let found = read(&options, &lake.reach, 0).await?;
+            ensure!(found == vec![rows; count].concat(), "{options}: {found:?}");
+        }
+    }
     Ok(())
 }
 

@@ -175,6 +175,8 @@ def read_partitioned(folder):
 def compress(path):
     with open(f"{path}.gz", "wb") as file:
         file.write(gzip.compress(content(path), 1))
+    with open(f"{path}.zst", "wb") as file:
+        file.write(pa.compress(content(path), "zstd", asbytes=True))
 
 
 def write_long_symbols(path):

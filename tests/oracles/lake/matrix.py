@@ -50,7 +50,8 @@ def times(unit):
 
 
 def moments(kind, unit):
-    ends = [-(2**63) + 1, 2**63 - 1] if unit == "ns" else [FIRST_DAY * DAY, (LAST_DAY + 1) * DAY - UNITS[unit]]
+    """The first and the last number of nanoseconds are Debezium's infinity."""
+    ends = [-(2**63) + 1, 2**63 - 2] if unit == "ns" else [FIRST_DAY * DAY, (LAST_DAY + 1) * DAY - UNITS[unit]]
     return [(kind, it, "TIMESTAMP(9)" if kind == "timestamp" else "TIMESTAMP_LTZ(9)") for it in [*ends, -UNITS[unit]]]
 
 

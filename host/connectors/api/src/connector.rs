@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_graph::Format;
 
-use crate::{AsyncOperator, ConnectorError, Reach, Sink, SinkContext, SourceContext, SourceReader};
+use crate::{AsyncFunction, AsyncSettings, ConnectorError, Reach, Sink, SinkContext, SourceContext, SourceReader};
 
 /// The order in which the splits of a source are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -240,6 +240,12 @@ pub trait OperatorConnector: Send + Sync {
     /// # Errors
     /// If the service's address is not allowed.
     fn open(self: Box<Self>, reach: &Reach) -> Result<AsyncOperator, ConnectorError>;
+}
+
+/// An operator that sends a request for each record. The task runs it with [`AsyncRequests`](crate::AsyncRequests).
+pub struct AsyncOperator {
+    pub function: Arc<dyn AsyncFunction>,
+    pub settings: AsyncSettings,
 }
 
 /// Notifies a task that a reader has new input, so that it polls idle splits again.

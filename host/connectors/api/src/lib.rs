@@ -21,7 +21,6 @@ mod endpoints;
 mod entry;
 mod error;
 mod leader;
-mod operator;
 pub mod options;
 mod origins;
 mod pending;
@@ -39,12 +38,13 @@ pub use backlog::{Backlog, EndWatch, Lag};
 pub use bad_records::{BadRecord, BadRecords};
 pub use blocking::{BLOCKING_NS, blocking, thread_processor_ns};
 pub use clock::now_ms;
-pub use connector::{Arrived, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector, SplitOrder};
+pub use connector::{
+    Arrived, AsyncOperator, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector, SplitOrder,
+};
 pub use endpoints::{Endpoints, Permit};
 pub use entry::{Connectors, Entry};
 pub use error::ConnectorError;
 pub use leader::{Leader, LeaderLink, unexpected_answer};
-pub use operator::AsyncOperator;
 pub use origins::Origin;
 pub use pending::Pending;
 pub use reach::Reach;

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use millrace_types::{format_bytes, parse_bytes, parse_duration_ms};
 use schemars::generate::SchemaSettings;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::Serialize;
-use serde::de::{self, DeserializeOwned, Deserializer, Visitor};
+use schemars::{JsonSchema, Schema};
+use serde::de::{self, DeserializeOwned, Deserializer};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::ConnectorError;
@@ -22,6 +22,22 @@ const NAME_CHARS_MAX: usize = 80;
 
 /// Minimum similarity, from 0 to 1, at which an error suggests a known name.
 const ALIKE: f64 = 0.7;
+
+/// Says how the manual names a type of options that has a parser of its own.
+#[macro_export]
+macro_rules! describe_option {
+    ($type:ty, $title:literal) => {
+        impl schemars::JsonSchema for $type {
+            fn schema_name() -> std::borrow::Cow<'static, str> {
+                stringify!($type).into()
+            }
+
+            fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+                schemars::json_schema!({ "title": $title })
+            }
+        }
+    };
+}
 
 /// Returns the JSON schema of an options type.
 pub fn schema_of<T: JsonSchema>() -> Schema {
@@ -56,6 +72,26 @@ pub fn parse_options<T: DeserializeOwned + JsonSchema>(
     Ok(options)
 }
 
+/// Parses options, and makes of them what `check` does, or refuses them for its reason.
+pub fn parse_checked<T: DeserializeOwned + JsonSchema, U>(
+    kind: &'static str,
+    connector: &'static str,
+    options: &str,
+    check: impl FnOnce(T) -> Result<U, String>,
+) -> Result<U, ConnectorError> {
+    check(parse_options(kind, connector, options)?).map_err(|reason| ConnectorError::Options {
+        kind,
+        connector,
+        reason,
+    })
+}
+
+/// Fails for the first rule that is broken. Each says whether it is, names its option, and gives the reason.
+pub fn first_fault<const N: usize>(rules: [(bool, &str, &str); N]) -> Result<(), String> {
+    let broken = rules.into_iter().find(|(is_broken, ..)| *is_broken);
+    broken.map_or(Ok(()), |(_, option, reason)| Err(format!("option \"{option}\": {reason}")))
+}
+
 /// Returns an error text for the first unknown option, with the most similar known one.
 fn unknown_option<T: JsonSchema>(text: &str) -> Option<String> {
     let given: Map<String, Value> = serde_json::from_str(text).ok()?;
@@ -83,9 +119,28 @@ fn unknown_in(given: &Map<String, Value>, schema: &Value) -> Option<String> {
     Some(format!("there is no option {name:?}{hint}; the options are \"{}\"", known.join("\", \"")))
 }
 
+/// Reads a number, or a text with a unit.
+fn amount<'de, D: Deserializer<'de>, E: std::fmt::Display>(
+    from: D,
+    expected: &str,
+    parse: fn(&str) -> Result<u64, E>,
+) -> Result<u64, D::Error> {
+    match Value::deserialize(from)? {
+        Value::String(text) => parse(&text).map_err(de::Error::custom),
+        other => other.as_u64().ok_or_else(|| de::Error::custom(format_args!("expected {expected}"))),
+    }
+}
+
 /// An amount of bytes: a number, or a text such as `64 MiB`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ByteSize(pub u64);
+
+impl ByteSize {
+    /// For `#[serde(default)]`.
+    pub const fn mebibytes<const N: u64>() -> Self {
+        Self(N * 1024 * 1024)
+    }
+}
 
 impl Serialize for ByteSize {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -93,37 +148,11 @@ impl Serialize for ByteSize {
     }
 }
 
-impl JsonSchema for ByteSize {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "size".into()
-    }
+describe_option!(ByteSize, "bytes, or a size such as `64 MiB`");
 
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "bytes, or a size such as `64 MiB`" })
-    }
-}
-
-impl<'de> de::Deserialize<'de> for ByteSize {
+impl<'de> Deserialize<'de> for ByteSize {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct SizeVisitor;
-
-        impl Visitor<'_> for SizeVisitor {
-            type Value = ByteSize;
-
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("a number of bytes or a text such as \"64 MiB\"")
-            }
-
-            fn visit_u64<E: de::Error>(self, bytes: u64) -> Result<ByteSize, E> {
-                Ok(ByteSize(bytes))
-            }
-
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<ByteSize, E> {
-                parse_bytes(text).map(ByteSize).map_err(E::custom)
-            }
-        }
-
-        let size = deserializer.deserialize_any(SizeVisitor)?;
+        let size = Self(amount(deserializer, "a number of bytes or a text such as \"64 MiB\"", parse_bytes)?);
         if size.0 == 0 { Err(de::Error::custom("it must not be 0")) } else { Ok(size) }
     }
 }
@@ -133,8 +162,9 @@ impl<'de> de::Deserialize<'de> for ByteSize {
 pub struct Span(pub Duration);
 
 impl Span {
-    pub const fn from_secs(seconds: u64) -> Self {
-        Self(Duration::from_secs(seconds))
+    /// For `#[serde(default)]`.
+    pub const fn seconds<const N: u64>() -> Self {
+        Self(Duration::from_secs(N))
     }
 }
 
@@ -148,37 +178,12 @@ impl Serialize for Span {
     }
 }
 
-impl JsonSchema for Span {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "span".into()
-    }
+describe_option!(Span, "milliseconds, or a time such as `10 s`");
 
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "milliseconds, or a time such as `10 s`" })
-    }
-}
-
-impl<'de> de::Deserialize<'de> for Span {
+impl<'de> Deserialize<'de> for Span {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct SpanVisitor;
-
-        impl Visitor<'_> for SpanVisitor {
-            type Value = Span;
-
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("a number of milliseconds or a text such as \"10 s\"")
-            }
-
-            fn visit_u64<E: de::Error>(self, ms: u64) -> Result<Span, E> {
-                Ok(Span(Duration::from_millis(ms)))
-            }
-
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<Span, E> {
-                parse_duration_ms(text).map_err(E::custom).and_then(|ms| self.visit_u64(ms))
-            }
-        }
-
-        deserializer.deserialize_any(SpanVisitor)
+        let ms = amount(deserializer, "a number of milliseconds or a text such as \"10 s\"", parse_duration_ms)?;
+        Ok(Self(Duration::from_millis(ms)))
     }
 }
 

@@ -1,6 +1,5 @@
 //! Texts of which a part is secret, such as `Bearer ${secret:token}`.
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, Deserialize, Deserializer};
 use serde_json::Value;
 
@@ -81,15 +80,7 @@ impl From<String> for SecretText {
     }
 }
 
-impl JsonSchema for SecretText {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "secret text".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "text, in which `${secret:NAME}` stands for a secret" })
-    }
-}
+crate::describe_option!(SecretText, "text, in which `${secret:NAME}` stands for a secret");
 
 impl<'de> Deserialize<'de> for SecretText {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

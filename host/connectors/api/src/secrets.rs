@@ -9,7 +9,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use millrace_protocol::{LeaderAnswer, LeaderCall};
 use millrace_types::TenantId;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, Deserialize, Deserializer};
 use serde_json::Value;
 
@@ -34,15 +33,7 @@ pub const PLACEHOLDER: &str = "${secret:";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretName(String);
 
-impl JsonSchema for SecretName {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "secret".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "`{ secret = \"NAME\" }`" })
-    }
-}
+crate::describe_option!(SecretName, "`{ secret = \"NAME\" }`");
 
 impl SecretName {
     /// Returns whether the options of a connector may name this secret.

@@ -151,9 +151,11 @@ pub trait Sink: Send {
     ///
     /// # Errors
     /// If the rows cannot be published. The task then aborts the sink.
-    async fn finish(&mut self) -> Result<(), ConnectorError>;
+    async fn finish(&mut self) -> Result<(), ConnectorError> {
+        Ok(())
+    }
 
     /// Removes output that no checkpoint can refer to, after the task failed or was cancelled. Prepared output stays.
     /// No other call follows.
-    async fn abort(&mut self);
+    async fn abort(&mut self) {}
 }

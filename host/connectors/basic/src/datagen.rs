@@ -8,7 +8,7 @@ mod rate;
 mod reader;
 
 use async_trait::async_trait;
-use millrace_connector_api::options::parse_options;
+use millrace_connector_api::options::{first_fault, parse_checked};
 use millrace_connector_api::{ConnectorError, Listing, Reach, SourceConnector, SourceContext, SourceReader};
 use millrace_graph::Format;
 use rate::Rate;
@@ -81,25 +81,17 @@ enum Row {
 
 impl Datagen {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
-        let options: Options = parse_options("source", "datagen", text)?;
-        let refuse = |reason: String| Err(ConnectorError::Options { kind: "source", connector: "datagen", reason });
-        if options.rows_per_second == Some(0) {
-            return refuse("option \"rows-per-second\": it must not be 0; leave it out for no limit".to_owned());
-        }
-        let row = match (options.kind, options.seed, options.length) {
-            (Kind::Sequence, None, None) => Row::Sequence,
-            (Kind::Sequence, seed, _) => {
-                let name = if seed.is_some() { "seed" } else { "length" };
-                return refuse(format!("option \"{name}\": it needs \"kind\": \"random\""));
-            }
-            (Kind::Random, _, Some(length)) if length > LENGTH_MAX => {
-                return refuse(format!("option \"length\": it must not exceed {LENGTH_MAX}"));
-            }
-            (Kind::Random, seed, length) => {
-                Row::Random { seed: seed.unwrap_or(SEED), length: length.unwrap_or(LENGTH) as usize }
-            }
-        };
-        Ok(Self { rows: options.rows, rows_per_second: options.rows_per_second, row })
+        parse_checked("source", "datagen", text, |Options { rows, rows_per_second, kind, seed, length }| {
+            let (is_sequence, for_random) = (kind == Kind::Sequence, "it needs \"kind\": \"random\"");
+            first_fault([
+                (rows_per_second == Some(0), "rows-per-second", "it must not be 0; leave it out for no limit"),
+                (is_sequence && seed.is_some(), "seed", for_random),
+                (is_sequence && length.is_some(), "length", for_random),
+                (length > Some(LENGTH_MAX), "length", &format!("it must not exceed {LENGTH_MAX}")),
+            ])?;
+            let random = Row::Random { seed: seed.unwrap_or(SEED), length: length.unwrap_or(LENGTH) as usize };
+            Ok(Self { rows, rows_per_second, row: if is_sequence { Row::Sequence } else { random } })
+        })
     }
 
     /// Returns one split for each subtask, or fewer if there are fewer rows.
@@ -115,10 +107,6 @@ impl Datagen {
         };
         let splits = (0..parts).map(split).filter(|split| split.rows != Some(0));
         splits.map(|split| postcard::to_stdvec(&split).map_err(|_| bad_split())).collect()
-    }
-
-    fn rows_reader(self) -> DatagenReader {
-        DatagenReader::new(self.row)
     }
 }
 
@@ -141,7 +129,7 @@ impl SourceConnector for Datagen {
     }
 
     fn reader(self: Box<Self>, _context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        Ok(Box::new((*self).rows_reader()))
+        Ok(Box::new(DatagenReader::new(self.row)))
     }
 }
 
@@ -154,20 +142,7 @@ impl Row {
     fn write(self, index: u64, out: &mut Vec<u8>) {
         out.clear();
         match self {
-            Self::Sequence => {
-                let mut digits = [0u8; 20];
-                let mut at = digits.len();
-                let mut rest = index;
-                loop {
-                    at -= 1;
-                    digits[at] = b'0' + (rest % 10) as u8;
-                    rest /= 10;
-                    if rest == 0 {
-                        break;
-                    }
-                }
-                out.extend_from_slice(&digits[at..]);
-            }
+            Self::Sequence => out.extend_from_slice(itoa::Buffer::new().format(index).as_bytes()),
             Self::Random { seed, length } => {
                 let mut state = mix(seed) ^ index;
                 while out.len() < length {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use http::{Request, StatusCode};
-use millrace_connector_api::options::{ByteSize, Span, parse_options};
+use millrace_connector_api::options::{ByteSize, Span, first_fault, parse_checked};
 use millrace_connector_api::{
     ConnectorError, Listing, PollStatus, Polled, Reach, SourceConnector, SourceContext, SourceReader, now_ms,
 };
@@ -41,13 +41,13 @@ pub struct Options {
     /// `https://HOST/…` or `http://HOST:PORT/…`.
     url: String,
     /// Interval between requests.
-    #[serde(default = "default_interval")]
+    #[serde(default = "Span::seconds::<60>")]
     interval: Span,
     /// Whether the document has to be JSON.
     #[serde(default)]
     json: bool,
     /// Maximum size of the document.
-    #[serde(default = "default_body_max")]
+    #[serde(default = "ByteSize::mebibytes::<1>")]
     body_max: ByteSize,
     /// Further headers of the requests, such as `{ Authorization = "Bearer ${secret:token}" }`.
     headers: Option<Headers>,
@@ -55,27 +55,19 @@ pub struct Options {
     tls: Option<TlsOptions>,
 }
 
-fn default_interval() -> Span {
-    Span::from_secs(60)
-}
-
-fn default_body_max() -> ByteSize {
-    ByteSize(1024 * 1024)
-}
-
 impl Options {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
-        let options: Self = parse_options("source", "http-poll", text)?;
-        let refuse = |reason: &str| {
-            Err(ConnectorError::Options { kind: "source", connector: "http-poll", reason: reason.into() })
-        };
-        if options.interval.0.is_zero() {
-            return refuse("option \"interval\": it must not be 0");
-        }
-        if options.body_max.0 > u64::from(millrace_types::RECORD_BYTES_MAX) {
-            return refuse("option \"body-max\": a record has at most 16 MiB");
-        }
-        Ok(options)
+        parse_checked("source", "http-poll", text, |options: Self| {
+            first_fault([
+                (options.interval.0.is_zero(), "interval", "it must not be 0"),
+                (
+                    options.body_max.0 > millrace_types::RECORD_BYTES_MAX.into(),
+                    "body-max",
+                    "a record has at most 16 MiB",
+                ),
+            ])?;
+            Ok(options)
+        })
     }
 
     fn client(&self, reach: &Reach) -> HttpClient {

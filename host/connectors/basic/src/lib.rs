@@ -19,9 +19,9 @@ pub const CONNECTORS: Connectors = Connectors {
         Ok(Box::new(http::HttpLookupPlan::parse(options)?))
     })],
     sinks: &[
-        Entry::new::<rows::CollectOptions>("collect", |options| Ok(Box::new(rows::CollectOptions::parse(options)?))),
-        Entry::new::<rows::DiscardOptions>("discard", |options| Ok(Box::new(rows::DiscardOptions::parse(options)?))),
-        Entry::new::<rows::PrintOptions>("print", |options| Ok(Box::new(rows::PrintOptions::parse(options)?))),
+        Entry::new::<rows::CollectOptions>("collect", |text| rows::parse::<rows::CollectOptions>("collect", text)),
+        Entry::new::<rows::DiscardOptions>("discard", |text| rows::parse::<rows::DiscardOptions>("discard", text)),
+        Entry::new::<rows::PrintOptions>("print", |text| rows::parse::<rows::PrintOptions>("print", text)),
         Entry::new::<stream::SinkOptions>("stream", |options| Ok(Box::new(stream::StreamSink::parse(options)?))),
     ],
 };

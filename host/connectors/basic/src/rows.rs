@@ -9,6 +9,7 @@ use millrace_graph::Format;
 use millrace_wire::BatchView;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 /// Maximum length of a row that `print` shows in full, in bytes.
 const PRINT_BYTES_MAX: usize = 8 * 1024;
@@ -34,22 +35,11 @@ pub struct DiscardOptions {}
 #[serde(deny_unknown_fields)]
 pub struct PrintOptions {}
 
-impl CollectOptions {
-    pub fn parse(options: &str) -> Result<Self, ConnectorError> {
-        parse_options("sink", "collect", options)
-    }
-}
-
-impl DiscardOptions {
-    pub fn parse(options: &str) -> Result<Self, ConnectorError> {
-        parse_options("sink", "discard", options)
-    }
-}
-
-impl PrintOptions {
-    pub fn parse(options: &str) -> Result<Self, ConnectorError> {
-        parse_options("sink", "print", options)
-    }
+pub fn parse<O: SinkConnector + DeserializeOwned + JsonSchema + 'static>(
+    name: &'static str,
+    text: &str,
+) -> Result<Box<dyn SinkConnector>, ConnectorError> {
+    Ok(Box::new(parse_options::<O>("sink", name, text)?))
 }
 
 #[async_trait]
@@ -67,7 +57,7 @@ impl SinkConnector for CollectOptions {
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
-        Ok(Box::new(CollectSink::new(context.collect)))
+        Ok(Box::new(CollectSink { sender: context.collect }))
     }
 }
 
@@ -128,12 +118,6 @@ impl Sink for PrintSink {
         }
         Ok(())
     }
-
-    async fn finish(&mut self) -> Result<(), ConnectorError> {
-        Ok(())
-    }
-
-    async fn abort(&mut self) {}
 }
 
 /// Drops rows: for measurements.
@@ -144,23 +128,11 @@ impl Sink for DiscardSink {
     async fn write(&mut self, _batch: &BatchView) -> Result<(), ConnectorError> {
         Ok(())
     }
-
-    async fn finish(&mut self) -> Result<(), ConnectorError> {
-        Ok(())
-    }
-
-    async fn abort(&mut self) {}
 }
 
 /// Sends rows to the client.
 pub struct CollectSink {
     sender: Arc<dyn CollectSender>,
-}
-
-impl CollectSink {
-    pub fn new(sender: Arc<dyn CollectSender>) -> Self {
-        Self { sender }
-    }
 }
 
 #[async_trait]
@@ -179,12 +151,6 @@ impl Sink for CollectSink {
         }
         if message.is_empty() { Ok(()) } else { self.sender.send(message).await }
     }
-
-    async fn finish(&mut self) -> Result<(), ConnectorError> {
-        Ok(())
-    }
-
-    async fn abort(&mut self) {}
 }
 
 #[cfg(test)]
@@ -263,7 +229,7 @@ mod tests {
         let big = vec![b'b'; COLLECT_BYTES_MAX + 1];
         let mut rows: Vec<&[u8]> = vec![b"a", &big, b"c"];
         rows.extend(std::iter::repeat_n(&b""[..], COLLECT_ROWS_MAX));
-        CollectSink::new(context(&recorder, 0, 1).collect).write(&batch(&rows)).await.unwrap();
+        CollectSink { sender: context(&recorder, 0, 1).collect }.write(&batch(&rows)).await.unwrap();
         let messages = recorder.messages.lock().unwrap();
         assert_eq!(messages.iter().map(Vec::len).collect::<Vec<_>>(), [1, 1, COLLECT_ROWS_MAX, 1]);
         assert_eq!(messages.concat(), rows);

@@ -41,18 +41,13 @@ pub fn position_in(schema: Option<&RowType>, name: &str) -> Result<usize, String
     schema.position(name).ok_or_else(|| format!("the schema has no field {name:?}"))
 }
 
-#[derive(Clone, Copy)]
-enum Period {
-    Year,
-    Month,
-    Day,
-    Hour,
-}
+/// The periods, each with how much of `2026-01-31-08` its folders lack.
+const PERIODS: [(&str, &str); 4] = [("year", "-01-31-08"), ("month", "-31-08"), ("day", "-08"), ("hour", "")];
 
 enum Level {
     Value(usize, Kind),
     /// Of a field, or else of the record's timestamp.
-    Time(Period, Option<usize>),
+    Time(&'static str, Option<usize>),
 }
 
 /// The folders of a sink's rows. The key of a partition is its path, with a slash at its end.
@@ -104,13 +99,8 @@ fn level_of(text: &str, schema: Option<&RowType>) -> Result<(String, Level), Str
             _ => Err(format!("{text:?} is an array, a map or a row")),
         };
     };
-    let period = match function {
-        "year" => Period::Year,
-        "month" => Period::Month,
-        "day" => Period::Day,
-        "hour" => Period::Hour,
-        _ => return Err(format!("{function:?} is not year, month, day or hour")),
-    };
+    let period = PERIODS.iter().find(|(known, _)| *known == function);
+    let (_, period) = period.ok_or_else(|| format!("{function:?} is not year, month, day or hour"))?;
     if name.is_empty() {
         return Ok((function.to_owned(), Level::Time(period, None)));
     }
@@ -134,18 +124,11 @@ fn put_escaped(out: &mut Vec<u8>, text: &[u8]) {
     }
 }
 
-fn put_period(out: &mut Vec<u8>, period: Period, seconds: i64) {
-    let days = seconds.div_euclid(DAY_SECONDS);
-    put_date(out, days);
-    match period {
-        Period::Year => out.truncate(out.len() - "-01-31".len()),
-        Period::Month => out.truncate(out.len() - "-31".len()),
-        Period::Day => {}
-        Period::Hour => {
-            let hour = (seconds.rem_euclid(DAY_SECONDS) / 3_600) as u8;
-            out.extend([b'-', b'0' + hour / 10, b'0' + hour % 10]);
-        }
-    }
+fn put_period(out: &mut Vec<u8>, lacking: &str, seconds: i64) {
+    let hour = (seconds.rem_euclid(DAY_SECONDS) / 3_600) as u8;
+    put_date(out, seconds.div_euclid(DAY_SECONDS));
+    out.extend([b'-', b'0' + hour / 10, b'0' + hour % 10]);
+    out.truncate(out.len() - lacking.len());
 }
 
 impl Partitioner for Folders {
@@ -162,8 +145,8 @@ impl Partitioner for Folders {
                 Level::Time(_, None) => Cell::Instant(timestamp_ms.unwrap_or_else(now_ms).div_euclid(1_000), 0),
             };
             match (level, cell) {
-                (Level::Time(period, _), Cell::Instant(seconds, _)) => put_period(key, *period, seconds),
-                (Level::Time(period, _), Cell::Integer(days)) => put_period(key, *period, days * DAY_SECONDS),
+                (Level::Time(period, _), Cell::Instant(seconds, _)) => put_period(key, period, seconds),
+                (Level::Time(period, _), Cell::Integer(days)) => put_period(key, period, days * DAY_SECONDS),
                 (Level::Value(_, kind), cell) => cell.put_text(kind, key),
                 _ => {}
             }
@@ -194,14 +177,7 @@ impl Partitioner for Folders {
 }
 
 fn unescaped(text: &str) -> Option<String> {
-    let (mut bytes, mut rest) = (Vec::new(), text.as_bytes());
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    while let Some((&first, after)) = rest.split_first() {
-        let escaped = after.first_chunk().filter(|_| first == b'%').and_then(|[a, b]| Some(digit(a)? << 4 | digit(b)?));
-        bytes.push(escaped.map_or(first, |byte| byte as u8));
-        rest = &after[if escaped.is_some() { 2 } else { 0 }..];
-    }
-    String::from_utf8(bytes).ok()
+    percent_encoding::percent_decode_str(text).decode_utf8().ok().map(Into::into)
 }
 
 /// The field that has a line of text, beside the fields of its partition.

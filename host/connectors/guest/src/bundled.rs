@@ -47,7 +47,6 @@ pub(crate) struct SinkOptions {
 }
 
 impl Options for SourceOptions {
-    const KIND: &'static str = "source";
     const NAME: &'static str = GUEST_CONNECTOR;
 
     fn spec(self) -> Result<Spec, String> {
@@ -58,7 +57,6 @@ impl Options for SourceOptions {
 }
 
 impl Options for SinkOptions {
-    const KIND: &'static str = "sink";
     const NAME: &'static str = GUEST_CONNECTOR;
 
     fn spec(self) -> Result<Spec, String> {

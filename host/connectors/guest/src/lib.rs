@@ -32,25 +32,25 @@ pub use code::{ComponentLoader, JobComponents};
 /// The connectors without their code. They can describe and check themselves, but cannot be opened.
 pub const CONNECTORS: Connectors = Connectors {
     sources: &[
-        source_entry::<bundled::SourceOptions>(GUEST_CONNECTOR),
-        source_entry::<mqtt::SourceOptions>(mqtt::NAME),
-        source_entry::<nats::SourceOptions>(nats::NAME),
+        source_entry::<bundled::SourceOptions>(),
+        source_entry::<mqtt::SourceOptions>(),
+        source_entry::<nats::SourceOptions>(),
     ],
     operators: &[],
     sinks: &[
-        sink_entry::<bundled::SinkOptions>(GUEST_CONNECTOR),
-        sink_entry::<mqtt::SinkOptions>(mqtt::NAME),
-        sink_entry::<nats::SinkOptions>(nats::NAME),
-        sink_entry::<webhook::SinkOptions>(webhook::NAME),
+        sink_entry::<bundled::SinkOptions>(),
+        sink_entry::<mqtt::SinkOptions>(),
+        sink_entry::<nats::SinkOptions>(),
+        sink_entry::<webhook::SinkOptions>(),
     ],
 };
 
-const fn source_entry<O: Options>(name: &'static str) -> Entry<dyn SourceConnector> {
-    Entry::new::<O>(name, |text| Ok(Box::new(GuestSource { spec: Spec::parse::<O>(text)?, code: None })))
+const fn source_entry<O: Options>() -> Entry<dyn SourceConnector> {
+    Entry::new::<O>(O::NAME, |text| Ok(Box::new(GuestSource { spec: Spec::parse::<O>("source", text)?, code: None })))
 }
 
-const fn sink_entry<O: Options>(name: &'static str) -> Entry<dyn SinkConnector> {
-    Entry::new::<O>(name, |text| Ok(Box::new(GuestSink { spec: Spec::parse::<O>(text)?, code: None })))
+const fn sink_entry<O: Options>() -> Entry<dyn SinkConnector> {
+    Entry::new::<O>(O::NAME, |text| Ok(Box::new(GuestSink { spec: Spec::parse::<O>("sink", text)?, code: None })))
 }
 
 /// Returns a source with its code, or `None` if it is native.
@@ -62,9 +62,9 @@ pub async fn source(
     job: &JobComponents<'_>,
 ) -> Result<Option<Box<dyn SourceConnector>>, ConnectorError> {
     let spec = match connector.connector.as_str() {
-        GUEST_CONNECTOR => Spec::parse::<bundled::SourceOptions>(&connector.options)?,
-        mqtt::NAME => Spec::parse::<mqtt::SourceOptions>(&connector.options)?,
-        nats::NAME => Spec::parse::<nats::SourceOptions>(&connector.options)?,
+        GUEST_CONNECTOR => Spec::parse::<bundled::SourceOptions>("source", &connector.options)?,
+        mqtt::NAME => Spec::parse::<mqtt::SourceOptions>("source", &connector.options)?,
+        nats::NAME => Spec::parse::<nats::SourceOptions>("source", &connector.options)?,
         _ => return Ok(None),
     };
     Ok(Some(Box::new(GuestSource { code: Some(job.load(&spec.place).await?), spec })))
@@ -79,10 +79,10 @@ pub async fn sink(
     job: &JobComponents<'_>,
 ) -> Result<Option<Box<dyn SinkConnector>>, ConnectorError> {
     let spec = match connector.connector.as_str() {
-        GUEST_CONNECTOR => Spec::parse::<bundled::SinkOptions>(&connector.options)?,
-        mqtt::NAME => Spec::parse::<mqtt::SinkOptions>(&connector.options)?,
-        nats::NAME => Spec::parse::<nats::SinkOptions>(&connector.options)?,
-        webhook::NAME => Spec::parse::<webhook::SinkOptions>(&connector.options)?,
+        GUEST_CONNECTOR => Spec::parse::<bundled::SinkOptions>("sink", &connector.options)?,
+        mqtt::NAME => Spec::parse::<mqtt::SinkOptions>("sink", &connector.options)?,
+        nats::NAME => Spec::parse::<nats::SinkOptions>("sink", &connector.options)?,
+        webhook::NAME => Spec::parse::<webhook::SinkOptions>("sink", &connector.options)?,
         _ => return Ok(None),
     };
     Ok(Some(Box::new(GuestSink { code: Some(job.load(&spec.place).await?), spec })))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use millrace_connector_api::options::parse_options;
+use millrace_connector_api::options::parse_checked;
 use millrace_connector_api::secret_text::SecretText;
 use millrace_connector_api::{ConnectorError, Reach, SecretName};
 use millrace_connector_net::http_headers::Headers;
@@ -16,8 +16,6 @@ use serde_json::{Map, Value};
 
 /// The options of a connector that runs as guest code.
 pub(crate) trait Options: DeserializeOwned + JsonSchema {
-    /// `source` or `sink`.
-    const KIND: &'static str;
     const NAME: &'static str;
 
     /// Converts the options, or says why they are wrong.
@@ -25,9 +23,10 @@ pub(crate) trait Options: DeserializeOwned + JsonSchema {
 }
 
 /// The component that has a connector.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Place {
     /// The program's own.
+    #[default]
     Included,
     /// The one whose builder has returned the graph.
     Builder,
@@ -35,6 +34,7 @@ pub(crate) enum Place {
 }
 
 /// A connector's code and settings.
+#[derive(Default)]
 pub(crate) struct Spec {
     pub place: Place,
     /// Its name in the component.
@@ -57,24 +57,12 @@ pub(crate) struct Spec {
 
 impl Spec {
     pub fn new(place: Place, name: impl Into<String>, options: Value) -> Self {
-        Self {
-            place,
-            name: name.into(),
-            scheme: TCP_SCHEME,
-            options: if let Value::Object(options) = options { options } else { Map::new() },
-            secret_options: Vec::new(),
-            headers: None,
-            secrets: Vec::new(),
-            is_bounded: false,
-            skips_undecodable: false,
-            discovery_interval: None,
-            rows_per_write: None,
-        }
+        let options = if let Value::Object(options) = options { options } else { Map::new() };
+        Self { place, name: name.into(), scheme: TCP_SCHEME, options, ..Self::default() }
     }
 
-    pub fn parse<O: Options>(text: &str) -> Result<Self, ConnectorError> {
-        let wrong = |reason| ConnectorError::Options { kind: O::KIND, connector: O::NAME, reason };
-        let mut spec = parse_options::<O>(O::KIND, O::NAME, text)?.spec().map_err(wrong)?;
+    pub fn parse<O: Options>(kind: &'static str, text: &str) -> Result<Self, ConnectorError> {
+        let mut spec = parse_checked(kind, O::NAME, text, O::spec)?;
         // The guest hands these back when it starts TLS, with the names of secrets in place of keys.
         let given = serde_json::from_str::<Map<String, Value>>(text).ok().and_then(|mut all| all.remove("tls"));
         let tls = given.as_ref().and_then(|tls| TlsOptions::deserialize(tls).ok());

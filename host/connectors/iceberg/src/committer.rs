@@ -1,4 +1,5 @@
 //! The one committer of a sink: collects the files of all subtasks, and appends them when their checkpoint is complete.
+//! Files that are never committed stay, for Iceberg's removal of orphan files.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -134,7 +135,4 @@ impl Sink for Committer {
         }
         Ok(())
     }
-
-    /// The files stay. Iceberg's removal of orphan files finds those that are never committed.
-    async fn abort(&mut self) {}
 }

@@ -1,6 +1,6 @@
 //! The options of the sink `iceberg`.
 
-use millrace_connector_api::options::{ByteSize, Span, parse_options};
+use millrace_connector_api::options::{ByteSize, Span, first_fault, parse_checked};
 use millrace_connector_api::{ConnectorError, SecretName};
 use millrace_connector_file::file_system::check_options;
 use millrace_connector_file::file_system::s3_options::S3Options;
@@ -31,10 +31,10 @@ pub struct Options {
     #[serde(default)]
     pub partition_by: Vec<String>,
     /// Time between commits. A commit waits for the next checkpoint, and comes earlier if a file is full.
-    #[serde(default = "default_commit_interval")]
+    #[serde(default = "Span::seconds::<60>")]
     pub commit_interval: Span,
     /// Size at which a file is full.
-    #[serde(default = "default_roll_size")]
+    #[serde(default = "ByteSize::mebibytes::<128>")]
     pub roll_size: ByteSize,
     /// Compression of the Parquet files.
     #[serde(default = "default_compression")]
@@ -65,14 +65,6 @@ pub struct CatalogOptions {
     pub tls: Option<TlsOptions>,
 }
 
-fn default_commit_interval() -> Span {
-    Span::from_secs(60)
-}
-
-fn default_roll_size() -> ByteSize {
-    ByteSize(128 * 1024 * 1024)
-}
-
 fn default_compression() -> SinkCompression {
     SinkCompression::Zstd
 }
@@ -83,31 +75,21 @@ fn default_scope() -> String {
 
 impl Options {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
-        let options: Self = parse_options("sink", "iceberg", text)?;
-        options.check().map_err(|reason| ConnectorError::Options { kind: "sink", connector: "iceberg", reason })?;
-        Ok(options)
+        parse_checked("sink", "iceberg", text, |options: Self| options.check().map(|()| options))
     }
 
     fn check(&self) -> Result<(), String> {
         let CatalogOptions { url, token, client_id, client_secret, .. } = &self.catalog;
-        if !self.table.contains('.')
-            || self.table.split('.').any(|name| name.is_empty() || name.contains(char::is_control))
-        {
-            return Err("option \"table\": write NAMESPACE.NAME".to_owned());
-        }
-        if url.contains(['?', '#']) {
-            return Err("option \"catalog.url\": it cannot have a query or a fragment".to_owned());
-        }
-        if client_id.is_some() != client_secret.is_some() || (token.is_some() && client_id.is_some()) {
-            return Err("option \"catalog\": set either \"token\", or \"client-id\" and \"client-secret\"".to_owned());
-        }
-        match &self.schema {
-            Some(schema) => _ = new_table(schema, &self.partition_by)?,
-            None if self.partition_by.is_empty() => {}
-            None => {
-                return Err("option \"partition-by\": it needs \"schema\"; an existing table has its own".to_owned());
-            }
-        }
+        let is_wrong = |name: &str| name.is_empty() || name.contains(char::is_control);
+        let is_mixed = client_id.is_some() != client_secret.is_some() || (token.is_some() && client_id.is_some());
+        let lacks_schema = self.schema.is_none() && !self.partition_by.is_empty();
+        first_fault([
+            (!self.table.contains('.') || self.table.split('.').any(is_wrong), "table", "write NAMESPACE.NAME"),
+            (url.contains(['?', '#']), "catalog.url", "it cannot have a query or a fragment"),
+            (is_mixed, "catalog", "set either \"token\", or \"client-id\" and \"client-secret\""),
+            (lacks_schema, "partition-by", "it needs \"schema\"; an existing table has its own"),
+        ])?;
+        self.schema.iter().try_for_each(|schema| new_table(schema, &self.partition_by).map(drop))?;
         check_options(self.s3.as_ref())
     }
 }

@@ -48,7 +48,9 @@ use crate::source_options::SourceOptions;
 
 /// The connectors of this crate.
 pub const CONNECTORS: Connectors = Connectors {
-    sources: &[Entry::new::<SourceOptions>("kafka", |options| Ok(Box::new(KafkaSource::parse(options)?)))],
+    sources: &[Entry::new::<SourceOptions>("kafka", |text| {
+        Ok(Box::new(KafkaSource { options: SourceOptions::parse(text)? }))
+    })],
     operators: &[],
-    sinks: &[Entry::new::<SinkOptions>("kafka", |options| Ok(Box::new(KafkaSink::parse(options)?)))],
+    sinks: &[Entry::new::<SinkOptions>("kafka", |text| Ok(Box::new(KafkaSink { options: SinkOptions::parse(text)? })))],
 };

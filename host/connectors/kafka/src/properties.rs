@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use millrace_connector_api::options::first_fault;
 use millrace_connector_api::secret_text::SecretText;
 use millrace_connector_api::{ConnectorError, Reach, SecretName, TaskLog};
 use millrace_connector_net::oauth::Tokens;
@@ -147,20 +148,14 @@ pub struct Properties {
 impl Properties {
     /// Checks the properties. Returns what is wrong with them as an error.
     pub fn check(&self) -> Result<(), String> {
-        let servers: Vec<_> = self.servers().collect();
-        if servers.is_empty() || !servers.iter().all(|server| host_and_port(server).is_some()) {
-            return Err(
-                "option \"properties.bootstrap.servers\": specify brokers as HOST:PORT, separated by commas".to_owned()
-            );
-        }
-        for (name, timeout) in
-            [("request.timeout.ms", self.request_timeout_ms), ("default.api.timeout.ms", self.api_timeout_ms)]
-        {
-            if timeout.is_some_and(|timeout| !TIMEOUTS_MS.contains(&timeout)) {
-                let (least, most) = TIMEOUTS_MS.into_inner();
-                return Err(format!("option \"properties.{name}\": it has to be from {least} to {most}"));
-            }
-        }
+        let has_servers = self.servers().count() > 0 && self.servers().all(|server| host_and_port(&server).is_some());
+        let is_wrong = |timeout: u64| !TIMEOUTS_MS.contains(&timeout);
+        let range = format!("it has to be from {} to {}", TIMEOUTS_MS.start(), TIMEOUTS_MS.end());
+        first_fault([
+            (!has_servers, "properties.bootstrap.servers", "specify brokers as HOST:PORT, separated by commas"),
+            (self.request_timeout_ms.is_some_and(is_wrong), "properties.request.timeout.ms", &range),
+            (self.api_timeout_ms.is_some_and(is_wrong), "properties.default.api.timeout.ms", &range),
+        ])?;
         let has_key = self.keystore_key.is_some() || self.key_location.is_some();
         match &self.keystore {
             None => require(!has_key, "ssl.keystore.certificate.chain")?,

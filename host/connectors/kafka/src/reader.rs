@@ -146,30 +146,27 @@ impl KafkaReader {
         };
         let is_read = if columns.is_empty() && decoder.is_raw() {
             // The most common case has its own loop, so that the loop's variables fit into registers.
-            records
-                .read_while(|record| {
-                    let is_admitted = admits(&record, out);
-                    if is_admitted && let Some(value) = record.value {
-                        out.push(Some(record.timestamp), None, value);
-                    }
-                    is_admitted
-                })
-                .map_err(explain)?
+            records.read_while(|record| {
+                let is_admitted = admits(&record, out);
+                if is_admitted && let Some(value) = record.value {
+                    out.push(Some(record.timestamp), None, value);
+                }
+                is_admitted
+            })
         } else {
-            records
-                .read_while(|record| {
-                    if !admits(&record, out) {
-                        return false;
-                    }
-                    let Ok(decoded) = decode([key_decoder, decoder], &split.of, &record) else {
-                        is_special = true;
-                        return false;
-                    };
-                    failed = Self::push(columns, &split.of, &record, decoded, payload, out).err();
-                    failed.is_none()
-                })
-                .map_err(explain)?
+            records.read_while(|record| {
+                if !admits(&record, out) {
+                    return false;
+                }
+                let Ok(decoded) = decode([key_decoder, decoder], &split.of, &record) else {
+                    is_special = true;
+                    return false;
+                };
+                failed = Self::push(columns, &split.of, &record, decoded, payload, out).err();
+                failed.is_none()
+            })
         };
+        let is_read = is_read.map_err(explain)?;
         if let Some(error) = failed {
             return Err(error);
         }

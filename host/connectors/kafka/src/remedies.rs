@@ -8,10 +8,8 @@ use crate::sink_remedies;
 /// Converts the error and adds a remedy.
 #[allow(clippy::needless_pass_by_value, reason = "for `map_err`")]
 pub fn explain(error: KafkaError) -> ConnectorError {
-    if let Some(remedy) = sink_remedies::remedy(root(&error)) {
-        return ConnectorError::Service { message: error.to_string(), remedy };
-    }
     let remedy = match root(&error) {
+        cause if let Some(remedy) = sink_remedies::remedy(cause) => remedy,
         KafkaError::Unreachable { .. } => {
             "check that the brokers are running and that their advertised.listeners are reachable from this \
                  machine"

@@ -12,13 +12,7 @@ use crate::writer::KafkaWriter;
 
 /// A `kafka` sink with parsed options.
 pub struct KafkaSink {
-    options: SinkOptions,
-}
-
-impl KafkaSink {
-    pub fn parse(options: &str) -> Result<Self, ConnectorError> {
-        Ok(Self { options: SinkOptions::parse(options)? })
-    }
+    pub options: SinkOptions,
 }
 
 #[async_trait]
@@ -44,9 +38,7 @@ impl SinkConnector for KafkaSink {
     }
 
     async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        if let Some(registry) = &self.options.schema_registry {
-            registry.check_reach(reach)?;
-        }
+        self.options.schema_registry.iter().try_for_each(|registry| registry.check_reach(reach))?;
         self.options.properties.check_reach(reach)
     }
 

@@ -1,5 +1,6 @@
 //! The options of the `kafka` sink.
 
+use millrace_connector_api::options::first_fault;
 use millrace_connector_api::{ConnectorError, Reach};
 use millrace_connector_net::{Encoder, RegistryOptions, Subject, WrittenFormat};
 use millrace_formats::schema::WriteOptions;
@@ -136,7 +137,6 @@ pub struct SinkOptions {
 /// The options for keys, or those for values.
 struct Part<'a> {
     column: Column,
-    name: &'static str,
     /// The beginning of the options' names.
     prefix: &'static str,
     format: WrittenFormat,
@@ -145,8 +145,12 @@ struct Part<'a> {
 }
 
 impl Part<'_> {
+    fn name(&self) -> &'static str {
+        if self.column == Column::Key { "key" } else { "value" }
+    }
+
     fn check(&self, fields: &[Column]) -> Result<(), String> {
-        let Self { name, prefix, .. } = self;
+        let (name, prefix) = (self.name(), self.prefix);
         let is_written = if fields.is_empty() { self.column == Column::Value } else { fields.contains(&self.column) };
         let has_registry = self.format.language().is_some();
         match (self.format, self.schema) {
@@ -200,44 +204,24 @@ impl SinkOptions {
         }
         self.topic.iter().filter(|topic| !topic.is_empty()).try_for_each(|topic| check_topic_name("topic", topic))?;
         self.parts().iter().try_for_each(|part| part.check(&self.fields))?;
-        check_registry(
-            self.parts().iter().any(|part| part.format.language().is_some()),
-            self.schema_registry.as_ref(),
-        )?;
-        if self.format != WrittenFormat::ProtobufConfluent && self.message.is_some() {
-            return Err("option \"message\": it needs \"format\": \"protobuf-confluent\"".to_owned());
-        }
-        if self.format != WrittenFormat::JsonConfluent && self.validate.is_some() {
-            return Err("option \"validate\": it needs \"format\": \"json-confluent\"".to_owned());
-        }
-        if self.fields.contains(&Column::Offset) {
-            return Err("option \"fields\": a sink cannot set offsets, because Kafka assigns them".to_owned());
-        }
-        if self.transaction_timeout_ms.is_some_and(|timeout| !(1_000..=i32::MAX as u64).contains(&timeout)) {
-            return Err("option \"transaction-timeout-ms\": it has to be at least 1000".to_owned());
-        }
-        Ok(())
+        let has_schemas = self.parts().iter().any(|part| part.format.language().is_some());
+        check_registry(has_schemas, self.schema_registry.as_ref())?;
+        let (is_protobuf, is_json) =
+            (self.format == WrittenFormat::ProtobufConfluent, self.format == WrittenFormat::JsonConfluent);
+        let is_wrong = |timeout: u64| !(1_000..=i32::MAX as u64).contains(&timeout);
+        first_fault([
+            (!is_protobuf && self.message.is_some(), "message", "it needs \"format\": \"protobuf-confluent\""),
+            (!is_json && self.validate.is_some(), "validate", "it needs \"format\": \"json-confluent\""),
+            (self.fields.contains(&Column::Offset), "fields", "a sink cannot set offsets, because Kafka assigns them"),
+            (self.transaction_timeout_ms.is_some_and(is_wrong), "transaction-timeout-ms", "it has to be at least 1000"),
+        ])
     }
 
     fn parts(&self) -> [Part<'_>; 2] {
-        [
-            Part {
-                column: Column::Key,
-                name: "key",
-                prefix: "key-",
-                format: self.key_format,
-                subject: &self.key_subject,
-                schema: &self.key_schema,
-            },
-            Part {
-                column: Column::Value,
-                name: "value",
-                prefix: "",
-                format: self.format,
-                subject: &self.subject,
-                schema: &self.schema,
-            },
-        ]
+        let Self { key_format, key_subject, key_schema, format, subject, schema, .. } = self;
+        let key =
+            Part { column: Column::Key, prefix: "key-", format: *key_format, subject: key_subject, schema: key_schema };
+        [key, Part { column: Column::Value, prefix: "", format: *format, subject, schema }]
     }
 
     /// Returns the encoders for the JSON of keys and of values, if their formats need any.
@@ -250,7 +234,7 @@ impl SinkOptions {
                 *encoder = first.and_then(|schema| Encoder::of_avro(schema).ok());
                 continue;
             };
-            let of_topic = format!("{}-{}", self.topic.as_deref().unwrap_or_default(), part.name);
+            let of_topic = format!("{}-{}", self.topic.as_deref().unwrap_or_default(), part.name());
             let subject = Subject { name: part.subject.as_deref().unwrap_or(&of_topic), first, registers };
             let message = self.message.as_deref().filter(|_| part.column == Column::Value);
             let options = WriteOptions { message, validate: self.validate.unwrap_or(true) };

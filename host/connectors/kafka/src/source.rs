@@ -20,14 +20,10 @@ use crate::split::{Seen, Split, encode_position};
 
 /// A `kafka` source with parsed options.
 pub struct KafkaSource {
-    options: SourceOptions,
+    pub options: SourceOptions,
 }
 
 impl KafkaSource {
-    pub fn parse(options: &str) -> Result<Self, ConnectorError> {
-        Ok(Self { options: SourceOptions::parse(options)? })
-    }
-
     /// Returns the topics that exist and that the options name.
     async fn topics(&self, client: &Client) -> Result<Vec<Topic>, ConnectorError> {
         let Some(matcher) = self.options.matcher()? else {
@@ -204,9 +200,7 @@ impl SourceConnector for KafkaSource {
     }
 
     async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        if let Some(registry) = &self.options.schema_registry {
-            registry.check_reach(reach)?;
-        }
+        self.options.schema_registry.iter().try_for_each(|registry| registry.check_reach(reach))?;
         self.options.properties.check_reach(reach)
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use globset::{Glob, GlobMatcher};
 use millrace_connector_api::ConnectorError;
-use millrace_connector_api::options::Span;
+use millrace_connector_api::options::{Span, first_fault};
 use millrace_connector_net::{ReadOptions, RegistryOptions, ValueFormat};
 use millrace_formats::csv::delimiter;
 use millrace_formats::form::Form;
@@ -125,7 +125,7 @@ pub struct SourceOptions {
     pub stop: Option<Stop>,
     /// Interval between searches for new partitions, and for new topics that match the pattern. They are read from
     /// their first record. 0 disables the search, and so does `stop`.
-    #[serde(default = "default_discovery_interval")]
+    #[serde(default = "Span::seconds::<300>")]
     pub discovery_interval: Span,
     /// Format of the values. The application gets JSON, except for `raw` and `csv`.
     #[serde(default)]
@@ -177,10 +177,6 @@ pub struct SourceOptions {
     pub mirrored: bool,
 }
 
-fn default_discovery_interval() -> Span {
-    Span::from_secs(5 * 60)
-}
-
 impl From<IsolationLevel> for Isolation {
     fn from(level: IsolationLevel) -> Self {
         match level {
@@ -207,11 +203,8 @@ impl SourceOptions {
     /// Returns the matcher of `topic-pattern`, if that is set.
     pub fn matcher(&self) -> Result<Option<GlobMatcher>, ConnectorError> {
         let Some(pattern) = &self.topic_pattern else { return Ok(None) };
-        let glob = Glob::new(pattern).map_err(|error| ConnectorError::Options {
-            kind: "source",
-            connector: "kafka",
-            reason: format!("option \"topic-pattern\": {error}"),
-        })?;
+        let glob = Glob::new(pattern).map_err(|error| format!("option \"topic-pattern\": {error}"));
+        let glob = glob.map_err(|reason| ConnectorError::Options { kind: "source", connector: "kafka", reason })?;
         Ok(Some(glob.compile_matcher()))
     }
 
@@ -235,17 +228,19 @@ impl SourceOptions {
 
     fn check(&self) -> Result<(), String> {
         self.properties.check()?;
-        match (&self.topic_pattern, self.topics.len()) {
-            (None, 0) => return Err("option \"topics\": at least one topic is required".to_owned()),
-            (Some(_), 1..) => return Err("option \"topic-pattern\": it cannot be combined with \"topics\"".to_owned()),
-            (None, count) if count > TOPICS_MAX => {
-                return Err(format!("option \"topics\": it has {count} topics, but the limit is {TOPICS_MAX}"));
-            }
-            _ => {}
-        }
-        if self.start.is_committed() && self.properties.group_id.is_none() {
-            return Err("option \"start\": \"committed\" needs properties.group.id".to_owned());
-        }
+        let (count, has_pattern) = (self.topics.len(), self.topic_pattern.is_some());
+        let (is_csv, has_key) = (self.format == ValueFormat::Csv, self.fields.contains(&Column::Key));
+        let is_key_wrong = self.key_format == ValueFormat::Csv || self.key_format != ValueFormat::Raw && !has_key;
+        let lacks_group = self.start.is_committed() && self.properties.group_id.is_none();
+        first_fault([
+            (!has_pattern && count == 0, "topics", "at least one topic is required"),
+            (has_pattern && count > 0, "topic-pattern", "it cannot be combined with \"topics\""),
+            (count > TOPICS_MAX, "topics", &format!("it has {count} topics, but the limit is {TOPICS_MAX}")),
+            (lacks_group, "start", "\"committed\" needs properties.group.id"),
+            (is_csv && !self.fields.is_empty(), "format", "it cannot be \"csv\" when \"fields\" is set"),
+            (!is_csv && self.delimiter.is_some(), "delimiter", "it needs \"format\": \"csv\""),
+            (is_key_wrong, "key-format", "it needs \"key\" in \"fields\", and cannot be \"csv\""),
+        ])?;
         let letters = if let Undecodable::Topic(topic) = &self.undecodable { Some(topic) } else { None };
         self.topics.iter().try_for_each(|topic| check_topic_name("topics", topic))?;
         letters.map_or(Ok(()), |topic| check_topic_name("undecodable", topic))?;
@@ -260,18 +255,7 @@ impl SourceOptions {
                 ));
             }
         }
-        if self.format == ValueFormat::Csv && !self.fields.is_empty() {
-            return Err("option \"format\": it cannot be \"csv\" when \"fields\" is set".to_owned());
-        }
-        if self.format != ValueFormat::Csv && self.delimiter.is_some() {
-            return Err("option \"delimiter\": it needs \"format\": \"csv\"".to_owned());
-        }
         delimiter(self.delimiter.as_deref())?;
-        if self.key_format == ValueFormat::Csv
-            || self.key_format != ValueFormat::Raw && !self.fields.contains(&Column::Key)
-        {
-            return Err("option \"key-format\": it needs \"key\" in \"fields\", and cannot be \"csv\"".to_owned());
-        }
         self.reading_keys().check(self.key_format).map_err(|reason| format!("for the keys, {reason}"))?;
         check_registry(self.format.has_schemas() || self.key_format.has_schemas(), self.schema_registry.as_ref())?;
         self.reading().check(self.format)

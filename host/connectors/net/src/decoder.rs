@@ -132,6 +132,7 @@ pub struct Decoder {
     options: ReadOptions,
     registry: Option<Registry>,
     own_schema: Option<Schema>,
+    declared: Option<Kind>,
     /// For each schema id and topic: the schema, or the reason why it is unusable. Each topic has its own newest schema.
     schemas: BTreeMap<(u32, Arc<str>), Result<Schema, String>>,
     schemas_bytes: usize,
@@ -158,6 +159,7 @@ impl Decoder {
             options.own_schema().map_err(|message| ConnectorError::Service { message, remedy: "correct it" })?;
         Ok(Self {
             own_schema,
+            declared: options.row_type.as_deref().cloned().map(Kind::Row),
             format,
             options,
             registry,
@@ -242,11 +244,8 @@ impl Decoder {
                 })?;
                 Ok(&self.text)
             }
-            ValueFormat::DebeziumJson => {
-                let declared = self.options.row_type.as_deref().cloned().map(Kind::Row);
-                change(value, self.options.form, declared.as_ref(), &mut self.text)
-                    .map_err(|reason| not_json(value, reason))
-            }
+            ValueFormat::DebeziumJson => change(value, self.options.form, self.declared.as_ref(), &mut self.text)
+                .map_err(|reason| not_json(value, reason)),
             ValueFormat::Avro => {
                 self.own_schema.as_ref().ok_or("the format has no schema")?.read(value, &mut self.text)?;
                 Ok(&self.text)

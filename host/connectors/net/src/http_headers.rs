@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use millrace_connector_api::secret_text::SecretText;
 use millrace_connector_api::{ConnectorError, Secrets};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
 /// Maximum number of headers.
@@ -83,12 +82,4 @@ fn invalid(name: &HeaderName) -> String {
     format!("the value of the header \"{name}\" has a line break or another control character")
 }
 
-impl JsonSchema for Headers {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "headers".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "table of texts, in which `${secret:NAME}` stands for a secret" })
-    }
-}
+millrace_connector_api::describe_option!(Headers, "table of texts, in which `${secret:NAME}` stands for a secret");

@@ -69,7 +69,7 @@ impl Registry {
         let may_pause = self.paused_in_vain_at.is_none_or(|at| at.elapsed() >= NO_PAUSES_FOR);
         let mut pauses = LAG_PAUSES.iter().filter(|_| may_pause);
         loop {
-            if let Some(found) = self.get(&format!("/schemas/ids/{id}")).await? {
+            if let Some(found) = self.client.get(&format!("/schemas/ids/{id}")).await? {
                 return self.complete(id, found).await.map(Some);
             }
             let Some(pause) = pauses.next() else { break };
@@ -83,7 +83,7 @@ impl Registry {
 
     /// Returns the newest schema of a subject, with its id if there is one. The inner error says why the schema is unusable.
     pub async fn newest(&self, subject: &str) -> Result<(Option<u32>, Result<Schema, String>), ConnectorError> {
-        match self.get(&format!("/subjects/{}/versions/latest", escaped(subject))).await? {
+        match self.client.get::<Registered>(&format!("/subjects/{}/versions/latest", escaped(subject))).await? {
             Some(found) => Ok((Some(found.id), self.complete(found.id, found).await?)),
             None => Ok((None, Err("the schema registry has none".to_owned()))),
         }
@@ -158,15 +158,10 @@ impl Registry {
     /// Requests a version of a subject. Old records may refer to one that has been deleted, but not permanently.
     async fn version(&self, subject: &str, version: u32) -> Result<Option<Registered>, ConnectorError> {
         let path = format!("/subjects/{}/versions/{version}", escaped(subject));
-        match self.get(&path).await? {
-            None => self.get(&format!("{path}?deleted=true")).await,
+        match self.client.get(&path).await? {
+            None => self.client.get(&format!("{path}?deleted=true")).await,
             found => Ok(found),
         }
-    }
-
-    /// Requests a schema. Returns `None` if the registry says that it does not exist.
-    async fn get(&self, path: &str) -> Result<Option<Registered>, ConnectorError> {
-        self.client.get(path).await
     }
 }
 

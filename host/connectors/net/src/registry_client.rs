@@ -78,13 +78,7 @@ impl RegistryClient {
         http.check().await?;
         let authorities = options.oauth.as_ref().and_then(|oauth| oauth.authorities.clone());
         let tokens = Tokens::new(reach, TlsOptions { authorities, ..TlsOptions::default() });
-        Ok(Self {
-            options: options.clone(),
-            secrets: reach.secrets.clone(),
-            http,
-            tokens,
-            failures: AtomicUsize::new(0),
-        })
+        Ok(Self { options: options.clone(), secrets: reach.secrets.clone(), http, tokens, failures: 0.into() })
     }
 
     /// Requests a document. Returns `None` if the registry says that it does not exist.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use millrace_connector_api::options::Span;
+use millrace_connector_api::options::{Span, first_fault};
 use millrace_connector_api::secret_text::SecretText;
 use millrace_connector_api::{ConnectorError, Reach, SecretName};
 use schemars::JsonSchema;
@@ -39,7 +39,7 @@ pub struct RegistryOptions {
     /// Certificates for `https://`.
     pub tls: Option<TlsOptions>,
     /// How long a request is retried while the registry is unavailable, at most an hour. After that the task fails.
-    #[serde(default = "default_retry_timeout")]
+    #[serde(default = "Span::seconds::<60>")]
     pub retry_timeout: Span,
 }
 
@@ -59,10 +59,6 @@ pub struct OauthOptions {
     pub authorities: Option<Location>,
 }
 
-fn default_retry_timeout() -> Span {
-    Span::from_secs(60)
-}
-
 impl RegistryOptions {
     /// Returns the addresses, without a final slash.
     pub fn urls(&self) -> impl Iterator<Item = &str> {
@@ -71,25 +67,17 @@ impl RegistryOptions {
 
     /// Checks the options. Returns what is wrong with them as an error.
     pub fn check(&self) -> Result<(), String> {
-        let wrong = |option: &str, reason: &str| Err(format!("option \"schema-registry.{option}\": {reason}"));
-        if self.urls().any(|url| url.split('/').nth(2).is_some_and(|authority| authority.contains('@'))) {
-            return wrong(
-                "url",
-                "a password must not be written inline: remove it from the URL, and set user-info = \
-                 \"USER:${secret:NAME}\"",
-            );
-        }
-        if self.user_info.as_ref().is_some_and(|text| !text.hides_password()) {
-            return wrong("user-info", "a password must not be written inline: write \"USER:${secret:NAME}\"");
-        }
+        let has_user = self.urls().any(|url| url.split('/').nth(2).is_some_and(|authority| authority.contains('@')));
+        let shows_password = self.user_info.as_ref().is_some_and(|text| !text.hides_password());
+        let inline = "a password must not be written inline: set user-info = \"USER:${secret:NAME}\"";
         let ways = [self.password.is_some(), self.user_info.is_some(), self.token.is_some(), self.oauth.is_some()];
-        if ways.into_iter().filter(|is_set| *is_set).count() > 1 {
-            return wrong("password", "set only one of \"password\", \"user-info\", \"token\" and \"oauth\"");
-        }
-        if self.retry_timeout.0 > RETRY_TIMEOUT_MAX {
-            return wrong("retry-timeout", "it may be at most an hour");
-        }
-        Ok(())
+        let only_one = "set only one of \"password\", \"user-info\", \"token\" and \"oauth\"";
+        first_fault([
+            (has_user, "schema-registry.url", inline),
+            (shows_password, "schema-registry.user-info", inline),
+            (ways.into_iter().filter(|is_set| *is_set).count() > 1, "schema-registry.password", only_one),
+            (self.retry_timeout.0 > RETRY_TIMEOUT_MAX, "schema-registry.retry-timeout", "it may be at most an hour"),
+        ])
     }
 
     /// Checks that connectors may reach the registry and its identity provider.

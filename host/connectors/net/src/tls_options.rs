@@ -5,7 +5,7 @@ use std::path::Path;
 
 use millrace_connector_api::{ConnectorError, PLACEHOLDER, Reach, SecretName, blocking};
 use millrace_http::{Identity, Tls};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
@@ -70,18 +70,15 @@ impl TlsOptions {
 
     /// Reads the files and secrets.
     pub async fn read(&self, reach: &Reach) -> Result<TlsFiles, ConnectorError> {
+        let secrets = &reach.secrets;
         Ok(TlsFiles {
             authorities: read_location(self.authorities.as_ref(), reach).await?,
-            authorities_password: reach
-                .secrets
-                .get_optional(self.authorities_password.as_ref())
-                .await?
-                .unwrap_or_default(),
+            authorities_password: secrets.get_optional(self.authorities_password.as_ref()).await?.unwrap_or_default(),
             accepts_any_name: self.accept_any_name,
             certificate: read_location(self.certificate.as_ref(), reach).await?,
-            password: reach.secrets.get_optional(self.password.as_ref()).await?.unwrap_or_default(),
+            password: secrets.get_optional(self.password.as_ref()).await?.unwrap_or_default(),
             key: read_location(self.key.as_ref(), reach).await?,
-            key_password: reach.secrets.get_optional(self.key_password.as_ref()).await?,
+            key_password: secrets.get_optional(self.key_password.as_ref()).await?,
         })
     }
 }
@@ -154,15 +151,7 @@ async fn read_location(location: Option<&Location>, reach: &Reach) -> Result<Opt
     })
 }
 
-impl JsonSchema for Location {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "location".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "`{ secret = \"NAME\" }`, a path, or certificates in PEM" })
-    }
-}
+millrace_connector_api::describe_option!(Location, "`{ secret = \"NAME\" }`, a path, or certificates in PEM");
 
 impl<'de> Deserialize<'de> for Location {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

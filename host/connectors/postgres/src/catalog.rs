@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use millrace_formats::typed::RowType;
 use serde::{Deserialize, Serialize};
 
 use crate::client::{Connection, Row, identifier};
@@ -19,11 +20,12 @@ const COLUMNS: &str = "\
         a.attidentity = 'a', a.attgenerated = 'v', format_type(a.atttypid, a.atttypmod), \
         (SELECT opcnamespace::regnamespace FROM pg_opclass JOIN pg_am ON pg_am.oid = opcmethod \
          WHERE amname = 'btree' AND opcdefault AND opcintype = base.oid), \
-        ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = base.oid ORDER BY enumsortorder) \
+        ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = base.oid ORDER BY enumsortorder), base.modifier \
     FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid, LATERAL ( \
-        WITH RECURSIVE types (oid, next) AS ( \
-            SELECT t.oid, t.typbasetype UNION SELECT b.oid, b.typbasetype FROM types JOIN pg_type b ON b.oid = types.next) \
-        SELECT oid FROM types WHERE next = 0) base \
+        WITH RECURSIVE types (oid, next, modifier) AS ( \
+            SELECT t.oid, t.typbasetype, greatest(a.atttypmod, t.typtypmod) UNION \
+            SELECT b.oid, b.typbasetype, greatest(modifier, b.typtypmod) FROM types JOIN pg_type b ON b.oid = types.next) \
+        SELECT oid, modifier FROM types WHERE next = 0) base \
     WHERE a.attrelid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
 
 const INDEXES: &str = "\
@@ -55,6 +57,8 @@ pub struct Column {
     number: i16,
     pub type_oid: u32,
     pub type_modifier: i32,
+    /// The modifier of the type within its domains.
+    pub base_modifier: i32,
     /// The type in SQL, as it was declared.
     pub declared_type: String,
     /// The type in SQL, without its domains, length or precision. A cast to it cuts nothing off.
@@ -129,6 +133,17 @@ impl Table {
         Self::describe(connection, kinds, &found.ok_or_else(|| missing(&name.to_string()))?).await
     }
 
+    /// Refuses a declared type that no value of its column can become.
+    pub fn check_declared(&self, row: &RowType) -> Result<()> {
+        row.fields().iter().try_for_each(|field| {
+            let Column { name, kind, declared_type, .. } = &self.columns[self.position(&field.name)?];
+            kind.check(&field.of.kind).map_err(|reason| {
+                let message = format!("the column {name:?} of {} is a {declared_type}: {reason}", self.name);
+                Error::unusable(message, "declare its own type or STRING, and convert the value in the query")
+            })
+        })
+    }
+
     /// Returns the table in SQL, without the tables that inherit from it. Partitions belong to it.
     pub fn alone(&self) -> String {
         format!("{}{}", if self.kind == 'r' { "ONLY " } else { "" }, self.name.quoted())
@@ -143,6 +158,7 @@ impl Table {
                 number: row.get(1)?,
                 type_oid: row.get(2)?,
                 type_modifier: row.get(3)?,
+                base_modifier: row.get(14)?,
                 type_name: row.get(4)?,
                 collation: row.optional(5)?,
                 kind: kinds.of(connection, row.get(2)?).await?,

@@ -59,10 +59,8 @@ fn of_declared(kind: &Kind, declared: &typed::Kind, json: &str) -> Result<Option
         (Kind::Bytes, typed::Kind::Bytes) => None,
         (Kind::Bytes, _) => {
             check_pair(declared, &typed::Kind::Bytes)?;
-            Some(format!(
-                "\\x{}",
-                hex::encode(serde_json::from_str::<String>(json).map_err(|error| error.to_string())?)
-            ))
+            let text: String = serde_json::from_str(json).map_err(|error| error.to_string())?;
+            Some(format!("\\x{}", hex::encode(text)))
         }
         (Kind::Text, typed::Kind::Bytes) => {
             let bytes = STANDARD.decode(string(json)?).map_err(|_| "bytes have to be in base64")?;
@@ -75,11 +73,7 @@ fn of_declared(kind: &Kind, declared: &typed::Kind, json: &str) -> Result<Option
                 Cell::Instant(seconds, _) => seconds / DAY_SECONDS,
                 _ => 0,
             };
-            INFINITE_DAYS
-                .iter()
-                .zip(["-infinity", "infinity"])
-                .find(|(it, _)| **it == days)
-                .map(|(_, word)| word.to_owned())
+            INFINITE_DAYS.iter().position(|it| *it == days).map(|at| ["-infinity", "infinity"][at].to_owned())
         }
         _ => None,
     })

@@ -55,13 +55,13 @@ pub struct Options {
     /// How long a result is used again, also an empty one. Unless set, there is no cache.
     cache_ttl: Option<Span>,
     /// Size limit of a subtask's cache, at most 256 MiB.
-    #[serde(default = "default_cache_size")]
+    #[serde(default = "ByteSize::mebibytes::<16>")]
     cache_size: ByteSize,
     /// Maximum number of records of a subtask that wait for their rows.
     #[serde(default = "default_capacity")]
     capacity: NonZeroU16,
     /// How long a record may wait.
-    #[serde(default = "default_timeout")]
+    #[serde(default = "Span::seconds::<60>")]
     timeout: Span,
     /// Certificates for TLS.
     tls: Option<TlsOptions>,
@@ -72,16 +72,8 @@ const NESTING_MAX: usize = 16;
 
 const CACHE_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
-fn default_cache_size() -> ByteSize {
-    ByteSize(16 * 1024 * 1024)
-}
-
 fn default_capacity() -> NonZeroU16 {
     NonZeroU16::MIN.saturating_add(999)
-}
-
-fn default_timeout() -> Span {
-    Span::from_secs(60)
 }
 
 impl Options {

@@ -9,6 +9,7 @@
 
 mod changes;
 mod chunks;
+mod columns;
 mod copying;
 mod events;
 mod identity;
@@ -52,7 +53,7 @@ impl PostgresSource {
 #[async_trait]
 impl SourceConnector for PostgresSource {
     fn format(&self) -> Format {
-        Format::Json
+        if self.0.chunks { Format::Raw } else { Format::Json }
     }
 
     fn is_endless(&self) -> bool {

@@ -30,7 +30,7 @@ pub struct Member {
 impl Member {
     /// With a `row_type` that has the column, its values are converted to that type.
     pub fn new(name: &str, kind: Kind, row_type: Option<&RowType>) -> Self {
-        let declared = row_type.and_then(|row| Some(row.fields()[row.position(name)?].of.kind.clone()));
+        let declared = row_type.and_then(|row| row.kind_of(name)).cloned();
         Self { label: label(name), kind, declared }
     }
 
@@ -69,7 +69,13 @@ fn write_amount(money: Money, text: &str, out: &mut Vec<u8>) {
     write_plain(if text.contains(['-', '(', '−']) { -unscaled } else { unscaled }, money.digits.into(), out);
 }
 
-fn write_declared(kind: &Kind, declared: &typed::Kind, text: &str, out: &mut Vec<u8>) -> Result<(), String> {
+/// Passes on a scalar in its declared type.
+pub fn convert<T>(
+    kind: &Kind,
+    declared: &typed::Kind,
+    text: &str,
+    take: impl FnOnce(Cell<'_>) -> T,
+) -> Result<T, String> {
     kind.check(declared)?;
     let (stored, mut parsed, mut converted) = (kind.typed(), Vec::new(), Vec::new());
     let (cell, stored) = match kind {
@@ -93,7 +99,7 @@ fn write_declared(kind: &Kind, declared: &typed::Kind, text: &str, out: &mut Vec
             (Cell::Bytes(&parsed), typed::Kind::String)
         }
     };
-    convert_scalar(cell, (&stored, declared), Digits::Drop, &mut converted).map(|cell| cell.put_json(declared, out))
+    convert_scalar(cell, (&stored, declared), Digits::Drop, &mut converted).map(take)
 }
 
 pub fn write_value(kind: &Kind, declared: Option<&typed::Kind>, text: &str, out: &mut Vec<u8>) -> Result<()> {
@@ -105,7 +111,7 @@ pub fn write_value(kind: &Kind, declared: Option<&typed::Kind>, text: &str, out:
     };
     match kind {
         _ if let Some(declared) = declared.filter(is_converted) => {
-            if let Err(reason) = write_declared(kind, declared, text, out) {
+            if let Err(reason) = convert(kind, declared, text, |cell| cell.put_json(declared, out)) {
                 out.extend_from_slice(b"{\"@error\":");
                 write_string(&reason, out);
                 out.push(b'}');

@@ -1,14 +1,14 @@
 //! Decodes Avro into typed columns, and converts each value to its declared type.
 
 use super::read::{Reader, index};
-use super::types::{DecimalType, Field, Place, Record, Type, Types};
-use crate::connect::time_of;
+use super::types::{DecimalType, Field, Place, Record, Type, Types, Union};
+use crate::connect::{debezium_time, time_of};
 use crate::decimal::format_decimal;
-use crate::form::Form;
+use crate::form::{Form, unqualified};
 use crate::input::Input;
 use crate::json::within;
 use crate::limits::{DEPTH_MAX, Steps, check_depth};
-use crate::typed::{self, Cell, Column, Digits, Kind, RowType, check_pair};
+use crate::typed::{self, Cell, Column, Digits, IS_AMBIGUOUS, Kind, RowType, check_pair};
 
 pub struct ColumnReader<'a> {
     types: &'a Types,
@@ -20,7 +20,7 @@ pub struct ColumnReader<'a> {
 }
 
 /// Returns the position of the declared field that a stored one fills.
-fn position(record: &Record, field: &Field, schema: &RowType) -> Option<usize> {
+fn position_of(record: &Record, field: &Field, schema: &RowType) -> Option<usize> {
     let by_case = || schema.find(&field.name).filter(|at| !record.by_name.contains_key(&schema.fields()[*at].name));
     field
         .new_name
@@ -30,11 +30,37 @@ fn position(record: &Record, field: &Field, schema: &RowType) -> Option<usize> {
         .or_else(by_case)
 }
 
+fn is_by_case(field: &Field, declared: &str) -> bool {
+    field.name != declared && field.name.eq_ignore_ascii_case(declared)
+}
+
+/// Returns the field of a row that takes a branch of a union. Kafka Connect and ksqlDB name it after the branch's type, and
+/// Spark after its position.
+fn member(types: &Types, union: &Union, branch: Place, schema: &RowType) -> Option<usize> {
+    let branches = union.branches.iter().filter(|it| !matches!(types.get(**it), Type::Null));
+    let position = branches.take_while(|it| **it != branch).count();
+    let at = schema.find(unqualified(types.name(branch))).or_else(|| schema.find(&format!("member{position}")))?;
+    let declared = &schema.fields()[at];
+    match types.get(branch) {
+        Type::Null => None,
+        Type::Record(record) if declared.of.kind.is_scalar() && record.by_name.contains_key(&declared.name) => None,
+        _ => Some(at),
+    }
+}
+
+/// Returns whether the fields of a row stand for the branches of a union, and not for the fields of its records.
+fn has_members(types: &Types, union: &Union, schema: &RowType) -> bool {
+    let members: Vec<_> = union.branches.iter().filter_map(|branch| member(types, union, *branch, schema)).collect();
+    let has = |branch: &Place, name| matches!(types.get(*branch), Type::Record(it) if it.by_name.contains_key(name));
+    let mut others = schema.fields().iter().enumerate().filter(|(at, _)| !members.contains(at));
+    !members.is_empty() && !others.any(|(_, field)| union.branches.iter().any(|branch| has(branch, &field.name)))
+}
+
 /// Refuses what no value could be converted from. The branches of a union are checked as values come.
 pub fn check(types: &Types, place: Place, schema: &RowType) -> Result<(), String> {
     let Type::Record(record) = types.get(place) else { return Ok(()) };
     record.fields.iter().try_for_each(|field| {
-        let Some(at) = position(record, field, schema) else { return Ok(()) };
+        let Some(at) = position_of(record, field, schema) else { return Ok(()) };
         let declared = &schema.fields()[at].of.kind;
         let place = match types.get(field.of) {
             Type::Union(union) if !union.has_choice => {
@@ -90,7 +116,7 @@ impl<'a> ColumnReader<'a> {
         let mut next = 0;
         for field in &record.fields {
             let in_order = schema.fields().get(next).filter(|it| it.name == field.name && field.new_name.is_none());
-            let at = in_order.map(|_| next).or_else(|| position(record, field, schema));
+            let at = in_order.map(|_| next).or_else(|| position_of(record, field, schema));
             let read = match at.filter(|at| rows.children[*at].len == rows.len) {
                 Some(at) => {
                     next = at + 1;
@@ -102,6 +128,9 @@ impl<'a> ColumnReader<'a> {
                         self.input.0 = start;
                         self.value(field.of, &schema.fields()[at].of, &mut rows.children[at])
                     })
+                }
+                None if at.is_some_and(|at| is_by_case(field, &schema.fields()[at].name)) => {
+                    Err(IS_AMBIGUOUS.to_owned())
                 }
                 None => self.skip(field.of, 0),
             };
@@ -122,12 +151,22 @@ impl<'a> ColumnReader<'a> {
     }
 
     fn value(&mut self, place: Place, of: &typed::Type, column: &mut Column) -> Result<(), String> {
-        let (types, place) = (self.types, self.branch(place)?);
+        let (types, whole, place) = (self.types, place, self.branch(place)?);
         match (types.get(place), &of.kind) {
+            (Type::Null, _) => return self.null(of, column),
+            (_, Kind::Row(schema))
+                if let Type::Union(union @ Union { has_choice: true, .. }) = types.get(whole)
+                    && has_members(types, union, schema) =>
+            {
+                let taken = member(types, union, place, schema);
+                taken.map_or_else(|| self.skip(place, 0), |_| Ok(()))?;
+                for (at, (field, child)) in schema.fields().iter().zip(&mut column.children).enumerate() {
+                    if Some(at) == taken { self.value(place, &field.of, child) } else { self.null(&field.of, child) }?;
+                }
+            }
             _ if let Some(stored) = scalar_kind(types, place, &of.kind) => {
                 return self.scalar(place, &stored, of, column);
             }
-            (Type::Null, _) => return self.null(of, column),
             (Type::Constant(it), _) => return ColumnReader::new(&it.types, Input(&it.value)).value(it.of, of, column),
             (Type::Record(_), Kind::Row(schema)) => return self.row(place, schema, column),
             (Type::Array(items), Kind::Array(item)) => {
@@ -180,6 +219,9 @@ impl<'a> ColumnReader<'a> {
         let input = &mut self.input;
         let cell = match self.types.get(place) {
             Type::Boolean => Cell::Boolean(index(input.array::<1>()?[0].into(), 2)? == 1),
+            Type::Long if stored.is_temporal() && self.types.connect_times.contains_key(&place) => {
+                debezium_time(input.long()?, stored)?
+            }
             Type::Int | Type::Long if stored.is_temporal() => time_of(input.long()?, stored)?,
             Type::Int | Type::Long => Cell::Integer(input.long()?),
             Type::Float => Cell::Float(f32::from_le_bytes(input.array()?)),

@@ -72,6 +72,7 @@ pub fn check_pair(from: &Kind, to: &Kind) -> Result<(), String> {
     match (from, to) {
         (Kind::Row(from), Kind::Row(to)) => to.fields().iter().try_for_each(|field| {
             let Some(at) = from.find(&field.name) else { return Ok(()) };
+            check_name(from, &field.name)?;
             check_pair(&from.fields()[at].of.kind, &field.of.kind).map_err(|reason| within(&field.name, &reason))
         }),
         (Kind::Array(_), Kind::Array(_)) | (Kind::Map(..), Kind::Map(..)) => {
@@ -79,6 +80,14 @@ pub fn check_pair(from: &Kind, to: &Kind) -> Result<(), String> {
         }
         _ => Ok(()),
     }
+}
+
+pub const IS_AMBIGUOUS: &str = "several stored fields have this name in another letter case: declare one exactly";
+
+/// Refuses a declared name that could mean several stored fields.
+pub fn check_name(stored: &RowType, name: &str) -> Result<(), String> {
+    let similar = || stored.fields().iter().filter(|field| field.name.eq_ignore_ascii_case(name)).count();
+    if stored.position(name).is_none() && similar() > 1 { Err(within(name, IS_AMBIGUOUS)) } else { Ok(()) }
 }
 
 /// Converts a value to a scalar type. `text` gets the bytes that the result needs.
@@ -204,11 +213,7 @@ fn temporal(given: &str, to: &Kind, digits: Digits) -> Option<Cell<'static>> {
         (Kind::Date, Some((_, days))) => return Some(Cell::Integer(days)),
         (_, Some((_, days))) => return Some(Cell::Instant(days * DAY_SECONDS, 0)),
         (Kind::Date, _) => text.date().map(Cell::Integer),
-        _ => {
-            let (seconds, nanos) = text.timestamp()?;
-            let is_local = text.has_ended() && matches!(to, Kind::Timestamp(_));
-            instant((seconds - if is_local { 0 } else { text.offset()? }, nanos), to, digits)
-        }
+        _ => instant(text.moment(!matches!(to, Kind::Timestamp(_)))?, to, digits),
     };
     cell.filter(|_| text.has_ended())
 }
@@ -273,6 +278,19 @@ impl Column {
 }
 
 impl Chunk {
+    /// As [`Self::decode`], for a sink: converts the rows to its schema, and refuses what that cannot hold.
+    pub fn decode_as(record: &[u8], schema: &Arc<RowType>) -> Result<Self, String> {
+        let chunk = Self::decode(record, schema)?;
+        for (field, column) in chunk.schema.fields().iter().zip(&chunk.rows.children) {
+            schema.position(&field.name).ok_or_else(|| within(&field.name, "the schema has no such field"))?;
+            column.check_maps(&field.of.kind).map_err(|reason| within(&field.name, &reason))?;
+        }
+        if Arc::ptr_eq(&chunk.schema, schema) {
+            return Ok(chunk);
+        }
+        chunk.convert(schema, Digits::Refuse, &|_| None).map_err(|(_, reason)| reason)
+    }
+
     /// Converts the rows to another schema. Fields go by their names, and one that the chunk lacks is null. `given` has the
     /// columns that come from elsewhere.
     ///

@@ -153,10 +153,7 @@ fn temporal(kind: &Kind, text: &str) -> Option<Cell<'static>> {
         Kind::Date => i32::try_from(text.date()?).ok().map(|days| Cell::Integer(days.into())),
         Kind::Time(digits) => instant(text.time()?, digits),
         Kind::Timestamp(digits) => instant(text.timestamp()?, digits),
-        Kind::TimestampLtz(digits) => {
-            let (seconds, nanos) = text.timestamp()?;
-            instant((seconds - text.offset()?, nanos), digits)
-        }
+        Kind::TimestampLtz(digits) => instant(text.moment(true)?, digits),
         _ => None,
     };
     cell.filter(|_| text.has_ended())

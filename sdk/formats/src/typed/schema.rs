@@ -142,10 +142,13 @@ impl RowType {
         self.positions.get(name).copied()
     }
 
+    pub fn kind_of(&self, name: &str) -> Option<&Kind> {
+        self.position(name).map(|at| &self.fields[at].of.kind)
+    }
+
     /// Finds a stored field for a declared name. Hive and Impala store all names in lower case.
     pub fn find(&self, name: &str) -> Option<usize> {
-        let mut similar = (0..self.fields.len()).filter(|at| self.fields[*at].name.eq_ignore_ascii_case(name));
-        self.position(name).or_else(|| similar.next().filter(|_| similar.next().is_none()))
+        self.position(name).or_else(|| self.fields.iter().position(|field| field.name.eq_ignore_ascii_case(name)))
     }
 }
 

@@ -19,7 +19,7 @@ KEYS = ["orders/a", "orders//b", "orders/e f+%2F&é\n", "orders/dir/", "orders/_
 
 
 class Amazon(BaseHTTPRequestHandler):
-    """The metadata service of a machine, and a bucket in which its role may see only `orders/`."""
+    """The metadata service of a machine or pod, and a bucket in which its role may see only `orders/`."""
 
     has_failed = False
 
@@ -46,7 +46,7 @@ class Amazon(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         url = urlsplit(self.path)
         key, prefix = unquote(url.path)[len("/shop/") :], parse_qs(url.query).get("prefix", [""])[0]
-        if url.path.startswith("/latest/"):
+        if url.path.startswith("/latest/") or (url.path, self.headers["Authorization"]) == ("/pod", "pod-token"):
             keys = {"AccessKeyId": ROLE.access_key, "SecretAccessKey": ROLE.secret_key, "Token": ROLE.token}
             return self.answer(200, "jobs" if url.path[-1] == "/" else json.dumps(keys | {"Expiration": "2099-01-01T00:00:00Z"}))
         if not (self.is_signed() and (key or prefix).startswith("orders/")):
@@ -75,14 +75,20 @@ def amazon() -> Iterator[str]:
         web.shutdown()
 
 
-def test_a_granted_role_reads_any_key_below_its_prefix(amazon: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_pod", [False, True])
+def test_a_granted_role_reads_any_key_below_its_prefix(amazon: str, tmp_path: Path, is_pod: bool) -> None:
     def query(host: str) -> str:
         options = f"connector=filesystem path=s3://shop/orders format=csv s3.endpoint=http://{host} s3.role=true"
         return table("t", "n INT", options) + "SELECT * FROM t"
 
     other = amazon.replace("127.0.0.1", "localhost")
     flags = [f"--http-origin=http://{amazon}", f"--http-origin=http://{other}"]
-    with standalone(tmp_path, flags, {"AWS_EC2_METADATA_SERVICE_ENDPOINT": f"http://{amazon}"}) as address:
+    variables = {"AWS_EC2_METADATA_SERVICE_ENDPOINT": f"http://{amazon}" + "/nowhere" * is_pod}
+    if is_pod:
+        (tmp_path / "token").write_text("pod-token")
+        variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = f"http://{amazon}/pod"
+        variables["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"] = str(tmp_path / "token")
+    with standalone(tmp_path, flags, variables) as address:
         sql = Sql(address, tmp_path)
         run(BINARY, "tenant", "allow", "-m", address, "default", f"aws-role={amazon}")
         assert sql.rows(query(amazon)) == [[0], [1], [2]]

@@ -157,7 +157,7 @@ mod tests {
 
     /// Reads all rows of a split; with `reopen`, by a new reader for each poll.
     async fn read(plan: &Datagen, split: &[u8], max_bytes: usize, reopen: bool) -> Vec<String> {
-        let mut reader = plan.clone().rows_reader();
+        let mut reader = DatagenReader::new(plan.row);
         let mut rows = Vec::new();
         let mut offset = Vec::new();
         loop {
@@ -170,7 +170,7 @@ mod tests {
             }
             assert_eq!(polled.status, PollStatus::More);
             if reopen {
-                reader = plan.clone().rows_reader();
+                reader = DatagenReader::new(plan.row);
             }
         }
     }
@@ -194,7 +194,7 @@ mod tests {
         let splits = plan.enumerate(3).unwrap();
         assert_eq!(splits.len(), 3);
         let mut out = BatchBuilder::new(BatchFlags::default());
-        let polled = plan.rows_reader().poll(&splits[1], &u64::to_le_bytes(4), &mut out, 1).await.unwrap();
+        let polled = DatagenReader::new(plan.row).poll(&splits[1], &u64::to_le_bytes(4), &mut out, 1).await.unwrap();
         assert_eq!((out.finish_view().row(0).payload, polled.status), (&b"13"[..], PollStatus::More));
     }
 
@@ -221,7 +221,7 @@ mod tests {
         let plan = Datagen::parse(r#"{"rows": 10, "rows-per-second": 1}"#).unwrap();
         let split = &plan.enumerate(2).unwrap()[0];
         let mut out = BatchBuilder::new(BatchFlags::default());
-        let polled = plan.rows_reader().poll(split, &[], &mut out, 1 << 16).await.unwrap();
+        let polled = DatagenReader::new(plan.row).poll(split, &[], &mut out, 1 << 16).await.unwrap();
         assert!(matches!(polled.status, PollStatus::Idle { wait_ms: 1_000..=2_000 }), "{polled:?}");
         assert_eq!((out.rows(), polled.offset), (0, 0u64.to_le_bytes().to_vec()));
     }
@@ -237,7 +237,7 @@ mod tests {
     async fn splits_of_a_rate_that_one_reader_reads_in_turns_all_get_their_rows() {
         let plan = Datagen::parse(r#"{"rows-per-second": 2000}"#).unwrap();
         let splits = plan.enumerate(2).unwrap();
-        let mut reader = plan.rows_reader();
+        let mut reader = DatagenReader::new(plan.row);
         let mut made = [0, 0];
         let mut offsets = [Vec::new(), Vec::new()];
         for _ in 0..100 {
@@ -256,14 +256,14 @@ mod tests {
     async fn a_split_that_is_gone_on_from_makes_up_for_nothing() {
         let plan = Datagen::parse(r#"{"rows-per-second": 1000}"#).unwrap();
         let split = &plan.enumerate(1).unwrap()[0];
-        let mut reader = plan.clone().rows_reader();
+        let mut reader = DatagenReader::new(plan.row);
         poll(&mut reader, split, &[]).await;
         tokio::time::advance(std::time::Duration::from_millis(300)).await;
         let (rows, offset) = poll(&mut reader, split, &[]).await;
         assert_eq!(rows, 300);
         // The job was down for an hour.
         tokio::time::advance(std::time::Duration::from_secs(3600)).await;
-        let mut restored = plan.rows_reader();
+        let mut restored = DatagenReader::new(plan.row);
         let (rows, offset) = poll(&mut restored, split, &offset).await;
         assert_eq!((rows, &offset), (0, &u64::to_le_bytes(300).to_vec()));
         tokio::time::advance(std::time::Duration::from_millis(5)).await;

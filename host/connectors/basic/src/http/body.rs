@@ -1,6 +1,6 @@
 //! Decompresses the body of a response.
 
-use std::io::{self, Read};
+use std::io::Read;
 
 use bytes::Bytes;
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
@@ -25,15 +25,11 @@ pub fn decode(body: Bytes, encoding: &str, bytes_max: usize) -> Result<Bytes, St
                 return Err(format!("its response is compressed with \"{other}\", but only {ACCEPTED} are supported"));
             }
         };
-        read(decoder, bytes_max)
+        let mut text = Vec::new();
+        let read = decoder.take(bytes_max as u64 + 1).read_to_end(&mut text);
+        read.map_err(|error| format!("its response cannot be decompressed: {error}"))?;
+        if text.len() > bytes_max { Err(too_long(bytes_max)) } else { Ok(text.into()) }
     })
-}
-
-fn read(decoder: impl Read, bytes_max: usize) -> Result<Bytes, String> {
-    let mut text = Vec::new();
-    let read: io::Result<usize> = decoder.take(bytes_max as u64 + 1).read_to_end(&mut text);
-    read.map_err(|error| format!("its response cannot be decompressed: {error}"))?;
-    if text.len() > bytes_max { Err(too_long(bytes_max)) } else { Ok(text.into()) }
 }
 
 /// Returns the error text for a response that is too long.

@@ -56,10 +56,6 @@ impl HttpLookup {
         Self { plan, client }
     }
 
-    fn service_name(&self) -> String {
-        self.plan.url.as_str().to_owned()
-    }
-
     fn request(&self, uri: Uri, payload: &Bytes, record: &Record<'_>) -> Result<Request<Bytes>, String> {
         let request = Request::builder().uri(uri).header(ACCEPT_ENCODING, body::ACCEPTED);
         let request = match self.plan.method {
@@ -118,14 +114,14 @@ impl AsyncFunction for HttpLookup {
     }
 
     async fn invoke(&self, row: AsyncRow) -> Result<Vec<Bytes>, ConnectorError> {
-        let bad = |reason| ConnectorError::BadRow { service: self.service_name(), reason };
+        let bad = |reason| ConnectorError::BadRow { service: self.service().to_owned(), reason };
         let members = self.plan.url.fields().next().is_some();
         let (request, input) = {
             let record = Record::parse(self.plan.format, &row.payload, members).map_err(bad)?;
             let uri = self.plan.url.url(&record).map_err(bad)?;
             (self.request(uri, &row.payload, &record).map_err(bad)?, record.json())
         };
-        let failed = |reason| ConnectorError::Request { service: self.service_name(), reason };
+        let failed = |reason| ConnectorError::Request { service: self.service().to_owned(), reason };
         let response = self.ask(&request).await.map_err(|error| match error {
             NoResponse::Unreached(reason) => failed(reason),
             NoResponse::TooLong(bytes_max) => failed(body::too_long(bytes_max)),

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use millrace_connector_api::options::{ByteSize, parse_options};
+use millrace_connector_api::options::{ByteSize, first_fault, parse_checked};
 use millrace_connector_api::{AsyncSettings, ConnectorError, ResultOrder};
 use millrace_connector_net::http_headers::Headers;
 use millrace_connector_net::tls_options::TlsOptions;
@@ -113,55 +113,34 @@ pub struct HttpLookupPlan {
 
 impl HttpLookupPlan {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
-        let options: Options = parse_options("operator", NAME, text)?;
-        let refuse = |reason: String| ConnectorError::Options { kind: "operator", connector: NAME, reason };
-        let range = |option: &str, max: u64| refuse(format!("option \"{option}\": it has to be from 1 to {max}"));
-        let url = UrlTemplate::parse(&options.url).map_err(|reason| refuse(format!("option \"url\": {reason}")))?;
-        if options.format == RecordFormat::Raw
-            && let Some(field) = url.fields().next()
-        {
-            return Err(refuse(format!("option \"url\": raw records have no field \"{field}\"; {{}} is the record")));
+        parse_checked("operator", NAME, text, Self::new)
+    }
+
+    fn new(options: Options) -> Result<Self, String> {
+        let range = |max: u64| format!("it has to be from 1 to {max}");
+        let url = UrlTemplate::parse(&options.url).map_err(|reason| format!("option \"url\": {reason}"))?;
+        if let Some(field) = url.fields().next().filter(|_| options.format == RecordFormat::Raw) {
+            return Err(format!("option \"url\": raw records have no field \"{field}\"; {{}} is the record"));
         }
         let capacity = NonZeroUsize::new(options.capacity.unwrap_or(CAPACITY)).filter(|at| at.get() <= CAPACITY_MAX);
-        let capacity = capacity.ok_or_else(|| range("capacity", CAPACITY_MAX as u64))?;
-        let timeout_ms = options.timeout_ms.unwrap_or(TIMEOUT_MS);
-        if !(1..=TIMEOUT_MS_MAX).contains(&timeout_ms) {
-            return Err(range("timeout-ms", TIMEOUT_MS_MAX));
-        }
+        let capacity = capacity.ok_or_else(|| format!("option \"capacity\": {}", range(CAPACITY_MAX as u64)))?;
+        let (timeout_ms, is_post) = (options.timeout_ms.unwrap_or(TIMEOUT_MS), options.method == Method::Post);
         let body_max = options.body_max.map_or(BODY_BYTES, |size| size.0);
-        if body_max > BODY_BYTES_MAX {
-            return Err(range("body-max", BODY_BYTES_MAX));
-        }
-        let retries = match (options.method, options.retries) {
-            (Method::Post, Some(1..)) => {
-                let reason = "option \"retries\": a POST is not retried, since the first attempt may have taken effect";
-                return Err(refuse(reason.to_owned()));
-            }
-            (Method::Post, _) => 0,
-            (Method::Get, None) => GET_RETRIES,
-            (Method::Get, Some(retries)) if retries <= RETRIES_MAX => retries,
-            (Method::Get, Some(_)) => {
-                return Err(refuse(format!("option \"retries\": at most {RETRIES_MAX} are allowed")));
-            }
-        };
+        let retries = options.retries.unwrap_or(if is_post { 0 } else { GET_RETRIES });
+        first_fault([
+            (!(1..=TIMEOUT_MS_MAX).contains(&timeout_ms), "timeout-ms", &range(TIMEOUT_MS_MAX)),
+            (body_max > BODY_BYTES_MAX, "body-max", &range(BODY_BYTES_MAX)),
+            (is_post && retries > 0, "retries", "a POST is not retried, since the first attempt may have taken effect"),
+            (retries > RETRIES_MAX, "retries", &format!("at most {RETRIES_MAX} are allowed")),
+        ])?;
         let order = match options.mode {
             Mode::Ordered => ResultOrder::Ordered,
             Mode::Unordered => ResultOrder::Unordered,
         };
         let settings = AsyncSettings { order, capacity, timeout: Some(Duration::from_millis(timeout_ms)) };
-        let body_bytes_max = usize::try_from(body_max).unwrap_or(usize::MAX);
-        let headers = options.headers.unwrap_or_default();
-        let tls = options.tls.unwrap_or_default();
-        Ok(Self {
-            url,
-            method: options.method,
-            format: options.format,
-            retries,
-            body_bytes_max,
-            headers,
-            tls,
-            settings,
-        })
+        let (headers, tls) = (options.headers.unwrap_or_default(), options.tls.unwrap_or_default());
+        let Options { method, format, .. } = options;
+        Ok(Self { url, method, format, retries, body_bytes_max: body_max as usize, headers, tls, settings })
     }
 }
 

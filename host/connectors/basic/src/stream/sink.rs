@@ -22,9 +22,6 @@ use super::open::{open, parse_name};
 /// Size at which buffered records are sent, in bytes.
 const PART_BYTES: usize = 1024 * 1024;
 
-/// Maximum number of parts of a subtask that wait for a checkpoint.
-const PENDING_MAX: usize = 100_000;
-
 /// Maximum number of parts in one call, so that the leader answers in time.
 const PARTS_PER_CALL: usize = 16;
 
@@ -89,19 +86,9 @@ impl SinkConnector for StreamSink {
         if checkpointed {
             leader.call(LeaderCall::DropEarlier { stream: stream.clone(), writer, parallelism }).await?;
         }
-        let (buffer, next) = Default::default();
         let pending = Pending::new(&format!("stream {}", stream.name));
-        Ok(Box::new(Writer {
-            leader,
-            stream,
-            writer,
-            checkpointed,
-            takes_json,
-            buffer,
-            next,
-            pending,
-            bad_records: BadRecords::default(),
-        }))
+        let (buffer, next, bad_records) = Default::default();
+        Ok(Box::new(Writer { bad_records, leader, stream, writer, checkpointed, takes_json, buffer, next, pending }))
     }
 }
 
@@ -160,14 +147,6 @@ impl Writer {
     async fn flush(&mut self) -> Result<(), ConnectorError> {
         if self.buffer.is_empty() {
             return Ok(());
-        }
-        if self.pending.items().len() >= PENDING_MAX {
-            let what = format!("too much output for the stream \"{}\" waits for a checkpoint", self.stream.name);
-            return Err(ConnectorError::Limit {
-                what,
-                limit: PENDING_MAX as u64,
-                remedy: "check that checkpoints complete",
-            });
         }
         let (stream, lines) = (self.stream.clone(), Bytes::from(std::mem::take(&mut self.buffer)));
         let (writer, number) = (self.writer, self.next);

@@ -7,7 +7,7 @@ use millrace_connector_api::{
 };
 use millrace_graph::Format;
 use millrace_types::StreamName;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::Error as _;
 use serde_json::Value;
@@ -54,15 +54,7 @@ impl<'de> Deserialize<'de> for Start {
     }
 }
 
-impl JsonSchema for Start {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "stream-start".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "`\"earliest\"`, `\"latest\"` or the number of a record" })
-    }
-}
+millrace_connector_api::describe_option!(Start, "`\"earliest\"`, `\"latest\"` or the number of a record");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]

@@ -54,7 +54,14 @@ pub trait FileSystem: Send + Sync {
     }
 
     /// Reads a whole file of a limited size. Returns `None` if it does not exist.
-    fn read(&self, path: &str, bytes_max: u64) -> Result<Option<Bytes>, ConnectorError>;
+    fn read(&self, path: &str, bytes_max: u64) -> Result<Option<Bytes>, ConnectorError> {
+        let Some(file) = self.look(path)? else { return Ok(None) };
+        if file.bytes > bytes_max {
+            let what = format!("\"{path}\" has {} bytes", file.bytes);
+            return Err(ConnectorError::Limit { what, limit: bytes_max, remedy: "check who has written the file" });
+        }
+        self.open(&file)?.read_at(0, file.bytes as usize).map(Some)
+    }
 
     /// Writes a whole file durably. Nobody may use it before this call has returned.
     fn put(&self, path: &str, content: Bytes) -> Result<(), ConnectorError>;
@@ -72,7 +79,12 @@ pub trait FileSystem: Send + Sync {
     /// Returns the paths of the files in a folder, hidden ones included, and with `is_deep` of those below it.
     fn paths_in(&self, folder: &str, is_deep: bool) -> Result<Vec<String>, ConnectorError>;
 
-    fn exists(&self, path: &str) -> Result<bool, ConnectorError>;
+    /// Returns `None` if a file does not exist. One that does is durable.
+    fn look(&self, path: &str) -> Result<Option<Found>, ConnectorError>;
+
+    fn exists(&self, path: &str) -> Result<bool, ConnectorError> {
+        Ok(self.look(path)?.is_some())
+    }
 
     /// Removes a staged file that no checkpoint can refer to.
     fn discard(&self, file: &Staged) -> Result<(), ConnectorError>;

@@ -185,8 +185,25 @@ pub fn is_missing(error: &ConnectorError) -> bool {
 }
 
 /// Returns whether folders and wildcards skip a name.
-pub fn is_hidden(name: &OsStr) -> bool {
-    matches!(name.as_encoded_bytes().first(), Some(b'.' | b'_'))
+pub fn is_hidden(name: impl AsRef<OsStr>) -> bool {
+    matches!(name.as_ref().as_encoded_bytes().first(), Some(b'.' | b'_'))
+}
+
+pub fn wrong_pattern(path: &str, reason: String) -> ConnectorError {
+    ConnectorError::Path { path: path.chars().take(400).collect(), reason }
+}
+
+/// Compiles a part of a pattern.
+pub fn matcher(path: &str, part: &str) -> Result<GlobMatcher, ConnectorError> {
+    if path.len() > PATTERN_BYTES_MAX || path.matches('{').count() > PATTERN_BRACES_MAX {
+        return Err(wrong_pattern(
+            path,
+            format!("a pattern has at most {PATTERN_BYTES_MAX} bytes and {PATTERN_BRACES_MAX} '{{'"),
+        ));
+    }
+    let glob = GlobBuilder::new(part).literal_separator(true).build();
+    glob.map(|glob| glob.compile_matcher())
+        .map_err(|error| wrong_pattern(path, format!("it is not a valid pattern: {}", error.kind())))
 }
 
 /// A glob: its base folder, and a matcher for each further path component.
@@ -213,12 +230,7 @@ impl Part {
 
 impl Pattern {
     fn parse(path: &str, roots: &FileRoots) -> Result<Self, ConnectorError> {
-        let refuse = |reason: String| ConnectorError::Path { path: path.chars().take(400).collect(), reason };
-        if path.len() > PATTERN_BYTES_MAX || path.matches('{').count() > PATTERN_BRACES_MAX {
-            return Err(refuse(format!(
-                "a pattern has at most {PATTERN_BYTES_MAX} bytes and {PATTERN_BRACES_MAX} '{{'"
-            )));
-        }
+        let refuse = |reason: String| wrong_pattern(path, reason);
         let (mut base, rest) = roots.split_scheme(path)?;
         let mut parts = Vec::new();
         for component in Path::new(rest).components() {
@@ -232,11 +244,7 @@ impl Pattern {
             }
             parts.push(match text {
                 "**" => Part::AnyFolders,
-                _ => {
-                    let glob = GlobBuilder::new(text).literal_separator(true).build();
-                    let glob = glob.map_err(|error| refuse(format!("it is not a valid pattern: {}", error.kind())))?;
-                    Part::Name { matcher: glob.compile_matcher(), hidden: text.starts_with(['.', '_']) }
-                }
+                _ => Part::Name { matcher: matcher(path, text)?, hidden: is_hidden(text) },
             });
         }
         if parts.len() > DEPTH_MAX {

@@ -13,11 +13,11 @@ use millrace_types::stored_bytes;
 use tokio::runtime::Handle;
 
 use super::interface::{FileSystem, Found, Input, Staged, Upload};
-use super::listing::{Need, check_paths, list_files};
-use super::stamp::{FileStamp, FoundFile};
+use super::listing::{Need, check_paths, is_missing, list_files};
+use super::stamp::{FileStamp, age_ms};
 
 /// Time without writes after which a file counts as complete, in milliseconds.
-const FRESH_MS: i128 = 2_000;
+const FRESH_MS: i64 = 2_000;
 
 #[derive(Clone)]
 pub struct Local {
@@ -43,19 +43,16 @@ impl Local {
         let staged = Staged { path: path.to_owned(), bytes: 0, hidden: hidden.to_owned(), parts: Vec::new() };
         LocalUpload { local: self.clone(), staged, file: None }
     }
-
-    /// Returns `None` if the file does not exist.
-    fn open_file(&self, path: &str) -> Result<Option<File>, ConnectorError> {
-        match self.roots.open_file(&self.roots.resolve(path)?) {
-            Err(ConnectorError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => Ok(None),
-            opened => opened.map(Some),
-        }
-    }
 }
 
 fn text_of(path: &Path) -> Result<String, ConnectorError> {
     let wrong = || ConnectorError::Path { path: path.display().to_string(), reason: "it is not UTF-8".to_owned() };
     path.to_str().map(str::to_owned).ok_or_else(wrong)
+}
+
+fn found(path: &Path, stamp: FileStamp) -> Result<Found, ConnectorError> {
+    let is_fresh = age_ms(stamp.modified_ns, now_ms()).abs() < FRESH_MS;
+    Ok(Found { path: text_of(path)?, bytes: stamp.length, version: stamp.modified_ns.to_string(), is_fresh })
 }
 
 fn sync_folder_of(file: &Path) -> Result<(), ConnectorError> {
@@ -78,17 +75,16 @@ impl FileSystem for Local {
     }
 
     fn find(&self, pattern: &str, need: Need) -> Result<Vec<Found>, ConnectorError> {
-        let now_ms = i128::from(now_ms());
-        let found = |FoundFile { path, stamp, .. }| {
-            let is_fresh = (now_ms - stamp.modified_ns / 1_000_000).abs() < FRESH_MS;
-            Ok(Found { path: text_of(&path)?, bytes: stamp.length, version: stamp.modified_ns.to_string(), is_fresh })
-        };
-        list_files(&[pattern.to_owned()], &self.roots, need)?.into_iter().map(found).collect()
+        list_files(&[pattern.to_owned()], &self.roots, need)?.iter().map(|file| found(&file.path, file.stamp)).collect()
     }
 
     fn open(&self, found: &Found) -> Result<Arc<dyn Input>, ConnectorError> {
-        let lost = || ConnectorError::FileLost { path: found.path.clone(), detail: "it does not exist".to_owned() };
-        Ok(Arc::new(LocalInput { file: self.open_file(&found.path)?.ok_or_else(lost)?, found: found.clone() }))
+        match self.roots.open_file(&self.roots.resolve(&found.path)?) {
+            Err(error) if is_missing(&error) => {
+                Err(ConnectorError::FileLost { path: found.path.clone(), detail: "it does not exist".to_owned() })
+            }
+            file => Ok(Arc::new(LocalInput { file: file?, found: found.clone() })),
+        }
     }
 
     fn shows_loss(&self, file: &Found) -> bool {
@@ -96,19 +92,6 @@ impl FileSystem for Local {
         let nearest = Path::new(&file.path).ancestors().find_map(|above| above.metadata().ok());
         nearest
             .is_some_and(|it| it.is_file() || file.version.parse().is_ok_and(|ns| FileStamp::of(&it).modified_ns >= ns))
-    }
-
-    fn read(&self, path: &str, bytes_max: u64) -> Result<Option<Bytes>, ConnectorError> {
-        let Some(file) = self.open_file(path)? else { return Ok(None) };
-        let failed = || ConnectorError::io("read", Path::new(path));
-        let length = file.metadata().map_err(failed())?.len();
-        if length > bytes_max {
-            let what = format!("\"{path}\" has {length} bytes");
-            return Err(ConnectorError::Limit { what, limit: bytes_max, remedy: "check who has written the file" });
-        }
-        let mut content = vec![0; length as usize];
-        file.read_exact_at(&mut content, 0).map_err(failed())?;
-        Ok(Some(content.into()))
     }
 
     fn put(&self, path: &str, content: Bytes) -> Result<(), ConnectorError> {
@@ -154,13 +137,15 @@ impl FileSystem for Local {
         Ok(paths)
     }
 
-    fn exists(&self, path: &str) -> Result<bool, ConnectorError> {
+    fn look(&self, path: &str) -> Result<Option<Found>, ConnectorError> {
         let path = self.roots.resolve(path)?;
-        // The attempt that renamed it may have died before it synced the folder.
-        if path.try_exists().map_err(ConnectorError::io("look at", &path))? {
-            sync_folder_of(&path).map(|()| true)
-        } else {
-            Ok(false)
+        match path.metadata() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            metadata => {
+                let stamp = FileStamp::of(&metadata.map_err(ConnectorError::io("look at", &path))?);
+                // The attempt that renamed it may have died before it synced the folder.
+                sync_folder_of(&path).and_then(|()| found(&path, stamp)).map(Some)
+            }
         }
     }
 
@@ -250,5 +235,23 @@ impl Drop for LocalUpload {
         if let Some((path, _)) = &self.file {
             let _left_to_the_next_attempt = fs::remove_file(path);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[tokio::test]
+    async fn a_full_disk_is_named_and_its_file_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        let hidden = folder.path().join(".part");
+        let mut upload = Local::new(&Reach::unrestricted()).upload("part", hidden.to_str().unwrap());
+        upload.file().unwrap().1 = File::options().write(true).open("/dev/full").unwrap();
+        let error = upload.write(b"a").unwrap_err();
+        assert!(error.to_string().contains(".part") && error.remedy().unwrap().contains("free space"), "{error}");
+        drop(upload);
+        assert!(!hidden.exists());
     }
 }

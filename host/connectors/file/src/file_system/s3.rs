@@ -251,16 +251,6 @@ impl FileSystem for S3 {
         Ok(Arc::new(S3Input { object: self.object(&file.path)?, version: file.version.clone() }))
     }
 
-    fn read(&self, path: &str, bytes_max: u64) -> Result<Option<Bytes>, ConnectorError> {
-        let object = self.object(path)?;
-        let Some(Found { bytes, version, .. }) = object.look()? else { return Ok(None) };
-        if bytes > bytes_max {
-            let what = format!("\"{path}\" has {bytes} bytes");
-            return Err(ConnectorError::Limit { what, limit: bytes_max, remedy: "check who has written the file" });
-        }
-        S3Input { object, version }.read_at(0, bytes as usize).map(Some)
-    }
-
     fn put(&self, path: &str, body: Bytes) -> Result<(), ConnectorError> {
         let object = self.object(path)?;
         Ok(object.client.send(&Request { body, ..object.request("write", Method::PUT) })?.map(drop)?)
@@ -309,8 +299,8 @@ impl FileSystem for S3 {
         Ok(files.into_iter().map(|file| file.path).collect())
     }
 
-    fn exists(&self, path: &str) -> Result<bool, ConnectorError> {
-        Ok(self.object(path)?.look()?.is_some())
+    fn look(&self, path: &str) -> Result<Option<Found>, ConnectorError> {
+        self.object(path)?.look()
     }
 
     fn discard(&self, file: &Staged) -> Result<(), ConnectorError> {

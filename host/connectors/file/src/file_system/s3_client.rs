@@ -152,9 +152,6 @@ impl Client {
 
     async fn attempt(&self, request: &Request<'_>) -> Result<Result<Response<Bytes>, NoResponse>, ConnectorError> {
         let Request { method, key, query, headers, body, .. } = request;
-        if key.split('/').any(|name| matches!(name, "." | "..")) {
-            return Err(self.failed(request, "no URL can name a key with the folder \".\" or \"..\""));
-        }
         let query: Vec<_> = query.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
         let (slash, mark) = (if key.is_empty() { "" } else { "/" }, if query.is_empty() { "" } else { "?" });
         let url = format!("{}{slash}{}{mark}{}", self.url, escaped_key(key), query.join("&"));

@@ -1,6 +1,7 @@
 //! The option `s3` of connectors, which says how they reach S3 or a compatible server.
 
 use millrace_connector_api::SecretName;
+use millrace_connector_api::options::first_fault;
 use millrace_connector_net::tls_options::TlsOptions;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -44,24 +45,20 @@ impl S3Options {
 pub fn check_options(options: Option<&S3Options>) -> Result<(), String> {
     let Some(options) = options else { return Ok(()) };
     let region = options.region();
-    if region.is_empty() || !region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
-        return Err("option \"s3.region\": write a name such as eu-west-1".to_owned());
-    }
+    let is_region =
+        !region.is_empty() && region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     // A path could name a bucket, and so hide it from the check for the cluster's own storage.
     let is_origin = |endpoint: &str| {
         let host = endpoint.strip_prefix("https://").or_else(|| endpoint.strip_prefix("http://"));
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte);
         host.is_some_and(|host| !host.is_empty() && host.trim_end_matches('/').bytes().all(is_plain))
     };
-    if !options.endpoint.as_deref().is_none_or(is_origin) {
-        return Err("option \"s3.endpoint\": write https://HOST or http://HOST:PORT, without a path".to_owned());
-    }
-    let has_key = options.access_key.is_some();
-    if has_key != options.secret_key.is_some() || (options.session_token.is_some() && !has_key) {
-        return Err("option \"s3\": set both \"access-key\" and \"secret-key\"".to_owned());
-    }
-    if has_key && options.role {
-        return Err("option \"role\" of \"s3\": it replaces \"access-key\"".to_owned());
-    }
-    Ok(())
+    let (has_origin, has_key) = (options.endpoint.as_deref().is_none_or(is_origin), options.access_key.is_some());
+    let is_partial = has_key != options.secret_key.is_some() || (options.session_token.is_some() && !has_key);
+    first_fault([
+        (!is_region, "s3.region", "write a name such as eu-west-1"),
+        (!has_origin, "s3.endpoint", "write https://HOST or http://HOST:PORT, without a path"),
+        (is_partial, "s3", "set both \"access-key\" and \"secret-key\""),
+        (has_key && options.role, "s3", "\"role\" replaces \"access-key\""),
+    ])
 }

@@ -1,14 +1,10 @@
 //! Matches the keys of S3 as folders and globs match local files.
 
-use globset::{GlobBuilder, GlobMatcher};
+use globset::GlobMatcher;
 use millrace_connector_api::ConnectorError;
 
-use super::listing::is_glob;
+use super::listing::{is_glob, is_hidden, matcher, wrong_pattern};
 use super::s3_options::S3_SCHEME;
-
-/// Limits of a pattern: its length in bytes, and its number of `{`, into which globset recurses.
-const PATTERN_BYTES_MAX: usize = 2 * 1024;
-const PATTERN_BRACES_MAX: usize = 64;
 
 pub struct Pattern<'a> {
     /// The part before the first name with a wildcard.
@@ -19,25 +15,14 @@ pub struct Pattern<'a> {
     hidden: Vec<GlobMatcher>,
 }
 
-fn is_hidden(name: &str) -> bool {
-    name.starts_with(['.', '_'])
-}
-
 impl<'a> Pattern<'a> {
     pub fn parse(path: &'a str) -> Result<Self, ConnectorError> {
-        let refuse = |reason: String| ConnectorError::Path { path: path.chars().take(400).collect(), reason };
-        if path.len() > PATTERN_BYTES_MAX || path.matches('{').count() > PATTERN_BRACES_MAX {
-            return Err(refuse(format!("it may have {PATTERN_BYTES_MAX} bytes and {PATTERN_BRACES_MAX} '{{'")));
-        }
         let literal = path.split_inclusive('/').take_while(|name| !is_glob(name)).map(str::len).sum();
         let (base, rest) = path.split_at(literal);
         if base == S3_SCHEME {
-            return Err(refuse("it needs the name of a bucket, without wildcards".to_owned()));
+            return Err(wrong_pattern(path, "it needs the name of a bucket, without wildcards".to_owned()));
         }
-        let matcher = |text: &str| {
-            let glob = GlobBuilder::new(text).literal_separator(true).build();
-            glob.map(|glob| glob.compile_matcher()).map_err(|error| refuse(error.kind().to_string()))
-        };
+        let matcher = |text: &str| matcher(path, text);
         let rest = rest.trim_end_matches('/');
         Ok(Self {
             base: base.strip_suffix('/').unwrap_or(base),

@@ -5,7 +5,6 @@
 use std::cmp::Ordering;
 
 use millrace_formats::typed::{Cell, Column, Kind, parse_text};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -59,15 +58,7 @@ impl TryFrom<Value> for Filter {
     }
 }
 
-impl JsonSchema for Filter {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "filter".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "a [condition](object-storage.md#reading-less)" })
-    }
-}
+millrace_connector_api::describe_option!(Filter, "a [condition](object-storage.md#reading-less)");
 
 /// Floats have no order here: files leave NaN out of their bounds.
 fn order(a: Cell<'_>, b: Cell<'_>) -> Option<Ordering> {

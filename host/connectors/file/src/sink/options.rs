@@ -1,7 +1,7 @@
 //! The options of the `file` sink.
 
 use millrace_connector_api::ConnectorError;
-use millrace_connector_api::options::{ByteSize, Span, parse_options};
+use millrace_connector_api::options::{ByteSize, Span, first_fault, parse_options};
 use millrace_formats::typed::RowType;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -76,7 +76,7 @@ pub struct FileSinkOptions {
     #[serde(default)]
     pub suffix: String,
     /// Size at which a part file is completed and the next one begins.
-    #[serde(default = "default_roll_size")]
+    #[serde(default = "ByteSize::mebibytes::<128>")]
     pub roll_size: ByteSize,
     /// Time for which part files stay open across checkpoints. Unless set, each checkpoint completes them.
     pub roll_interval: Option<Span>,
@@ -94,48 +94,33 @@ fn default_prefix() -> String {
     "part".to_owned()
 }
 
-fn default_roll_size() -> ByteSize {
-    ByteSize(128 * 1024 * 1024)
-}
-
 impl FileSinkOptions {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
         let options: Self = parse_options("sink", "file", text)?;
-        let refuse =
-            |reason: &str| Err(ConnectorError::Options { kind: "sink", connector: "file", reason: reason.to_owned() });
-        let named = |text: &str| text.len() <= 100 && !text.contains(['/', '\0']);
-        if options.prefix.is_empty() || !named(&options.prefix) || options.prefix.starts_with(['.', '_']) {
-            return refuse("option \"prefix\": use 1 to 100 bytes without \"/\" that do not begin with \".\" or \"_\"");
-        }
-        if !named(&options.suffix) {
-            return refuse("option \"suffix\": at most 100 bytes without \"/\"");
-        }
-        if options.success_file.as_ref().is_some_and(|name| !named(name) || !name.starts_with('_')) {
-            return refuse(
-                "option \"success-file\": use up to 100 bytes without \"/\" that begin with \"_\", which readers skip",
-            );
-        }
-        if options.header.as_ref().is_some_and(|header| header.contains('\n')) {
-            return refuse("option \"header\": it must be a single line");
-        }
-        let is_text = !matches!(options.format, SinkFormat::Parquet | SinkFormat::Avro);
-        match (options.format, &options.schema) {
-            (SinkFormat::Csv | SinkFormat::Parquet | SinkFormat::Avro, None) => {
-                refuse("option \"schema\": this format needs it, such as \"id BIGINT, name STRING\"")
-            }
-            (_, None) if options.chunks => refuse("option \"chunks\": it needs \"schema\""),
-            _ if !named(&options.partition_null) => {
-                refuse("option \"partition-null\": at most 100 bytes without \"/\"")
-            }
-            _ if options.header.is_some() && !is_text => refuse("option \"header\": it is for text"),
-            _ if options.compression == Some(SinkCompression::Snappy) && is_text => {
-                refuse("option \"compression\": text is compressed with \"gzip\" or \"zstd\"")
-            }
-            _ if options.s3.is_some() && !options.path.starts_with(S3_SCHEME) => {
-                refuse("option \"s3\": the path does not begin with s3://")
-            }
-            _ => Ok(options),
-        }
+        let Self { format, schema, prefix, header, compression, .. } = &options;
+        let is_long = |text: &str| text.len() > 100 || text.contains(['/', '\0']);
+        let is_text = !matches!(format, SinkFormat::Parquet | SinkFormat::Avro);
+        let is_misnamed = prefix.is_empty() || is_long(prefix) || prefix.starts_with(['.', '_']);
+        let is_visible = options.success_file.as_ref().is_some_and(|name| is_long(name) || !name.starts_with('_'));
+        let lacks_schema = schema.is_none() && (!is_text || *format == SinkFormat::Csv);
+        first_fault([
+            (is_misnamed, "prefix", "use 1 to 100 bytes without \"/\" that do not begin with \".\" or \"_\""),
+            (is_long(&options.suffix), "suffix", "at most 100 bytes without \"/\""),
+            (is_visible, "success-file", "use up to 100 bytes without \"/\" that begin with \"_\", which readers skip"),
+            (header.as_ref().is_some_and(|header| header.contains('\n')), "header", "it must be a single line"),
+            (lacks_schema, "schema", "this format needs it, such as \"id BIGINT, name STRING\""),
+            (schema.is_none() && options.chunks, "chunks", "it needs \"schema\""),
+            (is_long(&options.partition_null), "partition-null", "at most 100 bytes without \"/\""),
+            (header.is_some() && !is_text, "header", "it is for text"),
+            (
+                *compression == Some(SinkCompression::Snappy) && is_text,
+                "compression",
+                "text takes \"gzip\" or \"zstd\"",
+            ),
+            (options.s3.is_some() && !options.path.starts_with(S3_SCHEME), "s3", "the path does not begin with s3://"),
+        ])
+        .map_err(|reason| ConnectorError::Options { kind: "sink", connector: "file", reason })?;
+        Ok(options)
     }
 
     /// Returns whether the sink writes plain lines into one local folder, and completes its files at each checkpoint.

@@ -1,10 +1,7 @@
 //! Checks a sink's records against its schema.
 
-use std::sync::Arc;
-
 use millrace_connector_api::{BadRecords, ConnectorError};
-use millrace_formats::json::within;
-use millrace_formats::typed::{Cell, Chunk, Digits};
+use millrace_formats::typed::{Cell, Chunk};
 use millrace_wire::{BatchBuilder, BatchView};
 
 use super::layout::Layout;
@@ -20,18 +17,8 @@ pub fn unwritable(layout: &Layout, reason: &str) -> ConnectorError {
 /// Returns the rows of a record with the sink's types, if it is a chunk.
 #[inline]
 pub fn chunk_of(layout: &Layout, record: &[u8]) -> Result<Option<Chunk>, String> {
-    let Some(schema) = layout.schema.as_ref().filter(|_| Chunk::rows_of(record).is_some()) else { return Ok(None) };
-    let chunk = Chunk::decode(record, schema)?;
-    for (field, column) in chunk.schema.fields().iter().zip(&chunk.rows.children) {
-        column.check_maps(&field.of.kind).map_err(|reason| within(&field.name, &reason))?;
-    }
-    if Arc::ptr_eq(&chunk.schema, schema) {
-        return Ok(Some(chunk));
-    }
-    if let Some(field) = chunk.schema.fields().iter().find(|field| schema.position(&field.name).is_none()) {
-        return Err(within(&field.name, "the schema has no such field"));
-    }
-    chunk.convert(schema, Digits::Refuse, &|_| None).map(Some).map_err(|(_, reason)| reason)
+    let schema = layout.schema.as_ref().filter(|_| Chunk::rows_of(record).is_some());
+    schema.map(|schema| Chunk::decode_as(record, schema)).transpose()
 }
 
 /// Returns a batch without the rows that do not fit the schema or have no partition. The writer gets its rows later, and

@@ -2,7 +2,7 @@
 
 use crate::format::filter::Filter;
 use millrace_connector_api::ConnectorError;
-use millrace_connector_api::options::{ByteSize, Span, parse_options};
+use millrace_connector_api::options::{ByteSize, Span, first_fault, parse_options};
 use millrace_formats::csv::{DELIMITER, Syntax, delimiter};
 use millrace_formats::typed::{FIELDS_MAX, RowType};
 use millrace_graph::Format;
@@ -149,7 +149,7 @@ pub struct FileSourceOptions {
     pub lost_files: Option<LostFiles>,
     /// Maximum size of the part of a file that one subtask reads at a time. Parts may be smaller to keep all subtasks
     /// busy.
-    #[serde(default = "default_split_size")]
+    #[serde(default = "ByteSize::mebibytes::<64>")]
     pub split_size: ByteSize,
     /// Access to the paths that begin with `s3://`.
     pub s3: Option<S3Options>,
@@ -157,10 +157,6 @@ pub struct FileSourceOptions {
 
 const HEADER: bool = true;
 const MULTILINE: bool = false;
-
-fn default_split_size() -> ByteSize {
-    ByteSize(64 * 1024 * 1024)
-}
 
 impl FileSourceOptions {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
@@ -203,18 +199,21 @@ impl FileSourceOptions {
     }
 
     fn check(&self) -> Result<(), String> {
-        if self.paths.is_empty() {
-            return Err("option \"paths\": at least one path is required".to_owned());
-        }
-        if self.paths.len() > PATHS_MAX {
-            return Err(format!("option \"paths\": it has {} paths, but the limit is {PATHS_MAX}", self.paths.len()));
-        }
-        if self.monitor_interval.is_some_and(|interval| interval.0.is_zero()) {
-            return Err("option \"monitor-interval\": it must not be 0".to_owned());
-        }
-        if self.last_line_timeout.is_some() && self.monitor_interval.is_none() {
-            return Err("option \"last-line-timeout\": it needs \"monitor-interval\"".to_owned());
-        }
+        let is_monitored = self.monitor_interval.is_some();
+        first_fault([
+            (self.paths.is_empty(), "paths", "at least one path is required"),
+            (
+                self.paths.len() > PATHS_MAX,
+                "paths",
+                &format!("it has {} paths, but the limit is {PATHS_MAX}", self.paths.len()),
+            ),
+            (
+                self.monitor_interval.is_some_and(|interval| interval.0.is_zero()),
+                "monitor-interval",
+                "it must not be 0",
+            ),
+            (self.last_line_timeout.is_some() && !is_monitored, "last-line-timeout", "it needs \"monitor-interval\""),
+        ])?;
         if self.format != FileFormat::Csv {
             let csv_only = [
                 ("columns", self.columns.is_some() && self.format != FileFormat::Parquet),
@@ -254,29 +253,20 @@ impl FileSourceOptions {
         let in_s3 = self.paths.iter().filter(|path| path.starts_with(S3_SCHEME)).count();
         let is_nested =
             |fields: &Option<RowType>| fields.iter().flat_map(RowType::fields).any(|it| !it.of.kind.is_scalar());
-        let wrong = [
+        let is_useless = self.null_literal.is_some() && self.schema.is_none() && self.escape.is_none();
+        first_fault([
             (self.follows() && !self.is_local_text(), "follow", "only local text can grow"),
             (self.chunks && self.schema.is_none(), "chunks", "it needs \"schema\""),
             (self.partition_null.is_some() && self.partitions.is_none(), "partition-null", "it needs \"partitions\""),
             (self.s3.is_some() && in_s3 == 0, "s3", "no path begins with s3://"),
             (self.schema.is_some() && self.columns.is_some(), "columns", "\"schema\" names the columns already"),
             (self.skip_lines > 0 && !self.header(), "skip-lines", "it needs a header"),
-            (
-                self.null_literal.is_some() && self.schema.is_none() && self.escape.is_none(),
-                "null-literal",
-                "it needs \"schema\" or \"escape\"",
-            ),
+            (is_useless, "null-literal", "it needs \"schema\" or \"escape\""),
             (self.compression != Compression::Auto && !is_text, "compression", "such files name their own"),
-            (
-                self.last_line_timeout.is_some() && !self.follows(),
-                "last-line-timeout",
-                "it is for files that are followed",
-            ),
+            (self.last_line_timeout.is_some() && !self.follows(), "last-line-timeout", "it needs followed files"),
             (is_text && is_nested(&self.schema), "schema", "it cannot have arrays, maps or rows"),
             (is_nested(&self.partitions), "partitions", "it cannot have arrays, maps or rows"),
-        ];
-        let first = wrong.into_iter().find(|(is_wrong, ..)| *is_wrong);
-        first.map_or(Ok(()), |(_, option, reason)| Err(format!("option \"{option}\": {reason}")))
+        ])
     }
 
     /// Returns the compression of a file whose name implies `named`.

@@ -54,7 +54,7 @@ impl Content {
     }
 
     /// Returns the bytes from the beginning.
-    pub fn stream(&self) -> Bytes {
+    pub fn stream(&self) -> io::Result<Bytes> {
         self.codec.decompress(self.own_bytes(0))
     }
 
@@ -70,7 +70,7 @@ impl Content {
         if self.codec == Codec::None {
             return Ok(self.own_bytes(position));
         }
-        let mut stream = self.stream();
+        let mut stream = self.stream()?;
         io::copy(&mut stream.by_ref().take(position), &mut io::sink())?;
         Ok(stream)
     }
@@ -114,7 +114,7 @@ impl Content {
     pub fn measure(&self) -> io::Result<Measured> {
         match self.codec {
             Codec::None => Ok(Measured { bytes: self.length, is_truncated: false }),
-            _ => Measured::of(self.stream()),
+            _ => Measured::of(self.stream()?),
         }
     }
 }

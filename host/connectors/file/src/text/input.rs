@@ -97,8 +97,7 @@ impl Input {
         let mut input = Self { opened, is_truncated: false, planned: split.stamp, content, guard, text };
         let found = input.find_form(&head, options.format == FileFormat::Csv);
         let found = found.and_then(|()| input.find_range(split, is_compressed_copy));
-        input.checked(found)?;
-        input.text = input.decoded(input.content.stream());
+        input.text = input.decoded(input.checked(found.and_then(|()| input.content.stream()))?);
         Ok(input)
     }
 
@@ -140,10 +139,10 @@ impl Input {
             return Ok(());
         }
         let of_content = |bytes: u64| match self.opened.form.encoding {
-            Some(_) if bytes > 0 => Measured::of(self.decoded(Box::new(self.content.stream().take(bytes)))),
+            Some(_) if bytes > 0 => Measured::of(self.decoded(Box::new(self.content.stream()?.take(bytes)))),
             _ => Ok(Measured { bytes, is_truncated: false }),
         };
-        let of_file = |bytes: u64| Measured::of(self.decoded(self.content.with_length(bytes).stream()));
+        let of_file = |bytes: u64| Measured::of(self.decoded(self.content.with_length(bytes).stream()?));
         let counts_content = self.content.codec == Codec::None || is_compressed_copy;
         let start = match split.start {
             0 => of_content(split.origin.copied_bytes)?,

@@ -1,7 +1,5 @@
 //! The options of the source and the sink `mqtt`.
 
-use std::time::Duration;
-
 use millrace_connector_api::SecretName;
 use millrace_connector_api::options::Span;
 use millrace_connector_net::tls_options::TlsOptions;
@@ -36,7 +34,7 @@ pub(crate) struct SourceOptions {
     /// Names the session in which the broker keeps messages while the job is away. No other client may use it.
     client_id: String,
     /// How long the broker keeps the session of a job that is away.
-    #[serde(default = "one_week")]
+    #[serde(default = "Span::seconds::<{ 7 * 24 * 60 * 60 }>")]
     session_expiry: Span,
     /// What to do if the broker has lost the session, and with it perhaps messages.
     #[serde(default)]
@@ -70,10 +68,6 @@ pub(crate) struct SinkOptions {
     retain: bool,
 }
 
-const fn one_week() -> Span {
-    Span(Duration::from_secs(7 * 24 * 60 * 60))
-}
-
 fn check_text(option: &str, text: &str) -> Result<(), String> {
     let is_valid = (1..=TEXT_BYTES_MAX).contains(&text.len()) && !text.contains(char::is_control);
     if is_valid {
@@ -93,7 +87,6 @@ fn check_filter(filter: &str) -> Result<(), String> {
 }
 
 impl Options for SourceOptions {
-    const KIND: &'static str = "source";
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {
@@ -117,7 +110,6 @@ impl Options for SourceOptions {
 }
 
 impl Options for SinkOptions {
-    const KIND: &'static str = "sink";
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {

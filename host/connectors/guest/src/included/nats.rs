@@ -85,7 +85,6 @@ fn check_name(option: &str, name: &str, forbidden: &[char]) -> Result<(), String
 }
 
 impl Options for SourceOptions {
-    const KIND: &'static str = "source";
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {
@@ -107,7 +106,6 @@ impl Options for SourceOptions {
 }
 
 impl Options for SinkOptions {
-    const KIND: &'static str = "sink";
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {

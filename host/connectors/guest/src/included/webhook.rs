@@ -31,7 +31,6 @@ pub(crate) struct SinkOptions {
 }
 
 impl Options for SinkOptions {
-    const KIND: &'static str = "sink";
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {

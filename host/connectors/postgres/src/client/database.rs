@@ -60,7 +60,7 @@ pub struct Database {
 
 /// Long enough to sort a large table, or to wait for a long transaction.
 pub fn default_timeout() -> Span {
-    Span::from_secs(600)
+    Span::seconds::<600>()
 }
 
 impl Database {

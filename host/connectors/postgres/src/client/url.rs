@@ -4,7 +4,6 @@ use std::fmt;
 
 use millrace_types::host_and_port;
 use percent_encoding::percent_decode_str;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, de};
 
 const DEFAULT_PORT: u16 = 5432;
@@ -126,15 +125,7 @@ impl<'de> Deserialize<'de> for Url {
     }
 }
 
-impl JsonSchema for Url {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "url".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "title": "`postgres://USER@HOST:PORT/DATABASE`" })
-    }
-}
+millrace_connector_api::describe_option!(Url, "`postgres://USER@HOST:PORT/DATABASE`");
 
 #[cfg(test)]
 mod tests {

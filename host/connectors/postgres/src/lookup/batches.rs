@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_connector_api::ConnectorError;
+use millrace_formats::time::unit_ns;
 use millrace_formats::typed::{self, RowType};
 use serde_json::value::RawValue;
 use tokio::sync::{mpsc, oneshot};
@@ -132,8 +133,7 @@ impl Batches {
         };
         let mut parameters = Vec::new();
         for (at, kind) in plan.key.iter().enumerate() {
-            let row = self.query.row_type.as_ref();
-            let declared = row.and_then(|row| Some(&row.fields()[row.position(&self.query.key[at])?].of.kind));
+            let declared = self.query.row_type.as_ref().and_then(|row| row.kind_of(&self.query.key[at]));
             let texts: Vec<_> = keys.iter().map(|key| key_text(kind, declared, &key[at])).collect::<Result<_>>()?;
             parameters.push(Some(text_array(texts.iter().map(Option::as_deref))));
         }
@@ -183,11 +183,27 @@ fn key_text(kind: &Kind, declared: Option<&typed::Kind>, json: &str) -> Result<O
     text.map_err(|reason| Error::unusable(format!("{} cannot be a key: {reason}", shortened(json)), INVALID_KEY))
 }
 
+/// A time that is declared with fewer digits stands for all that are read as it.
+fn condition(column: &Column, key: &str, query: &Query) -> String {
+    let name = identifier(&column.name);
+    match query.row_type.as_ref().and_then(|row| row.kind_of(&column.name)) {
+        Some(
+            typed::Kind::Time(digits @ ..6)
+            | typed::Kind::Timestamp(digits @ ..6)
+            | typed::Kind::TimestampLtz(digits @ ..6),
+        ) if column.kind.is_time() => {
+            format!("t.{name} BETWEEN {key} AND {key} + interval '{} microseconds'", unit_ns(*digits) / 1_000 - 1)
+        }
+        _ => format!("t.{name} {} {key}", column.operator("=")),
+    }
+}
+
 async fn plan(connection: &mut Connection, query: &Query) -> Result<Plan> {
     let table = Table::find(connection, &mut Kinds::default(), &query.table).await?;
     let find = |names: &[String]| {
         names.iter().map(|name| Ok(&table.columns[table.position(name)?])).collect::<Result<Vec<_>>>()
     };
+    query.row_type.iter().try_for_each(|row| table.check_declared(row))?;
     let key = find(&query.key)?;
     let columns = query.columns.as_deref().map_or_else(|| Ok(table.columns.iter().collect()), find)?;
     let each = |separator, item: &dyn Fn(usize) -> String| (0..key.len()).map(item).collect::<Vec<_>>().join(separator);
@@ -201,12 +217,7 @@ async fn plan(connection: &mut Connection, query: &Query) -> Result<Plan> {
         each(", ", &|at| format!("${}::text[]", at + 1)),
         each(", ", &|at| format!("k{at}")),
         table.name.quoted(),
-        each(" AND ", &|at| format!(
-            "t.{} {} k.k{at}::{}",
-            identifier(&key[at].name),
-            key[at].operator("="),
-            key[at].type_name
-        )),
+        each(" AND ", &|at| condition(key[at], &format!("k.k{at}::{}", key[at].type_name), query)),
     );
     let parse = |at: usize| format!("(SELECT count(k::{}) FROM unnest(${}::text[]) k)", key[at].type_name, at + 1);
     let check_sql = format!("SELECT {}", each(", ", &parse));

@@ -1,5 +1,7 @@
 //! The options of the sink.
 
+use std::sync::Arc;
+
 use millrace_connector_api::options::{Span, parse_options};
 use millrace_connector_api::{ConnectorError, SecretName};
 use millrace_connector_net::tls_options::TlsOptions;
@@ -28,8 +30,9 @@ pub struct Options {
     /// What the records are.
     #[serde(default)]
     pub format: RecordFormat,
-    /// Fields with their [declared types](postgres.md#declared-types), from which their values are converted.
-    pub row_type: Option<RowType>,
+    /// Fields with their [declared types](postgres.md#declared-types), from which their values are converted. Records of the
+    /// format `raw` may then be [chunks of columns](typed-rows.md#columns).
+    pub row_type: Option<Arc<RowType>>,
     /// Whether fields without a column are left out. Otherwise the record does not fit.
     #[serde(default)]
     pub ignore_unknown_fields: bool,

@@ -1,7 +1,10 @@
 //! A table that the sink writes to, and the conversion of JSON objects to its rows.
 
+use std::sync::Arc;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use millrace_formats::numbers::parse_scaled;
 use millrace_formats::typed::RowType;
 use tokio::time::Instant;
 
@@ -11,7 +14,7 @@ use crate::client::Connection;
 use crate::error::{Error, Result, shortened};
 use crate::from_json::{Object, to_text};
 use crate::to_json::UNAVAILABLE;
-use crate::types::Kinds;
+use crate::types::{Kind, Kinds};
 
 /// `character` and `character varying`, whose modifier is their length and a header.
 const LIMITED_TEXTS: [u32; 2] = [1042, 1043];
@@ -25,7 +28,7 @@ pub struct Target {
     pub merges: bool,
     pub described: Instant,
     ignores_unknown_fields: bool,
-    row_type: Option<RowType>,
+    row_type: Option<Arc<RowType>>,
 }
 
 /// The columns that a record has, by their positions, with their values as text.
@@ -110,9 +113,10 @@ impl Target {
             if may_be_partial && is_unavailable(value.get()) {
                 values.is_partial = true;
             } else if !column.is_generated {
-                let declared = self.row_type.as_ref().and_then(|row| Some(&row.fields()[row.position(name)?].of.kind));
+                let declared = self.row_type.as_ref().and_then(|row| row.kind_of(name));
                 let text = to_text(&column.kind, declared, value).and_then(|text| check_length(column, text));
                 let text = text
+                    .and_then(|text| if self.key.contains(&at) { check_key(column, text) } else { Ok(text) })
                     .map_err(|reason| self.misfit(name, &format!("cannot be {}: {reason}", shortened(value.get()))))?;
                 values.columns.push(at);
                 values.texts.push(text);
@@ -157,6 +161,36 @@ pub const MISFIT: &str = "correct the record or the table, or set rejected = \"s
 fn is_unavailable(json: &str) -> bool {
     let text = json.trim_matches(['[', ']']).trim().trim_matches('"');
     text == UNAVAILABLE || (text.starts_with("X19k") && text == STANDARD.encode(UNAVAILABLE))
+}
+
+fn check_key(column: &Column, text: Option<String>) -> Result<Option<String>, String> {
+    if text.as_ref().is_some_and(|text| is_rounded(column, text)) {
+        return Err("the server would round it, and so take different keys for one".to_owned());
+    }
+    Ok(text)
+}
+
+fn is_rounded(Column { kind, base_modifier, .. }: &Column, text: &str) -> bool {
+    let fraction = text.split_once('.').and_then(|(_, rest)| rest.split(|it: char| !it.is_ascii_digit()).next());
+    let digits = fraction.map_or(0, |digits| digits.trim_end_matches('0').len());
+    let exceeds = |scale: i32| {
+        let scaled = parse_scaled(text, scale.clamp(0, u8::MAX.into()) as u8);
+        scaled.is_some_and(|it| !it.is_exact || it.truncated % 10i128.pow((-scale).clamp(0, 38) as u32) != 0)
+    };
+    let shown = |number: f32| number.to_string().parse().unwrap_or(f64::NAN);
+    match kind {
+        // The scale is a signed number of 11 bits.
+        Kind::Numeric => *base_modifier >= 0 && exceeds((base_modifier - HEADER_BYTES) << 21 >> 21),
+        Kind::Money(money) => exceeds(money.digits.into()),
+        // A float is exact if it is the number, or is shown as it.
+        Kind::Real => {
+            text.parse().is_ok_and(|it: f64| it.is_finite() && ![(it as f32).into(), shown(it as f32)].contains(&it))
+        }
+        Kind::Float => text.parse().is_ok_and(|it: i128| it as f64 as i128 != it && (it as f64).to_string() != text),
+        Kind::Date => text.split_once(['T', ' ']).is_some_and(|(_, time)| time.contains(|it| matches!(it, '1'..='9'))),
+        // The upper half of an interval's modifier names its fields.
+        _ => kind.is_time() && digits > usize::from(*base_modifier as u16).min(6),
+    }
 }
 
 fn check_length(column: &Column, text: Option<String>) -> Result<Option<String>, String> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{BadRecords, ConnectorError, Sink, SinkContext, TaskLog};
+use millrace_formats::typed::Chunk;
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
 use serde::{Deserialize, Serialize};
@@ -200,12 +201,30 @@ impl Writer {
         Ok(())
     }
 
+    /// Returns the JSON of each row, if a record is a chunk of columns.
+    fn rows_of(&self, record: &[u8]) -> Result<Option<Vec<Vec<u8>>>> {
+        let Some(declared) = self.options.row_type.as_ref().filter(|_| Chunk::rows_of(record).is_some()) else {
+            return Ok(None);
+        };
+        let remedy = "give the chunks the fields of \"row-type\"";
+        let chunk = Chunk::decode_as(record, declared).map_err(|reason| Error::unusable(reason, remedy))?;
+        let json = |row| {
+            let mut json = Vec::new();
+            chunk.put_json(row, &mut json);
+            json
+        };
+        Ok(Some((0..chunk.len()).map(json).collect()))
+    }
+
     async fn write_batch(&mut self, batch: &BatchView) -> Result<()> {
         let arrived = Instant::now();
         for row in batch.rows() {
-            self.add(row.payload, arrived).await?;
-            if self.builder.is_full() {
-                self.flush().await?;
+            let rows = self.rows_of(row.payload)?;
+            for payload in rows.iter().flatten().map(Vec::as_slice).chain(rows.is_none().then_some(row.payload)) {
+                self.add(payload, arrived).await?;
+                if self.builder.is_full() {
+                    self.flush().await?;
+                }
             }
         }
         if self.staging.is_none() { self.flush().await } else { Ok(()) }

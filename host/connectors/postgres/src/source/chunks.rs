@@ -8,10 +8,12 @@ use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use tokio::sync::mpsc;
 
+use super::columns::Columns;
 use super::events::{Events, Operation, Origin};
 use super::offset::Offset;
 use super::pgoutput::Value;
 use crate::error::{Error, Result};
+use crate::to_json::write_row;
 
 /// Maximum size of a chunk, in bytes. Only a run of equal rows in a table without a key makes a chunk this large.
 const CHUNK_BYTES_MAX: usize = 256 * 1024 * 1024;
@@ -29,6 +31,10 @@ pub struct Chunks {
     wanted_bytes: Arc<AtomicUsize>,
     rows: BatchBuilder,
     event: Vec<u8>,
+    /// Whether a record may have several rows. One that a job skips must not.
+    pub may_combine: bool,
+    /// The rows after `rows`, if the table is read as columns.
+    pub columns: Option<Columns>,
 }
 
 impl Chunks {
@@ -36,8 +42,10 @@ impl Chunks {
         sender: mpsc::Sender<Result<Chunk, ConnectorError>>,
         arrived: Arrived,
         wanted_bytes: Arc<AtomicUsize>,
+        may_combine: bool,
     ) -> Self {
-        Self { sender, arrived, wanted_bytes, rows: BatchBuilder::new(BatchFlags::default()), event: Vec::new() }
+        let rows = BatchBuilder::new(BatchFlags::default());
+        Self { sender, arrived, wanted_bytes, rows, event: Vec::new(), may_combine, columns: None }
     }
 
     pub fn push(
@@ -49,6 +57,24 @@ impl Chunks {
     ) -> Result<()> {
         self.event.clear();
         events.write(operation, rows, origin, &mut self.event)?;
+        self.push_event(events)
+    }
+
+    /// Appends a row without an event around it.
+    pub fn push_row(&mut self, events: &Events, values: &[Option<&[u8]>]) -> Result<()> {
+        let is_in_columns = self.columns.as_mut().is_some_and(|columns| columns.push(values));
+        if let Some(columns) = self.columns.as_mut().filter(|columns| !is_in_columns || columns.is_full()) {
+            columns.take().into_iter().for_each(|record| self.rows.push(None, None, &record));
+        }
+        if is_in_columns {
+            return self.check_size(events);
+        }
+        self.event.clear();
+        write_row(&events.members, values, &mut self.event)?;
+        self.push_event(events)
+    }
+
+    fn push_event(&mut self, events: &Events) -> Result<()> {
         if self.event.len() > RECORD_BYTES_MAX as usize {
             let (name, bytes) = (&events.name, self.event.len());
             let message = format!("an event of {name} has {bytes} bytes, and the limit is {RECORD_BYTES_MAX}");
@@ -56,11 +82,14 @@ impl Chunks {
                 "name a \"publication\" that leaves the large column out, and run the job without its savepoint";
             return Err(Error::unusable(message, remedy));
         }
+        self.check_size(events).map(|()| self.rows.push(None, None, &self.event))
+    }
+
+    fn check_size(&self, events: &Events) -> Result<()> {
         if self.rows.byte_len() > CHUNK_BYTES_MAX {
             let message = format!("the table {} has more than {CHUNK_BYTES_MAX} bytes of equal rows", events.name);
             return Err(Error::unusable(message, "add a primary key"));
         }
-        self.rows.push(None, None, &self.event);
         Ok(())
     }
 
@@ -70,6 +99,7 @@ impl Chunks {
 
     /// Sends the events so far, which end at this offset. Waits while the reader is behind.
     pub async fn send(&mut self, offset: &Offset, is_last: bool) -> Result<()> {
+        self.columns.iter_mut().filter_map(Columns::take).for_each(|record| self.rows.push(None, None, &record));
         let chunk = Chunk { rows: self.rows.finish_view(), offset: offset.encode()?, is_last };
         self.sender.send(Ok(chunk)).await.map_err(|_| ConnectorError::Interrupted)?;
         self.arrived.notify_one();

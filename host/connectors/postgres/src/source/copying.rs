@@ -7,6 +7,7 @@ use millrace_connector_api::{TaskLog, now_ms};
 use tokio::time::{Instant, sleep};
 
 use super::chunks::Chunks;
+use super::columns::Columns;
 use super::events::{Events, Operation, Origin};
 use super::offset::{Lsn, Offset, Range, START_ANEW, Snapshot};
 use super::options::Options;
@@ -82,7 +83,9 @@ pub async fn copy(
             let events = Events::new(&options.url.database, &table.table.name, members.collect(), Vec::new());
             let verb = if offset.tables[at].ranges.is_empty() { "begins" } else { "goes on" };
             log.line(&format!("the snapshot of {} {verb}", events.name));
-            copy_table(connection, table, &events, (offset, at), chunks).await?;
+            let declared = options.row_type.as_ref().filter(|_| options.chunks && chunks.may_combine);
+            chunks.columns = declared.and_then(|declared| Columns::new(declared, &table.columns));
+            copy_table(connection, options, table, &events, (offset, at), chunks).await?;
         }
     }
     log.line("the snapshot is complete");
@@ -91,6 +94,7 @@ pub async fn copy(
 
 async fn copy_table(
     connection: &mut Connection,
+    options: &Options,
     table: &SourceTable,
     events: &Events,
     (offset, at): (&mut Offset, usize),
@@ -128,8 +132,12 @@ async fn copy_table(
                 chunks.send(offset, false).await?;
             }
         }
-        let values: Vec<_> = values.iter().map(|value| value.map_or(Value::Null, Value::Text)).collect();
-        chunks.push(events, Operation::Read, (None, Some(&values)), origin)?;
+        if options.chunks {
+            chunks.push_row(events, values)?;
+        } else {
+            let values: Vec<_> = values.iter().map(|value| value.map_or(Value::Null, Value::Text)).collect();
+            chunks.push(events, Operation::Read, (None, Some(&values)), origin)?;
+        }
         previous = row.clone();
     }
     reach(offset, None);

@@ -30,7 +30,7 @@ pub struct Origin {
 /// Writes the events of one table.
 pub struct Events {
     pub name: TableName,
-    members: Vec<Member>,
+    pub members: Vec<Member>,
     /// The declared columns that were added after these events, each with the value that it has in older rows.
     added: Vec<(Member, Option<String>)>,
     /// The constant beginning of `source`.

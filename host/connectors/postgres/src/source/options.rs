@@ -40,6 +40,10 @@ pub struct Options {
     pub full_rows: bool,
     /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
     pub row_type: Option<RowType>,
+    /// With `initial-only`: whether records are rows instead of events, and may be [chunks](typed-rows.md#columns) of the
+    /// columns in `row-type`. The stream's format is then `raw`.
+    #[serde(default)]
+    pub chunks: bool,
     /// What happens when the columns of a table have changed.
     #[serde(default)]
     pub schema_changes: SchemaChanges,
@@ -90,6 +94,8 @@ impl Options {
             format!("\"tables\" must name 1 to {TABLES_MAX} tables")
         } else if !options.slot.iter().all(is_slot) {
             format!("\"slot\" must have 1 to {NAME_BYTES_MAX} lower-case letters, digits and underscores")
+        } else if options.chunks && options.snapshot != SnapshotMode::InitialOnly {
+            "\"chunks\" cannot have changes: set \"snapshot\" to \"initial-only\"".to_owned()
         } else {
             return Ok(options);
         };

@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connector_api::{Arrived, Backlog, ConnectorError, PollStatus, Polled, SourceContext, SourceReader};
+use millrace_connector_api::{
+    Arrived, Backlog, BadRecords, ConnectorError, PollStatus, Polled, SourceContext, SourceReader,
+};
 use millrace_wire::BatchBuilder;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::mpsc::{self};
@@ -28,6 +30,7 @@ pub struct Reader {
     reading: Arc<Reading>,
     arrived: Arrived,
     wanted_bytes: Arc<AtomicUsize>,
+    may_combine: bool,
     running: Option<Running>,
     /// The positions of the newest checkpoints, which are not confirmed yet.
     checkpointed: VecDeque<Lsn>,
@@ -48,6 +51,7 @@ impl Reader {
             reading,
             arrived: Arrived::default(),
             wanted_bytes: Arc::default(),
+            may_combine: true,
             running: None,
             checkpointed: VecDeque::new(),
         }
@@ -55,7 +59,7 @@ impl Reader {
 
     fn start(&self, offset: &[u8]) -> Result<Running, ConnectorError> {
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
-        let out = Chunks::new(sender, Arc::clone(&self.arrived), Arc::clone(&self.wanted_bytes));
+        let out = Chunks::new(sender, Arc::clone(&self.arrived), Arc::clone(&self.wanted_bytes), self.may_combine);
         let mut task = JoinSet::new();
         task.spawn(Arc::clone(&self.reading).run(Offset::decode(offset)?, out));
         Ok(Running { offset: offset.to_vec(), chunks, _task: task })
@@ -66,6 +70,10 @@ impl Reader {
 impl SourceReader for Reader {
     fn arrived(&self) -> Option<Arrived> {
         Some(Arc::clone(&self.arrived))
+    }
+
+    fn skip_bad_records(&mut self, _: BadRecords) {
+        self.may_combine = false;
     }
 
     fn backlog(&self) -> Option<Arc<dyn Backlog>> {

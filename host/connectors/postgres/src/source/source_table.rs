@@ -22,14 +22,7 @@ pub async fn find(connection: &mut Connection, kinds: &mut Kinds, options: &Opti
             // Row security would hide rows from the snapshot, but not their changes.
             connection.execute(&format!("SET row_security = off; SELECT * FROM {} LIMIT 0", table.alone())).await?;
         }
-        for field in options.row_type.iter().flat_map(RowType::fields) {
-            let column = &table.columns[table.position(&field.name)?];
-            column.kind.check(&field.of.kind).map_err(|reason| {
-                let message =
-                    format!("the column {:?} of {} is a {}: {reason}", field.name, table.name, column.declared_type);
-                Error::unusable(message, "declare its own type or STRING, and convert the value in the query")
-            })?;
-        }
+        options.row_type.iter().try_for_each(|row| table.check_declared(row))?;
         if found.insert(table.oid) {
             tables.push(table);
         }

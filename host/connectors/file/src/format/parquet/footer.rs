@@ -6,6 +6,7 @@
 use std::error::Error;
 
 use millrace_formats::typed::DEPTH_MAX;
+use millrace_formats::varint::take_unsigned;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataOptions, ParquetMetaDataReader};
 
 use crate::format::interface::Piece;
@@ -134,15 +135,7 @@ impl Thrift<'_> {
     }
 
     fn number(&mut self) -> Option<u64> {
-        let mut number = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = self.byte()?;
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(number);
-            }
-        }
-        None
+        take_unsigned(&mut self.0)
     }
 
     fn byte(&mut self) -> Option<u8> {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use millrace_connector_api::ConnectorError;
 use millrace_formats::json::within;
-use millrace_formats::typed::{RowType, check_pair};
+use millrace_formats::typed::{RowType, check_name, check_pair};
 use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::BatchBuilder;
 use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
@@ -47,6 +47,7 @@ impl ParquetRows {
         let declared = wanted.in_file();
         for field in declared.iter().flat_map(|declared| declared.fields()) {
             let Some(at) = plan.schema.find(&field.name).filter(|at| *at < plan.fields.len()) else { continue };
+            check_name(&plan.schema, &field.name).map_err(|reason| piece.misfit(reason))?;
             // Writers make up a type for a column that has only nulls.
             let has_values = |group: &RowGroupMetaData| {
                 let first = group.columns().get(plan.columns[plan.fields[at].columns.start].0);

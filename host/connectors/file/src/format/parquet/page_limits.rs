@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use bytes::{Buf, Bytes};
+use millrace_formats::varint::take_unsigned as number;
 use parquet::basic::{Compression, Encoding, Type as Physical};
 use parquet::column::page::Page;
 use parquet::data_type::ByteArray;
@@ -20,7 +21,7 @@ const LENGTHS_MAX: u32 = 16_000_000;
 
 const BROTLI_BUFFER_BYTES: usize = 4096;
 
-fn damaged() -> ParquetError {
+pub fn damaged() -> ParquetError {
     ParquetError::General(format!("a page is damaged, or has more than {PAGE_BYTES_MAX} bytes"))
 }
 
@@ -129,12 +130,6 @@ fn sum_of_deltas(rest: &mut &[u8], count_max: u64) -> Option<(u64, u64)> {
         }
     }
     Some((sum, longest.into()))
-}
-
-/// Takes an unsigned number of seven bits a byte.
-fn number(rest: &mut &[u8]) -> Option<u64> {
-    let bytes = rest.split_off(..=rest.iter().take(10).position(|byte| *byte < 0x80)?)?;
-    Some(bytes.iter().rfold(0, |number, byte| number << 7 | u64::from(byte & 0x7f)))
 }
 
 #[cfg(test)]

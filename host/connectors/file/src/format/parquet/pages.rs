@@ -14,7 +14,7 @@ use parquet::file::serialized_reader::SerializedPageReader;
 use parquet::schema::types::ColumnDescPtr;
 
 use super::footer::{Fault, stated_page_bytes};
-use super::page_limits::{PAGE_BYTES_MAX, check_counts, decompress, holds_bytes, is_unbounded};
+use super::page_limits::{PAGE_BYTES_MAX, check_counts, damaged, decompress, holds_bytes, is_unbounded};
 use crate::format::interface::Piece;
 use crate::format::window::Window;
 
@@ -182,8 +182,7 @@ fn locked(window: &Mutex<Window>) -> MutexGuard<'_, Window> {
 }
 
 fn check_page(bytes: u64) -> io::Result<()> {
-    let wrong = || io::Error::other(format!("a page is damaged, or has more than {PAGE_BYTES_MAX} bytes"));
-    if bytes > PAGE_BYTES_MAX { Err(wrong()) } else { Ok(()) }
+    if bytes > PAGE_BYTES_MAX { Err(damaged().into()) } else { Ok(()) }
 }
 
 impl Length for Chunk {

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use millrace_formats::typed::{Cell, Column, Layout, Type};
-use parquet::column::writer::ColumnWriter;
-use parquet::data_type::ByteArray;
+use parquet::column::writer::{ColumnWriter, ColumnWriterImpl};
+use parquet::data_type::{ByteArray, DataType};
 use parquet::errors::{ParquetError, Result};
 use parquet::file::writer::SerializedRowGroupWriter;
 
@@ -93,64 +93,48 @@ impl Block {
     }
 
     #[inline]
-    fn values<T>(&self, value: impl FnMut(usize) -> T) -> Vec<T> {
-        self.slots.iter().copied().map(value).collect()
+    fn put<T: DataType>(&self, to: &mut ColumnWriterImpl<'_, T>, value: impl FnMut(usize) -> T::T) -> Result<usize> {
+        let values: Vec<_> = self.slots.iter().copied().map(value).collect();
+        to.write_batch(&values, Some(&self.definitions), Some(&self.repetitions[..]).filter(|it| !it.is_empty()))
     }
 
     fn encode(&self, column: &Column, writer: &mut ColumnWriter<'_>) -> Result<usize> {
-        let (definitions, repetitions) =
-            (Some(&self.definitions[..]), Some(&self.repetitions[..]).filter(|it| !it.is_empty()));
         let long = |slot| i64::from_le_bytes(column.fixed(slot));
+        let wide = |slot| i128::from_le_bytes(column.fixed(slot));
         match (writer, column.layout) {
-            (ColumnWriter::BoolColumnWriter(to), _) => {
-                to.write_batch(&self.values(|slot| column.get(slot) == Cell::Boolean(true)), definitions, repetitions)
-            }
+            (ColumnWriter::BoolColumnWriter(to), _) => self.put(to, |slot| column.get(slot) == Cell::Boolean(true)),
             (ColumnWriter::Int32ColumnWriter(to), Layout::Int32) => {
-                to.write_batch(&self.values(|slot| i32::from_le_bytes(column.fixed(slot))), definitions, repetitions)
+                self.put(to, |slot| i32::from_le_bytes(column.fixed(slot)))
             }
             // A short decimal, or the milliseconds of a day.
-            (ColumnWriter::Int32ColumnWriter(to), _) => {
-                to.write_batch(&self.values(|slot| long(slot) as i32), definitions, repetitions)
-            }
-            (ColumnWriter::Int64ColumnWriter(to), Layout::Instant128) => {
-                let nanos = self.slots.iter().map(|slot| i64::try_from(i128::from_le_bytes(column.fixed(*slot))));
-                to.write_batch(&nanos.collect::<Result<Vec<_>, _>>()?, definitions, repetitions)
-            }
-            (ColumnWriter::Int64ColumnWriter(to), _) => to.write_batch(&self.values(long), definitions, repetitions),
-            (ColumnWriter::FloatColumnWriter(to), _) => {
-                to.write_batch(&self.values(|slot| f32::from_le_bytes(column.fixed(slot))), definitions, repetitions)
-            }
-            (ColumnWriter::DoubleColumnWriter(to), _) => {
-                to.write_batch(&self.values(|slot| f64::from_le_bytes(column.fixed(slot))), definitions, repetitions)
-            }
+            (ColumnWriter::Int32ColumnWriter(to), _) => self.put(to, |slot| long(slot) as i32),
+            // The encoder has refused those that do not fit.
+            (ColumnWriter::Int64ColumnWriter(to), Layout::Instant128) => self.put(to, |slot| wide(slot) as i64),
+            (ColumnWriter::Int64ColumnWriter(to), _) => self.put(to, long),
+            (ColumnWriter::FloatColumnWriter(to), _) => self.put(to, |slot| f32::from_le_bytes(column.fixed(slot))),
+            (ColumnWriter::DoubleColumnWriter(to), _) => self.put(to, |slot| f64::from_le_bytes(column.fixed(slot))),
             (ColumnWriter::FixedLenByteArrayColumnWriter(to), Layout::Decimal128) => {
                 let first = size_of::<i128>() - to.get_descriptor().type_length() as usize;
-                let bytes = |slot| i128::from_le_bytes(column.fixed(slot)).to_be_bytes()[first..].to_vec().into();
-                to.write_batch(&self.values(bytes), definitions, repetitions)
+                self.put(to, |slot| wide(slot).to_be_bytes()[first..].to_vec().into())
             }
-            (ColumnWriter::FixedLenByteArrayColumnWriter(to), _) => {
-                to.write_batch(&self.separate(column), definitions, repetitions)
-            }
-            (ColumnWriter::ByteArrayColumnWriter(to), _) => {
-                to.write_batch(&self.separate(column), definitions, repetitions)
-            }
+            (ColumnWriter::FixedLenByteArrayColumnWriter(to), _) => self.put(to, separate(column)),
+            (ColumnWriter::ByteArrayColumnWriter(to), _) => self.put(to, separate(column)),
             (ColumnWriter::Int96ColumnWriter(_), _) => {
                 Err(ParquetError::General("a column is not of its type".to_owned()))
             }
         }
     }
+}
 
-    fn separate<T: From<ByteArray>>(&self, column: &Column) -> Vec<T> {
-        let (mut shared, mut start) = (Bytes::new(), 0);
-        self.values(|slot| {
-            let range = column.range(slot);
-            if range.end > start + shared.len() {
-                start = range.start;
-                shared = Bytes::copy_from_slice(
-                    &column.values[start..range.end.max(start + SHARED_BYTES).min(column.values.len())],
-                );
-            }
-            ByteArray::from(shared.slice(range.start.saturating_sub(start)..range.end.saturating_sub(start))).into()
-        })
+fn separate<T: From<ByteArray>>(column: &Column) -> impl FnMut(usize) -> T {
+    let (mut shared, mut start) = (Bytes::new(), 0);
+    move |slot| {
+        let range = column.range(slot);
+        if range.end > start + shared.len() {
+            start = range.start;
+            let end = range.end.max(start + SHARED_BYTES).min(column.values.len());
+            shared = Bytes::copy_from_slice(&column.values[start..end]);
+        }
+        ByteArray::from(shared.slice(range.start.saturating_sub(start)..range.end.saturating_sub(start))).into()
     }
 }

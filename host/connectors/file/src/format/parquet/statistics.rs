@@ -2,7 +2,7 @@
 
 use parquet::basic::ConvertedType;
 use parquet::file::metadata::ParquetMetaData;
-use parquet::file::statistics::{Statistics, ValueStatistics};
+use parquet::file::statistics::Statistics;
 
 use crate::format::interface::ColumnStatistics;
 
@@ -22,21 +22,19 @@ pub fn statistics_of(file: &ParquetMetaData) -> Vec<ColumnStatistics> {
             with_values.extend((count < group.num_rows().unsigned_abs()).then_some(statistics));
         }
         // Decimals, floats and bytes have none: Iceberg encodes or orders them differently.
-        let bounds = match with_values.first() {
-            _ if column.converted_type() == ConvertedType::DECIMAL => None,
-            Some(Statistics::Int32(_)) => bounds(&with_values, |it| match it {
-                Statistics::Int32(it) => ends(it, |number| (*number, number.to_le_bytes().to_vec())),
-                _ => None,
-            }),
-            Some(Statistics::Int64(_)) => bounds(&with_values, |it| match it {
-                Statistics::Int64(it) => ends(it, |number| (*number, number.to_le_bytes().to_vec())),
-                _ => None,
-            }),
-            _ if column.converted_type() == ConvertedType::UTF8 => bounds(&with_values, |it| {
-                Some([((), it.min_bytes_opt()?.to_vec()), ((), it.max_bytes_opt()?.to_vec())])
-            }),
-            _ => None,
+        let ends = |statistics: &&Statistics| {
+            let [least, greatest] = match statistics {
+                _ if column.converted_type() == ConvertedType::DECIMAL => return None,
+                Statistics::Int32(it) => [*it.min_opt()?, *it.max_opt()?].map(i64::from),
+                Statistics::Int64(it) => [*it.min_opt()?, *it.max_opt()?],
+                _ => (column.converted_type() == ConvertedType::UTF8).then_some([0; 2])?,
+            };
+            // A number is ordered by its value, and a text by its bytes.
+            Some([(least, statistics.min_bytes_opt()?.to_vec()), (greatest, statistics.max_bytes_opt()?.to_vec())])
         };
+        let all = with_values.iter().map(ends).collect::<Option<Vec<_>>>().unwrap_or_default().concat();
+        let bounds =
+            all.iter().min().zip(all.iter().max()).map(|(least, greatest)| (least.1.clone(), greatest.1.clone()));
         Some(ColumnStatistics { id: column.get_basic_info().id(), nulls, bounds: bounds.filter(is_short) })
     });
     summed.collect()
@@ -46,16 +44,4 @@ pub fn statistics_of(file: &ParquetMetaData) -> Vec<ColumnStatistics> {
 fn is_short((lowest, highest): &(Vec<u8>, Vec<u8>)) -> bool {
     const BOUND_BYTES_MAX: usize = 64;
     lowest.len().max(highest.len()) <= BOUND_BYTES_MAX
-}
-
-/// The lowest and the highest value, each with what orders it before its bytes do.
-type Ends<K> = [(K, Vec<u8>); 2];
-
-fn ends<T, K>(statistics: &ValueStatistics<T>, keyed: impl Fn(&T) -> (K, Vec<u8>)) -> Option<Ends<K>> {
-    Some([keyed(statistics.min_opt()?), keyed(statistics.max_opt()?)])
-}
-
-fn bounds<K: Ord>(groups: &[&Statistics], ends: impl Fn(&Statistics) -> Option<Ends<K>>) -> Option<(Vec<u8>, Vec<u8>)> {
-    let all: Vec<Ends<K>> = groups.iter().map(|statistics| ends(statistics)).collect::<Option<_>>()?;
-    Some((all.iter().flatten().min()?.1.clone(), all.iter().flatten().max()?.1.clone()))
 }

@@ -14,7 +14,7 @@ use millrace_connector_api::{
 use millrace_connector_postgres::CONNECTORS;
 use millrace_test_servers::{PostgresServer, Psql};
 use millrace_types::{CheckpointId, CrashPoints, JobId, NodeId, SnapshotKind, Timestamp};
-use millrace_wire::{BatchBuilder, BatchFlags};
+use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -101,6 +101,10 @@ impl Reading {
 
     /// Waits until the offset moves. Returns the events before it, as text.
     pub async fn next_texts(&mut self) -> Result<Vec<String>> {
+        Ok(self.next_batch().await?.rows().map(|row| String::from_utf8(row.payload.to_vec()).unwrap()).collect())
+    }
+
+    pub async fn next_batch(&mut self) -> Result<BatchView> {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let mut rows = BatchBuilder::new(BatchFlags::default());
@@ -108,11 +112,7 @@ impl Reading {
             self.is_finished = polled.status == PollStatus::Finished;
             if std::mem::replace(&mut self.offset, polled.offset) != self.offset || self.is_finished || !rows.is_empty()
             {
-                return Ok(rows
-                    .finish_view()
-                    .rows()
-                    .map(|row| String::from_utf8(row.payload.to_vec()).unwrap())
-                    .collect());
+                return Ok(rows.finish_view());
             }
             if polled.status != PollStatus::More {
                 timeout_at(deadline, self.reader.arrived().unwrap().notified())

@@ -1,10 +1,11 @@
 //! How the sink commits, and what it does with records that do not fit.
 
 use anyhow::Result;
+use millrace_formats::typed::Chunk;
 use millrace_types::{CheckpointId, SnapshotKind};
 use serde_json::{Value, json};
 
-use super::drivers::{Writing, error, on, server, until};
+use super::drivers::{Reading, Writing, error, on, server, until};
 
 fn numbers(range: std::ops::Range<u32>) -> impl Iterator<Item = String> {
     range.map(|number| format!("{{\"n\": {number}}}"))
@@ -214,5 +215,50 @@ async fn a_missing_row_is_no_repetition_in_a_first_attempt_and_bad_records_share
     writing.write(numbers(0..50).flat_map(|good| [good, r#"{"other": 1}"#.to_owned()])).await?;
     writing.prepare().await?;
     assert_eq!(psql.run("SELECT count(*) FROM millrace_sink_parts")?, "1");
+    Ok(())
+}
+
+#[tokio::test]
+async fn chunks_of_a_snapshot_make_an_equal_table() -> Result<()> {
+    let create = "CREATE TABLE t AS SELECT n, nullif(n % 7, 0) * 0.25 AS d, repeat('é', n % 5) AS s, sha256(n::text::bytea) AS b,
+                      to_timestamp(n * 1000.000001) AS at FROM generate_series(-5000, 5000) n;
+                  CREATE TABLE copy (LIKE t)";
+    let (server, mut psql) = server(&[], create)?;
+    let row = "n INT, d DECIMAL(5, 2), s STRING, b BYTES, `at` TIMESTAMP_LTZ(6)";
+    let options = json!({ "tables": ["t"], "snapshot": "initial-only", "chunks": true, "row-type": row });
+    let mut reading = Reading::start(on(&server, options))?;
+    let mut writing = Writing::open(&on(&server, json!({ "table": "copy", "row-type": row })), &[]).await?;
+    while !reading.is_finished {
+        let batch = reading.next_batch().await?;
+        assert!(batch.rows().all(|record| Chunk::rows_of(record.payload).is_some()));
+        writing.sink.write(&batch).await?;
+    }
+    writing.commit([""; 0]).await?;
+    assert_eq!(psql.run("SELECT count(*) FROM (TABLE t INTERSECT TABLE copy) both_have")?, "10001");
+    assert_eq!(psql.run("SELECT count(*) FROM copy")?, "10001");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_key_is_refused_if_the_server_would_round_it() -> Result<()> {
+    let (server, mut psql) = server(&[], "CREATE DOMAIN cents AS numeric(9, 2); CREATE DOMAIN price AS cents")?;
+    for (of, exact, rounded) in [
+        ("numeric(5, 1)", "1.20", "1.25"),
+        ("numeric(5, -2)", "100", "101"),
+        ("price", "1.010", "1.001"),
+        ("money", "1.01", "1.001"),
+        ("real", "0.1", "16777217"),
+        ("float8", "9007199254740992", "9007199254740993"),
+        ("date", r#""2026-01-31T00:00:00""#, r#""2026-01-31T08:00:00""#),
+        ("timestamp(0)", r#""2026-01-31T08:00:00.000""#, r#""2026-01-31T08:00:00.5""#),
+        ("timestamptz", r#""2026-01-31T08:00:00.000001Z""#, r#""2026-01-31T08:00:00.0000001Z""#),
+        ("timetz(1)", r#""10:00:00.1+01""#, r#""10:00:00.11+01""#),
+        ("interval(0)", r#""PT1S""#, r#""PT1.5S""#),
+    ] {
+        psql.run(&format!("DROP TABLE IF EXISTS t; CREATE TABLE t (k {of} PRIMARY KEY)"))?;
+        let mut writing = Writing::open(&on(&server, json!({ "table": "t", "key": ["k"] })), &[]).await?;
+        writing.commit([format!(r#"{{"k": {exact}}}"#)]).await?;
+        assert!(error(writing.write([format!(r#"{{"k": {rounded}}}"#)]).await).contains("would round"), "{of}");
+    }
     Ok(())
 }
