@@ -57,8 +57,14 @@ fn gives_the_rows_of_flink(name: &str) -> Result<()> {
     let cluster = Cluster::start(folder.path(), &["--slots", "6"])?;
     for parallelism in ["1", "3"] {
         let mut command =
-            millrace(folder.path(), &["sql", "-m", &cluster.address(), "--json", "-p", parallelism, "-f"])?;
-        let table = Table::of(command.arg(cases().join(format!("{name}.sql"))).output()?)?;
+            millrace(folder.path(), &["sql", "-m", &cluster.address(), "--json", "-p", parallelism, "-i"])?;
+        let table = Table::of(
+            command
+                .arg(cases().with_file_name("rounded.sql"))
+                .arg("-f")
+                .arg(cases().join(format!("{name}.sql")))
+                .output()?,
+        )?;
         compare(name, &table).with_context(|| format!("at parallelism {parallelism}"))?;
     }
     Ok(())
@@ -127,7 +133,9 @@ async fn through_a_kill(names: &[String]) -> Result<()> {
         ensure!(checkpoints::figures(&cluster.client, &job.id).await?.restored > 0, "{} began anew", job.name);
         checkpoints::drain(&cluster.client, &job.id, &folder.join("savepoints").to_string_lossy()).await?;
         cluster.wait_finished(&job.id).await?;
-        let read = script(folder, &cluster.address(), &format!("{} SELECT * FROM written", job.sink))?.output()?;
+        let rounded = fs::read_to_string(cases().with_file_name("rounded.sql"))?;
+        let read =
+            script(folder, &cluster.address(), &format!("{rounded}{} SELECT * FROM written", job.sink))?.output()?;
         outcomes.push((job.name, Table::of(read).and_then(|table| compare(job.name, &table))));
     }
     all_passed(outcomes)

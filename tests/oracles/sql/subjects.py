@@ -12,6 +12,7 @@ from answers import Answer
 # A cluster's first query includes compiling the runtime.
 CLIENT_TIMEOUT_S = 300
 NATIVE_TIMEOUT_S = 120
+ROUNDED = Path(__file__).resolve().with_name("rounded.sql")
 
 
 @dataclass(frozen=True)
@@ -48,7 +49,7 @@ class Cluster:
     pid: int
 
     def command(self, files: list[Path], parallelism: int, seed: int) -> list[str]:
-        return [str(self.binary), "sql", "--json", "-p", str(parallelism), "-f", *map(str, files)]
+        return [str(self.binary), "sql", "--json", "-i", str(ROUNDED), "-p", str(parallelism), "-f", *map(str, files)]
 
     def answers(self, files: list[Path], parallelism: int, seed: int) -> list[Answer]:
         return [self.answer(file, parallelism) for file in files]

@@ -15,6 +15,7 @@ const IDLE_TIMEOUT: &str = "table.exec.source.idle-timeout";
 const DUPLICATES: &str = "table.exec.source.cdc-events-duplicate";
 const NOT_NULL: &str = "table.exec.sink.not-null-enforcer";
 const JOIN_KEYS: &str = "table.optimizer.implied-join-keys";
+const ROUNDED: &str = "table.display.rounded-floats";
 const MODE: &str = "execution.runtime-mode";
 /// The beginnings of Flink's options that change no result.
 const IGNORED: [&str; 22] = [
@@ -57,6 +58,7 @@ pub(crate) struct Session {
     pub has_duplicate_changes: bool,
     pub drops_nulls: bool,
     pub keeps_conditions: bool,
+    pub rounds_floats: bool,
 }
 
 fn is_own(key: &str) -> bool {
@@ -81,6 +83,7 @@ impl Session {
             IDLE_TIMEOUT => self.idle_timeout_ms = duration()?,
             DUPLICATES => self.has_duplicate_changes = choice("false", "true")?,
             NOT_NULL => self.drops_nulls = choice("ERROR", "DROP")?,
+            ROUNDED => self.rounds_floats = choice("false", "true")?,
             JOIN_KEYS => self.keeps_conditions = choice("true", "false")?,
             other if let Some((_, only)) = FIXED.iter().find(|(name, _)| *name == other) => {
                 if value.is_some_and(|value| !value.eq_ignore_ascii_case(only)) {

@@ -110,7 +110,7 @@ pub enum ColumnKind {
         ty: Type,
         is_required: bool,
         has_required_parts: bool,
-        is_time_cut: bool,
+        time_digits: Vec<u8>,
         metadata: Option<String>,
         is_virtual: bool,
     },

@@ -25,8 +25,8 @@ pub(crate) struct Parser {
     nesting: usize,
     /// How many parts of nested types were `NOT NULL` so far.
     pub required_parts: usize,
-    /// Whether the last `TIME` has asked for more digits than its type has.
-    pub is_time_cut: bool,
+    /// The digits that each `TIME` so far has asked for, which may be more than its type has.
+    pub time_digits: Vec<u8>,
 }
 
 pub(crate) fn is_reserved(word: &str) -> bool {
@@ -35,7 +35,7 @@ pub(crate) fn is_reserved(word: &str) -> bool {
 
 impl Parser {
     pub fn new(tokens: Vec<Token>) -> Self {
-        Self { tokens, next: 0, nesting: 0, required_parts: 0, is_time_cut: false }
+        Self { tokens, next: 0, nesting: 0, required_parts: 0, time_digits: Vec::new() }
     }
 
     pub fn peek(&self, ahead: usize) -> &Token {

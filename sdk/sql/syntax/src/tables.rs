@@ -3,7 +3,6 @@
 use crate::ast::{Alteration, ColumnKind, ColumnPlace, Name, Statement, TableDefinition};
 use crate::error::Result;
 use crate::parser::Parser;
-use sql_scalar::Type;
 
 /// The parts of a table that `LIKE` can leave out.
 const PARTS: [&str; 8] =
@@ -119,15 +118,16 @@ impl Parser {
             ColumnKind::Computed(self.expr()?)
         } else {
             let required_parts = self.required_parts;
+            self.time_digits.clear();
             let ty = self.data_type()?;
-            let is_time_cut = self.is_time_cut && matches!(ty, Type::Time(_));
+            let time_digits = std::mem::take(&mut self.time_digits);
             let has_required_parts = self.required_parts > required_parts;
             let is_required = self.eat_any(&["NOT NULL", "NULL"]) == Some("NOT NULL");
             let key = self.clause("METADATA", |parser| parser.clause("FROM", Self::string))?;
             let metadata = key.map(|key| key.unwrap_or_else(|| name.clone()).text);
             let is_virtual = metadata.is_some() && self.eat("VIRTUAL");
             self.primary_key(table, Some(&name))?;
-            ColumnKind::Stored { ty, is_required, has_required_parts, is_time_cut, metadata, is_virtual }
+            ColumnKind::Stored { ty, is_required, has_required_parts, time_digits, metadata, is_virtual }
         };
         self.clause("COMMENT", Self::string)?;
         table.columns.push((name, kind));

@@ -75,9 +75,16 @@ pub fn check(table: &Table) -> Result<(), TableError> {
 }
 
 pub fn source(table: &Table, settings: &Settings) -> Result<Source, TableError> {
-    let mut table = table.clone();
-    table.cut_times.iter().for_each(|at| table.columns[*at].ty = sql_scalar::Type::Time(9));
-    open(&table, settings)?.source
+    open(&as_read(table), settings)?.source
+}
+
+/// Asks for all digits of the times that were declared with more than SQL has, so that a value with more is refused.
+fn as_read(table: &Table) -> Table {
+    let mut read = table.clone();
+    for (at, digits) in &table.cut_times {
+        read.columns[*at].ty = crate::times::with_all_digits(&table.columns[*at].ty, &mut digits.iter());
+    }
+    read
 }
 
 pub fn sink(table: &Table, settings: &Settings) -> Result<Sink, TableError> {
@@ -92,5 +99,6 @@ pub fn lookup(
     needed: &[usize],
     settings: &Settings,
 ) -> Result<Option<Remote>, TableError> {
+    let table = &as_read(table);
     open(table, settings)?.lookup.map(|lookup| lookup(table, keys, needed)).transpose()
 }

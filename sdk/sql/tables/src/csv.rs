@@ -147,15 +147,22 @@ impl Csv {
     }
 
     fn write_value(&self, value: &Value, ty: &Type, out: &mut Vec<u8>) -> Result<(), String> {
+        let (start, null) = (out.len(), self.null_literal.as_deref().unwrap_or("").as_bytes());
         match (value, ty) {
-            (Value::Null, _) => out.extend_from_slice(self.null_literal.as_deref().unwrap_or("").as_bytes()),
+            (Value::Null, _) => out.extend_from_slice(null),
             (Value::List(values), Type::Array(ty)) => self.write_list(values, &mut std::iter::repeat(&**ty), out)?,
             (Value::List(values), Type::Row(fields)) => {
                 self.write_list(values, &mut fields.iter().map(|field| &field.ty), out)?;
             }
             _ => text::write(value, ty, self.dialect, out),
         }
-        Ok(())
+        match (value, &out[start..]) {
+            (Value::List(values), []) if !values.is_empty() => Err("readers would take it for an empty one".to_owned()),
+            (_, text @ [_, ..]) if text == null && !value.is_null() => {
+                Err("readers would take it for null; choose another 'csv.null-literal'".to_owned())
+            }
+            _ => Ok(()),
+        }
     }
 
     fn write_list(

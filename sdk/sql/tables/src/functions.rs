@@ -14,8 +14,7 @@ use millrace::graph::{GuestCode, NodeKind};
 use millrace::{Error, Result};
 use sql_scalar::{Type, Value};
 
-use self::arguments::write_each;
-use crate::json::{Dialect, Reader};
+use crate::json::{Dialect, Reader, write_each};
 use crate::table::{Remote, RemoteCodec};
 use crate::{maps, text};
 

@@ -6,5 +6,5 @@ mod write;
 pub use millrace_formats::text::write_string;
 
 pub use self::read::{ReadValues, Reader, member};
-pub use self::write::{write, write_object};
+pub use self::write::{write, write_each, write_object};
 pub use crate::dialect::Dialect;

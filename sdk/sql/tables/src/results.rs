@@ -1,8 +1,8 @@
-//! The sink of a `SELECT`, which sends changes to the client in the form in which results are compared with Flink's.
+//! The sink of a `SELECT`, which sends changes to the client.
 
 use millrace::batch::BatchWriter;
 use millrace::graph::Format;
-use millrace_formats::numbers;
+use millrace_formats::text::quoted;
 use sql_scalar::{Change, Field, Settings, Type, Value};
 
 use crate::dialect::Dialect;
@@ -11,17 +11,21 @@ use crate::native::Native;
 use crate::table::{ChangelogMode, Encoder, Sink};
 use crate::{maps, text, times};
 
-/// The significant digits that are shown. Later ones depend on the order of a sum.
-const DOUBLE_DIGITS: u8 = 12;
-const FLOAT_DIGITS: u8 = 6;
+/// The significant digits of rounded floats. Later ones depend on the order of a sum.
+const DOUBLE_DIGITS: usize = 12;
+const FLOAT_DIGITS: usize = 6;
 
 /// Returns a sink whose records are `{"before":[…],"after":[…]}`, without the side that a change lacks.
-pub fn results(columns: &[Field]) -> Sink {
-    sink_of(Native::new("collect").endpoint(Format::Json, ChangelogMode::Retract, ""), Results(columns.to_vec()))
+pub fn results(columns: &[Field], rounds_floats: bool) -> Sink {
+    let endpoint = Native::new("collect").endpoint(Format::Json, ChangelogMode::Retract, "");
+    sink_of(endpoint, Results { columns: columns.to_vec(), rounds_floats })
 }
 
 #[derive(Clone)]
-struct Results(Vec<Field>);
+struct Results {
+    columns: Vec<Field>,
+    rounds_floats: bool,
+}
 
 impl Encoder for Results {
     fn encode(&mut self, change: Change<'_>, out: &mut BatchWriter) -> millrace::Result<()> {
@@ -34,7 +38,7 @@ impl Encoder for Results {
             let Some(row) = row else { continue };
             out.payload().push(std::mem::replace(&mut separator, b','));
             out.payload().extend_from_slice(label.as_bytes());
-            write_list(row, &mut self.0.iter().map(|field| &field.ty), out.payload());
+            self.write_list(row, &mut self.columns.iter().map(|field| &field.ty), out.payload());
         }
         out.payload().push(b'}');
         out.end_row();
@@ -42,61 +46,74 @@ impl Encoder for Results {
     }
 }
 
-fn write_list(values: &[Value], types: &mut dyn Iterator<Item = &Type>, out: &mut Vec<u8>) {
-    out.push(b'[');
-    for (index, (value, ty)) in values.iter().zip(types).enumerate() {
-        if index > 0 {
-            out.push(b',');
+impl Results {
+    fn write_list(&self, values: &[Value], types: &mut dyn Iterator<Item = &Type>, out: &mut Vec<u8>) {
+        out.push(b'[');
+        for (index, (value, ty)) in values.iter().zip(types).enumerate() {
+            if index > 0 {
+                out.push(b',');
+            }
+            self.write(value, ty, out);
         }
-        write(value, ty, out);
+        out.push(b']');
     }
-    out.push(b']');
-}
 
-fn write(value: &Value, ty: &Type, out: &mut Vec<u8>) {
-    match (value, ty) {
-        (Value::Null, _) => out.extend_from_slice(b"null"),
-        (Value::Str(text), _) => write_string(text, out),
-        (Value::Bytes(bytes), _) => {
-            write_string(&format!("x'{}'", bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>()), out);
+    fn write(&self, value: &Value, ty: &Type, out: &mut Vec<u8>) {
+        match (value, ty) {
+            (Value::Null, _) => out.extend_from_slice(b"null"),
+            (Value::Str(text), _) => write_string(text, out),
+            (Value::Bytes(bytes), _) => {
+                write_string(
+                    &format!("x'{}'", bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>()),
+                    out,
+                );
+            }
+            (Value::Float(number), _) if number.is_finite() => self.write_float(*number, *ty == Type::Float, out),
+            (Value::Float(_), _) | (_, Type::YearMonthInterval | Type::DayTimeInterval) => {
+                write_string(&text::cast_to_string(value, ty, &Settings::default()), out);
+            }
+            (Value::List(values), Type::Array(element)) => {
+                self.write_list(values, &mut std::iter::repeat(&**element), out)
+            }
+            (Value::List(values), Type::Row(fields)) => {
+                self.write_list(values, &mut fields.iter().map(|field| &field.ty), out)
+            }
+            (Value::List(entries), _) => {
+                let pair = |entry: &[Value]| {
+                    let mut pair = Vec::new();
+                    self.write_list(
+                        entry,
+                        &mut maps::entry_types(ty).into_iter().flat_map(<[&Type; 2]>::from),
+                        &mut pair,
+                    );
+                    pair
+                };
+                let mut pairs: Vec<_> = entries.chunks(2).map(pair).collect();
+                pairs.sort_unstable();
+                out.push(b'[');
+                out.extend(pairs.join(&b','));
+                out.push(b']');
+            }
+            _ if times::is_temporal(ty) => {
+                quoted(out, |out| times::write(value, ty, b' ', times::precision(ty), out));
+            }
+            _ => text::write(value, ty, Dialect::TYPED, out),
         }
-        (Value::Float(number), _) if number.is_finite() => {
-            write_rounded(*number, if *ty == Type::Float { FLOAT_DIGITS } else { DOUBLE_DIGITS }, out);
-        }
-        (Value::Float(_), _) | (_, Type::YearMonthInterval | Type::DayTimeInterval) => {
-            write_string(&text::cast_to_string(value, ty, &Settings::default()), out);
-        }
-        (Value::List(values), Type::Array(element)) => write_list(values, &mut std::iter::repeat(&**element), out),
-        (Value::List(values), Type::Row(fields)) => write_list(values, &mut fields.iter().map(|field| &field.ty), out),
-        (Value::List(entries), _) => {
-            let pair = |entry: &[Value]| {
-                let mut pair = Vec::new();
-                write_list(entry, &mut maps::entry_types(ty).into_iter().flat_map(<[&Type; 2]>::from), &mut pair);
-                pair
-            };
-            let mut pairs: Vec<_> = entries.chunks(2).map(pair).collect();
-            pairs.sort_unstable();
-            out.push(b'[');
-            out.extend(pairs.join(&b','));
-            out.push(b']');
-        }
-        _ if times::is_temporal(ty) => {
-            out.push(b'"');
-            times::write(value, ty, b' ', times::precision(ty), out);
-            out.push(b'"');
-        }
-        _ => text::write(value, ty, Dialect::TYPED, out),
     }
-}
 
-fn write_rounded(number: f64, digits: u8, out: &mut Vec<u8>) {
-    let places = digits - 1;
-    let text = format!("{number:.*e}", usize::from(places));
-    let (mantissa, exponent) = text.split_once('e').unwrap_or_default();
-    let unscaled = numbers::parse_scaled(mantissa, places).map_or(0, |scaled| scaled.rounded);
-    let (unscaled, scale) =
-        numbers::without_trailing_zeros(unscaled, i32::from(places) - exponent.parse().unwrap_or(0));
-    numbers::write_plain(unscaled, scale, out);
+    /// Writes the fewest digits that identify a number, without an exponent.
+    fn write_float(&self, number: f64, is_float: bool, out: &mut Vec<u8>) {
+        let text = match (self.rounds_floats, is_float) {
+            (true, _) => {
+                let rounded = format!("{number:.*e}", if is_float { FLOAT_DIGITS } else { DOUBLE_DIGITS } - 1);
+                // The sum turns -0 into 0.
+                (rounded.parse().unwrap_or(number) + 0.0).to_string()
+            }
+            (false, true) => (number as f32).to_string(),
+            (false, false) => number.to_string(),
+        };
+        out.extend_from_slice(text.as_bytes());
+    }
 }
 
 /// Unlike the format `json`, this form has no short escapes for control characters.

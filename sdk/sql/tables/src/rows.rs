@@ -95,9 +95,14 @@ impl Rows {
                     return Err(format!("its rows have more than {ARRAY_VALUES_MAX} values; send shorter arrays"));
                 }
                 let mut row = vec![Value::Null; self.needed.len()];
-                read_object(reader, payload, &self.needed, &mut row)?;
-                self.further.push_back(row);
-                Ok(())
+                let start = reader.position;
+                match read_object(reader, payload, &self.needed, &mut row) {
+                    Err(_) if dialect.ignores_errors => {
+                        reader.position = start;
+                        reader.skip().map(|_| self.skipped += 1)
+                    }
+                    read => read.map(|()| self.further.push_back(row)),
+                }
             })?,
             Some(_) => {
                 read_object(&mut reader, payload, &self.needed, &mut self.after)?;

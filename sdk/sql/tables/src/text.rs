@@ -28,7 +28,7 @@ pub fn misfit(text: &str, ty: &Type) -> String {
         _ if times::is_temporal(ty) && text.parse::<i64>().is_ok() => {
             "; declare the column as BIGINT, and convert it in a computed column"
         }
-        Type::Time(4..) => times::TOO_FINE,
+        Type::Time(4..) => return format!("{} is not a valid TIME{}", shown(text), times::TOO_FINE),
         Type::Date => {
             ", such as '2026-01-31'; for another spelling, declare it as STRING, and add a column such as d AS TO_DATE(text, 'dd.MM.yyyy')"
         }
@@ -64,13 +64,7 @@ fn parse_trimmed(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
         }
         Type::TinyInt | Type::SmallInt | Type::Int | Type::BigInt | Type::YearMonthInterval | Type::DayTimeInterval => {
             // Spreadsheets write a whole number as 7.0.
-            let with_point = || {
-                text.split_once('.')
-                    .filter(|(_, zeros)| dialect.coerces && zeros.bytes().all(|digit| digit == b'0'))?
-                    .0
-                    .parse()
-                    .ok()
-            };
+            let with_point = || text.trim_end_matches('0').strip_suffix('.').filter(|_| dialect.coerces)?.parse().ok();
             integer(text.parse().ok().or_else(with_point)?, ty)
         }
         Type::Float => text.parse::<f32>().ok().map(|number| Value::Float(number.into())),

@@ -5,6 +5,7 @@ import json
 import random
 import sys
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
 import duckdb
@@ -162,6 +163,11 @@ def test_a_time_keeps_its_declared_digits_or_is_refused(sql: Sql) -> None:
     for form in ["parquet", "csv"]:
         with pytest.raises(RuntimeError, match="only milliseconds"):
             sql.rows(table("t", "fine TIME(6)", files(form, form)) + "SELECT * FROM t")
+    pq.write_table(pa.table({"all": pa.array([[1]], pa.list_(pa.time64("us")))}), sql.folder / "nested")
+    with pytest.raises(RuntimeError, match="only milliseconds"):
+        sql.rows(table("t", "`all` ARRAY<TIME(6)>", files("nested", "parquet")) + "SELECT * FROM t")
+    (sql.folder / "json").write_text('{"r": {"a": "10:00:00.123456", "b": "10:00:00.123"}}\n')
+    assert sql.rows(table("t", "r ROW<a TIME(3), b TIME(6)>", files("json", "json")) + "SELECT r.a = r.b FROM t") == [[True]]
     # Of a key that is stored twice, the last one counts.
     declared = table("t", "fine TIME(3), m MAP<STRING, INT>", files("parquet", "parquet"))
     assert sql.rows(declared + "SELECT fine, m['a'] FROM t") == [["00:00:00.000", 2]]
@@ -173,3 +179,99 @@ def test_a_row_that_is_skipped_leaves_the_others_of_its_chunk(sql: Sql) -> None:
     tables += table("o", "id INT, m MAP<STRING, INT>, t TIMESTAMP(9)", files("out", "parquet"))
     sql.run(tables + "INSERT INTO o SELECT id, MAP[k, id], t FROM t", "-D", "execution.failed-records=skip")
     assert sorted(pq.read_table(sql.folder / "out")["id"].to_pylist()) == [1, 4]
+
+
+def test_a_result_has_all_digits_of_its_floats(sql: Sql) -> None:
+    query = "SELECT CAST('0.30000000000000004' AS DOUBLE), CAST('1234567.5' AS FLOAT)"
+    assert sql.rows(query) == [["0.30000000000000004", "1234567.5"]]
+    assert sql.rows("SET 'table.display.rounded-floats' = 'true';" + query) == [["0.3", 1234570]]
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"), [("INT", "-1"), ("ARRAY<INT>", "ARRAY[CAST(NULL AS INT)]"), ("ARRAY<STRING>", "ARRAY['']")]
+)
+def test_csv_writes_no_value_that_reads_as_another(sql: Sql, kind: str, value: str) -> None:
+    with pytest.raises(RuntimeError, match="readers would take it"):
+        sql.run(table("o", f"v {kind}", files("out", "csv") + "csv.null-literal=-1") + f"INSERT INTO o VALUES ({value})")
+
+
+def test_an_element_that_is_no_row_leaves_the_others_of_its_array(sql: Sql) -> None:
+    (sql.folder / "in").write_text('[{"id": 1}, 7, {"id": 2}]\n')
+    assert sql.rows(table("t", "id INT", files("in", "json") + "json.ignore-parse-errors=true") + "SELECT * FROM t") == [[1], [2]]
+
+
+def write_avro(path: Path, types: dict[str, Any], rows: list[dict[str, Any]]) -> None:
+    with path.open("wb") as file:
+        fastavro.writer(file, {"type": "record", "name": "r", "fields": [{"name": k, "type": v} for k, v in types.items()]}, rows)
+
+
+@pytest.mark.parametrize("form", ["parquet", "avro"])
+def test_a_name_that_could_mean_two_fields_is_refused(sql: Sql, form: str) -> None:
+    pq.write_table(pa.table({"Id": [1], "ID": [2]}), sql.folder / "parquet")
+    write_avro(sql.folder / "avro", {"Id": "long", "ID": "long"}, [{"Id": 1, "ID": 2}])
+    assert sql.rows(table("t", "ID INT", files(form, form)) + "SELECT * FROM t") == [[2]]
+    with pytest.raises(RuntimeError, match="another letter case"):
+        sql.rows(table("t", "id INT", files(form, form)) + "SELECT * FROM t")
+
+
+def test_a_union_is_a_row_with_a_field_for_each_branch(sql: Sql) -> None:
+    union = ["null", "int", "string"]
+    write_avro(sql.folder / "in", {"a": union, "b": union}, [{"a": it, "b": it} for it in [1, "x", None]])
+    declared = table("t", "a ROW<`INT` INT, `STRING` STRING>, b ROW<member0 INT, member1 STRING>", files("in", "avro"))
+    assert sql.rows(declared + "SELECT * FROM t") == [[None, None], [[1, None]] * 2, [[None, "x"]] * 2]
+    # A field of one record has the name of the other.
+    customer = {"type": "record", "name": "Customer", "fields": [{"name": "id", "type": "int"}]}
+    sale = {"type": "record", "name": "Sale", "fields": [{"name": "id", "type": "int"}, {"name": "customer", "type": "Customer"}]}
+    write_avro(sql.folder / "in", {"e": [customer, sale]}, [{"e": ("Sale", {"id": 1, "customer": {"id": 2}})}, {"e": {"id": 3}}])
+    for fields, expected in [
+        ("Sale ROW<id INT>, Customer ROW<id INT>", [[None, [3]], [[1], None]]),
+        ("Customer ROW<id INT>", [[None], [[3]]]),
+        ("id INT, customer ROW<id INT>", [[1, [2]], [3, None]]),
+    ]:
+        assert sql.rows(table("t", f"e ROW<{fields}>", files("in", "avro")) + "SELECT * FROM t") == [[it] for it in expected]
+
+
+def test_what_debezium_sends_in_place_of_a_value_is_no_value(sql: Sql) -> None:
+    fields = [
+        {"field": "ends", "type": "int64", "name": "io.debezium.time.NanoTimestamp"},
+        {"field": "large", "type": "array", "items": {"type": "int32"}},
+    ]
+    after = {"ends": 2**63 - 1, "large": list(b"__debezium_unavailable_value")}
+    schema = {"type": "struct", "fields": [{"field": "after", "type": "struct", "fields": fields}]}
+    (sql.folder / "in").write_text(json.dumps({"schema": schema, "payload": {"op": "c", "after": after}}) + "\n")
+    declared = table("t", "ends TIMESTAMP(6), `large` ARRAY<INT>", files("in", "debezium-json"))
+    assert sql.rows(declared + "SELECT ends > TIMESTAMP '9999-01-01 00:00:00' FROM t") == [[True]]
+    with pytest.raises(RuntimeError, match="large"):
+        sql.rows(declared + "SELECT `large` FROM t")
+
+
+def test_a_look_up_finds_the_times_that_a_scan_reads(sql: Sql, postgres: Postgres) -> None:
+    postgres.run("""
+        CREATE TABLE fine (id int, t timestamp, clock time);
+        INSERT INTO fine VALUES (1, '2026-01-31 08:00:00.001999', '08:00:00.000001'), (2, '2026-01-31 08:00:00.002', '08:00');
+    """)
+    tables = "".join(table(name, "id INT, t TIMESTAMP(3), clock TIME(6)", postgres.jdbc("fine")) for name in "ab")
+    found = "SELECT a.id, b.{} FROM (SELECT id, t, PROCTIME() AS p FROM a) a JOIN b FOR SYSTEM_TIME AS OF a.p ON a.t = b.t"
+    assert sql.rows(tables + found.format("id")) == [[1, 1], [2, 2]]
+    with pytest.raises(RuntimeError, match="only milliseconds"):
+        sql.rows(tables + found.format("clock"))
+    by_day = "SELECT id FROM (SELECT CURRENT_DATE AS t, PROCTIME() AS p FROM a) a JOIN c FOR SYSTEM_TIME AS OF a.p ON a.t = c.t"
+    with pytest.raises(RuntimeError, match="cannot become"):
+        sql.rows(tables + table("c", "id INT, t DATE", postgres.jdbc("fine")) + by_day)
+
+
+def test_a_scan_gives_each_row_once_in_chunks_and_between_them(sql: Sql, postgres: Postgres) -> None:
+    # One row is too long for a chunk, and one does not fit its type.
+    postgres.run("""
+        CREATE TABLE many AS SELECT n::int8 AS id, repeat('é', CASE n WHEN 9000 THEN 4200000 ELSE n % 9 END) AS note,
+            nullif(n % 5, 0) / 4.0 AS part, CASE n WHEN 12345 THEN 2 ^ 40 ELSE 1 END::int8 AS one FROM generate_series(1, 20000) n
+    """)
+    declared = table("t", "id BIGINT, note STRING, part DECIMAL(9, 2), one INT", postgres.jdbc("many"))
+    [sums] = sql.rows(declared + "SELECT COUNT(*), SUM(id), SUM(CHAR_LENGTH(note)), CAST(SUM(part) AS INT) FROM t")
+    expected = postgres.run("SELECT count(*), sum(id), sum(length(note)), sum(part)::int FROM many")
+    assert ["|".join(map(str, sums))] == expected
+    copy = declared + table("o", "one INT", files("out", "parquet")) + "INSERT INTO o SELECT one FROM t"
+    with pytest.raises(RuntimeError, match=r"`one`.*1099511627776"):
+        sql.run(copy)
+    sql.run(copy, "-D", "execution.failed-records=skip")
+    assert pq.read_table(sql.folder / "out").num_rows == 19999

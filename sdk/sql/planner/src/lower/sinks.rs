@@ -46,7 +46,8 @@ impl Lowering<'_> {
         // The client counts rows as an operator does.
         self.feeds_state = true;
         let flow = self.lower(rel, &[], &rel.all_columns())?;
-        self.add_sink("results", &flow, sql_tables::results(columns), Vec::new(), Vec::new());
+        let sink = sql_tables::results(columns, self.session.rounds_floats);
+        self.add_sink("results", &flow, sink, Vec::new(), Vec::new());
         Ok(flow.is_updating())
     }
 

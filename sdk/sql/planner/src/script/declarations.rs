@@ -38,7 +38,7 @@ impl Catalog {
                         ty: column.ty,
                         is_required: false,
                         has_required_parts: false,
-                        is_time_cut: false,
+                        time_digits: Vec::new(),
                         metadata: None,
                         is_virtual: false,
                     };

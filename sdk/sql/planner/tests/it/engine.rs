@@ -13,7 +13,10 @@ use sql_planner::{File, Options, Outcome, Script, plan};
 
 /// Without a seed, each row is a batch. A seed chooses the size of batches, and replaces instances at random.
 pub fn run_file(path: &Path, parallelism: u32, seed: Option<u64>) -> Result<String> {
-    let files = [File { name: path.display().to_string(), text: std::fs::read_to_string(path)? }];
+    let rounded = include_str!("../../../../../tests/oracles/sql/rounded.sql");
+    let files =
+        [("rounded.sql".to_owned(), rounded.to_owned()), (path.display().to_string(), std::fs::read_to_string(path)?)];
+    let files = files.map(|(name, text)| File { name, text });
     let folder = std::path::absolute(path)?.parent().map(|folder| folder.display().to_string());
     run(&files, folder, parallelism, seed)
 }

@@ -6,7 +6,6 @@ use sql_scalar::{Change, Settings, Type};
 
 use super::access::{Access, plain_sink};
 use super::lookup::{self, Service};
-use crate::decoder;
 use crate::dialect::Dialect;
 use crate::encoder::{record, sink_of, write_payload};
 use crate::layout::Layout;
@@ -15,6 +14,7 @@ use crate::native::{FAIL_OR_SKIP, Kind, Mapping, Native};
 use crate::options::Options;
 use crate::payload::{Codec, Debezium, Payload, names_at};
 use crate::table::{ChangelogMode, Encoder, Endpoint, Sink, Source, Table, TableError};
+use crate::{chunks, decoder};
 
 const DEFAULT_PORT: u16 = 5432;
 
@@ -163,25 +163,18 @@ pub fn jdbc(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
 
     let row = Payload::without(table, Codec::Json(Dialect::POSTGRES), &[])?;
     sink.set("row-type", row.schema(&[]));
-    let codec = Codec::Debezium(Debezium {
-        dialect: Dialect::POSTGRES,
-        is_upsert: false,
-        skips_truncates: false,
-        has_old_rows: true,
-    });
-    let endpoint = source.endpoint(Format::Json, ChangelogMode::Append, &data);
+    source.set("chunks", true);
+    let endpoint = source.endpoint(Format::Raw, ChangelogMode::Append, &data);
     Ok(Access {
-        source: typed_source(table, source, endpoint, true, Layout::plain(Payload { codec, ..row.clone() })),
+        source: typed_source(table, source, endpoint, true, Layout::plain(row.clone()))
+            .and_then(|source| chunks::source(table, source, row.clone())),
         sink: jdbc_sink(table, sink, &data, row.clone()),
         lookup: Some(Box::new(move |table, keys, needed| {
             asker.set("key", names_at(table, keys));
             asker.set("columns", names_at(table, needed));
-            asker.set(
-                "row-type",
-                row.schema(&Vec::from_iter(
-                    (0..table.columns.len()).map(|at| needed.contains(&at) || keys.contains(&at)),
-                )),
-            );
+            let is_read: Vec<_> =
+                (0..table.columns.len()).map(|at| needed.contains(&at) || keys.contains(&at)).collect();
+            asker.set("row-type", row.schema(&is_read));
             Ok(lookup::remote(table, keys, needed, row, &asker, Service::Postgres))
         })),
     })

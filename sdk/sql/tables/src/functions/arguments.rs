@@ -3,7 +3,7 @@
 use millrace_formats::numbers;
 use sql_scalar::{Field, Type, Value};
 
-use crate::json::{self, Dialect};
+use crate::json::{self, Dialect, write_each};
 use crate::{maps, text};
 
 /// Returns the JSON by which Python and JavaScript choose the class of an argument.
@@ -68,21 +68,4 @@ fn write_member(name: &str, value: &Value, ty: &Type, out: &mut Vec<u8>) -> Resu
     json::write_string(name, out);
     out.push(b':');
     write(value, ty, out)
-}
-
-/// Writes items between brackets, separated by commas.
-pub fn write_each<T>(
-    [open, close]: [u8; 2],
-    items: impl IntoIterator<Item = T>,
-    out: &mut Vec<u8>,
-    write: impl Fn(T, &mut Vec<u8>) -> Result<(), String>,
-) -> Result<(), String> {
-    out.push(open);
-    for item in items {
-        write(item, out)?;
-        out.push(b',');
-    }
-    out.pop_if(|last| *last == b',');
-    out.push(close);
-    Ok(())
 }

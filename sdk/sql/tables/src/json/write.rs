@@ -1,6 +1,6 @@
 //! Writes values of given types as JSON.
 
-use millrace_formats::text::write_string;
+use millrace_formats::text::{quoted, write_string};
 use sql_scalar::{Field, Type, Value};
 
 use crate::dialect::{Decimals, Dialect};
@@ -15,12 +15,7 @@ pub fn write(value: &Value, ty: &Type, dialect: Dialect, out: &mut Vec<u8>) -> R
         (Value::Str(text), _) => write_string(text, out),
         (Value::List(values), Type::Row(fields)) => write_object(fields, &mut values.iter(), dialect, out)?,
         (Value::List(values), Type::Array(element)) => {
-            out.push(b'[');
-            for value in values.iter() {
-                write(value, element, dialect, out)?;
-                out.push(b',');
-            }
-            close(b']', out);
+            write_each(*b"[]", values.iter(), out, |value, out| write(value, element, dialect, out))?;
         }
         (Value::List(entries), _) => write_map(entries, ty, dialect, out)?,
         _ if is_quoted(value, ty, dialect) => write_quoted(value, ty, dialect, out),
@@ -41,15 +36,24 @@ fn is_quoted(value: &Value, ty: &Type, dialect: Dialect) -> bool {
 }
 
 fn write_quoted(value: &Value, ty: &Type, dialect: Dialect, out: &mut Vec<u8>) {
-    out.push(b'"');
-    text::write(value, ty, dialect, out);
-    out.push(b'"');
+    quoted(out, |out| text::write(value, ty, dialect, out));
 }
 
-/// Ends a list, each of whose items is followed by a comma.
-fn close(bracket: u8, out: &mut Vec<u8>) {
+/// Writes items between brackets, separated by commas.
+pub fn write_each<T>(
+    [open, close]: [u8; 2],
+    items: impl IntoIterator<Item = T>,
+    out: &mut Vec<u8>,
+    write: impl Fn(T, &mut Vec<u8>) -> Result<(), String>,
+) -> Result<(), String> {
+    out.push(open);
+    for item in items {
+        write(item, out)?;
+        out.push(b',');
+    }
     out.pop_if(|last| *last == b',');
-    out.push(bracket);
+    out.push(close);
+    Ok(())
 }
 
 pub fn write_object(
@@ -58,30 +62,23 @@ pub fn write_object(
     dialect: Dialect,
     out: &mut Vec<u8>,
 ) -> Result<(), String> {
-    out.push(b'{');
-    for (field, value) in fields.iter().zip(values).filter(|(_, value)| !(dialect.omits_nulls && value.is_null())) {
+    let members = fields.iter().zip(values).filter(|(_, value)| !(dialect.omits_nulls && value.is_null()));
+    write_each(*b"{}", members, out, |(field, value), out| {
         write_string(&field.name, out);
         out.push(b':');
-        write(value, &field.ty, dialect, out).map_err(|reason| format!("`{}`: {reason}", field.name))?;
-        out.push(b',');
-    }
-    close(b'}', out);
-    Ok(())
+        write(value, &field.ty, dialect, out).map_err(|reason| format!("`{}`: {reason}", field.name))
+    })
 }
 
 fn write_map(entries: &[Value], ty: &Type, dialect: Dialect, out: &mut Vec<u8>) -> Result<(), String> {
     let (key_type, value_type) = maps::entry_types(ty).ok_or_else(|| format!("a list is not a {ty}"))?;
-    out.push(b'{');
-    for [key, value] in entries.as_chunks().0 {
+    write_each(*b"{}", entries.as_chunks().0, out, |[key, value], out| {
         match key {
             Value::Null | Value::List(_) => return Err("in JSON, a map's key cannot be null or nested".to_owned()),
             Value::Str(text) => write_string(text, out),
             _ => write_quoted(key, key_type, dialect, out),
         }
         out.push(b':');
-        write(value, value_type, dialect, out)?;
-        out.push(b',');
-    }
-    close(b'}', out);
-    Ok(())
+        write(value, value_type, dialect, out)
+    })
 }

@@ -40,7 +40,7 @@ fn pass(from: &Table, record: &[u8], sink: &Sink) -> Result<String, String> {
 /// Returns what a client gets for a record.
 pub fn select(from: &Table, record: impl AsRef<[u8]>) -> Result<String, String> {
     let fields: Vec<_> = from.columns.iter().map(|it| Field { name: it.name.clone(), ty: it.ty.clone() }).collect();
-    pass(from, record.as_ref(), &sql_tables::results(&fields))
+    pass(from, record.as_ref(), &sql_tables::results(&fields, false))
 }
 
 pub fn copy(from: &Table, record: impl AsRef<[u8]>, to: &Table) -> Result<String, String> {

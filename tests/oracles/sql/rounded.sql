@@ -1,0 +1,2 @@
+-- The recorded answers have rounded floats.
+SET 'table.display.rounded-floats' = 'true';
