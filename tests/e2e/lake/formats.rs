@@ -68,14 +68,14 @@ async fn valid_files_near_the_limits_are_read() -> Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "fills 256 MiB with nulls: just acceptance lake"]
+#[ignore = "parses four million nulls: just acceptance lake"]
 async fn a_row_whose_nulls_fill_many_columns_is_refused() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let fields: Vec<_> = (0..500).map(|number| format!("f{number} INT")).collect();
     let schema = format!("list ARRAY<ROW<{}>>", fields.join(", "));
     let options = json!({ "format": "parquet", "schema": schema, "path": folder.path() });
     let row = json!({ "list": vec![Value::Null; 500_000] }).to_string();
-    refused(Job::write_all(&options, &Reach::unrestricted(), &[row]).await, "bytes in its columns")
+    refused(Job::write_all(&options, &Reach::unrestricted(), &[row]).await, "more than 4000000 values")
 }
 
 #[tokio::test]
