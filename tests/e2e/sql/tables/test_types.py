@@ -223,11 +223,12 @@ def test_a_union_is_a_row_with_a_field_for_each_branch(sql: Sql) -> None:
     customer = {"type": "record", "name": "Customer", "fields": [{"name": "id", "type": "int"}]}
     sale = {"type": "record", "name": "Sale", "fields": [{"name": "id", "type": "int"}, {"name": "customer", "type": "Customer"}]}
     write_avro(sql.folder / "in", {"e": [customer, sale]}, [{"e": ("Sale", {"id": 1, "customer": {"id": 2}})}, {"e": {"id": 3}}])
-    for fields, expected in [
+    cases: list[tuple[str, list[Any]]] = [
         ("Sale ROW<id INT>, Customer ROW<id INT>", [[None, [3]], [[1], None]]),
         ("Customer ROW<id INT>", [[None], [[3]]]),
         ("id INT, customer ROW<id INT>", [[1, [2]], [3, None]]),
-    ]:
+    ]
+    for fields, expected in cases:
         assert sql.rows(table("t", f"e ROW<{fields}>", files("in", "avro")) + "SELECT * FROM t") == [[it] for it in expected]
 
 
