@@ -25,7 +25,7 @@
 //! - [`StateLimits`] limit what a guest can request and store. Neither a guest's requests nor the content of a file
 //!   cause a panic here.
 //!
-//! Both backends keep keys in order, since the guest contract promises scans by key group and state key.
+//! Both backends can read keys in order, since the guest contract promises scans by key group and state key.
 
 mod address;
 mod backend;

@@ -3,7 +3,9 @@
 pub(crate) mod arena;
 pub(crate) mod batches;
 pub(crate) mod entries;
+mod hashed;
 pub(crate) mod log;
+mod map;
 mod slot;
 mod sort;
 pub(crate) mod table;

@@ -5,8 +5,9 @@
 use crate::expiry::Sweep;
 use crate::key::Key;
 use crate::limits::StateLimits;
-use crate::packed::PackedMap;
+use crate::packed::PackedEntry;
 use crate::store::arena::{Arena, Run};
+use crate::store::map::Map;
 
 /// Bytes that a change removed and added, including the overhead of each entry.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -35,24 +36,24 @@ impl Growth {
 
 #[derive(Debug, Default)]
 pub(super) struct Slot {
-    pub entries: PackedMap,
-    deleted: PackedMap,
+    pub entries: Map,
+    deleted: Map,
 }
 
 impl Slot {
     pub fn set(&mut self, key: &[u8], value: &[u8], tracked: bool) -> Growth {
-        Growth::of(key, self.entries.set(key, value, tracked), Some(value.len()))
+        Growth::of(key, self.entries.write(PackedEntry { key, value, is_marked: tracked }, false), Some(value.len()))
     }
 
     pub fn append(&mut self, key: &[u8], bytes: &[u8], tracked: bool) -> Growth {
-        let old_len = self.entries.append(key, bytes, tracked);
+        let old_len = self.entries.write(PackedEntry { key, value: bytes, is_marked: tracked }, true);
         Growth::of(key, old_len, Some(old_len.unwrap_or(0) + bytes.len()))
     }
 
     pub fn delete(&mut self, key: &[u8], tracked: bool) -> Growth {
         let old_len = self.entries.remove(key);
         if tracked && old_len.is_some() {
-            self.deleted.set(key, &[], false);
+            self.deleted.write(PackedEntry { key, value: &[], is_marked: false }, false);
         }
         Growth::of(key, old_len, None)
     }
@@ -84,14 +85,14 @@ impl Slot {
     pub fn take_changes(&mut self) -> Option<Run> {
         let mut changes = Arena::default();
         // The deletes come first, since a key may have been set again.
-        std::mem::take(&mut self.deleted).from(&[]).for_each(|entry| changes.push(entry.key, None));
-        let is_sorted = changes.is_empty();
+        std::mem::take(&mut self.deleted).entries().for_each(|entry| changes.push(entry.key, None));
+        let is_sorted = changes.is_empty() && self.entries.is_sorted();
         self.entries.take_marks(|entry| changes.push(entry.key, Some(entry.value)));
         (!changes.is_empty()).then(|| if is_sorted { Run::in_order(changes) } else { Run::new(changes) })
     }
 
     pub fn forget_changes(&mut self) {
-        self.deleted = PackedMap::default();
+        self.deleted = Map::default();
         self.entries.take_marks(|_| {});
     }
 }

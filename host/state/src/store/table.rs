@@ -97,7 +97,7 @@ impl Table {
     /// Removes and returns the entries of each slot.
     pub(crate) fn take_entries(&mut self) -> impl Iterator<Item = PackedMap> + use<> {
         self.settle();
-        std::mem::replace(self, Self::new(self.space)).slots.into_iter().map(|slot| slot.entries)
+        std::mem::replace(self, Self::new(self.space)).slots.into_iter().map(|slot| slot.entries.into_sorted())
     }
 
     /// Adds a restored or converted entry, which is no change. Fastest if the keys of each slot ascend.
@@ -137,7 +137,7 @@ impl Table {
 
     pub(crate) fn get(&mut self, slot: usize, key: &[u8]) -> Option<&[u8]> {
         self.settle_for_reading();
-        Some(self.slots.get(slot)?.entries.get(key)?.value)
+        Some(self.slots.get_mut(slot)?.entries.get(key)?.value)
     }
 
     /// Applies a change. The next seal includes it only if it is tracked.
@@ -172,10 +172,10 @@ impl Table {
         Ok(owed.and(made))
     }
 
-    /// Returns all entries of a non-keyed state. Such a state never uses the log.
+    /// Returns all entries of a non-keyed state, in any order. Such a state never uses the log.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         debug_assert!(!self.is_logging, "changes may be in the log");
-        self.slots.iter().flat_map(|slot| slot.entries.from(&[])).map(|entry| (entry.key, entry.value))
+        self.slots.iter().flat_map(|slot| slot.entries.entries()).map(|entry| (entry.key, entry.value))
     }
 
     /// Visits the entries of a slot whose keys begin with `prefix` and are at least `from`, in order. Returns false as
@@ -240,8 +240,9 @@ impl Table {
         let mut copied = Vec::new();
         for (at, slot) in self.slots.iter().enumerate().filter(|(_, slot)| !slot.entries.is_empty()) {
             let mut arena = Arena::default();
-            slot.entries.from(&[]).for_each(|entry| arena.push(entry.key, Some(entry.value)));
-            copied.push((self.space.group(at), Run::in_order(arena)));
+            slot.entries.entries().for_each(|entry| arena.push(entry.key, Some(entry.value)));
+            let run = if slot.entries.is_sorted() { Run::in_order(arena) } else { Run::new(arena) };
+            copied.push((self.space.group(at), run));
         }
         Entries::Sorted(copied)
     }
