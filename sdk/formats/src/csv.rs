@@ -75,6 +75,7 @@ impl<'a> CsvRecord<'a> {
     }
 
     /// Returns a field, or an empty one if it does not exist.
+    #[inline]
     pub fn field(&self, at: usize) -> &'a [u8] {
         self.bounds.get(at).map_or(&[], |&(start, end)| &self.data[start..end])
     }

@@ -107,6 +107,9 @@ pub struct FileSourceOptions {
     /// With `schema`: whether records may be [chunks of columns](typed-rows.md#columns). The stream's format is then `raw`.
     #[serde(default)]
     pub chunks: bool,
+    /// JSON lines: whether a line is passed on without a check, for a reader that checks it and reports a bad one.
+    #[serde(default)]
+    pub unchecked: bool,
     /// Whether files may grow and be rotated, or are written once. Unless set: whether they are local text without `partitions`.
     follow: Option<bool>,
     /// CSV: the field delimiter, one ASCII character.
@@ -256,6 +259,7 @@ impl FileSourceOptions {
         let is_useless = self.null_literal.is_some() && self.schema.is_none() && self.escape.is_none();
         first_fault([
             (self.follows() && !self.is_local_text(), "follow", "only local text can grow"),
+            (self.unchecked && self.format != FileFormat::JsonLines, "unchecked", "it is for JSON lines"),
             (self.chunks && self.schema.is_none(), "chunks", "it needs \"schema\""),
             (self.partition_null.is_some() && self.partitions.is_none(), "partition-null", "it needs \"partitions\""),
             (self.s3.is_some() && in_s3 == 0, "s3", "no path begins with s3://"),

@@ -182,7 +182,9 @@ impl FileReader {
             }
         };
         std::mem::swap(&mut reader.row_positions, &mut self.origins.positions);
-        reader.passes_undecodable = self.passes_undecodable;
+        // If the source has to set bad lines aside, it has to find them.
+        let is_unchecked = self.reading.options.unchecked && !self.bad_records.are_skipped();
+        reader.passes_undecodable = self.passes_undecodable || is_unchecked;
         let stopped = reader.read(out, max_bytes).await;
         std::mem::swap(&mut reader.row_positions, &mut self.origins.positions);
         self.origins.path.clone_from(&reader.opened().found.path);

@@ -181,7 +181,7 @@ impl LineReader {
         let unchecked = &self.bytes[self.begin..self.filled];
         let complete =
             if self.ended { unchecked.len() } else { memrchr(self.line_end, unchecked).map_or(0, |at| at + 1) };
-        let valid = match std::str::from_utf8(&unchecked[..complete]) {
+        let valid = match simdutf8::compat::from_utf8(&unchecked[..complete]) {
             Ok(_) => complete,
             Err(error) => error.valid_up_to(),
         };

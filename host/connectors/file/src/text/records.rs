@@ -71,13 +71,19 @@ impl Records {
 
     /// Appends the row that a line completes, if any.
     #[inline]
-    pub fn take(&mut self, path: &str, line: Line<'_>, out: &mut BatchBuilder) -> Result<(), ConnectorError> {
+    pub fn take(
+        &mut self,
+        path: &str,
+        line: Line<'_>,
+        checks_json: bool,
+        out: &mut BatchBuilder,
+    ) -> Result<(), ConnectorError> {
         let Self { kind, partition, row } = self;
         row.clear();
         match kind {
             RecordKind::Json if line.content.trim_ascii().is_empty() => return Ok(()),
-            RecordKind::Json => check_json(path, line)?,
-            RecordKind::Lines => {}
+            RecordKind::Json if checks_json || !partition.is_empty() => check_json(path, line)?,
+            RecordKind::Json | RecordKind::Lines => {}
             RecordKind::Csv(csv) => return csv.take(path, line, partition, row, out),
         }
         if partition.is_empty() {

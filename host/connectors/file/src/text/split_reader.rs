@@ -199,7 +199,7 @@ impl SplitReader {
             match self.lines.next()? {
                 Next::NotUtf8(line, error) => skip(records, line, false, error)?,
                 Next::Line(line) => {
-                    match records.take(&path, line, out) {
+                    match records.take(&path, line, !self.passes_undecodable, out) {
                         Err(_) if self.passes_undecodable && records.is_json() => {
                             out.push(None, None, line.content);
                         }
