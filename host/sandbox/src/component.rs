@@ -5,7 +5,7 @@ use std::sync::Arc;
 use millrace_types::{Digest, TenantId};
 use wasmtime::component::{Component, InstancePre, Linker};
 
-use crate::bindings::diagnostics::exports::millrace::diagnostics::{description, failures, stored_state};
+use crate::bindings::diagnostics::exports::millrace::diagnostics::{caches, description, failures, stored_state};
 use crate::bindings::exports::millrace::app::{operator, program};
 use crate::capability;
 use crate::error::ComponentError;
@@ -29,6 +29,7 @@ pub(crate) struct Linked {
     /// `None` for a component without a builder.
     pub(crate) program: Option<program::GuestIndices>,
     pub(crate) operator: operator::GuestIndices,
+    pub(crate) caches: Option<caches::GuestIndices>,
     pub(crate) description: Option<description::GuestIndices>,
     pub(crate) failures: Option<failures::GuestIndices>,
     pub(crate) stored_state: Option<stored_state::GuestIndices>,
@@ -53,12 +54,13 @@ impl CompiledComponent {
         let has = |interface| {
             info.exports.iter().any(|name| name.starts_with(&format!("millrace:diagnostics/{interface}@0.1.")))
         };
+        let caches = has("caches").then(|| caches::GuestIndices::new(&instance)).transpose().map_err(link)?;
         let description =
             has("description").then(|| description::GuestIndices::new(&instance)).transpose().map_err(link)?;
         let failures = has("failures").then(|| failures::GuestIndices::new(&instance)).transpose().map_err(link)?;
         let stored_state =
             has("stored-state").then(|| stored_state::GuestIndices::new(&instance)).transpose().map_err(link)?;
-        let linked = Linked { tenant, info, instance, program, operator, description, failures, stored_state };
+        let linked = Linked { tenant, info, instance, program, operator, caches, description, failures, stored_state };
         Ok(Self { digest, linked: Arc::new(linked), files: None })
     }
 

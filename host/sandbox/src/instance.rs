@@ -135,6 +135,8 @@ impl<H: OperatorHost> OperatorInstance<H> {
         let failures = guest.loaded(loaded)?;
         let loaded = component.linked().stored_state.as_ref().map(|it| it.load(&mut guest.store, &instance));
         let stored_state = guest.loaded(loaded)?;
+        let loaded = component.linked().caches.as_ref().map(|it| it.load(&mut guest.store, &instance));
+        let caches = guest.loaded(loaded)?;
         guest.begin_operating(&spec.limits);
         let names = spec.operators.iter().map(|operator| (operator.node, operator.name.clone())).collect();
         let mut opened = Self {
@@ -147,6 +149,9 @@ impl<H: OperatorHost> OperatorInstance<H> {
             names,
             states: Vec::new(),
         };
+        if let Some(caches) = caches {
+            opened.limit_caches(&caches, &spec.limits).await?;
+        }
         let started = opened.guest.begin("open", None)?;
         let context = context(&spec);
         let outcome = started.run(Box::pin(opened.operator.call_open(&mut opened.guest.store, &context))).await;

@@ -26,8 +26,9 @@ pub mod bindings {
             world application {
                 include millrace:app/application@0.4.0;
                 include millrace:connector/connectors@0.1.0;
-            export millrace:diagnostics/description@0.1.0;
-            export millrace:diagnostics/failures@0.1.0;
+                export millrace:diagnostics/caches@0.1.0;
+                export millrace:diagnostics/description@0.1.0;
+                export millrace:diagnostics/failures@0.1.0;
             }",
         world: "millrace:sdk/application",
         generate_all,

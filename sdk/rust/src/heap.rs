@@ -1,8 +1,14 @@
 //! Counts the bytes that the program has allocated. Without the SDK's allocator the count stays 0.
 
+use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 static LIVE_BYTES: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    /// What the host has said through the interface `caches`.
+    pub(crate) static CACHE_LIMIT_BYTES: Cell<usize> = const { Cell::new(0) };
+}
 
 #[inline(always)]
 pub(crate) fn live_bytes() -> usize {

@@ -13,6 +13,7 @@ use crate::error::Result;
 use crate::graph::{Edge, Node};
 use crate::host::{Clock, Host};
 use crate::runtime::assembly::{Assembly, Control, OperatorFactory};
+use crate::runtime::care::{Care, care};
 use crate::runtime::current::Label;
 use crate::runtime::input::BatchInput;
 use crate::runtime::{OpenContext, StateDescriptor};
@@ -82,6 +83,22 @@ pub fn describe(env: &Environment, description: impl FnOnce() -> String) -> bool
 /// Returns the bytes that the instance has allocated, or 0 without the SDK's allocator.
 pub fn allocated_bytes() -> usize {
     crate::heap::live_bytes()
+}
+
+/// Returns the bytes that caches may take whose size is known exactly, or 0 if only `state_cache_bytes` holds.
+pub fn cache_limit_bytes() -> usize {
+    crate::heap::CACHE_LIMIT_BYTES.get()
+}
+
+/// Returns whether the host may skip a record on which a call fails. A record then must not stand for several.
+pub fn may_skip_records() -> bool {
+    care() != Care::None
+}
+
+/// Appends bytes. In Wasm, this is faster than `extend_from_slice` if they are few.
+#[inline(always)]
+pub fn append(out: &mut Vec<u8>, bytes: &[u8]) {
+    crate::batch::append(out, bytes);
 }
 
 fn open(factory: RawFactory, assembly: &mut Assembly<'_>) -> Result<()> {

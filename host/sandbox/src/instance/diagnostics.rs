@@ -1,13 +1,32 @@
 //! The optional interfaces of an instance that runs operators (`sdk/wit/diagnostics`).
 
-use millrace_types::NodeId;
+use millrace_types::{NodeId, SandboxLimits};
 
 use super::{Care, OperatorInstance, failures};
+use crate::bindings::diagnostics::exports::millrace::diagnostics::caches;
 use crate::error::{GuestError, GuestErrorKind};
 use crate::host::OperatorHost;
 use crate::stored_state::StoredState;
 
+/// Above this, a cache's own index would not find room in 32 bits of addresses.
+const CACHE_BYTES_MAX: u64 = 1 << 30;
+
 impl<H: OperatorHost> OperatorInstance<H> {
+    /// Lets caches take half of the instance's memory. If its tenant has a limit, that could be the memory of other instances.
+    pub(super) async fn limit_caches(
+        &mut self,
+        caches: &caches::Guest,
+        limits: &SandboxLimits,
+    ) -> Result<(), GuestError> {
+        if limits.tenant_memory_bytes_max < u64::MAX {
+            return Ok(());
+        }
+        let bytes = (limits.memory_bytes_max / 2).min(CACHE_BYTES_MAX) as u32;
+        let started = self.guest.begin("set-limit", None)?;
+        let outcome = started.run(Box::pin(caches.call_set_limit(&mut self.guest.store, bytes))).await;
+        self.end(outcome.map(|done| done.map(Ok)))
+    }
+
     /// Tells the operators how much care to take, if they can be told.
     ///
     /// # Errors

@@ -74,6 +74,12 @@ pub struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
+    /// Returns the payload and all that follows it in the batch, for readers that load more than a byte at a time.
+    #[inline(always)]
+    pub fn payload_onwards(&self) -> &'a [u8] {
+        self.whole.get(self.key.len()..).unwrap_or_default()
+    }
+
     /// Decodes the key.
     #[inline(always)]
     pub(crate) fn decode_key<T: Data>(&self) -> Result<T, DecodeError> {

@@ -1,5 +1,5 @@
 //! What `wit-bindgen` makes of `sdk/wit`; `scripts/bindings` writes it.
-//! Made from: 54577408a27a063c8002a1b33dce0ffad21f3e76d50b67539caeaa2b41697d43
+//! Made from: d62e52dbecdcc63f1374fc545c62ec989f92c0211e6d0e5671fd58200fd79f52
 #[allow(dead_code, clippy::all)]
 pub mod millrace {
     pub mod app {
@@ -4565,6 +4565,39 @@ pub mod exports {
             }
         }
         pub mod diagnostics {
+            /// For components that know the exact size of their caches, and so can use more memory than `state-cache-bytes`.
+            #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+            pub mod caches {
+                #[used]
+                #[doc(hidden)]
+                static __FORCE_SECTION_REF: fn() = super::super::super::super::__link_custom_section_describing_imports;
+                use super::super::super::super::_rt;
+                #[doc(hidden)]
+                #[allow(non_snake_case, unused_unsafe)]
+                pub unsafe fn _export_set_limit_cabi<T_: Guest>(arg0: i32) {
+                    unsafe {
+                        #[cfg(target_arch = "wasm32")] _rt::run_ctors_once();
+                        { T_::set_limit(arg0 as u32) };
+                    }
+                }
+                pub trait Guest {
+                    /// Tells how many bytes all caches may take. Called before `open`, unless the instance shares a limit with others.
+                    #[allow(async_fn_in_trait)]
+                    fn set_limit(bytes: u32) -> ();
+                }
+                #[doc(hidden)]
+                #[macro_export]
+                macro_rules! __export_millrace_diagnostics_caches_0_1_0_cabi {
+                    ($ty:ident with_types_in $($path_to_types:tt)*) => {
+                        const _ : () = { #[unsafe (export_name =
+                        "millrace:diagnostics/caches@0.1.0#set-limit")] unsafe extern "C"
+                        fn export_set_limit(arg0 : i32,) { unsafe { $($path_to_types)*::
+                        _export_set_limit_cabi::<$ty > (arg0) } } };
+                    };
+                }
+                #[doc(hidden)]
+                pub use __export_millrace_diagnostics_caches_0_1_0_cabi;
+            }
             /// Describes an application instead of building it. The SQL runtime describes a script.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod description {
@@ -5164,6 +5197,9 @@ macro_rules! __export_application_impl {
     };
     ($ty:ident with_types_in $($path_to_types_root:tt)*) => {
         $($path_to_types_root)*::
+        exports::millrace::diagnostics::caches::__export_millrace_diagnostics_caches_0_1_0_cabi!($ty
+        with_types_in $($path_to_types_root)*:: exports::millrace::diagnostics::caches);
+        $($path_to_types_root)*::
         exports::millrace::diagnostics::description::__export_millrace_diagnostics_description_0_1_0_cabi!($ty
         with_types_in $($path_to_types_root)*::
         exports::millrace::diagnostics::description); $($path_to_types_root)*::
@@ -5181,10 +5217,10 @@ macro_rules! __export_application_impl {
         const _ : () = { #[cfg(target_arch = "wasm32")] #[unsafe (link_section =
         "component-type:wit-bindgen:0.63.0:millrace:sdk:application:imports and exports")]
         #[doc(hidden)] #[allow(clippy::octal_escapes)] pub static
-        __WIT_BINDGEN_COMPONENT_TYPE : [u8; 3688] = *
+        __WIT_BINDGEN_COMPONENT_TYPE : [u8; 3755] = *
         b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xe6\x1b\x01A\x02\x01\
-A\x13\x01B\x20\x01m\x02\x0aevent-time\x0fprocessing-time\x04\0\x05clock\x03\0\0\x01\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa9\x1c\x01A\x02\x01\
+A\x15\x01B\x20\x01m\x02\x0aevent-time\x0fprocessing-time\x04\0\x05clock\x03\0\0\x01\
 o\x02uw\x01q\x05\x0clong-counter\x01x\0\x0edouble-counter\x01u\0\x0edouble-minim\
 um\x01u\0\x0edouble-maximum\x01u\0\x13average-accumulator\x01\x02\0\x04\0\x0bacc\
 umulated\x03\0\x03\x01r\x03\x04nodey\x04names\x05added\x04\x04\0\x08addition\x03\
@@ -5220,51 +5256,52 @@ on.open\x01\x03\x01h\0\x01j\0\x01s\x01@\x02\x04self\x04\x07optionss\0\x05\x04\0\
 self\x04\x09max-bytesy\x0atimeout-msy\0\x0a\x04\0\x1a[method]connection.receive\x01\
 \x0b\x01j\x01s\x01s\x01@\x01\x04names\0\x0c\x04\0\x06secret\x01\x0d\x01@\x01\x02\
 msy\x01\0\x04\0\x05sleep\x01\x0e\x03\0\x20millrace:connector/outside@0.1.0\x05\x02\
-\x01B\x04\x01ps\x01j\x01s\x01s\x01@\x01\x04args\0\0\x01\x04\0\x08describe\x01\x02\
-\x04\0&millrace:diagnostics/description@0.1.0\x05\x03\x01B\x0c\x01m\x04\x04none\x08\
-skipping\x07careful\x09searching\x04\0\x04care\x03\0\0\x01m\x02\x05other\x0crow-\
-too-long\x04\0\x05cause\x03\0\x02\x01@\x01\x04care\x01\x01\0\x04\0\x08set-care\x01\
-\x04\x01p}\x01j\0\x01s\x01@\x03\x04nodey\x04porty\x05batch\x05\0\x06\x04\0\x0dco\
-mplete-rows\x01\x07\x01@\0\0\x03\x04\0\x0alast-cause\x01\x08\x04\0#millrace:diag\
-nostics/failures@0.1.0\x05\x04\x02\x03\0\x01\x0cstream-graph\x01B\x0d\x02\x03\x02\
-\x01\x05\x04\0\x0cstream-graph\x03\0\0\x01ps\x01r\x02\x04args\x02\x0bparallelism\
-y\x04\0\x0dbuild-context\x03\0\x03\x01j\x01\x01\x01s\x01@\x01\x07context\x04\0\x05\
-\x04\0\x05build\x01\x06\x01p}\x01p\x07\x01j\x01\x08\x01s\x01@\x02\x04nodey\x0bpa\
-rallelismy\0\x09\x04\0\x06splits\x01\x0a\x04\0\x1amillrace:app/program@0.4.0\x05\
-\x06\x02\x03\0\x01\x0aguest-code\x02\x03\0\0\x05clock\x01B(\x02\x03\x02\x01\x07\x04\
-\0\x0aguest-code\x03\0\0\x02\x03\x02\x01\x08\x04\0\x05clock\x03\0\x02\x01r\x04\x04\
-nodey\x03uids\x04code\x01\x09watermarkx\x04\0\x0doperator-info\x03\0\x04\x01p\x05\
-\x01ps\x01r\x08\x09operators\x06\x04args\x07\x07subtasky\x0bparallelismy\x0fmax-\
-parallelismy\x0bbatch-bytesy\x10record-bytes-maxy\x11state-cache-bytesy\x04\0\x0c\
-open-context\x03\0\x08\x01m\x04\x05keyed\x04list\x05union\x09broadcast\x04\0\x0a\
-state-kind\x03\0\x0a\x01r\x05\x04nodey\x04names\x0bfingerprints\x04kind\x0b\x07e\
-xpires\x7f\x04\0\x10state-descriptor\x03\0\x0c\x01q\x03\x04more\0\0\x04idle\x01y\
-\0\x08finished\0\0\x04\0\x0bpoll-status\x03\0\x0e\x01p}\x01r\x02\x06offset\x10\x06\
-status\x0f\x04\0\x06polled\x03\0\x11\x01p\x0d\x01j\x01\x13\x01s\x01@\x01\x07cont\
-ext\x09\0\x14\x04\0\x04open\x01\x15\x01j\0\x01s\x01@\x03\x04nodey\x04porty\x05ba\
-tch\x10\0\x16\x04\0\x07process\x01\x17\x01j\x01\x12\x01s\x01@\x04\x04nodey\x05sp\
-lit\x10\x06offset\x10\x09max-bytesy\0\x18\x04\0\x04poll\x01\x19\x01@\x03\x04node\
-y\x05splity\x09watermarkx\0\x16\x04\0\x04turn\x01\x1a\x01@\x02\x04nodey\x09times\
-tampx\0\x16\x04\0\x09watermark\x01\x1b\x01@\x04\x04nodey\x05clock\x03\x09waterma\
-rkx\x03due\x10\0\x16\x04\0\x06timers\x01\x1c\x01@\0\0\x16\x04\0\x0bpre-barrier\x01\
-\x1d\x04\0\x05flush\x01\x1d\x01@\x01\x04nodey\0\x16\x04\0\x06finish\x01\x1e\x04\0\
-\x1bmillrace:app/operator@0.4.0\x05\x09\x01B%\x01m\x03\x0aenumerator\x06reader\x06\
-writer\x04\0\x04role\x03\0\0\x01r\x07\x04role\x01\x04names\x07optionss\x07subtas\
-ky\x0bparallelismy\x07attempty\x0ccheckpointed\x7f\x04\0\x07context\x03\0\x02\x01\
-q\x03\x04more\0\0\x04idle\x01y\0\x08finished\0\0\x04\0\x0bpoll-status\x03\0\x04\x01\
-p}\x01r\x03\x04rows\x06\x06offsets\x06status\x05\x04\0\x06polled\x03\0\x07\x01j\0\
-\x01s\x01@\x01\x07context\x03\0\x09\x04\0\x04open\x01\x0a\x01@\0\0\x09\x04\0\x04\
-tick\x01\x0b\x01ps\x01j\x01\x0c\x01s\x01@\0\0\x0d\x04\0\x06splits\x01\x0e\x01j\x01\
-\x08\x01s\x01@\x03\x05splits\x06offsets\x09max-bytesy\0\x0f\x04\0\x04poll\x01\x10\
-\x01@\x02\x05splits\x06offsets\0\x09\x04\0\x0ccheckpointed\x01\x11\x01kw\x01j\x01\
-\x12\x01s\x01@\x02\x05splits\x06offsets\0\x13\x04\0\x07backlog\x01\x14\x01@\x02\x0b\
-transactions\x04rows\x06\0\x09\x04\0\x05write\x01\x15\x01j\x01s\x01s\x01@\x01\x0b\
-transactions\0\x16\x04\0\x07prepare\x01\x17\x01@\x02\x0btransactions\x08prepared\
-s\0\x09\x04\0\x06commit\x01\x18\x04\0\x07recover\x01\x0e\x01@\x01\x0btransaction\
-s\0\x09\x04\0\x05abort\x01\x19\x04\0\"millrace:connector/connector@0.1.0\x05\x0a\
-\x04\0\x18millrace:sdk/application\x04\0\x0b\x11\x01\0\x0bapplication\x03\0\0\0G\
-\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.262.0\x10wit-bindgen\
--rust\x060.63.0";
+\x01B\x02\x01@\x01\x05bytesy\x01\0\x04\0\x09set-limit\x01\0\x04\0!millrace:diagn\
+ostics/caches@0.1.0\x05\x03\x01B\x04\x01ps\x01j\x01s\x01s\x01@\x01\x04args\0\0\x01\
+\x04\0\x08describe\x01\x02\x04\0&millrace:diagnostics/description@0.1.0\x05\x04\x01\
+B\x0c\x01m\x04\x04none\x08skipping\x07careful\x09searching\x04\0\x04care\x03\0\0\
+\x01m\x02\x05other\x0crow-too-long\x04\0\x05cause\x03\0\x02\x01@\x01\x04care\x01\
+\x01\0\x04\0\x08set-care\x01\x04\x01p}\x01j\0\x01s\x01@\x03\x04nodey\x04porty\x05\
+batch\x05\0\x06\x04\0\x0dcomplete-rows\x01\x07\x01@\0\0\x03\x04\0\x0alast-cause\x01\
+\x08\x04\0#millrace:diagnostics/failures@0.1.0\x05\x05\x02\x03\0\x01\x0cstream-g\
+raph\x01B\x0d\x02\x03\x02\x01\x06\x04\0\x0cstream-graph\x03\0\0\x01ps\x01r\x02\x04\
+args\x02\x0bparallelismy\x04\0\x0dbuild-context\x03\0\x03\x01j\x01\x01\x01s\x01@\
+\x01\x07context\x04\0\x05\x04\0\x05build\x01\x06\x01p}\x01p\x07\x01j\x01\x08\x01\
+s\x01@\x02\x04nodey\x0bparallelismy\0\x09\x04\0\x06splits\x01\x0a\x04\0\x1amillr\
+ace:app/program@0.4.0\x05\x07\x02\x03\0\x01\x0aguest-code\x02\x03\0\0\x05clock\x01\
+B(\x02\x03\x02\x01\x08\x04\0\x0aguest-code\x03\0\0\x02\x03\x02\x01\x09\x04\0\x05\
+clock\x03\0\x02\x01r\x04\x04nodey\x03uids\x04code\x01\x09watermarkx\x04\0\x0dope\
+rator-info\x03\0\x04\x01p\x05\x01ps\x01r\x08\x09operators\x06\x04args\x07\x07sub\
+tasky\x0bparallelismy\x0fmax-parallelismy\x0bbatch-bytesy\x10record-bytes-maxy\x11\
+state-cache-bytesy\x04\0\x0copen-context\x03\0\x08\x01m\x04\x05keyed\x04list\x05\
+union\x09broadcast\x04\0\x0astate-kind\x03\0\x0a\x01r\x05\x04nodey\x04names\x0bf\
+ingerprints\x04kind\x0b\x07expires\x7f\x04\0\x10state-descriptor\x03\0\x0c\x01q\x03\
+\x04more\0\0\x04idle\x01y\0\x08finished\0\0\x04\0\x0bpoll-status\x03\0\x0e\x01p}\
+\x01r\x02\x06offset\x10\x06status\x0f\x04\0\x06polled\x03\0\x11\x01p\x0d\x01j\x01\
+\x13\x01s\x01@\x01\x07context\x09\0\x14\x04\0\x04open\x01\x15\x01j\0\x01s\x01@\x03\
+\x04nodey\x04porty\x05batch\x10\0\x16\x04\0\x07process\x01\x17\x01j\x01\x12\x01s\
+\x01@\x04\x04nodey\x05split\x10\x06offset\x10\x09max-bytesy\0\x18\x04\0\x04poll\x01\
+\x19\x01@\x03\x04nodey\x05splity\x09watermarkx\0\x16\x04\0\x04turn\x01\x1a\x01@\x02\
+\x04nodey\x09timestampx\0\x16\x04\0\x09watermark\x01\x1b\x01@\x04\x04nodey\x05cl\
+ock\x03\x09watermarkx\x03due\x10\0\x16\x04\0\x06timers\x01\x1c\x01@\0\0\x16\x04\0\
+\x0bpre-barrier\x01\x1d\x04\0\x05flush\x01\x1d\x01@\x01\x04nodey\0\x16\x04\0\x06\
+finish\x01\x1e\x04\0\x1bmillrace:app/operator@0.4.0\x05\x0a\x01B%\x01m\x03\x0aen\
+umerator\x06reader\x06writer\x04\0\x04role\x03\0\0\x01r\x07\x04role\x01\x04names\
+\x07optionss\x07subtasky\x0bparallelismy\x07attempty\x0ccheckpointed\x7f\x04\0\x07\
+context\x03\0\x02\x01q\x03\x04more\0\0\x04idle\x01y\0\x08finished\0\0\x04\0\x0bp\
+oll-status\x03\0\x04\x01p}\x01r\x03\x04rows\x06\x06offsets\x06status\x05\x04\0\x06\
+polled\x03\0\x07\x01j\0\x01s\x01@\x01\x07context\x03\0\x09\x04\0\x04open\x01\x0a\
+\x01@\0\0\x09\x04\0\x04tick\x01\x0b\x01ps\x01j\x01\x0c\x01s\x01@\0\0\x0d\x04\0\x06\
+splits\x01\x0e\x01j\x01\x08\x01s\x01@\x03\x05splits\x06offsets\x09max-bytesy\0\x0f\
+\x04\0\x04poll\x01\x10\x01@\x02\x05splits\x06offsets\0\x09\x04\0\x0ccheckpointed\
+\x01\x11\x01kw\x01j\x01\x12\x01s\x01@\x02\x05splits\x06offsets\0\x13\x04\0\x07ba\
+cklog\x01\x14\x01@\x02\x0btransactions\x04rows\x06\0\x09\x04\0\x05write\x01\x15\x01\
+j\x01s\x01s\x01@\x01\x0btransactions\0\x16\x04\0\x07prepare\x01\x17\x01@\x02\x0b\
+transactions\x08prepareds\0\x09\x04\0\x06commit\x01\x18\x04\0\x07recover\x01\x0e\
+\x01@\x01\x0btransactions\0\x09\x04\0\x05abort\x01\x19\x04\0\"millrace:connector\
+/connector@0.1.0\x05\x0b\x04\0\x18millrace:sdk/application\x04\0\x0b\x11\x01\0\x0b\
+application\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x07\
+0.262.0\x10wit-bindgen-rust\x060.63.0";
         };
     };
 }

@@ -1,10 +1,16 @@
-//! The interfaces `description` and `failures`.
+//! The interfaces `caches`, `description` and `failures`.
 
-use super::bindings::exports::millrace::diagnostics::{description, failures};
+use super::bindings::exports::millrace::diagnostics::{caches, description, failures};
 use super::exports::{Builder, Exports, with_instance};
 use super::imports::report_panics;
 use crate::program::Program;
 use crate::runtime::care::{self, Care};
+
+impl<B: Builder> caches::Guest for Exports<B> {
+    fn set_limit(bytes: u32) {
+        crate::heap::CACHE_LIMIT_BYTES.set(bytes as usize);
+    }
+}
 
 impl<B: Builder> description::Guest for Exports<B> {
     fn describe(args: Vec<String>) -> Result<String, String> {
