@@ -232,7 +232,7 @@ ui-bench: guests
 # Fuzz a parser; SECURITY.md lists the targets. Needs cargo-fuzz.
 fuzz TARGET SECONDS="60":
     mkdir -p tests/fuzz/corpus/{{TARGET}}
-    MILLRACE_FUZZ_TARGET={{TARGET}} cargo fuzz run --fuzz-dir tests/fuzz --features libfuzzer --sanitizer none millrace-fuzz tests/fuzz/corpus/{{TARGET}} -- -max_total_time={{SECONDS}}
+    MILLRACE_FUZZ_TARGET={{TARGET}} cargo fuzz run --fuzz-dir {{ if TARGET =~ "^sql-" { "sdk/sql/fuzz" } else { "tests/fuzz" } }} --features libfuzzer --sanitizer none millrace-fuzz tests/fuzz/corpus/{{TARGET}} -- -max_total_time={{SECONDS}}
 
 # Kill, stop and starve processes while jobs run, and check the committed output. `--rounds N --seed S`.
 chaos *ARGS: guests

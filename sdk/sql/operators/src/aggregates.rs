@@ -1,15 +1,20 @@
 //! Aggregate functions, and the operators of `GROUP BY`.
 
 mod aggregator;
+mod calls;
+mod combiner;
 mod exact;
 mod function;
 mod group;
 mod members;
 mod slices;
+mod spans;
 mod window;
 
 pub(crate) use aggregator::Aggregator;
-pub use aggregator::Call;
+pub use calls::Call;
+pub(crate) use combiner::Combiner;
+pub use combiner::Combining;
 pub(crate) use function::Accumulator;
 pub use function::Function;
 pub use group::GroupAggregate;

@@ -1,7 +1,7 @@
 //! The bytes of rows and changes, in keys, in state and between nodes. Equal rows have equal bytes.
 
 use millrace::{Error, Result};
-use sql_scalar::{Change, ColumnReader, Value};
+use sql_scalar::{Builder, Change, Column, Span, Tag, Value};
 
 const NULL: u8 = 0;
 const FALSE: u8 = 1;
@@ -21,6 +21,8 @@ const LONG: u8 = 255;
 const INSERT: u8 = 0;
 const DELETE: u8 = 1;
 const UPDATE: u8 = 2;
+/// An aggregate of several inserts.
+pub(crate) const PARTIAL: u8 = 3;
 
 #[cold]
 pub(crate) fn damaged() -> Error {
@@ -46,8 +48,38 @@ pub(crate) fn encode(row: &[Value], out: &mut Vec<u8>) {
     row.iter().for_each(|value| put_value(value, out));
 }
 
-pub(crate) fn encode_row(columns: &[ColumnReader<'_>], row: usize, out: &mut Vec<u8>) {
-    columns.iter().for_each(|column| put_value(column.get(row), out));
+pub(crate) fn encode_row(columns: &[Column], row: usize, out: &mut Vec<u8>) {
+    columns.iter().for_each(|column| encode_cell(column, row, out));
+}
+
+#[inline(always)]
+pub(crate) fn encode_cell(column: &Column, row: usize, out: &mut Vec<u8>) {
+    let word = column.words()[row];
+    match column.tags()[row] {
+        Tag::Int => put_int(word, out),
+        Tag::Millis => put(out, MILLIS, word.to_le_bytes()),
+        Tag::Text => {
+            let text = column.text(word);
+            put_length(out, STR, text.len());
+            text.append_to(out);
+        }
+        Tag::Bool => out.push(FALSE + word as u8),
+        _ => encode_other_cell(column, row, out),
+    }
+}
+
+#[inline(never)]
+fn encode_other_cell(column: &Column, row: usize, out: &mut Vec<u8>) {
+    put_other(&column.value(row), out);
+}
+
+/// Has no branch on the number's size, which may be random.
+#[inline(always)]
+fn put_int(number: i64, out: &mut Vec<u8>) {
+    let is_long = i64::from(number as i32) != number;
+    let end = out.len() + 5 + 4 * usize::from(is_long);
+    put(out, INT_32 + u8::from(is_long), number.to_le_bytes());
+    out.truncate(end);
 }
 
 /// The common kinds need no jump table, which the processor would mispredict.
@@ -55,14 +87,12 @@ pub(crate) fn encode_row(columns: &[ColumnReader<'_>], row: usize, out: &mut Vec
 fn put_value(value: &Value, out: &mut Vec<u8>) {
     match value {
         Value::Bool(truth) => out.push(FALSE + u8::from(*truth)),
-        Value::Int(number) => match i32::try_from(*number) {
-            Ok(short) => put(out, INT_32, short.to_le_bytes()),
-            Err(_) => put(out, INT_64, number.to_le_bytes()),
-        },
+        Value::Int(number) => put_int(*number, out),
+        Value::Null => out.push(NULL),
         Value::Timestamp(millis, 0) => put(out, MILLIS, millis.to_le_bytes()),
         Value::Str(text) => {
             put_length(out, STR, text.len());
-            out.extend_from_slice(text.as_bytes());
+            Span::of(text.as_bytes()).append_to(out);
         }
         _ => put_other(value, out),
     }
@@ -132,6 +162,7 @@ fn take_value(bytes: &mut &[u8], is_needed: bool, out: &mut Value) -> Option<()>
     match take(bytes)? {
         [INT_32] => out.set(Value::Int(i32::from_le_bytes(take(bytes)?).into())),
         [MILLIS] => out.set(Value::Timestamp(i64::from_le_bytes(take(bytes)?), 0)),
+        [INT_64] => out.set(Value::Int(i64::from_le_bytes(take(bytes)?))),
         [STR] => {
             let utf8 = take_counted(bytes)?;
             if is_needed {
@@ -150,7 +181,6 @@ fn take_other<'a>(tag: u8, mut rest: &'a [u8], out: &mut Value) -> Option<&'a [u
     let bytes = &mut rest;
     out.set(match tag {
         NULL => Value::Null,
-        INT_64 => Value::Int(i64::from_le_bytes(take(bytes)?)),
         WIDE => Value::decimal(i128::from_le_bytes(take(bytes)?)),
         FLOAT => Value::Float(f64::from_le_bytes(take(bytes)?)),
         NANOS => Value::Timestamp(i64::from_le_bytes(take(bytes)?), u32::from_le_bytes(take(bytes)?)),
@@ -168,16 +198,49 @@ fn take_list(bytes: &mut &[u8]) -> Option<Value> {
     Some(Value::List(values.into()))
 }
 
-/// Reads a row into a buffer.
-pub(crate) fn decode<'a>(mut bytes: &[u8], row: &'a mut Vec<Value>) -> Result<&'a [Value]> {
-    let mut width = 0;
-    while !bytes.is_empty() {
-        if width == row.len() {
-            row.push(Value::Null);
+/// Reads a value into a column.
+#[inline(always)]
+pub(crate) fn take_cell(bytes: &mut &[u8], column: &mut Builder, row: usize) -> Option<()> {
+    match take(bytes)? {
+        [INT_32] => column.set_int(row, i32::from_le_bytes(take(bytes)?).into()),
+        [STR] => {
+            let length = take_length(bytes)?;
+            let text = Span::new(bytes, length);
+            *bytes = bytes.get(length..)?;
+            column.set_text(row, text);
         }
-        take_value(&mut bytes, true, &mut row[width]).ok_or_else(damaged)?;
-        width += 1;
+        [MILLIS] => column.set_word(row, Tag::Millis, i64::from_le_bytes(take(bytes)?)),
+        [INT_64] => column.set_int(row, i64::from_le_bytes(take(bytes)?)),
+        [tag] => *bytes = take_other_cell(tag, bytes, column, row)?,
     }
+    Some(())
+}
+
+#[inline(never)]
+fn take_other_cell<'a>(tag: u8, rest: &'a [u8], column: &mut Builder, row: usize) -> Option<&'a [u8]> {
+    let mut value = Value::Bool(tag == TRUE);
+    let rest = if matches!(tag, FALSE | TRUE) { rest } else { take_other(tag, rest, &mut value)? };
+    column.set(row, &value);
+    value.discard();
+    Some(rest)
+}
+
+/// Appends the values of a row to others, of which `used` count, and returns the new count.
+#[inline]
+pub(crate) fn decode_after(mut bytes: &[u8], values: &mut Vec<Value>, mut used: usize) -> Result<usize> {
+    while !bytes.is_empty() {
+        if used == values.len() {
+            values.push(Value::Null);
+        }
+        take_value(&mut bytes, true, &mut values[used]).ok_or_else(damaged)?;
+        used += 1;
+    }
+    Ok(used)
+}
+
+/// Reads a row into a buffer.
+pub(crate) fn decode<'a>(bytes: &[u8], row: &'a mut Vec<Value>) -> Result<&'a [Value]> {
+    let width = decode_after(bytes, row, 0)?;
     row.truncate(width);
     Ok(row)
 }
@@ -215,7 +278,7 @@ pub(crate) fn to_row(bytes: &[u8]) -> Result<Vec<Value>> {
 }
 
 #[inline]
-pub(crate) fn encode_change(columns: &[ColumnReader<'_>], [before, after]: [Option<usize>; 2], out: &mut Vec<u8>) {
+pub(crate) fn encode_change(columns: &[Column], [before, after]: [Option<usize>; 2], out: &mut Vec<u8>) {
     if let (Some(before), Some(_)) = (before, after) {
         put(out, UPDATE, [0; 4]);
         let start = out.len();
@@ -234,19 +297,27 @@ pub struct Record<'a> {
     pub key: &'a [u8],
     pub before: Option<&'a [u8]>,
     pub after: Option<&'a [u8]>,
+    /// Whether `after` is an aggregate of several rows.
+    pub is_partial: bool,
 }
 
 impl<'a> Record<'a> {
     #[inline]
+    pub(crate) fn new(key: &'a [u8], before: Option<&'a [u8]>, after: Option<&'a [u8]>) -> Self {
+        Self { key, before, after, is_partial: false }
+    }
+
+    #[inline]
     pub(crate) fn parse(key: &'a [u8], mut payload: &'a [u8]) -> Result<Self> {
         match take(&mut payload) {
-            None => Ok(Self { key, before: None, after: None }),
-            Some([INSERT]) => Ok(Self { key, before: None, after: Some(payload) }),
-            Some([DELETE]) => Ok(Self { key, before: Some(payload), after: None }),
+            None => Ok(Self::new(key, None, None)),
+            Some([INSERT]) => Ok(Self::new(key, None, Some(payload))),
+            Some([PARTIAL]) => Ok(Self { is_partial: true, ..Self::new(key, None, Some(payload)) }),
+            Some([DELETE]) => Ok(Self::new(key, Some(payload), None)),
             Some([UPDATE]) => {
                 let length = take(&mut payload).map(u32::from_le_bytes).ok_or_else(damaged)?;
                 let (before, after) = payload.split_at_checked(length as usize).ok_or_else(damaged)?;
-                Ok(Self { key, before: Some(before), after: Some(after) })
+                Ok(Self::new(key, Some(before), Some(after)))
             }
             _ => Err(damaged()),
         }
@@ -275,11 +346,11 @@ pub(crate) struct ChangeBuffer {
 
 impl ChangeBuffer {
     /// Copies the rows of a change out of a chunk.
-    pub fn gather(&mut self, columns: &[ColumnReader<'_>], [before, after]: [Option<usize>; 2]) -> Change<'_> {
+    pub fn gather(&mut self, columns: &[Column], [before, after]: [Option<usize>; 2]) -> Change<'_> {
         for (row, values) in [(before, &mut self.before), (after, &mut self.after)] {
             if let Some(row) = row {
                 values.resize_with(columns.len(), Value::default);
-                values.iter_mut().zip(columns).for_each(|(value, column)| value.copy_from(column.get(row)));
+                values.iter_mut().zip(columns).for_each(|(value, column)| value.set(column.value(row)));
             }
         }
         self.change(before.is_some(), after.is_some())
@@ -315,12 +386,4 @@ pub(crate) fn overwrite(mut bytes: &[u8], row: &mut [Value]) -> Result<()> {
         take_value(&mut bytes, true, value).ok_or_else(damaged)?;
     }
     Ok(())
-}
-
-/// Overwrites the first values of `out`.
-#[inline(always)]
-pub(crate) fn copy_row(row: &[Value], out: &mut [Value]) {
-    for (out, value) in out.iter_mut().zip(row) {
-        out.copy_from(value);
-    }
 }

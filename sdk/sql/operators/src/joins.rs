@@ -3,7 +3,10 @@
 mod broadcast;
 mod interval;
 mod pair;
+mod range_index;
+mod ranges;
 mod regular;
+mod side;
 mod temporal;
 
 pub use broadcast::BroadcastJoin;

@@ -4,10 +4,10 @@ use std::rc::Rc;
 
 use millrace::batch::{BatchReader, BatchWriter};
 use millrace::host::Host;
-use millrace::raw::{RawContext, RawOperator, allocated_bytes};
+use millrace::raw::{RawContext, RawOperator, allocated_bytes, cache_limit_bytes};
 use millrace::runtime::StateKind;
 use millrace::{Clock, Result};
-use sql_scalar::Value;
+use sql_scalar::{Evaluator, Value};
 
 use crate::codec::{self, Record, int};
 use crate::counters::Dropped;
@@ -17,14 +17,22 @@ use crate::steps::{Output, StepTree};
 
 /// The configuration that the host gives to a node which begins after its source: `millrace_graph::GuestCode::LATE`.
 const LATE: &str = "millrace.late";
-/// The least memory that a cached entry takes, in bytes.
-const ENTRY_BYTES: usize = 64;
+/// An entry of the progress, which release 0.3 refuses. See [`Progress::has_derived_state`].
+const DERIVED: Value = Value::Null;
+/// The least memory that a cached object takes, in bytes.
+const OBJECT_BYTES: usize = 64;
+/// Flat caches may always take this part of the limit.
+const FLAT_DIVISOR: usize = 4;
 /// An operator gets at most this many records or timers before its caches are checked again. Each may load several KiB.
 const RECORDS_MAX: usize = 512;
 /// The size of the waiting rows that one call releases, in bytes. The sandbox limits what a call emits and stores.
 const RELEASED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 pub trait Operator {
+    /// Returns a condition that its output has to meet. Chunks are tested faster than single rows.
+    fn take_filter(&mut self) -> Option<Evaluator> {
+        None
+    }
     /// Reads the state of a batch's keys ahead, before its records or timers come.
     fn prefetch(&mut self, _keys: &[&[u8]]) -> Result<()> {
         Ok(())
@@ -69,6 +77,10 @@ pub struct Context {
 impl Context {
     pub(crate) fn next_sequence(&self) -> i64 {
         self.progress.next_sequence()
+    }
+
+    pub(crate) fn note_derived_state(&self) {
+        self.progress.has_derived_state.set(true);
     }
 
     /// Returns whether the operator has ever had a time to live, or was added to a job that had already read some input.
@@ -122,6 +134,8 @@ struct Keyed {
     lasting_watermark: i64,
     watermark_delay_ms: Option<i64>,
     records_per_call: usize,
+    /// The limits of the caches' objects, and of the whole caches.
+    object_bytes_max: usize,
     cache_bytes_max: usize,
     uncached_bytes: usize,
 }
@@ -130,13 +144,17 @@ pub fn open(raw: &mut RawContext<'_>, head: &Head, steps: &StepTree) -> Result<B
     let progress = Rc::<Progress>::default();
     let mut states =
         States { context: raw, fingerprint: &head.fingerprint, ttl_ms: head.ttl_ms, progress: Rc::clone(&progress) };
+    let mut operator = (head.factory)(&mut states)?;
+    let stored_progress = PagedState::on(states.declare("progress", StateKind::Union, false));
+    let mut output = steps.open(raw)?;
+    operator.take_filter().into_iter().for_each(|condition| output.add_filter(condition));
     Ok(Box::new(Keyed {
-        operator: (head.factory)(&mut states)?,
-        progress: PagedState::on(states.declare("progress", StateKind::Union, false)),
+        operator,
+        progress: stored_progress,
         host: Rc::clone(&raw.host),
         node: raw.node,
         context: Context {
-            output: steps.open(raw)?,
+            output,
             watermark: i64::MIN,
             now_ms: i64::MIN,
             dropped: Dropped::default(),
@@ -151,7 +169,8 @@ pub fn open(raw: &mut RawContext<'_>, head: &Head, steps: &StepTree) -> Result<B
         lasting_watermark: i64::MIN,
         watermark_delay_ms: head.watermark_delay_ms,
         records_per_call: if head.is_unbatched { 1 } else { RECORDS_MAX },
-        cache_bytes_max: raw.limits.state_cache_bytes as usize,
+        object_bytes_max: raw.limits.state_cache_bytes as usize,
+        cache_bytes_max: cache_limit_bytes().max(raw.limits.state_cache_bytes as usize),
         uncached_bytes: allocated_bytes(),
     }))
 }
@@ -164,11 +183,14 @@ impl Keyed {
         let mut watermarks = Vec::new();
         let mut ttl_end_ms = None;
         let progress = &self.context.progress;
-        let mut cursor = self.progress.seek(Scope::default(), None)?;
+        let mut cursor = PagedState::seek(Scope::default(), None);
         while let Some(entry) = self.progress.next(&mut cursor)? {
-            let [watermark, now_ms, sequence, rest @ ..] = &codec::to_row(entry.value())?[..] else {
-                return Err(codec::damaged());
-            };
+            let row = codec::to_row(entry.value())?;
+            if row == [DERIVED] {
+                progress.has_derived_state.set(true);
+                continue;
+            }
+            let [watermark, now_ms, sequence, rest @ ..] = &row[..] else { return Err(codec::damaged()) };
             watermarks.push(int(watermark));
             self.context.now_ms = self.context.now_ms.max(int(now_ms));
             progress.sequence.set(progress.sequence.get().max(int(sequence)));
@@ -208,15 +230,23 @@ impl Keyed {
     }
 
     fn limit_caches(&mut self) {
-        let caches = self.operator.caches();
-        let entries: usize = caches.iter().map(|cache| cache.entries()).sum();
-        if allocated_bytes().saturating_sub(self.uncached_bytes).max(entries * ENTRY_BYTES) > self.cache_bytes_max {
-            for cache in caches {
-                cache.flush();
-                cache.evict();
-            }
-            self.uncached_bytes = allocated_bytes();
+        let mut caches = self.operator.caches();
+        let flat_bytes = |caches: &[&mut dyn Cache]| caches.iter().map(|cache| cache.bytes()).sum::<usize>();
+        let objects: usize = caches.iter().map(|cache| cache.objects()).sum();
+        let allocated = allocated_bytes().saturating_sub(flat_bytes(&caches) + self.uncached_bytes);
+        let mut object_bytes = allocated.max(objects * OBJECT_BYTES);
+        if object_bytes > self.object_bytes_max {
+            caches.iter_mut().for_each(|cache| cache.release());
+            self.uncached_bytes = allocated_bytes().saturating_sub(flat_bytes(&caches));
+            object_bytes = 0;
         }
+        let flat_bytes_max = (self.cache_bytes_max - object_bytes).max(self.cache_bytes_max / FLAT_DIVISOR);
+        while flat_bytes(&caches) > flat_bytes_max
+            && let Some(largest) = caches.iter_mut().max_by_key(|cache| cache.bytes())
+        {
+            largest.evict_part();
+        }
+        caches.into_iter().for_each(Cache::tidy);
     }
 }
 
@@ -288,6 +318,11 @@ impl RawOperator for Keyed {
             codec::encode(&[Value::Bool(self.context.began_late)], &mut own);
             self.progress.clear(Scope::default());
             self.progress.put(Scope::default(), &0u32.to_be_bytes(), &[&own]);
+            if progress.has_derived_state.get() {
+                own.clear();
+                codec::encode(&[DERIVED], &mut own);
+                self.progress.put(Scope::default(), &1u32.to_be_bytes(), &[&own]);
+            }
             self.progress.flush();
         }
     }

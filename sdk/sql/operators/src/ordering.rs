@@ -7,6 +7,8 @@ mod lead;
 mod over;
 mod partition;
 mod pattern;
+mod segments;
+mod top;
 mod top_n;
 mod top_one;
 

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use base64_simd::STANDARD;
 use millrace::{Error, Result};
-use sql_scalar::{ColumnReader, Value};
+use sql_scalar::{Column, Value};
 use sql_tables::RemoteCodec;
 
 use crate::codec::{Record, encode_change, list};
@@ -31,14 +31,14 @@ impl Messages {
     pub(crate) fn request(
         &mut self,
         is_lookup: bool,
-        columns: &[ColumnReader<'_>],
+        columns: &[Column],
         rows: [Option<usize>; 2],
         out: &mut Vec<u8>,
     ) -> Result<()> {
         let (kept, arguments) = columns.split_at(columns.len() - 1);
-        let call = |row: Option<usize>| Some(arguments[0].get(row?)).filter(|last| !last.is_null()).map(list);
-        let after = call(rows[1]);
-        let before = call(rows[0]).filter(|_| !is_lookup || after.is_none());
+        let calls = rows.map(|row| row.map(|row| arguments[0].value(row)).filter(|call| !call.is_null()));
+        let after = calls[1].as_ref().map(list);
+        let before = calls[0].as_ref().map(list).filter(|_| !is_lookup || after.is_none());
         self.context.clear();
         self.context.extend_from_slice(&[before.is_some().into(), after.is_some().into()]);
         encode_change(kept, rows, &mut self.context);

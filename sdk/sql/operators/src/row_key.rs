@@ -6,7 +6,7 @@ use millrace::Result;
 use sql_scalar::Value;
 
 use crate::codec::{self, PartialDecoder, Record};
-use crate::state::{Cache, Progress, Scope, States, ValueState};
+use crate::state::{Cache, Progress, Scope, States, Table};
 
 /// Columns whose values have one row. All changes of that row come from one subtask, and so are in order.
 #[derive(Clone)]
@@ -45,7 +45,7 @@ impl KeyReader {
 pub(crate) struct RowIndex {
     /// Without one, the index stays empty.
     reader: Option<KeyReader>,
-    rows: ValueState<Vec<u8>>,
+    rows: Table,
     /// Whether the sender may have a time to live.
     pub has_ttl: bool,
     progress: Rc<Progress>,
@@ -55,7 +55,7 @@ impl RowIndex {
     pub fn new(states: &mut States<'_, '_>, name: &str, key: Option<&[usize]>) -> Self {
         Self {
             reader: key.map(KeyReader::new),
-            rows: ValueState::new(states, &format!("{name}-by-key")),
+            rows: Table::new(states, &format!("{name}-by-key")),
             has_ttl: states.ttl_ms.is_some(),
             progress: Rc::clone(&states.progress),
         }
@@ -90,7 +90,9 @@ impl RowIndex {
     fn replace(&mut self, key: &[u8], row: &[u8], new: &[u8]) -> Result<Vec<u8>> {
         let Some(reader) = &mut self.reader else { return Ok(Vec::new()) };
         let slot = self.rows.slot(Scope::of(key), reader.read(row)?)?;
-        Ok(std::mem::replace(self.rows.get_mut(slot), new.to_vec()))
+        let old = self.rows.get(slot).to_vec();
+        self.rows.set(slot, &[new]);
+        Ok(old)
     }
 
     pub fn cache(&mut self) -> &mut dyn Cache {

@@ -1,13 +1,18 @@
 //! Caches in front of the host's state.
 
+mod arena;
 mod backend;
 mod entry;
 mod filter;
+mod index;
 mod keys;
 mod overflow;
 mod packed;
+mod page;
 mod paged;
 mod sorted;
+mod summaries;
+mod table;
 mod values;
 
 pub use backend::{Cache, States};
@@ -17,4 +22,6 @@ pub(crate) use keys::{are_equal, compare, hash};
 pub(crate) use overflow::{KEPT_MAX, Overflow};
 pub(crate) use paged::PagedState;
 pub(crate) use sorted::{Cursor, SortedState};
-pub(crate) use values::{Slot, ValueState};
+pub(crate) use summaries::Summaries;
+pub(crate) use table::{Slot, Table};
+pub(crate) use values::ValueState;

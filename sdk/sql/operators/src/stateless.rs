@@ -51,7 +51,13 @@ impl RawOperator for Stateless {
     fn process(&mut self, _: u32, batch: &BatchReader<'_>) -> Result<()> {
         sql_scalar::set_now(self.host.now_ms());
         sql_scalar::set_watermark(self.watermark);
-        for (position, row) in (0..).zip(batch.rows()) {
+        let mut records = batch.rows();
+        loop {
+            if let Input::Source { decoder, upsert_key: None } = &mut self.input {
+                self.output.fill(&mut **decoder, &mut records)?;
+            }
+            let position = (batch.len() - records.len()) as u32;
+            let Some(row) = records.next() else { break };
             match &mut self.input {
                 Input::Source { decoder, upsert_key } => {
                     let mut next = match decoder.decode(row.timestamp, row.payload) {

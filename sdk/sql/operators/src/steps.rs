@@ -9,5 +9,5 @@ mod tree;
 mod watermarks;
 
 pub use explode::Explode;
-pub(crate) use output::Output;
+pub(crate) use output::{Output, RowWriter};
 pub use tree::{Step, StepTree};

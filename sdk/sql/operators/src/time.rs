@@ -21,6 +21,10 @@ impl Time {
         if self == Self::Processing { Clock::ProcessingTime } else { Clock::EventTime }
     }
 
+    pub(crate) fn column(self) -> Option<usize> {
+        if let Self::Event(column) | Self::WindowEnd(column) = self { Some(column) } else { None }
+    }
+
     /// Returns the row's time on the scale of watermarks and timers.
     #[inline]
     pub(crate) fn of(self, row: &[Value], zone: &Settings, now_ms: i64) -> Result<i64> {
@@ -71,6 +75,16 @@ impl Windows {
     /// Returns the first end of a window that is after `time`.
     pub(crate) fn first_end(self, time: i64) -> i64 {
         self.floor(time - self.size, self.step) + self.step + self.size
+    }
+
+    /// Returns the times around one that are in the same windows as it is.
+    pub(crate) fn pane(self, time: i64) -> std::ops::Range<i64> {
+        let mut length = self.size;
+        let mut rest = self.step;
+        while rest > 0 {
+            (length, rest) = (rest, length % rest);
+        }
+        self.floor(time, length)..self.floor(time, length) + length
     }
 
     pub(crate) fn start_of(self, end: i64) -> i64 {

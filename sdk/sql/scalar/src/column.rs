@@ -1,151 +1,232 @@
-//! The values of many rows. A column is a view, so a filter or a projection copies nothing.
+//! The values of many rows, in flat arrays. A column is shared, so a filter or a projection copies nothing.
+//!
+//! Each row has a tag and a word. Mostly all rows that are not null have one tag, and [kernels](crate::kernels) then work on the
+//! words alone. A single value that has no word, such as a decimal beyond 64 bits, sends only its chunk the slow way.
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
-use millrace::raw::allocated_bytes;
-use millrace::{Error, Result};
+use arcstr::ArcStr;
 
-use crate::access::item;
+use crate::span::Span;
 use crate::value::Value;
 
-/// How much memory all results of a chunk may take, unless that is a single change.
-const RESULTS_BYTES_MAX: usize = 8 << 20;
+/// The rows of a full chunk, and one more so that an update stays together.
+pub(crate) const CHUNK_ROOM: usize = 513;
+const SPARE_MAX: usize = 128;
 
-/// Values that are dropped without a call for each.
-#[derive(Default, Clone)]
-pub struct Buffer {
-    pub values: Vec<Value>,
+/// What a row's word is. Each tag is a bit of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Tag {
+    Null = 0,
+    Bool = 1,
+    Int = 2,
+    /// A timestamp without a fraction of a millisecond.
+    Millis = 4,
+    Float = 8,
+    /// Where a string begins in the column's text, and in the upper half its length.
+    Text = 16,
+    /// A row whose fields are in columns of their own.
+    Row = 32,
+    /// A position among the other values. A long string can be one.
+    Other = 64,
 }
 
-impl Buffer {
-    pub fn new(values: Vec<Value>) -> Self {
-        Self { values }
-    }
+/// A value that needs no memory of its own.
+#[derive(Clone, Copy)]
+pub enum Cell<'a> {
+    Null,
+    Bool(bool),
+    Int(i64),
+    Millis(i64),
+    Float(f64),
+    Text(Span<'a>),
+    /// Only [`Column::value`] has it.
+    Other,
+}
 
-    pub(crate) fn nulls(count: usize) -> Self {
-        Self::new((0..count).map(|_| Value::Null).collect())
-    }
+pub(crate) struct Arrays {
+    pub tags: Vec<Tag>,
+    pub words: Vec<i64>,
+    pub text: ArcStr,
+    pub others: Vec<Value>,
+    /// They are null in each row that has another tag than [`Tag::Row`].
+    pub fields: Vec<Column>,
+}
 
-    /// Frees what the values own. They then mean nothing, but can be overwritten.
-    pub fn release(&mut self) {
-        for value in &mut self.values {
-            if value.owns_memory() {
-                *value = Value::Null;
-            }
+thread_local! {
+    /// The arrays of dropped columns. A builder takes them in exchange for its own, and so copies nothing.
+    static SPARE: RefCell<Vec<(Vec<Tag>, Vec<i64>)>> = const { RefCell::new(Vec::new()) };
+}
+
+impl Drop for Arrays {
+    fn drop(&mut self) {
+        if self.words.capacity() == CHUNK_ROOM {
+            let arrays = (std::mem::take(&mut self.tags), std::mem::take(&mut self.words));
+            _ = SPARE.try_with(|spare| {
+                let mut spare = spare.borrow_mut();
+                if spare.len() < SPARE_MAX {
+                    spare.push(arrays);
+                }
+            });
         }
     }
 }
 
-impl Drop for Buffer {
-    fn drop(&mut self) {
-        self.release();
-        #[expect(unsafe_code, reason = "every safe way to forget the values still reads each of them")]
-        // SAFETY: a length of zero is always valid.
-        unsafe {
-            self.values.set_len(0)
-        };
-    }
+/// Returns arrays for a whole chunk, whose rows are null.
+pub(crate) fn null_arrays() -> (Vec<Tag>, Vec<i64>) {
+    let (mut tags, mut words) = SPARE.with_borrow_mut(Vec::pop).unwrap_or_default();
+    tags.clear();
+    tags.resize(CHUNK_ROOM, Tag::Null);
+    words.resize(CHUNK_ROOM, 0);
+    (tags, words)
 }
 
-/// Every `stride`th value of a buffer from `first` on, or a field of each.
 #[derive(Clone)]
 pub struct Column {
-    buffer: Rc<Buffer>,
-    first: usize,
-    stride: usize,
-    field: Option<usize>,
+    arrays: Rc<Arrays>,
+    /// The tags that occur.
+    tags: u8,
+}
+
+#[inline(always)]
+pub(crate) fn text_word(start: usize, len: usize) -> i64 {
+    (len as i64) << 32 | start as i64
 }
 
 impl Column {
-    /// Returns the columns of rows that lie one after another.
-    pub fn all_of(rows: &Rc<Buffer>, width: usize) -> Vec<Self> {
-        (0..width).map(|first| Self { buffer: Rc::clone(rows), first, stride: width, field: None }).collect()
+    pub(crate) fn new(arrays: Arrays) -> Self {
+        Self { tags: arrays.tags.iter().fold(0, |all, tag| all | *tag as u8), arrays: Rc::new(arrays) }
     }
 
-    pub(crate) fn new(values: Buffer) -> Self {
-        Self { buffer: Rc::new(values), first: 0, stride: 1, field: None }
+    pub(crate) fn of_words(tags: Vec<Tag>, words: Vec<i64>) -> Self {
+        Self::new(Arrays { tags, words, text: ArcStr::new(), others: Vec::new(), fields: Vec::new() })
     }
 
-    pub(crate) fn constant(value: &Value) -> Self {
-        Self { stride: 0, ..Self::new(Buffer::new(vec![value.clone()])) }
+    /// Returns this many copies of the first row, which is not a `ROW`.
+    pub(crate) fn repeated(&self, rows: usize) -> Self {
+        let Arrays { tags, words, text, others, .. } = &*self.arrays;
+        let (text, others) = (text.clone(), others.clone());
+        Self::new(Arrays { tags: vec![tags[0]; rows], words: vec![words[0]; rows], text, others, fields: Vec::new() })
     }
 
-    pub(crate) fn field(&self, field: usize, chunk: Chunk<'_>) -> Result<Self> {
-        if self.field.is_none() {
-            return Ok(Self { field: Some(field), ..self.clone() });
-        }
-        chunk.compute(|row| Ok(item(self.reader().get(row).items(), field).clone()))
-    }
-
+    /// Returns whether no row has another tag, unless it is null.
     #[inline]
-    pub fn reader(&self) -> ColumnReader<'_> {
-        ColumnReader { values: &self.buffer.values[self.first..], stride: self.stride, field: self.field }
-    }
-}
-
-/// A column in the form that a loop can keep in registers.
-#[derive(Clone, Copy)]
-pub struct ColumnReader<'a> {
-    values: &'a [Value],
-    stride: usize,
-    field: Option<usize>,
-}
-
-impl<'a> ColumnReader<'a> {
-    #[inline(always)]
-    pub fn get(self, row: usize) -> &'a Value {
-        let value = &self.values[row * self.stride];
-        self.field.map_or(value, |field| item(value.items(), field))
-    }
-}
-
-/// Some rows of some columns. The values of the other rows mean nothing.
-#[derive(Clone, Copy)]
-pub struct Chunk<'a> {
-    pub columns: &'a [Column],
-    /// In ascending order.
-    pub rows: &'a [usize],
-    /// The size of the heap at which evaluation fails: results may fit into memory one by one, but not together.
-    pub allocated_bytes_max: usize,
-}
-
-impl<'a> Chunk<'a> {
-    pub fn new(columns: &'a [Column], rows: &'a [usize]) -> Self {
-        Self { columns, rows, allocated_bytes_max: allocated_bytes() + RESULTS_BYTES_MAX }
+    pub fn has_only(&self, tag: Tag) -> bool {
+        self.tags & !(tag as u8) == 0
     }
 
-    pub fn readers(self) -> Vec<ColumnReader<'a>> {
-        self.columns.iter().map(Column::reader).collect()
-    }
-
-    pub(crate) fn nulls(self) -> Buffer {
-        Buffer::nulls(self.rows.last().map_or(0, |last| last + 1))
+    /// Returns whether each row's word is its whole value.
+    pub(crate) fn has_only_words(&self) -> bool {
+        self.tags < Tag::Text as u8
     }
 
     #[inline(always)]
-    pub(crate) fn compute(self, mut value_of: impl FnMut(usize) -> Result<Value>) -> Result<Column> {
-        let mut buffer = self.nulls();
-        let values = &mut buffer.values[..];
-        for &row in self.rows {
-            let value = value_of(row)?;
-            if value.owns_memory() && allocated_bytes() > self.allocated_bytes_max && self.rows.len() > 2 {
-                return Err(Error::msg("the chunk is too large"));
+    pub fn tags(&self) -> &[Tag] {
+        &self.arrays.tags
+    }
+
+    #[inline(always)]
+    pub fn words(&self) -> &[i64] {
+        &self.arrays.words
+    }
+
+    #[inline(always)]
+    pub fn is_null(&self, row: usize) -> bool {
+        self.tags()[row] == Tag::Null
+    }
+
+    #[inline(always)]
+    pub fn is_true(&self, row: usize) -> bool {
+        (self.tags()[row] == Tag::Bool) & (self.words()[row] == 1)
+    }
+
+    /// Returns the string that a word of this column stands for.
+    #[inline(always)]
+    pub fn text(&self, word: i64) -> Span<'_> {
+        Span::new(&self.arrays.text.as_bytes()[word as u32 as usize..], (word >> 32) as usize)
+    }
+
+    #[inline(always)]
+    pub fn cell(&self, row: usize) -> Cell<'_> {
+        let word = self.words()[row];
+        match self.tags()[row] {
+            Tag::Int => Cell::Int(word),
+            Tag::Text => Cell::Text(self.text(word)),
+            Tag::Millis => Cell::Millis(word),
+            Tag::Bool => Cell::Bool(word == 1),
+            Tag::Null => Cell::Null,
+            Tag::Float => Cell::Float(f64::from_bits(word as u64)),
+            Tag::Row | Tag::Other => Cell::Other,
+        }
+    }
+
+    /// A string shares the column's text, so it must not go into state.
+    #[inline(always)]
+    pub fn value(&self, row: usize) -> Value {
+        if self.tags()[row] == Tag::Int { Value::Int(self.words()[row]) } else { self.any_value(row) }
+    }
+
+    #[inline(never)]
+    fn any_value(&self, row: usize) -> Value {
+        let Arrays { tags, words, text, others, fields } = &*self.arrays;
+        let word = words[row];
+        match tags[row] {
+            Tag::Null => Value::Null,
+            Tag::Bool => Value::Bool(word == 1),
+            Tag::Int => Value::Int(word),
+            Tag::Millis => Value::Timestamp(word, 0),
+            Tag::Float => Value::Float(f64::from_bits(word as u64)),
+            Tag::Text => {
+                let start = word as u32 as usize;
+                Value::Str(text.substr(start..start + (word >> 32) as usize))
             }
-            std::mem::forget(std::mem::replace(&mut values[row], value));
+            Tag::Row => Value::List(fields.iter().map(|field| field.value(row)).collect()),
+            Tag::Other => others[word as usize].clone(),
         }
-        Ok(Column::new(buffer))
     }
 
-    /// Returns the rows that pass a test, without a branch that depends on it.
+    /// Returns a field of rows, if it has a column.
+    pub(crate) fn field(&self, field: usize) -> Option<&Self> {
+        self.arrays.fields.get(field).filter(|_| self.has_only(Tag::Row))
+    }
+
+    /// Returns whether two rows have the same value, in the order of sorting.
     #[inline(always)]
-    pub(crate) fn filter(self, mut passes: impl FnMut(usize) -> bool) -> Vec<usize> {
-        let mut passed = self.rows.to_vec();
-        let mut count = 0;
-        for &row in self.rows {
-            passed[count] = row;
-            count += usize::from(passes(row));
+    pub fn are_equal(&self, one: usize, other: usize) -> bool {
+        let words = [one, other].map(|row| self.words()[row]);
+        match [one, other].map(|row| self.tags()[row]) {
+            [Tag::Int, Tag::Int] | [Tag::Millis, Tag::Millis] => words[0] == words[1],
+            [Tag::Text, Tag::Text] => self.text(words[0]) == self.text(words[1]),
+            _ => self.have_equal_values(one, other),
         }
-        passed.truncate(count);
-        passed
+    }
+
+    #[inline(never)]
+    fn have_equal_values(&self, one: usize, other: usize) -> bool {
+        self.value(one) == self.value(other)
+    }
+}
+
+/// One row of some columns.
+#[derive(Clone, Copy)]
+pub struct Row<'a> {
+    pub columns: &'a [Column],
+    pub position: usize,
+}
+
+impl<'a> Row<'a> {
+    #[inline(always)]
+    pub fn cell(self, column: usize) -> Cell<'a> {
+        self.columns[column].cell(self.position)
+    }
+
+    pub fn value(self, column: usize) -> Value {
+        self.columns[column].value(self.position)
+    }
+
+    pub fn values(self) -> impl Iterator<Item = Value> + 'a {
+        self.columns.iter().map(move |column| column.value(self.position))
     }
 }

@@ -3,7 +3,8 @@
 use millrace::{Error, Result};
 
 use crate::ambient::{COUNTED, count_rejected};
-use crate::column::{Chunk, Column};
+use crate::chunk::Chunk;
+use crate::column::Column;
 use crate::expr::{Expr, ExprKind};
 use crate::function::keyword;
 use crate::functions::{self, is_volatile};

@@ -33,6 +33,15 @@ impl Expr {
         Self { kind: ExprKind::Call(name.into(), arguments), ty }
     }
 
+    /// Returns the columns that it reads, as often as it names them.
+    pub fn columns(&self) -> Vec<usize> {
+        match &self.kind {
+            ExprKind::Column(column) => vec![*column],
+            ExprKind::Literal(_) => Vec::new(),
+            ExprKind::Call(_, arguments) => arguments.iter().flat_map(Self::columns).collect(),
+        }
+    }
+
     pub fn as_column(&self) -> Option<usize> {
         if let ExprKind::Column(index) = self.kind { Some(index) } else { None }
     }

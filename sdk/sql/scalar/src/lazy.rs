@@ -3,7 +3,9 @@
 
 use millrace::Result;
 
-use crate::column::{Buffer, Chunk, Column};
+use crate::builder::Builder;
+use crate::chunk::Chunk;
+use crate::column::{Column, Tag};
 use crate::node::{Code, Node};
 use crate::value::Value;
 
@@ -31,26 +33,25 @@ impl Code for Connective {
     }
 
     fn eval_chunk(&self, chunk: Chunk<'_>) -> Result<Column> {
-        let length = chunk.rows.last().map_or(0, |last| last + 1);
-        let mut has_null = vec![false; length];
+        let mut tags = vec![Tag::Bool; chunk.end()];
+        let decisive = i64::from(self.decisive);
+        let mut has_null = vec![false; chunk.end()];
         let mut undecided = chunk.rows.to_vec();
         for operand in &self.operands {
             let rest = Chunk { rows: &undecided, ..chunk };
             let truths = operand.eval_chunk(rest)?;
-            let truths = truths.reader();
-            undecided = rest.filter(|row| match truths.get(row) {
-                Value::Bool(truth) => *truth != self.decisive,
-                _ => {
-                    has_null[row] = true;
-                    true
-                }
+            let (given, words) = (truths.tags(), truths.words());
+            undecided = rest.filter(|row| {
+                has_null[row] |= given[row] == Tag::Null;
+                (given[row] == Tag::Null) | (words[row] != decisive)
             });
         }
-        let mut answers = Buffer::new((0..length).map(|_| Value::Bool(self.decisive)).collect());
+        let mut words = vec![decisive; chunk.end()];
         for row in undecided {
-            answers.values[row].set(if has_null[row] { Value::Null } else { Value::Bool(!self.decisive) });
+            tags[row] = if has_null[row] { Tag::Null } else { Tag::Bool };
+            words[row] = 1 - decisive;
         }
-        Ok(Column::new(answers))
+        Ok(Column::of_words(tags, words))
     }
 }
 
@@ -70,23 +71,19 @@ impl Code for Case {
 
     fn eval_chunk(&self, chunk: Chunk<'_>) -> Result<Column> {
         let (branches, otherwise) = self.0.as_chunks();
-        let mut answers = chunk.nulls();
+        let mut answers = Builder::new(chunk.end());
         let mut undecided = chunk.rows.to_vec();
         for [condition, result] in branches {
             let rest = Chunk { rows: &undecided, ..chunk };
             let truths = condition.eval_chunk(rest)?;
-            let truths = truths.reader();
-            eval_into(
-                result,
-                Chunk { rows: &rest.filter(|row| truths.get(row).is_true()), ..chunk },
-                &mut answers.values,
-            )?;
-            undecided = rest.filter(|row| !truths.get(row).is_true());
+            let chosen = rest.select(&truths, true);
+            answers.copy(&result.eval_chunk(Chunk { rows: &chosen, ..chunk })?, &chosen);
+            undecided = rest.select(&truths, false);
         }
         if let [result] = otherwise {
-            eval_into(result, Chunk { rows: &undecided, ..chunk }, &mut answers.values)?;
+            answers.copy(&result.eval_chunk(Chunk { rows: &undecided, ..chunk })?, &undecided);
         }
-        Ok(Column::new(answers))
+        answers.finish(chunk.end())
     }
 }
 
@@ -99,13 +96,14 @@ impl Code for Coalesce {
     }
 
     fn eval_chunk(&self, chunk: Chunk<'_>) -> Result<Column> {
-        let mut answers = chunk.nulls();
+        let mut answers = Builder::new(chunk.end());
         let mut undecided = chunk.rows.to_vec();
         for node in &self.0 {
-            eval_into(node, Chunk { rows: &undecided, ..chunk }, &mut answers.values)?;
-            undecided.retain(|row| answers.values[*row].is_null());
+            let values = node.eval_chunk(Chunk { rows: &undecided, ..chunk })?;
+            answers.copy(&values, &undecided);
+            undecided.retain(|row| values.is_null(*row));
         }
-        Ok(Column::new(answers))
+        answers.finish(chunk.end())
     }
 }
 
@@ -145,21 +143,13 @@ impl Code for AnyEqual {
 
     fn eval_chunk(&self, chunk: Chunk<'_>) -> Result<Column> {
         let sought = self.sought.eval_chunk(chunk)?;
-        let sought = sought.reader();
-        let mut answers = chunk.nulls();
-        let mut undecided = chunk.filter(|row| !sought.get(row).is_null());
-        undecided.iter().for_each(|row| answers.values[*row].set(Value::Bool(false)));
+        let mut answers = vec![Value::Null; chunk.end()];
+        let mut undecided = chunk.filter(|row| !sought.is_null(row));
+        undecided.iter().for_each(|row| answers[*row].set(Value::Bool(false)));
         for listed in &self.listed {
             let listed = listed.eval_chunk(Chunk { rows: &undecided, ..chunk })?;
-            undecided.retain(|&row| self.compare(sought.get(row), listed.reader().get(row), &mut answers.values[row]));
+            undecided.retain(|&row| self.compare(&sought.value(row), &listed.value(row), &mut answers[row]));
         }
-        Ok(Column::new(answers))
+        Ok(Column::of(&answers))
     }
-}
-
-fn eval_into(node: &Node, chunk: Chunk<'_>, answers: &mut [Value]) -> Result<()> {
-    let values = node.eval_chunk(chunk)?;
-    let values = values.reader();
-    chunk.rows.iter().for_each(|&row| answers[row].copy_from(values.get(row)));
-    Ok(())
 }

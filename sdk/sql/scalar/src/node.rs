@@ -6,7 +6,9 @@
 use millrace::Result;
 
 use crate::access::item;
-use crate::column::{Chunk, Column};
+use crate::chunk::Chunk;
+use crate::column::Column;
+use crate::kernels::Kernel;
 use crate::value::Value;
 
 pub const NULL: &Value = &Value::Null;
@@ -27,6 +29,11 @@ pub trait Code {
     fn conjuncts(&self) -> Option<&[Node]> {
         None
     }
+
+    /// Returns the place of a kernel, in a call that evaluates all its arguments.
+    fn kernel(&mut self) -> Option<&mut Option<Kernel>> {
+        None
+    }
 }
 
 impl Node {
@@ -36,12 +43,22 @@ impl Node {
 
     /// The body is inlined. Each use is more code, so this is for operators only.
     pub fn unary(input: Self, body: impl Fn(&Value) -> Result<Value> + 'static) -> Self {
-        Self::call(Unary(input, body))
+        Self::call(Unary(input, body, None))
     }
 
     /// Like [`Self::unary`].
     pub fn binary(left: Self, right: Self, body: impl Fn(&Value, &Value) -> Result<Value> + 'static) -> Self {
-        Self::call(Binary(left, right, body))
+        Self::call(Binary(left, right, body, None))
+    }
+
+    /// Adds a short cut for chunks.
+    pub fn with_kernel(mut self, kernel: impl Fn(&[Column], Chunk<'_>) -> Option<Column> + 'static) -> Self {
+        if let Self::Call(code) = &mut self
+            && let Some(place) = code.kernel()
+        {
+            *place = Some(Box::new(kernel));
+        }
+        self
     }
 
     pub fn constant(&self) -> Option<&Value> {
@@ -75,9 +92,9 @@ impl Node {
     pub fn eval_chunk(&self, chunk: Chunk<'_>) -> Result<Column> {
         match self {
             Self::Column(column) => Ok(chunk.columns[*column].clone()),
-            Self::Field(column, field) => chunk.columns[*column].field(*field, chunk),
-            Self::Constant(value) => Ok(Column::constant(value)),
-            Self::Call(_) if chunk.rows.is_empty() => Ok(Column::constant(NULL)),
+            Self::Field(column, field) => field_of(&chunk.columns[*column], *field, chunk),
+            Self::Constant(value) => Ok(Column::constant(value, chunk.end())),
+            Self::Call(_) if chunk.rows.is_empty() => Ok(Column::constant(NULL, 0)),
             Self::Call(code) => code.eval_chunk(chunk),
         }
     }
@@ -91,13 +108,22 @@ impl Node {
                 .iter()
                 .try_fold(first.select(chunk)?, |rows, next| next.select(Chunk { rows: &rows, ..chunk }));
         }
-        let truths = self.eval_chunk(chunk)?;
-        let truths = truths.reader();
-        Ok(chunk.filter(|row| truths.get(row).is_true()))
+        Ok(chunk.select(&self.eval_chunk(chunk)?, true))
     }
 }
 
-struct Unary<F>(Node, F);
+fn field_of(rows: &Column, field: usize, chunk: Chunk<'_>) -> Result<Column> {
+    let general = || chunk.compute(|row| Ok(item(rows.value(row).items(), field).clone()));
+    rows.field(field).cloned().map_or_else(general, Ok)
+}
+
+/// Returns a kernel's result, if there is one.
+#[inline]
+pub fn short_cut(kernel: &Option<Kernel>, inputs: &[Column], chunk: Chunk<'_>) -> Option<Column> {
+    kernel.as_ref()?(inputs, chunk)
+}
+
+struct Unary<F>(Node, F, Option<Kernel>);
 
 impl<F: Fn(&Value) -> Result<Value>> Code for Unary<F> {
     fn eval(&self, row: &[Value]) -> Result<Value> {
@@ -105,13 +131,16 @@ impl<F: Fn(&Value) -> Result<Value>> Code for Unary<F> {
     }
 
     fn eval_chunk(&self, chunk: Chunk<'_>) -> Result<Column> {
-        let input = self.0.eval_chunk(chunk)?;
-        let input = input.reader();
-        chunk.compute(|row| self.1(input.get(row)))
+        let inputs = [self.0.eval_chunk(chunk)?];
+        short_cut(&self.2, &inputs, chunk).map_or_else(|| chunk.compute(|row| self.1(&inputs[0].value(row))), Ok)
+    }
+
+    fn kernel(&mut self) -> Option<&mut Option<Kernel>> {
+        Some(&mut self.2)
     }
 }
 
-struct Binary<F>(Node, Node, F);
+struct Binary<F>(Node, Node, F, Option<Kernel>);
 
 impl<F: Fn(&Value, &Value) -> Result<Value>> Code for Binary<F> {
     fn eval(&self, row: &[Value]) -> Result<Value> {
@@ -120,7 +149,11 @@ impl<F: Fn(&Value, &Value) -> Result<Value>> Code for Binary<F> {
 
     fn eval_chunk(&self, chunk: Chunk<'_>) -> Result<Column> {
         let inputs = [self.0.eval_chunk(chunk)?, self.1.eval_chunk(chunk)?];
-        let [left, right] = inputs.each_ref().map(Column::reader);
-        chunk.compute(|row| self.2(left.get(row), right.get(row)))
+        let general = || chunk.compute(|row| self.2(&inputs[0].value(row), &inputs[1].value(row)));
+        short_cut(&self.3, &inputs, chunk).map_or_else(general, Ok)
+    }
+
+    fn kernel(&mut self) -> Option<&mut Option<Kernel>> {
+        Some(&mut self.3)
     }
 }

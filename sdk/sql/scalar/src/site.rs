@@ -6,13 +6,14 @@ use std::rc::Rc;
 
 use millrace::Error;
 
-use crate::column::{Chunk, Column};
-
-use crate::node::{Code, NULL, Node};
+use crate::chunk::Chunk;
+use crate::column::Column;
+use crate::kernels::Kernel;
+use crate::node::{Code, NULL, Node, short_cut};
 use crate::settings::Settings;
 use crate::text::shown;
 use crate::types::Type;
-use crate::value::Value;
+use crate::value::{Buffer, Value};
 
 /// How many arguments an error shows.
 const SHOWN_ARGUMENTS_MAX: usize = 4;
@@ -52,6 +53,8 @@ struct Eager {
     site: Site,
     is_strict: bool,
     body: Body,
+    /// It gets the arguments that are not constant.
+    kernel: Option<Kernel>,
 }
 
 impl Eager {
@@ -76,17 +79,25 @@ impl Code for Eager {
 
     fn eval_chunk(&self, chunk: Chunk<'_>) -> millrace::Result<Column> {
         let nodes = &self.site.nodes;
-        let mut columns = Vec::with_capacity(nodes.len());
-        for (at, node) in nodes.iter().enumerate().filter(|(_, node)| node.constant().is_none()) {
-            columns.push((at, node.eval_chunk(chunk)?));
+        let varying: Vec<usize> = (0..nodes.len()).filter(|at| nodes[*at].constant().is_none()).collect();
+        let columns = varying.iter().map(|at| nodes[*at].eval_chunk(chunk)).collect::<millrace::Result<Vec<_>>>()?;
+        if let Some(results) = short_cut(&self.kernel, &columns, chunk) {
+            return Ok(results);
         }
-        let varying: Vec<_> = columns.iter().map(|(at, column)| (*at, column.reader())).collect();
+        let mut given = Buffer { values: Vec::with_capacity(columns.len() * chunk.rows.len()) };
+        for &row in chunk.rows {
+            columns.iter().for_each(|column| given.values.push(column.value(row)));
+        }
+        let mut given = given.values.iter();
         let mut values: Vec<_> = nodes.iter().map(|node| node.constant().unwrap_or(NULL)).collect();
-
-        chunk.compute(|row| {
-            varying.iter().for_each(|(at, column)| values[*at] = column.get(row));
+        chunk.compute(|_| {
+            varying.iter().zip(&mut given).for_each(|(at, value)| values[*at] = value);
             self.run(&values)
         })
+    }
+
+    fn kernel(&mut self) -> Option<&mut Option<Kernel>> {
+        Some(&mut self.kernel)
     }
 }
 
@@ -149,12 +160,12 @@ impl Site {
 
     /// The result is null if an argument is.
     pub fn strict(self, body: impl Fn(&Args<'_>) -> Outcome + 'static) -> Node {
-        Node::call(Eager { site: self, is_strict: true, body: Box::new(body) })
+        Node::call(Eager { site: self, is_strict: true, body: Box::new(body), kernel: None })
     }
 
     /// The body also sees nulls.
     pub fn with_nulls(self, body: impl Fn(&Args<'_>) -> Outcome + 'static) -> Node {
-        Node::call(Eager { site: self, is_strict: false, body: Box::new(body) })
+        Node::call(Eager { site: self, is_strict: false, body: Box::new(body), kernel: None })
     }
 
     /// As `strict` for two arguments, with the body inlined. Each use is more code, so it is for operators only.

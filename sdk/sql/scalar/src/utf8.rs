@@ -9,7 +9,7 @@ pub fn utf8(bytes: &[u8]) -> Option<&str> {
         None => bytes.iter().fold(0, |bits, byte| bits | u64::from(*byte)),
     };
     if bits & word(&[0x80; 8]) != 0 {
-        return str::from_utf8(bytes).ok();
+        return simdutf8::basic::from_utf8(bytes).ok();
     }
     #[expect(unsafe_code, reason = "`as_ascii` is not stable")]
     // SAFETY: all bytes are ASCII.

@@ -58,29 +58,6 @@ impl Value {
         if let Self::Str(old) = self { *old = text } else { self.set(Self::Str(text)) }
     }
 
-    /// Like [`Self::set_text`].
-    #[inline(always)]
-    pub fn set_list(&mut self, values: Rc<[Self]>) {
-        if let Self::List(old) = self { *old = values } else { self.set(Self::List(values)) }
-    }
-
-    /// Like [`Self::set`] with a clone. The common kinds need no jump table, which the processor would mispredict.
-    #[inline(always)]
-    pub fn copy_from(&mut self, value: &Self) {
-        match value {
-            Self::Null => self.set(Self::Null),
-            Self::Int(number) => self.set(Self::Int(*number)),
-            Self::Timestamp(millis, nanos) => self.set(Self::Timestamp(*millis, *nanos)),
-            Self::Str(text) => self.set_text(text.clone()),
-            _ => self.copy_other(value),
-        }
-    }
-
-    #[inline(never)]
-    fn copy_other(&mut self, value: &Self) {
-        if let Self::List(values) = value { self.set_list(Rc::clone(values)) } else { self.set(value.clone()) }
-    }
-
     #[inline]
     pub fn decimal(unscaled: i128) -> Self {
         i64::try_from(unscaled).map_or_else(|_| Self::Wide(Rc::new(unscaled)), Self::Int)
@@ -140,6 +117,34 @@ impl PartialEq for Value {
 }
 
 impl Eq for Value {}
+
+/// Values that are dropped without a call for each.
+#[derive(Default, Clone)]
+pub struct Buffer {
+    pub values: Vec<Value>,
+}
+
+impl Buffer {
+    /// Frees what the values own. They then mean nothing, but can be overwritten.
+    pub fn release(&mut self) {
+        for value in &mut self.values {
+            if value.owns_memory() {
+                *value = Value::Null;
+            }
+        }
+    }
+}
+
+impl Drop for Buffer {
+    fn drop(&mut self) {
+        self.release();
+        #[expect(unsafe_code, reason = "every safe way to forget the values still reads each of them")]
+        // SAFETY: a length of zero is always valid.
+        unsafe {
+            self.values.set_len(0)
+        };
+    }
+}
 
 /// A change of a table: an insert, a delete, an update with both rows, or nothing. An update travels as one record for as long
 /// as both rows take the same way, so no reader sees the table between them.

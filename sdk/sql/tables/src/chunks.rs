@@ -1,37 +1,34 @@
-//! Exchanges rows with the host as chunks of typed columns (`docs/connect/typed-rows.md`).
+//! Takes rows from the host as chunks of typed columns (`docs/connect/typed-rows.md`).
 
+use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use millrace::Error;
-use millrace::batch::BatchWriter;
-use millrace_formats::typed::{self, Cell, Chunk, Kind, RowType};
+use millrace::batch::Rows;
+use millrace_formats::typed::{self, Cell, Chunk, Kind, Layout, RowType};
 use sql_scalar::calendar::DAY_SECONDS;
-use sql_scalar::{Change, Field, Type, Value};
+use sql_scalar::{Builder, Change, ChunkBuilder, Field, Span, Tag, Type, Value};
 
-use crate::encoder::sink_of;
 use crate::payload::Payload;
 use crate::schema::schema;
-use crate::table::{Decoder, Encoder, Endpoint, Sink, Source, Table, TableError};
+use crate::table::{Decoder, Source, Table, TableError};
 use crate::{maps, text, times};
-
-/// A chunk is sent when it is this long, and at the end of each call.
-const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Stands in if a query needs no column. The host does not look for it.
 pub const NO_FIELD: &str = " ";
 
 /// A million years. Functions of time calculate with more than that.
-const DAYS_MAX: i64 = 365_000_000;
+pub const DAYS_MAX: i64 = 365_000_000;
 
-fn row_type(payload: &Payload) -> Result<Arc<RowType>, TableError> {
+pub fn row_type(fields: &[Field]) -> Result<Arc<RowType>, TableError> {
     let refuse = |reason| TableError::at("connector", format!("the columns cannot be stored: {reason}"));
-    schema(&payload.fields).parse().map(Arc::new).map_err(refuse)
+    schema(fields).parse().map(Arc::new).map_err(refuse)
 }
 
 /// Makes a source of typed JSON take chunks too. The host sends JSON if the job skips records that fail.
 pub fn source(table: &Table, source: Source, payload: Payload) -> Result<Source, TableError> {
-    let (declared, json, table) = (row_type(&payload)?, source.decoder, table.clone());
+    let (declared, json, table) = (row_type(&payload.fields)?, source.decoder, table.clone());
     let decoder = move |needed: &[bool]| -> Box<dyn Decoder> {
         Box::new(ChunkDecoder {
             table: table.name.clone(),
@@ -41,7 +38,7 @@ pub fn source(table: &Table, source: Source, payload: Payload) -> Result<Source,
             chunk: Chunk::new(declared.clone()),
             fields: Vec::new(),
             next: 0,
-            row: vec![Value::Null; table.columns.len()],
+            width: table.columns.len(),
         })
     };
     Ok(Source { decoder: Rc::new(decoder), ..source })
@@ -56,7 +53,7 @@ struct ChunkDecoder {
     /// The payload's field for each column of the chunk.
     fields: Vec<Option<usize>>,
     next: usize,
-    row: Vec<Value>,
+    width: usize,
 }
 
 impl ChunkDecoder {
@@ -80,26 +77,62 @@ impl ChunkDecoder {
 }
 
 impl Decoder for ChunkDecoder {
+    fn fill(&mut self, records: &mut Rows<'_>, chunk: &mut ChunkBuilder) {
+        while chunk.room() > 0 {
+            if self.next == self.chunk.len() {
+                let is_chunk = |record: &[u8]| Chunk::rows_of(record).is_some();
+                match records.clone().next() {
+                    Some(record) if is_chunk(record.payload) && self.open(record.payload).is_ok() => records.next(),
+                    _ => return,
+                };
+            }
+            let rows = self.next..self.chunk.len().min(self.next + chunk.room());
+            let first = chunk.rows;
+            let columns = chunk.columns(self.width);
+            for (column, at) in self.chunk.rows.children.iter().zip(&self.fields) {
+                let Some(at) = *at else { continue };
+                copy(
+                    column,
+                    rows.clone(),
+                    &self.payload.fields[at].ty,
+                    &mut columns[self.payload.positions[at]],
+                    first,
+                );
+            }
+            chunk.rows += rows.len();
+            self.next = rows.end;
+        }
+    }
+
+    /// A chunk comes here only if it cannot be opened.
     fn decode(&mut self, timestamp: i64, payload: &[u8]) -> millrace::Result<Change<'_>> {
         if Chunk::rows_of(payload).is_none() {
             return self.json.decode(timestamp, payload);
         }
-        match self.open(payload) {
-            Ok(()) => Ok(self.more().unwrap_or(Change { before: None, after: None })),
-            Err(reason) => Err(Error::msg(format!("a row of the table `{}` cannot be read: {reason}", self.table))),
-        }
+        let reason = self.open(payload).err().unwrap_or_default();
+        Err(Error::msg(format!("a row of the table `{}` cannot be read: {reason}", self.table)))
     }
+}
 
-    fn more(&mut self) -> Option<Change<'_>> {
-        if self.next == self.chunk.len() {
-            return None;
+/// Copies rows of the host's column to a builder's, from its row `first` on.
+fn copy(column: &typed::Column, rows: Range<usize>, ty: &Type, out: &mut Builder, first: usize) {
+    let present = rows.zip(first..).filter(|(row, _)| !column.is_null(*row));
+    let word = |row: usize| i64::from_le_bytes(column.fixed(row));
+    match (column.layout, ty) {
+        (Layout::Int32, _) => {
+            present.for_each(|(row, at)| out.set_int(at, i32::from_le_bytes(column.fixed(row)).into()))
         }
-        for (column, at) in self.chunk.rows.children.iter().zip(&self.fields) {
-            let Some(at) = *at else { continue };
-            self.row[self.payload.positions[at]].set(value(column.get(self.next), &self.payload.fields[at].ty));
+        (Layout::Int64 | Layout::Decimal64, _) => present.for_each(|(row, at)| out.set_int(at, word(row))),
+        (Layout::Double, _) => present.for_each(|(row, at)| out.set_word(at, Tag::Float, word(row))),
+        (Layout::Instant64(3), Type::Timestamp(3) | Type::TimestampLtz(3)) => {
+            present.for_each(|(row, at)| out.set_word(at, Tag::Millis, word(row)));
         }
-        self.next += 1;
-        Some(Change::insert(&self.row))
+        // The chunk is validated.
+        (Layout::Bytes, _) if ty.is_string() => present.for_each(|(row, at)| {
+            let Range { start, end } = column.range(row);
+            out.set_text(at, Span::of(&column.values).part(start, end));
+        }),
+        _ => present.for_each(|(row, at)| out.set(at, &value(column.get(row), ty))),
     }
 }
 
@@ -148,91 +181,4 @@ fn nested(column: &typed::Column, row: usize, ty: &Type) -> Value {
         }
         _ => Value::Null,
     }
-}
-
-pub fn sink(table: &Table, endpoint: Endpoint, payload: Payload) -> Result<Sink, TableError> {
-    Ok(sink_of(endpoint, ChunkEncoder { table: table.name.clone(), chunk: Chunk::new(row_type(&payload)?), payload }))
-}
-
-#[derive(Clone)]
-struct ChunkEncoder {
-    table: String,
-    payload: Payload,
-    chunk: Chunk,
-}
-
-impl Encoder for ChunkEncoder {
-    fn encode(&mut self, change: Change<'_>, out: &mut BatchWriter) -> millrace::Result<()> {
-        let rows = &mut self.chunk.rows;
-        let pushed = match (change.before, change.after) {
-            (Some(_), _) => Err("it takes only inserts".to_owned()),
-            (None, Some(row)) => {
-                push_row(rows, &self.payload.fields, self.payload.positions.iter().map(|at| &row[*at]))
-            }
-            (None, None) => Ok(()),
-        };
-        if let Err(reason) = pushed {
-            rows.truncate(rows.len);
-            return Err(Error::msg(format!("a row cannot be written to the table `{}`: {reason}", self.table)));
-        }
-        if rows.byte_len() >= CHUNK_BYTES {
-            self.flush(out);
-        }
-        Ok(())
-    }
-
-    fn flush(&mut self, out: &mut BatchWriter) {
-        if !self.chunk.is_empty() {
-            out.begin_row(0);
-            self.chunk.encode(out.payload());
-            out.end_row();
-            self.chunk.rows.truncate(0);
-        }
-    }
-}
-
-fn push_row<'a>(
-    rows: &mut typed::Column,
-    fields: &[Field],
-    values: impl Iterator<Item = &'a Value>,
-) -> Result<(), String> {
-    for ((column, field), value) in rows.children.iter_mut().zip(fields).zip(values) {
-        push(column, value, &field.ty).map_err(|reason| format!("`{}`: {reason}", field.name))?;
-    }
-    rows.end_row(true);
-    Ok(())
-}
-
-fn push(column: &mut typed::Column, value: &Value, ty: &Type) -> Result<(), String> {
-    column.push(match (value, ty) {
-        (Value::Null, _) => Cell::Null,
-        (Value::Bool(truth), _) => Cell::Boolean(*truth),
-        (Value::Float(number), Type::Float) => Cell::Float(*number as f32),
-        (Value::Float(number), _) => Cell::Double(*number),
-        (Value::Str(text), _) => Cell::Bytes(text.as_bytes()),
-        (Value::Bytes(bytes), _) => Cell::Bytes(bytes),
-        (Value::Wide(_), _) | (_, Type::Decimal(..)) => Cell::Decimal(value.unscaled().unwrap_or(0)),
-        (Value::Timestamp(..), _) | (_, Type::Time(_)) => {
-            let (seconds, nanos) = times::to_seconds(value, ty);
-            Cell::Instant(seconds, nanos)
-        }
-        (Value::Int(days), Type::Date) if days.abs() > DAYS_MAX => return Err("it is not a valid date".to_owned()),
-        (Value::Int(number), _) => Cell::Integer(*number),
-        (Value::List(values), Type::Row(fields)) => return push_row(column, fields, values.iter()),
-        (Value::List(values), _) => {
-            let types = match ty {
-                Type::Array(element) => [&**element; 2],
-                _ => maps::entry_types(ty).ok_or("it is not a map")?.into(),
-            };
-            let parts = column.children.len();
-            if parts == 2 && values.iter().step_by(2).any(Value::is_null) {
-                return Err("a map's key cannot be null".to_owned());
-            }
-            (0..)
-                .zip(&**values)
-                .try_for_each(|(at, value)| push(&mut column.children[at % parts], value, types[at % 2]))?;
-            column.end_row(true);
-            return Ok(());
-        }
-    })
 }

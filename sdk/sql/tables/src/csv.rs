@@ -1,11 +1,12 @@
 //! Flink's format `csv`.
 
 use millrace_formats::csv::{CsvParser, Syntax};
-use sql_scalar::{Field, Type, Value};
+use sql_scalar::{Cell, Field, Row, Type, Value};
 
 use crate::dialect::{Decimals, Dialect};
 use crate::native::Native;
 use crate::options::Options;
+use crate::printer::Printer;
 use crate::table::TableError;
 use crate::text;
 
@@ -101,6 +102,12 @@ impl Csv {
         }
     }
 
+    /// Returns whether a field may be null, or mean less than all its bytes.
+    #[inline(always)]
+    pub fn may_change(&self, field: &[u8]) -> bool {
+        field.is_empty() || self.trims_spaces || self.null_literal.as_ref().is_some_and(|null| null.as_bytes() == field)
+    }
+
     pub fn parse(&self, field: &str, ty: &Type) -> Result<Value, String> {
         let field = if self.trims_spaces { field.trim() } else { field };
         if self.null_literal.as_deref() == Some(field) || field.is_empty() && !self.has_empty_strings {
@@ -124,18 +131,31 @@ impl Csv {
     pub fn write(
         &self,
         fields: &[Field],
-        values: &mut dyn Iterator<Item = &Value>,
+        columns: &[usize],
+        row: Row<'_>,
+        printer: &mut Printer,
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
         let line = out.len();
-        for (index, (field, value)) in fields.iter().zip(values).enumerate() {
+        for (index, (field, column)) in fields.iter().zip(columns).enumerate() {
             if index > 0 {
                 out.push(self.delimiter);
             }
             let start = out.len();
-            self.write_value(value, &field.ty, out).map_err(|reason| format!("`{}`: {reason}", field.name))?;
-            let is_bare = value.is_null() || field.ty.is_numeric() || field.ty == Type::Boolean;
-            if !is_bare || out[start..].contains(&self.delimiter) {
+            let cell = row.cell(*column);
+            if let Cell::Text(text) = cell {
+                text.append_to(out);
+            } else {
+                printer.write(cell, &field.ty, out);
+            }
+            if self.may_change(&out[start..]) {
+                out.truncate(start);
+                let written = self.write_value(&row.value(*column), &field.ty, out);
+                written.map_err(|reason| format!("`{}`: {reason}", field.name))?;
+            }
+            let is_bare = matches!(cell, Cell::Null) || field.ty.is_numeric() || matches!(field.ty, Type::Boolean);
+            let may_be_in_number = !matches!(self.delimiter, b',' | b';' | b'\t' | b'|') || matches!(cell, Cell::Null);
+            if !is_bare || may_be_in_number && out[start..].contains(&self.delimiter) {
                 self.protect(index == 0, start, out).map_err(|reason| format!("`{}`: {reason}", field.name))?;
             }
         }

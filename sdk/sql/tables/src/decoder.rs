@@ -4,9 +4,11 @@
 
 use std::rc::Rc;
 
-use millrace::Error;
-use sql_scalar::{Change, Type, Value};
+use millrace::{Error, batch, raw};
+use serde::de::IgnoredAny;
+use sql_scalar::{Builder, Change, ChunkBuilder, Span, Type, Value};
 
+use crate::fast_decoder::FastDecoder;
 use crate::fields::Fields;
 use crate::json::{self, Dialect, ReadValues, Reader};
 use crate::kafka_record::{part_names, read_headers};
@@ -33,7 +35,9 @@ pub fn source(table: &Table, endpoint: Endpoint, is_bounded: bool, layout: Layou
     let decoder = move |needed: &[bool]| -> Box<dyn Decoder> {
         let is_needed = |at| needed.get(at) != Some(&false) || plan.upsert_key.contains(&at);
         let needed: Vec<_> = (0..plan.table.columns.len()).map(is_needed).collect();
-        Box::new(RecordDecoder { plan: plan.clone(), key: Rows::new(needed.clone()), rows: Rows::new(needed) })
+        let has_inserts = plan.upsert_key.is_empty() && !matches!(plan.layout.envelope, Envelope::Json(_));
+        let fast = FastDecoder::new(&plan.layout.payload, &needed).filter(|_| has_inserts);
+        Box::new(RecordDecoder { plan: plan.clone(), fast, key: Rows::new(needed.clone()), rows: Rows::new(needed) })
     };
     Ok(Source { endpoint, is_bounded, decoder: Rc::new(decoder), projection: None })
 }
@@ -47,11 +51,31 @@ struct Plan {
 
 struct RecordDecoder {
     plan: Rc<Plan>,
+    fast: Option<FastDecoder>,
     rows: Rows,
     key: Rows,
 }
 
 impl Decoder for RecordDecoder {
+    fn fill(&mut self, records: &mut batch::Rows<'_>, chunk: &mut ChunkBuilder) {
+        let Self { plan, fast: Some(fast), rows, key } = self else { return };
+        let is_plain = matches!(plan.layout.envelope, Envelope::None) && plan.layout.metadata.is_empty();
+        let mut rest = records.clone();
+        while chunk.room() > 0
+            && let Some(record) = rest.next()
+        {
+            let row = chunk.rows;
+            let columns = chunk.columns(rows.needed.len());
+            let whole = Span::new(record.payload_onwards(), record.payload.len());
+            let value = if is_plain { Some(whole) } else { plan.unwrap(&record, &rows.needed, key, columns, row) };
+            if value.and_then(|value| fast.read(value, columns, row)).is_none() {
+                return chunk.abandon_row();
+            }
+            chunk.rows += 1;
+            records.clone_from(&rest);
+        }
+    }
+
     fn decode(&mut self, timestamp: i64, payload: &[u8]) -> millrace::Result<Change<'_>> {
         self.rows.clear();
         if let Err(reason) = self.read(timestamp, payload) {
@@ -77,7 +101,11 @@ impl Decoder for RecordDecoder {
 impl RecordDecoder {
     fn read(&mut self, timestamp: i64, record: &[u8]) -> Result<(), String> {
         let plan = self.plan.clone();
-        let Layout { payload, envelope, metadata } = &plan.layout;
+        let Layout { payload, envelope, metadata, is_unchecked_json } = &plan.layout;
+        // A job that skips records has always taken what Flink takes.
+        if *is_unchecked_json && !raw::may_skip_records() {
+            check_json(record)?;
+        }
         let mut value = record;
         match envelope {
             Envelope::None => self.rows.read(payload, record)?,
@@ -159,7 +187,45 @@ impl RecordDecoder {
     }
 }
 
+/// Refuses what the host's source would, had it checked the line.
+fn check_json(line: &[u8]) -> Result<(), String> {
+    serde_json::from_slice::<IgnoredAny>(line).map(drop).map_err(|error| {
+        let remedy =
+            if error.is_eof() { "if a program is still writing the file, run the job again later; " } else { "" };
+        format!("it is not one JSON value ({error}); {remedy}`jq -c . FILE` puts each value of a document on one line")
+    })
+}
+
 impl Plan {
+    /// Sets the columns that are beside a record's value, and returns that value.
+    #[inline(never)]
+    fn unwrap<'a>(
+        &self,
+        record: &batch::Row<'a>,
+        needed: &[bool],
+        key_rows: &mut Rows,
+        columns: &mut [Builder],
+        row: usize,
+    ) -> Option<Span<'a>> {
+        let mut value = Span::new(record.payload_onwards(), record.payload.len());
+        if let Envelope::Kafka { key, has_tombstones } = &self.layout.envelope {
+            let parts = Fields::within(value).ok()?;
+            let nulls = parts.get(2).ok().filter(|nulls| !has_tombstones && !nulls.ends_with(b"value"))?;
+            value = parts.span(1)?;
+            if let Some(key) = key.as_ref().filter(|_| !nulls.starts_with(b"key")) {
+                key_rows.clear();
+                key_rows.read(key, parts.get(0).ok()?).ok()?;
+                let own = key.positions.iter().filter(|at| !self.layout.payload.positions.contains(at));
+                own.for_each(|at| columns[*at].set(row, &key_rows.after[*at]));
+            }
+        }
+        for column in self.layout.metadata.iter().filter(|column| needed[column.position]) {
+            let given = self.metadata(column, record.timestamp, record.payload, value.bytes()).ok()?;
+            columns[column.position].set(row, &column.convert(given).ok()?);
+        }
+        Some(value)
+    }
+
     fn metadata(&self, column: &Metadata, timestamp: i64, record: &[u8], value: &[u8]) -> Result<Value, String> {
         let number = |number| if column.ty.is_timestamp() { Value::Timestamp(number, 0) } else { Value::Int(number) };
         let in_event = |path: &[&str]| {

@@ -5,18 +5,27 @@ use std::rc::Rc;
 use millrace::Error;
 use millrace::batch::BatchWriter;
 use millrace_formats::numbers;
-use sql_scalar::{Change, Value};
+use sql_scalar::{Row, Value};
 
-use crate::json::{self, Dialect};
+use crate::json::{self, Dialect, ObjectWriter};
 use crate::kafka_record::{FIRST_PARTS, write_headers};
 use crate::layout::{Envelope, Layout};
 use crate::metadata::{Metadata, Origin};
-use crate::payload::{Codec, Payload};
+use crate::payload::{Codec, Debezium, Payload};
+use crate::printer::Printer;
 use crate::table::{ChangelogMode, Encoder, Endpoint, Sink, Table};
 use crate::{fields, text};
 
 pub fn sink(table: &Table, endpoint: Endpoint, layout: Layout) -> Sink {
-    let encoder = RecordEncoder { table: table.name.clone(), mode: endpoint.mode, layout, line: Vec::new() };
+    let key = if let Envelope::Kafka { key, .. } = &layout.envelope { key.as_ref() } else { None };
+    let encoder = RecordEncoder {
+        table: table.name.clone(),
+        mode: endpoint.mode,
+        key: key.map(PayloadWriter::new),
+        value: PayloadWriter::new(&layout.payload),
+        layout,
+        line: Vec::new(),
+    };
     sink_of(endpoint, encoder)
 }
 
@@ -44,49 +53,78 @@ struct RecordEncoder {
     table: String,
     mode: ChangelogMode,
     layout: Layout,
+    key: Option<PayloadWriter>,
+    value: PayloadWriter,
     line: Vec<u8>,
 }
 
 impl Encoder for RecordEncoder {
-    fn encode(&mut self, change: Change<'_>, out: &mut BatchWriter) -> millrace::Result<()> {
-        let deleted = change.before.filter(|_| self.mode != ChangelogMode::Upsert || change.after.is_none());
-        for (row, is_delete) in [(deleted, true), (change.after, false)] {
+    fn encode(&mut self, [before, after]: [Option<Row<'_>>; 2], out: &mut BatchWriter) -> millrace::Result<()> {
+        let deleted = before.filter(|_| self.mode != ChangelogMode::Upsert || after.is_none());
+        for (row, is_delete) in [(deleted, true), (after, false)] {
             let Some(row) = row else { continue };
             record(&self.table, out, |out| match &self.layout.envelope {
                 _ if is_delete && self.mode == ChangelogMode::Append => Err("it takes only inserts".to_owned()),
-                Envelope::None => write_payload(&self.layout.payload, row, is_delete, out),
+                Envelope::None => self.value.write(row, is_delete, out),
                 Envelope::Json(name) => {
                     self.line.clear();
-                    write_payload(&self.layout.payload, row, is_delete, &mut self.line)?;
+                    self.value.write(row, is_delete, &mut self.line)?;
                     write_envelope(name, text::utf8(&self.line)?, &self.layout.metadata, row, out)
                 }
-                Envelope::Kafka { key, .. } => write_kafka(&self.layout, key.as_ref(), row, is_delete, out),
+                Envelope::Kafka { .. } => {
+                    write_kafka(&self.layout, self.key.as_mut(), &mut self.value, row, is_delete, out)
+                }
             })?;
         }
         Ok(())
     }
 }
 
-pub fn write_payload(payload: &Payload, row: &[Value], is_delete: bool, out: &mut Vec<u8>) -> Result<(), String> {
-    let values = &mut payload.positions.iter().map(|at| &row[*at]);
-    match &payload.codec {
-        Codec::Json(dialect) => json::write_object(&payload.fields, values, *dialect, out)?,
-        Codec::Csv(csv) | Codec::Fields(csv) => csv.write(&payload.fields, values, out)?,
-        Codec::Raw(raw) => raw.write(&row[payload.positions[0]], &payload.fields[0].ty, out),
-        Codec::Debezium(debezium) => {
-            out.extend_from_slice(if is_delete { br#"{"before":"# } else { br#"{"before":null,"after":"# });
-            json::write_object(&payload.fields, values, debezium.dialect, out)?;
-            out.extend_from_slice(if is_delete { br#","after":null,"op":"d"}"# } else { br#","op":"c"}"# });
-        }
+#[derive(Clone)]
+pub struct PayloadWriter {
+    payload: Payload,
+    object: ObjectWriter,
+    printer: Printer,
+}
+
+impl PayloadWriter {
+    pub fn new(payload: &Payload) -> Self {
+        let dialect = match &payload.codec {
+            Codec::Json(dialect) | Codec::Debezium(Debezium { dialect, .. }) => *dialect,
+            Codec::Csv(csv) | Codec::Fields(csv) => csv.dialect,
+            Codec::Raw(_) => Dialect::TYPED,
+        };
+        let object = ObjectWriter::new(&payload.fields, &payload.positions);
+        Self { payload: payload.clone(), object, printer: Printer::new(dialect) }
     }
-    Ok(())
+
+    #[inline]
+    pub fn write(&mut self, row: Row<'_>, is_delete: bool, out: &mut Vec<u8>) -> Result<(), String> {
+        let Payload { codec, fields, positions } = &self.payload;
+        match codec {
+            Codec::Json(_) => self.object.write(row, &mut self.printer, out)?,
+            Codec::Csv(csv) | Codec::Fields(csv) => csv.write(fields, positions, row, &mut self.printer, out)?,
+            Codec::Raw(raw) => raw.write(&row.value(positions[0]), &fields[0].ty, out),
+            Codec::Debezium(_) => {
+                out.extend_from_slice(if is_delete { br#"{"before":"# } else { br#"{"before":null,"after":"# });
+                self.object.write(row, &mut self.printer, out)?;
+                out.extend_from_slice(if is_delete { br#","after":null,"op":"d"}"# } else { br#","op":"c"}"# });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a row has no payload at all.
+    fn is_null(&self, row: Row<'_>) -> bool {
+        matches!(self.payload.codec, Codec::Raw(_)) && row.columns[self.payload.positions[0]].is_null(row.position)
+    }
 }
 
 fn write_envelope(
     name: &str,
     line: &str,
     metadata: &[Metadata],
-    row: &[Value],
+    row: Row<'_>,
     out: &mut Vec<u8>,
 ) -> Result<(), String> {
     out.push(b'{');
@@ -98,7 +136,7 @@ fn write_envelope(
             out.push(b',');
             json::write_string(name, out);
             out.push(b':');
-            json::write(&column.convert(row[column.position].clone())?, &column.ty, Dialect::TYPED, out)?;
+            json::write(&column.convert(row.value(column.position))?, &column.ty, Dialect::TYPED, out)?;
         }
     }
     out.push(b'}');
@@ -107,20 +145,20 @@ fn write_envelope(
 
 fn write_kafka(
     layout: &Layout,
-    key: Option<&Payload>,
-    row: &[Value],
+    key: Option<&mut PayloadWriter>,
+    value: &mut PayloadWriter,
+    row: Row<'_>,
     is_delete: bool,
     out: &mut Vec<u8>,
 ) -> Result<(), String> {
-    let is_present = |part: &&Payload| !(matches!(part.codec, Codec::Raw(_)) && row[part.positions[0]].is_null());
-    let key = key.filter(is_present);
-    let value = Some(&layout.payload).filter(is_present).filter(|value| !is_delete || value.codec.has_changes());
+    let has_value = !value.is_null(row) && (!is_delete || value.payload.codec.has_changes());
+    let mut parts = [key.filter(|key| !key.is_null(row)), has_value.then_some(value)];
     fields::write(FIRST_PARTS.len() + layout.metadata.len(), out, |index, out| {
-        if let Some(part) = [key, value].get(index) {
-            return part.map_or(Ok(()), |part| write_payload(part, row, is_delete, out));
+        if let Some(part) = parts.get_mut(index) {
+            return part.as_mut().map_or(Ok(()), |part| part.write(row, is_delete, out));
         }
         let Some(column) = index.checked_sub(FIRST_PARTS.len()).map(|at| &layout.metadata[at]) else {
-            out.extend_from_slice(match (key, value) {
+            out.extend_from_slice(match (&parts[0], &parts[1]) {
                 (None, None) => b"key,value",
                 (None, Some(_)) => b"key",
                 (Some(_), None) => b"value",
@@ -128,7 +166,7 @@ fn write_kafka(
             });
             return Ok(());
         };
-        match column.convert(row[column.position].clone())? {
+        match column.convert(row.value(column.position))? {
             Value::List(entries) => write_headers(&entries, out)?,
             Value::Timestamp(millis, _) | Value::Int(millis) => numbers::write_integer(millis, out),
             _ if text::is_nested(&column.ty) => write_headers(&[], out)?,

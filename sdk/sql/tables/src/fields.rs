@@ -1,27 +1,40 @@
 //! The edge format `fields`, without copies, and with fields that need not be text.
 
+use sql_scalar::Span;
+
 const MALFORMED: &str = "its list of fields is malformed";
 
 pub struct Fields<'a> {
     ends: &'a [[u8; 4]],
-    bytes: &'a [u8],
+    bytes: Span<'a>,
 }
 
 impl<'a> Fields<'a> {
     pub fn parse(record: &'a [u8]) -> Result<Self, String> {
-        let (count, rest) = record.split_first_chunk().ok_or(MALFORMED)?;
-        let index_bytes = (u32::from_le_bytes(*count) as usize).saturating_mul(4);
-        let (ends, bytes) = rest.split_at_checked(index_bytes).ok_or(MALFORMED)?;
-        Ok(Self { ends: ends.as_chunks().0, bytes })
+        Ok(Self::within(Span::of(record))?)
+    }
+
+    #[inline(always)]
+    pub fn within(record: Span<'a>) -> Result<Self, &'static str> {
+        let (count, rest) = record.bytes().split_first_chunk().ok_or(MALFORMED)?;
+        let ends = rest.as_chunks().0.get(..u32::from_le_bytes(*count) as usize).ok_or(MALFORMED)?;
+        Ok(Self { ends, bytes: record.part(4 + 4 * ends.len(), record.len()) })
     }
 
     pub fn count(&self) -> usize {
         self.ends.len()
     }
 
+    #[inline(always)]
+    pub fn span(&self, index: usize) -> Option<Span<'a>> {
+        let end_of = |index: usize| self.ends.get(index).map(|end| u32::from_le_bytes(*end) as usize);
+        let end = end_of(index).filter(|end| *end <= self.bytes.len())?;
+        let start = index.checked_sub(1).map_or(Some(0), end_of).filter(|start| *start <= end)?;
+        Some(self.bytes.part(start, end))
+    }
+
     pub fn get(&self, index: usize) -> Result<&'a [u8], &'static str> {
-        let end = |index: usize| self.ends.get(index).map(|end| u32::from_le_bytes(*end) as usize).ok_or(MALFORMED);
-        self.bytes.get(index.checked_sub(1).map_or(Ok(0), end)?..end(index)?).ok_or(MALFORMED)
+        self.span(index).map(Span::bytes).ok_or(MALFORMED)
     }
 }
 

@@ -1,10 +1,12 @@
 //! Reads and writes JSON by type, in one pass and without a tree.
 
+mod columns;
 mod read;
 mod write;
 
 pub use millrace_formats::text::write_string;
 
+pub use self::columns::ObjectReader;
 pub use self::read::{ReadValues, Reader, member};
-pub use self::write::{write, write_each, write_object};
+pub use self::write::{ObjectWriter, write, write_each, write_object};
 pub use crate::dialect::Dialect;

@@ -21,10 +21,12 @@ pub struct Layout {
     pub payload: Payload,
     pub envelope: Envelope,
     pub metadata: Vec<Metadata>,
+    /// Whether the records are JSON lines that the host passes on without a check.
+    pub is_unchecked_json: bool,
 }
 
 impl Layout {
     pub fn plain(payload: Payload) -> Self {
-        Self { payload, envelope: Envelope::None, metadata: Vec::new() }
+        Self { payload, envelope: Envelope::None, metadata: Vec::new(), is_unchecked_json: false }
     }
 }

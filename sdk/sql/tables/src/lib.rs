@@ -1,12 +1,14 @@
 //! Maps SQL's tables to the host's connectors, and their records to rows.
 
 mod avro_schema;
+mod chunk_sink;
 mod chunks;
 mod connectors;
 mod csv;
 mod decoder;
 mod dialect;
 mod encoder;
+mod fast_decoder;
 mod fields;
 mod filter;
 mod functions;
@@ -20,9 +22,11 @@ mod native;
 mod nexmark;
 mod options;
 mod payload;
+mod printer;
 mod raw;
 mod results;
 mod rows;
+mod scanner;
 mod schema;
 mod table;
 mod text;

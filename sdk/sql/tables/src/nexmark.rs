@@ -5,11 +5,13 @@ mod random;
 
 use std::rc::Rc;
 
+use millrace::batch::Rows;
 use millrace::graph::{Format, NativeConnector};
 use millrace::{Error, Result};
-use sql_scalar::{Change, Type, Value};
+use sql_scalar::{Change, ChunkBuilder, Type};
 
 use crate::options::Options;
+use crate::scanner::sequence_number;
 use crate::table::{ChangelogMode, Decoder, Endpoint, Source, Table, TableError};
 use events::Generator;
 
@@ -18,9 +20,6 @@ const RATE: u64 = 10_000;
 
 /// Keeps the arithmetic of times within 64 bits.
 const NUMBER_MAX: u64 = 1 << 50;
-
-/// More rows than a chunk holds, so that each is free when its turn comes again.
-const SPARE_BIDS: usize = 260;
 
 /// The types of the columns. Names are the user's choice.
 const TYPES: [&str; 4] = [
@@ -67,13 +66,7 @@ pub(crate) fn source(table: &Table) -> Result<Source, TableError> {
         },
         is_bounded: events.is_some(),
         // Whole events are made whatever the query reads, as in the benchmark's own generator.
-        decoder: Rc::new(move |_| {
-            Box::new(Events {
-                generator: Generator::new(rate),
-                row: Default::default(),
-                bids: (0..SPARE_BIDS).map(|_| Rc::default()).collect(),
-            })
-        }),
+        decoder: Rc::new(move |_| Box::new(Generator::new(rate))),
     })
 }
 
@@ -86,24 +79,19 @@ fn without_names(ty: &Type) -> String {
     }
 }
 
-struct Events {
-    generator: Generator,
-    row: [Value; 4],
-    bids: Vec<Rc<[Value; 7]>>,
-}
+impl Decoder for Generator {
+    fn fill(&mut self, records: &mut Rows<'_>, chunk: &mut ChunkBuilder) {
+        let rows = chunk.rows..chunk.rows + chunk.room();
+        let Some(columns) = chunk.columns(TYPES.len()).first_chunk_mut() else { return };
+        self.share_texts(columns);
+        let numbers =
+            records.clone().map_while(|record| sequence_number(&record).filter(|number| *number < NUMBER_MAX));
+        let count = rows.zip(numbers).map(|(row, number)| self.event(number as i64, columns, row)).count();
+        chunk.rows += count;
+        records.take(count).for_each(drop);
+    }
 
-impl Decoder for Events {
-    fn decode(&mut self, _timestamp: i64, payload: &[u8]) -> Result<Change<'_>> {
-        let append = |number: u64, digit: &u8| {
-            (digit.is_ascii_digit() && number < NUMBER_MAX / 10).then(|| number * 10 + u64::from(digit - b'0'))
-        };
-        let number =
-            payload.iter().try_fold(0, append).ok_or_else(|| Error::msg("not the number of a Nexmark event"))?;
-        let (kind, event) = self.generator.event(number as i64, &mut self.bids[number as usize % SPARE_BIDS]);
-        if self.row[1 + kind].is_null() {
-            self.row = [Value::Int(kind as i64), Value::Null, Value::Null, Value::Null];
-        }
-        self.row[1 + kind].set_list(event);
-        Ok(Change::insert(&self.row))
+    fn decode(&mut self, _timestamp: i64, _payload: &[u8]) -> Result<Change<'_>> {
+        Err(Error::msg("not the number of a Nexmark event"))
     }
 }

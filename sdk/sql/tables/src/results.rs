@@ -3,7 +3,7 @@
 use millrace::batch::BatchWriter;
 use millrace::graph::Format;
 use millrace_formats::text::quoted;
-use sql_scalar::{Change, Field, Settings, Type, Value};
+use sql_scalar::{Field, Row, Settings, Type, Value};
 
 use crate::dialect::Dialect;
 use crate::encoder::sink_of;
@@ -28,17 +28,18 @@ struct Results {
 }
 
 impl Encoder for Results {
-    fn encode(&mut self, change: Change<'_>, out: &mut BatchWriter) -> millrace::Result<()> {
-        if change.before.is_none() && change.after.is_none() {
-            return Ok(());
-        }
+    fn encode(&mut self, [before, after]: [Option<Row<'_>>; 2], out: &mut BatchWriter) -> millrace::Result<()> {
         out.begin_row(0);
         let mut separator = b'{';
-        for (label, row) in [("\"before\":", change.before), ("\"after\":", change.after)] {
+        for (label, row) in [("\"before\":", before), ("\"after\":", after)] {
             let Some(row) = row else { continue };
             out.payload().push(std::mem::replace(&mut separator, b','));
             out.payload().extend_from_slice(label.as_bytes());
-            self.write_list(row, &mut self.columns.iter().map(|field| &field.ty), out.payload());
+            self.write_list(
+                &row.values().collect::<Vec<_>>(),
+                &mut self.columns.iter().map(|field| &field.ty),
+                out.payload(),
+            );
         }
         out.payload().push(b'}');
         out.end_row();

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use millrace::Result;
-use millrace::batch::BatchWriter;
+use millrace::batch::{BatchWriter, Rows};
 use millrace::graph::{Format, NativeConnector, NodeKind};
-use sql_scalar::{Change, Expr, Type, Value};
+use sql_scalar::{Change, ChunkBuilder, Expr, Row, Type, Value};
 
 /// A table without its computed columns. As a sink it has no virtual columns either.
 #[derive(Debug, Clone)]
@@ -89,6 +89,10 @@ pub struct Source {
 }
 
 pub trait Decoder {
+    /// Takes records that are plain inserts, and adds their rows to a chunk. Stops when the chunk is full, or before a record
+    /// that needs [`Self::decode`].
+    fn fill(&mut self, records: &mut Rows<'_>, chunk: &mut ChunkBuilder);
+
     /// Decodes a record into rows that have all the table's columns. An empty change skips the record.
     fn decode(&mut self, timestamp: i64, payload: &[u8]) -> Result<Change<'_>>;
 
@@ -112,8 +116,9 @@ pub struct Sink {
 }
 
 pub trait Encoder {
-    /// Appends the records of a change to a batch without keys and timestamps. For upserts, both rows have the same key.
-    fn encode(&mut self, change: Change<'_>, out: &mut BatchWriter) -> Result<()>;
+    /// Appends the records of a change to a batch without keys and timestamps. It gets the rows before and after the change, at
+    /// least one. For upserts, both have the same key.
+    fn encode(&mut self, change: [Option<Row<'_>>; 2], out: &mut BatchWriter) -> Result<()>;
 
     /// Appends the rows that are held back to share a record.
     fn flush(&mut self, _out: &mut BatchWriter) {}

@@ -127,10 +127,21 @@ impl Accumulator {
         // Integers are by far the most common.
         match (self.function, &mut *state, value) {
             _ if self.keeps_values => return self.add_any(state, value, weight),
+            (Function::Count, [count, ..], _) if !value.is_null() => increase(count, weight),
             (Function::Min, [Value::Int(least), ..], Value::Int(number)) => *least = *number.min(least),
             (Function::Max, [Value::Int(most), ..], Value::Int(number)) => *most = *number.max(most),
             (Function::Sum | Function::Mean, [Value::Int(count @ 1..), Value::Int(sum), ..], Value::Int(number))
                 if weight == 1 && sum.checked_add(*number).is_some() =>
+            {
+                *count += 1;
+                *sum += number;
+            }
+            (Function::Sum | Function::Mean, [count @ Value::Null, sum, ..], Value::Int(number)) if weight == 1 => {
+                count.set(Value::Int(1));
+                sum.set(Value::Int(*number));
+            }
+            (Function::Sum, [Value::Int(count @ 1..), Value::Float(sum), ..], Value::Float(number))
+                if weight == 1 && matches!(self.ty, Type::Double) =>
             {
                 *count += 1;
                 *sum += number;
@@ -207,10 +218,26 @@ impl Accumulator {
     }
 
     /// Adds the values of a later state.
+    #[inline]
     pub fn merge(&self, state: &mut [Value], other: &[Value]) -> Result<()> {
+        match (self.function, &mut *state, other) {
+            (Function::Count, [count, ..], [more, ..]) => increase(count, int(more)),
+            (
+                Function::Sum | Function::Mean,
+                [Value::Int(count @ 1..), Value::Int(sum), ..],
+                [Value::Int(more), Value::Int(added), ..],
+            ) if sum.checked_add(*added).is_some() => {
+                *count += more;
+                *sum += added;
+            }
+            _ => return self.merge_any(state, other),
+        }
+        Ok(())
+    }
+
+    fn merge_any(&self, state: &mut [Value], other: &[Value]) -> Result<()> {
         match self.function {
             _ if self.keeps_values => kept(other).iter().try_for_each(|value| self.add(state, value, 1)),
-            Function::Count => self.add(state, &other[0], int(&other[0])),
             Function::Sum | Function::Mean => self.add_sum(state, &other[1], int(&other[0])),
             Function::Deviation => {
                 add_deviation(state, int(&other[0]), float(&other[1]), float(&other[2]));
@@ -220,10 +247,20 @@ impl Accumulator {
         }
     }
 
+    #[inline(always)]
     pub fn result(&self, state: &[Value]) -> Value {
+        match (self.function, state, &self.ty) {
+            (Function::Count, [count, ..], _) => Value::Int(int(count)),
+            (Function::Sum, [Value::Int(1..), Value::Int(sum), ..], Type::BigInt | Type::Decimal(..)) => {
+                Value::Int(*sum)
+            }
+            _ => self.any_result(state),
+        }
+    }
+
+    fn any_result(&self, state: &[Value]) -> Value {
         match (self.function, &self.ty) {
             _ if self.keeps_values => self.result_of(kept(state)).unwrap_or_default(),
-            (Function::Count, _) => Value::Int(int(&state[0])),
             (Function::Sum | Function::Mean | Function::Deviation, _) if int(&state[0]) == 0 => Value::Null,
             (Function::Mean, _) if let [Value::Int(count @ 1..), Value::Int(sum), ..] = state => {
                 Value::Int(sum / count)

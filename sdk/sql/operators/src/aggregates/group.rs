@@ -3,9 +3,10 @@
 use millrace::{Clock, Result};
 use sql_scalar::{Buffer, Value};
 
-use super::aggregator::{Aggregator, Call};
+use super::aggregator::Aggregator;
+use super::calls::{Call, Input};
 use super::members::{Changing, Members};
-use crate::codec::{self, PartialDecoder, Record, bytes, copy_row, int};
+use crate::codec::{self, PartialDecoder, Record, bytes, int};
 use crate::keyed::{Context, Operator};
 use crate::state::{Cache, Scope, Slot, States, ValueState};
 
@@ -20,7 +21,6 @@ pub struct GroupAggregate {
     /// The values of a batch's rows, and those of the results that it replaces.
     rows: Buffer,
     earlier: Buffer,
-    key: Vec<Value>,
 }
 
 impl GroupAggregate {
@@ -34,7 +34,6 @@ impl GroupAggregate {
             members: input.map(|input| Members::new(states, input)),
             is_distinct: calls.is_empty() && input.is_none(),
             rows: Buffer::default(),
-            key: Vec::new(),
             calls: calls.len(),
             earlier: Buffer::default(),
         }
@@ -59,7 +58,7 @@ impl GroupAggregate {
         }
         members.state.load()?;
         let mut changes = Vec::with_capacity(records.len());
-        for (&Record { key, before, after }, places) in records.iter().zip(places) {
+        for (&Record { key, before, after, .. }, places) in records.iter().zip(places) {
             let deleted = before.and_then(|row| match places[0] {
                 Some(slot) => members.remove(slot, row),
                 None => Some(Value::Bytes(row.into())),
@@ -72,76 +71,90 @@ impl GroupAggregate {
         Ok(changes)
     }
 
-    /// Decodes all rows, and returns the slots of their distinct values.
-    fn decode(&mut self, records: &[Record<'_>], groups: &[Slot], context: &mut Context) -> Result<Vec<Slot>> {
+    /// Decodes all inputs. Returns the slots of their distinct values, and where each input's values and slots end.
+    fn decode(
+        &mut self,
+        records: &[Record<'_>],
+        groups: &[Slot],
+        context: &mut Context,
+    ) -> Result<(Vec<Slot>, Vec<[usize; 2]>)> {
         let mut slots = Vec::new();
-        let mut position = 0;
+        let mut ends = Vec::with_capacity(records.len());
+        let mut used = 0;
         for (record, group) in records.iter().zip(groups) {
             let scope =
                 Scope { key: record.key, prefix: &self.aggregator.generation(&mut self.groups, *group, context) };
             for (row, _) in record.weighted() {
-                let values = nth_row(&mut self.rows, position, self.decoder.width());
-                self.decoder.read(row, values)?;
-                self.aggregator.reserve(scope, values, &mut slots);
-                position += 1;
+                let start = used;
+                if record.is_partial {
+                    used = codec::decode_after(row, &mut self.rows.values, start)?;
+                } else {
+                    used += self.decoder.width();
+                    self.decoder.read(row, part(&mut self.rows, start, used))?;
+                }
+                if self.aggregator.has_distinct() {
+                    self.aggregator.reserve(scope, input(record, &self.rows.values[start..used]), &mut slots);
+                }
+                ends.push([used, slots.len()]);
             }
         }
         self.aggregator.load()?;
-        Ok(slots)
+        Ok((slots, ends))
     }
 
     fn update(&mut self, records: &[Record<'_>], context: &mut Context) -> Result<()> {
-        let width = self.decoder.width();
         let groups = self.groups.slots(records)?;
-        let distinct = self.decode(records, &groups, context)?;
-        let sets = self.aggregator.slots_per_row();
-        let mut touched = Vec::new();
-        let mut position = 0;
+        let (distinct, ends) = self.decode(records, &groups, context)?;
+        let mut ends = ends.into_iter();
+        let mut starts = [0; 2];
+        let mut touched = Vec::with_capacity(records.len());
         for (record, slot) in records.iter().zip(groups) {
-            if self.is_distinct && Aggregator::has_rows(self.groups.get(slot)) {
-                position += 1;
+            let had_rows = Aggregator::has_rows(self.groups.get(slot));
+            if self.is_distinct && had_rows {
+                starts = ends.next().unwrap_or_default();
                 continue;
             }
             if self.groups.is_first_visit(slot) {
-                let had_rows = Aggregator::has_rows(self.groups.get(slot));
                 if had_rows {
+                    let start = touched.len() * self.calls;
+                    let mut earlier = part(&mut self.earlier, start, start + self.calls).iter_mut();
                     self.aggregator
-                        .write_results(self.groups.get(slot), nth_row(&mut self.earlier, touched.len(), self.calls));
+                        .for_each_result(self.groups.get(slot), |result| _ = earlier.next().map(|it| it.set(result)));
                 }
                 touched.push((slot, record.key, had_rows));
             }
             let scope = Scope { key: record.key, prefix: &self.aggregator.generation(&mut self.groups, slot, context) };
             let state = self.groups.get_or_nulls(slot, self.aggregator.width());
-            self.aggregator.is_prolonging = record.before == record.after && Aggregator::has_rows(state);
-            for (_, weight) in record.weighted() {
-                let row = &self.rows.values[position * width..][..width];
-                self.aggregator.add_loaded(scope, state, row, weight, &distinct[position * sets..])?;
-                position += 1;
+            self.aggregator.is_prolonging = had_rows && record.before.is_some() && record.before == record.after;
+            for ((_, weight), ends) in record.weighted().zip(&mut ends) {
+                let input = input(record, &self.rows.values[starts[0]..ends[0]]);
+                self.aggregator.add_loaded(scope, state, input, weight, &distinct[starts[1]..ends[1]])?;
+                starts = ends;
             }
         }
         for (position, (slot, key, had_rows)) in touched.into_iter().enumerate() {
             let state = self.groups.get(slot);
             let has_rows = Aggregator::has_rows(state);
-            let key = codec::decode(key, &mut self.key)?;
-            let earlier = &*nth_row(&mut self.earlier, position, self.calls);
-            context.output.push_with(
-                [had_rows.then_some(Some(earlier)), has_rows.then_some(None)],
-                key.len() + self.calls,
-                |known, row| {
-                    copy_row(key, row);
-                    match known {
-                        Some(results) => copy_row(results, &mut row[key.len()..]),
-                        None => self.aggregator.write_results(state, &mut row[key.len()..]),
-                    }
-                    Ok(())
-                },
-            )?;
+            context.output.push_with([had_rows.then_some(true), has_rows.then_some(false)], |is_earlier, row| {
+                row.encoded(key)?;
+                if is_earlier {
+                    row.values(&self.earlier.values[position * self.calls..][..self.calls]);
+                } else {
+                    self.aggregator.write_results(state, row);
+                }
+                Ok(())
+            })?;
             if !has_rows {
                 *self.groups.get_mut(slot) = Vec::new();
             }
         }
         Ok(())
     }
+}
+
+#[inline(always)]
+fn input<'a>(record: &Record<'_>, values: &'a [Value]) -> Input<'a> {
+    if record.is_partial { Input::Partial(values) } else { Input::Row(values) }
 }
 
 struct Known<'a> {
@@ -173,23 +186,19 @@ fn retire_earlier(
 }
 
 #[inline(always)]
-fn nth_row(buffer: &mut Buffer, position: usize, width: usize) -> &mut [Value] {
-    let end = (position + 1) * width;
+fn part(buffer: &mut Buffer, start: usize, end: usize) -> &mut [Value] {
     if buffer.values.len() < end {
         buffer.values.resize_with(end, Value::default);
     }
-    &mut buffer.values[end - width..end]
+    &mut buffer.values[start..end]
 }
 
 impl Operator for GroupAggregate {
     fn process(&mut self, _: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         if self.members.is_some() {
             let known = self.known_changes(records, context)?;
-            let records = known.iter().map(|Known { key, before, after }| Record {
-                key,
-                before: before.as_ref().map(bytes),
-                after: *after,
-            });
+            let records =
+                known.iter().map(|Known { key, before, after }| Record::new(key, before.as_ref().map(bytes), *after));
             self.update(&records.collect::<Vec<_>>(), context)?;
         } else {
             self.update(records, context)?;

@@ -13,13 +13,17 @@ pub(super) struct Slices<'a> {
 }
 
 impl Slices<'_> {
-    fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         (self.values.len() - 1) / self.stride
     }
 
     pub fn bounds(&self, slice: usize) -> Option<Range<i64>> {
         let [start, end] = self.values.get(1 + slice * self.stride..)?.first_chunk()?;
         Some(int(start)..int(end))
+    }
+
+    pub fn last_end(&self) -> Option<i64> {
+        Some(self.bounds(self.len().checked_sub(1)?)?.end)
     }
 
     pub fn state(&mut self, slice: usize) -> &mut [Value] {
@@ -50,13 +54,18 @@ impl Slices<'_> {
         self.values[1 + slice * self.stride..].rotate_right(self.stride);
     }
 
-    pub fn find_or_insert(&mut self, bounds: &Range<i64>) -> &mut [Value] {
+    /// Returns the slice with these bounds, which is likely to be the one given.
+    #[inline]
+    pub fn find_or_insert(&mut self, bounds: &Range<i64>, likely: usize) -> usize {
+        if self.bounds(likely).as_ref() == Some(bounds) {
+            return likely;
+        }
         let slice = self.search(bounds.end);
         if self.bounds(slice).as_ref() != Some(bounds) {
             self.insert(slice);
             self.set_bounds(slice, bounds);
         }
-        self.state(slice)
+        slice
     }
 
     pub fn remove(&mut self, slices: Range<usize>) -> Vec<Value> {

@@ -3,12 +3,14 @@
 use std::ops::Range;
 
 use millrace::Result;
-use sql_scalar::{Change, Settings, Value};
+use sql_scalar::{Settings, Value};
 
-use super::aggregator::{Aggregator, Call};
+use super::aggregator::Aggregator;
+use super::calls::{Call, Input, Running};
 use super::members::{Changing, Members};
 use super::slices::Slices;
-use crate::codec::{self, Record, bytes, int};
+use super::spans::Spans;
+use crate::codec::{self, PartialDecoder, Record, bytes, int};
 use crate::keyed::{Context, Operator};
 use crate::sort_key::{leading_int, of_int};
 use crate::state::{Cache, Scope, SortedState, States, ValueState};
@@ -38,13 +40,17 @@ pub struct Windowing {
 pub struct WindowAggregate {
     keys: ValueState,
     logic: Logic,
+    decoder: PartialDecoder,
     row: Vec<Value>,
+    partial: Vec<Value>,
 }
 
 struct Logic {
     windowing: Windowing,
     /// The windows, if their slices are panes.
     paned: Option<Windows>,
+    /// For distinct values without deletes, in windows that overlap.
+    spans: Option<Spans>,
     aggregator: Aggregator,
     members: Option<Members>,
     /// The further rows of long sessions, under their time and a sequence number.
@@ -54,20 +60,30 @@ struct Logic {
 impl WindowAggregate {
     pub fn new(states: &mut States<'_, '_>, windowing: &Windowing, calls: &[Call], input: Option<&Changing>) -> Self {
         let aggregator = Aggregator::new(states, calls, input.is_some(), false);
-        let paned = match windowing.assigner {
+        let overlapping = match windowing.assigner {
             Assigner::Aligned(windows) if windows.size > windows.step && windows.size % windows.step == 0 => {
-                aggregator.can_merge().then_some(windows)
+                Some(windows)
             }
             _ => None,
         };
+        let decoder = PartialDecoder::new(aggregator.columns().chain(windowing.time.column()));
         let logic = Logic {
             windowing: windowing.clone(),
-            paned,
+            paned: overlapping.filter(|_| aggregator.can_merge()),
+            spans: overlapping
+                .filter(|_| aggregator.has_distinct() && input.is_none())
+                .map(|windows| Spans::new(states, windows)),
             aggregator,
             members: input.map(|input| Members::new(states, input)),
             collected: SortedState::new(states, "collected"),
         };
-        Self { keys: ValueState::new(states, "windows"), logic, row: Vec::new() }
+        Self {
+            keys: ValueState::new(states, "windows"),
+            logic,
+            row: vec![Value::Null; decoder.width()],
+            decoder,
+            partial: Vec::new(),
+        }
     }
 }
 
@@ -76,46 +92,90 @@ impl Logic {
         !context.has_passed(self.windowing.time.clock(), closing_time(end, &self.windowing.zone))
     }
 
-    /// Adds a row to its open windows, and returns the first of their ends.
+    /// Returns a row's time on the scale of windows.
+    fn local_time(&self, given: &Value, context: &Context) -> Result<i64> {
+        Ok(match self.windowing.time {
+            Time::WindowEnd(_) => millis(given)? - 1,
+            Time::Event(_) => self.windowing.zone.to_local(millis(given)?),
+            Time::Processing => self.windowing.zone.to_local(context.now_ms),
+        })
+    }
+
+    /// Returns the end after which a key's windows have their distinct values in spans.
+    fn spans_begin(&mut self, key: &[u8], slices: &Slices<'_>, context: &Context) -> Result<i64> {
+        let Some(spans) = &mut self.spans else { return Ok(i64::MAX) };
+        context.note_derived_state();
+        spans.begin(key, slices.last_end())
+    }
+
+    /// Adds an input to its open windows, and returns the first of their ends.
     fn add(
         &mut self,
         key: &[u8],
         slices: &mut Slices<'_>,
-        (row, encoded): (&[Value], &[u8]),
+        time: i64,
+        (input, encoded): (Input<'_>, &[u8]),
         weight: i64,
         context: &mut Context,
     ) -> Result<Option<i64>> {
-        let Windowing { assigner, time, zone, .. } = &self.windowing;
-        let time = match time {
-            Time::WindowEnd(column) => millis(&row[*column])? - 1,
-            _ => zone.to_local(time.of(row, zone, context.now_ms)?),
-        };
-        let windows = match *assigner {
-            Assigner::Session(gap) => return self.add_to_session(key, slices, time..time + gap, row, context),
+        let windows = match self.windowing.assigner {
+            Assigner::Session(gap) => {
+                return self.add_to_session(key, slices, time..time + gap, (input, encoded), context);
+            }
             Assigner::Aligned(windows) => windows,
             Assigner::Attached => Windows { size: 1, step: 1, offset: 0, is_cumulative: false },
         };
         let mut first_closed = None;
         let mut first_open = None;
+        let mut spans_begin = i64::MAX;
+        let mut next_slice = slices.len().saturating_sub(1);
+        // The number of the row's windows so far, and of the last ones that use spans.
+        let mut count = 0;
+        let mut in_spans = 0;
         for end in windows.ends(time) {
-            if first_open.is_none() && !self.is_open(end, context) {
-                first_closed.get_or_insert(end);
-                continue;
+            count += 1;
+            if first_open.is_none() {
+                if !self.is_open(end, context) {
+                    first_closed.get_or_insert(end);
+                    continue;
+                }
+                first_open = Some(end);
+                spans_begin = self.spans_begin(key, slices, context)?;
             }
-            first_open.get_or_insert(end);
             let pane_end = first_closed.unwrap_or(end);
             let bounds =
                 if self.paned.is_some() { pane_end - windows.step..pane_end } else { windows.start_of(end)..end };
             let scope = Scope { key, prefix: &end.to_be_bytes() };
-            let state = slices.find_or_insert(&bounds);
-            if self.members.is_none() || self.change_members(scope, state, encoded, weight, context)? {
-                self.aggregator.add(scope, state, row, weight)?;
+            next_slice = slices.find_or_insert(&bounds, next_slice) + 1;
+            let state = slices.state(next_slice - 1);
+            if end > spans_begin {
+                in_spans += 1;
+                self.aggregator.add_plain(scope, state, input, weight)?;
+            } else if self.members.is_none() || self.change_members(scope, state, encoded, weight, context)? {
+                self.aggregator.add_input(scope, state, input, weight)?;
             }
             if self.paned.is_some() {
                 break;
             }
         }
-        context.dropped.late_rows += i64::from(first_open.is_none() && first_closed.is_some());
+        if let (Some(spans), 1..) = (&mut self.spans, in_spans) {
+            let first_end = windows.first_end(time);
+            let calls = &self.aggregator.calls;
+            for distinct in calls.distinct_values(input).filter(|distinct| distinct.calls != 0) {
+                spans.add(key, (first_end, count), calls, distinct, |position, lacking| {
+                    let Running { accumulator, offset, .. } = &calls.lanes[distinct.lane].calls[position];
+                    (lacking.start.max(count - in_spans)..lacking.end).try_for_each(|window| {
+                        accumulator.add(&mut slices.state(next_slice + window - count)[*offset..], distinct.value, 1)
+                    })
+                })?;
+            }
+            // The span's last window deletes its values, even if it has no rows.
+            let end = spans.last_end(first_end + (count as i64 - 1) * windows.step);
+            slices.find_or_insert(&(windows.start_of(end)..end), slices.len() - 1);
+        }
+        if first_open.is_none() && first_closed.is_some() {
+            context.dropped.late_rows += if let Input::Partial(state) = input { int(&state[0]) } else { 1 };
+        }
         Ok(first_open)
     }
 
@@ -151,7 +211,7 @@ impl Logic {
         key: &[u8],
         slices: &mut Slices<'_>,
         own: Range<i64>,
-        row: &[Value],
+        (input, encoded): (Input<'_>, &[u8]),
         context: &mut Context,
     ) -> Result<Option<i64>> {
         let first = slices.search(own.start);
@@ -175,34 +235,27 @@ impl Logic {
         }
         slices.set_bounds(first, &merged);
         if self.windowing.collects && int(&slices.state(first)[0]) >= COLLECTED_MAX {
-            let mut encoded = Vec::new();
-            codec::encode(row, &mut encoded);
             self.collected.put(
                 Scope::of(key),
                 [of_int(time), of_int(context.next_sequence())].as_flattened(),
-                &[&encoded],
+                &[encoded],
             )?;
         } else {
-            self.aggregator.add(Scope::default(), slices.state(first), row, 1)?;
+            self.aggregator.add_input(Scope::default(), slices.state(first), input, 1)?;
         }
         Ok(Some(merged.end))
     }
 
-    fn emit(
-        &self,
-        key: &[u8],
-        window: &Range<i64>,
-        state: &[Value],
-        row: &mut Vec<Value>,
-        context: &mut Context,
-    ) -> Result<()> {
+    fn emit(&self, key: &[u8], window: &Range<i64>, state: &[Value], context: &mut Context) -> Result<()> {
         if !Aggregator::has_rows(state) {
             return Ok(());
         }
-        codec::decode(key, row)?;
-        self.aggregator.append_results(state, row);
-        row.extend(window_columns(window.start, window.end, &self.windowing.zone));
-        context.output.push(Change::insert(row))
+        context.output.push_with([None, Some(())], |(), row| {
+            row.encoded(key)?;
+            self.aggregator.write_results(state, row);
+            row.values(&window_columns(window.start, window.end, &self.windowing.zone));
+            Ok(())
+        })
     }
 
     /// If a session has further rows, emits those of its slice and moves the next ones there. Returns whether it had.
@@ -217,7 +270,7 @@ impl Logic {
         if !self.collected.first(Scope::of(key))?.is_some_and(|entry| is_own(entry.key())) {
             return Ok(false);
         }
-        self.emit(key, session, state, &mut Vec::new(), context)?;
+        self.emit(key, session, state, context)?;
         state.fill(Value::Null);
         while int(&state[0]) < COLLECTED_MAX
             && let Some(entry) = self.collected.pop_if(Scope::of(key), is_own)?
@@ -240,10 +293,14 @@ impl Logic {
         slices: &mut Slices<'_>,
         first: &Range<i64>,
         end: i64,
+        context: &Context,
     ) -> Result<(i64, Vec<Value>)> {
         let Some(windows) = self.paned else {
             let scope = Scope { key, prefix: &end.to_be_bytes() };
-            self.aggregator.retire(scope)?;
+            if self.spans_begin(key, slices, context)? >= end {
+                self.aggregator.retire(scope)?;
+            }
+            self.spans.iter_mut().for_each(|spans| spans.close(key, end));
             self.members.iter_mut().for_each(|members| members.state.retire(scope));
             return Ok((first.start, slices.remove(0..1).split_off(2)));
         };
@@ -272,13 +329,17 @@ impl Operator for WindowAggregate {
             let mut slices =
                 Slices { values: self.keys.get_or_nulls(slot, 1), stride: 2 + self.logic.aggregator.width() };
             for (row, weight) in record.weighted() {
-                let end = self.logic.add(
-                    record.key,
-                    &mut slices,
-                    (codec::decode(row, &mut self.row)?, row),
-                    weight,
-                    context,
-                )?;
+                let (time, input) = if record.is_partial {
+                    let (time, state) =
+                        codec::decode(row, &mut self.partial)?.split_first().ok_or_else(codec::damaged)?;
+                    (time, Input::Partial(state))
+                } else {
+                    self.decoder.read(row, &mut self.row)?;
+                    let time = self.logic.windowing.time.column().map_or(&Value::Null, |column| &self.row[column]);
+                    (time, Input::Row(&self.row))
+                };
+                let time = self.logic.local_time(time, context)?;
+                let end = self.logic.add(record.key, &mut slices, time, (input, row), weight, context)?;
                 if let Some(end) = end.filter(|end| slices.values[0].is_null() || *end < int(&slices.values[0])) {
                     self.logic.set_timer(record.key, &mut slices, end, context);
                 }
@@ -304,16 +365,17 @@ impl Operator for WindowAggregate {
                     return Ok(());
                 }
             }
-            let (start, state) = self.logic.close(key, &mut slices, &first, end)?;
-            self.logic.emit(key, &(start..end), &state, &mut self.row, context)?;
+            let (start, state) = self.logic.close(key, &mut slices, &first, end, context)?;
+            self.logic.emit(key, &(start..end), &state, context)?;
         }
         *slices.values = Vec::new();
-        Ok(())
+        self.logic.spans.as_mut().map_or(Ok(()), |spans| spans.end(key))
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {
         let mut caches = self.logic.aggregator.caches_with(&mut self.keys);
         caches.push(&mut self.logic.collected);
+        caches.extend(self.logic.spans.iter_mut().flat_map(Spans::caches));
         caches.extend(self.logic.members.as_mut().map(|members| &mut members.state as &mut dyn Cache));
         caches
     }

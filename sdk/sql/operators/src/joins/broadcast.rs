@@ -3,56 +3,76 @@
 
 use millrace::Result;
 use millrace::runtime::StateKind;
-use sql_scalar::Change;
+use sql_scalar::{Change, Evaluator};
 
-use super::pair::{Join, Pair};
-use crate::codec::{Record, encode_columns};
+use super::pair::{Join, JoinKind, Pair, push_joined};
+use crate::codec::Record;
 use crate::keyed::{Context, Operator};
-use crate::state::{Cache, PagedState, Scope, States};
+use crate::row_key::KeyReader;
+use crate::state::{Cache, Entry, PagedState, Scope, States, Summaries};
 
 /// The table's entry that says that it is complete. No encoded key begins with this byte.
 const COMPLETE: &[u8] = &[255];
+/// The rows of a key that are kept beside the table.
+const FOUND_MAX: usize = 8;
 
 pub struct BroadcastJoin {
-    keys: [Vec<usize>; 2],
+    keys: [KeyReader; 2],
     table: PagedState,
+    /// The rows of the keys that were asked for, unless they are many.
+    found: Summaries<Vec<Entry>>,
     waiting: PagedState,
     /// The length of `waiting`, once it was counted.
     waiting_rows: Option<u32>,
     pair: Pair,
-    key: Vec<u8>,
 }
 
 impl BroadcastJoin {
     /// The keys must not be empty.
     pub fn new(states: &mut States<'_, '_>, join: &Join, keys: &[Vec<usize>; 2]) -> Result<Self> {
         Ok(Self {
-            keys: keys.clone(),
+            keys: keys.each_ref().map(|columns| KeyReader::new(columns)),
             table: PagedState::on(states.declare("table", StateKind::Broadcast, false)),
             waiting: PagedState::on(states.declare("waiting", StateKind::List, false)),
+            found: Summaries::default(),
             waiting_rows: None,
             pair: Pair::new(join)?,
-            key: Vec::new(),
         })
     }
 
-    fn read(&mut self, side: usize, row: &[u8]) -> Result<()> {
-        self.pair.set(side, row)?;
-        self.key.clear();
-        encode_columns(self.pair.side(side), &self.keys[side], &mut self.key);
-        Ok(())
-    }
-
     fn join(&mut self, row: &[u8], context: &mut Context) -> Result<()> {
-        self.read(0, row)?;
+        let is_inner = self.pair.kind == JoinKind::Inner;
+        if !is_inner {
+            self.pair.set(0, row)?;
+        }
         let mut has_match = false;
-        let mut cursor = self.table.seek(Scope { key: &[], prefix: &self.key }, None)?;
-        while let Some(entry) = self.table.next(&mut cursor)? {
-            self.pair.set(1, entry.value())?;
+        let mut join = |other: &Entry| {
+            if is_inner {
+                return push_joined(0, [None, Some(row)], other.value(), &mut context.output);
+            }
+            self.pair.set(1, other.value())?;
             if self.pair.matches()? {
                 has_match = true;
                 context.output.push(Change::insert(&self.pair.values))?;
             }
+            Ok(())
+        };
+        let key = self.keys[0].read(row)?;
+        if let Some(found) = self.found.0.get(key) {
+            found.iter().try_for_each(join)?;
+        } else {
+            let mut found = Vec::new();
+            let mut cursor = PagedState::seek(Scope { key: &[], prefix: key }, None);
+            while let Some(entry) = self.table.next(&mut cursor)? {
+                join(&entry)?;
+                found.extend((found.len() <= FOUND_MAX).then(|| entry.detached()));
+            }
+            if found.len() <= FOUND_MAX {
+                self.found.0.insert(key.to_vec(), found);
+            }
+        }
+        if is_inner {
+            return Ok(());
         }
         context.output.push(Change { before: None, after: self.pair.single(0, has_match) })
     }
@@ -60,7 +80,7 @@ impl BroadcastJoin {
     fn wait(&mut self, row: &[u8]) -> Result<()> {
         let mut position = self.waiting_rows.unwrap_or(0);
         if self.waiting_rows.is_none() {
-            let mut cursor = self.waiting.seek(Scope::default(), None)?;
+            let mut cursor = PagedState::seek(Scope::default(), None);
             while self.waiting.next(&mut cursor)?.is_some() {
                 position += 1;
             }
@@ -72,7 +92,7 @@ impl BroadcastJoin {
 
     fn complete(&mut self, context: &mut Context) -> Result<()> {
         self.table.put(Scope::default(), COMPLETE, &[&[1]]);
-        let mut cursor = self.waiting.seek(Scope::default(), None)?;
+        let mut cursor = PagedState::seek(Scope::default(), None);
         while let Some(entry) = self.waiting.next(&mut cursor)? {
             self.join(entry.value(), context)?;
         }
@@ -82,6 +102,10 @@ impl BroadcastJoin {
 }
 
 impl Operator for BroadcastJoin {
+    fn take_filter(&mut self) -> Option<Evaluator> {
+        self.pair.take_inner_condition()
+    }
+
     fn process(&mut self, input: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         let is_complete = self.table.get(Scope::default(), COMPLETE)?.is_some();
         for record in records {
@@ -90,9 +114,9 @@ impl Operator for BroadcastJoin {
                 (0, _) => self.wait(record.inserted()?)?,
                 (_, None) => self.complete(context)?,
                 (_, Some(row)) => {
-                    self.read(1, row)?;
+                    self.found.release();
                     self.table.put(
-                        Scope { key: &[], prefix: &self.key },
+                        Scope { key: &[], prefix: self.keys[1].read(row)? },
                         &context.next_sequence().to_be_bytes(),
                         &[row],
                     );
@@ -103,6 +127,6 @@ impl Operator for BroadcastJoin {
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {
-        vec![&mut self.table, &mut self.waiting]
+        vec![&mut self.table, &mut self.found, &mut self.waiting]
     }
 }

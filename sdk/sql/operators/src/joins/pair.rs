@@ -6,6 +6,7 @@ use millrace::Result;
 use sql_scalar::{Evaluator, Expr, Settings, Value};
 
 use crate::codec;
+use crate::steps::Output;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JoinKind {
@@ -78,6 +79,15 @@ impl Pair {
         })
     }
 
+    /// Takes the condition of an inner join, for the output to test.
+    pub fn take_inner_condition(&mut self) -> Option<Evaluator> {
+        self.condition.take_if(|_| self.kind == JoinKind::Inner)
+    }
+
+    pub fn columns(&self, side: usize) -> Range<usize> {
+        self.sides[side].clone()
+    }
+
     pub fn side(&self, side: usize) -> &[Value] {
         &self.values[self.sides[side].clone()]
     }
@@ -115,4 +125,14 @@ impl Pair {
         }
         &self.scratch
     }
+}
+
+/// Emits a change of the side `own` beside a row of the other side, without decoding them first.
+#[inline]
+pub(super) fn push_joined(own: usize, change: [Option<&[u8]>; 2], other: &[u8], output: &mut Output) -> Result<()> {
+    output.push_with(change, |row, out| {
+        let [left, right] = if own == 0 { [row, other] } else { [other, row] };
+        out.encoded(left)?;
+        out.encoded(right)
+    })
 }

@@ -1,96 +1,99 @@
 //! The join that keeps both inputs whole.
-//!
-//! A row of a side without deletes is stored under a sequence number. Otherwise the row is the entry's
-//! key. The value has the number of its copies and of its matches.
+
+use std::rc::Rc;
 
 use millrace::Result;
-use sql_scalar::{Change, Value};
+use sql_scalar::{Change, Evaluator, Value};
 
-use super::pair::{Join, Pair};
-use crate::codec::{Record, damaged, take};
+use super::pair::{Join, JoinKind, Pair, push_joined};
+use super::range_index::RangeIndex;
+use super::ranges::Ranges;
+use super::side::{ByRange, Candidates, Side, Stored};
+use crate::codec::Record;
 use crate::keyed::{Context, Operator};
 use crate::row_key::RowIndex;
-use crate::state::{Cache, Cursor, Entry, Scope, SortedState, States};
-
-struct Side {
-    rows: SortedState,
-    takes_deletes: bool,
-    expires: bool,
-    index: RowIndex,
-}
-
-struct Stored<'a> {
-    copies: u32,
-    matches: u32,
-    row: &'a [u8],
-}
-
-impl Side {
-    fn parse<'a>(&self, entry: &'a Entry) -> Result<Stored<'a>> {
-        let mut value = entry.value();
-        let copies = take(&mut value).map(u32::from_le_bytes).ok_or_else(damaged)?;
-        let matches = take(&mut value).map(u32::from_le_bytes).ok_or_else(damaged)?;
-        Ok(Stored { copies, matches, row: if self.takes_deletes { entry.key() } else { value } })
-    }
-
-    fn store(&mut self, scope: Scope<'_>, key: &[u8], stored: &Stored<'_>) -> Result<()> {
-        if stored.copies == 0 {
-            return self.rows.delete(scope, key);
-        }
-        let counts = u64::from(stored.matches) << 32 | u64::from(stored.copies);
-        self.rows.put(scope, key, &[&counts.to_le_bytes(), if self.takes_deletes { &[] } else { stored.row }])
-    }
-
-    /// Removes a copy of a row, and returns its matches if it is known.
-    fn remove(&mut self, scope: Scope<'_>, row: &[u8]) -> Result<Option<u32>> {
-        let Some(entry) = self.rows.get(scope, row)? else { return Ok(None) };
-        let stored = self.parse(&entry)?;
-        self.store(scope, row, &Stored { copies: stored.copies - 1, ..stored })?;
-        Ok(Some(stored.matches))
-    }
-
-    /// Returns the number of the row's earlier copies, and the matches that they had.
-    fn add(&mut self, scope: Scope<'_>, row: &[u8], matches: u32, context: &Context) -> Result<(u32, u32)> {
-        if !self.takes_deletes {
-            self.store(scope, &context.next_sequence().to_be_bytes(), &Stored { copies: 1, matches, row })?;
-            return Ok((0, 0));
-        }
-        let known = self.rows.get(scope, row)?.map(|entry| self.parse(&entry).map(|it| (it.copies, it.matches)));
-        let known = known.transpose()?.unwrap_or_default();
-        self.store(scope, row, &Stored { copies: known.0 + 1, matches, row })?;
-        Ok(known)
-    }
-
-    /// Returns whether any row of this side matches the other row of a pair.
-    fn has_match(&mut self, side: usize, scope: Scope<'_>, pair: &mut Pair) -> Result<bool> {
-        let mut cursor = self.rows.seek(scope, None)?;
-        while let Some(entry) = self.rows.next(&mut cursor)? {
-            pair.set(side, self.parse(&entry)?.row)?;
-            if pair.matches()? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-}
+use crate::state::{Cache, Scope, SortedState, States};
 
 pub struct RegularJoin {
     sides: [Side; 2],
     before: Pair,
     after: Pair,
     spare: Pair,
+    ranges: Option<Rc<Ranges>>,
 }
 
 impl RegularJoin {
     pub fn new(states: &mut States<'_, '_>, join: &Join) -> Result<Self> {
-        let side = |(side, name): (usize, &str)| Side {
-            rows: SortedState::declare(states, name, !join.is_constant[side]),
-            takes_deletes: join.takes_deletes[side],
-            expires: states.ttl_ms.is_some(),
-            index: RowIndex::new(states, name, join.forgotten_keys[side].as_deref()),
+        let ranges = Ranges::of(join)?.map(Rc::new);
+        let mut side = |side: usize, name: &str| -> Result<Side> {
+            let may_expire = !join.is_constant[side];
+            let pair = Pair::new(join)?;
+            Ok(Side {
+                rows: SortedState::declare(states, name, may_expire),
+                takes_deletes: join.takes_deletes[side],
+                expires: states.ttl_ms.is_some(),
+                index: RowIndex::new(states, name, join.forgotten_keys[side].as_deref()),
+                by_range: ranges.clone().map(|ranges| ByRange {
+                    index: RangeIndex::new(states, name, may_expire),
+                    ranges,
+                    side,
+                    pair,
+                }),
+            })
         };
-        let sides = [(0, "left"), (1, "right")].map(side);
-        Ok(Self { sides, before: Pair::new(join)?, after: Pair::new(join)?, spare: Pair::new(join)? })
+        let sides = [side(0, "left")?, side(1, "right")?];
+        Ok(Self { sides, before: Pair::new(join)?, after: Pair::new(join)?, spare: Pair::new(join)?, ranges })
+    }
+
+    /// Returns whether a stored row that matches both rows of an update has no change to pass on.
+    fn ignores_lasting_matches(&self, own: usize, context: &Context) -> bool {
+        let output = &context.output;
+        match self.after.kind {
+            _ if self.sides[own].expires || output.passes_unchanged => false,
+            JoinKind::Inner => !self.after.columns(own).any(|column| output.reads(column)),
+            kind => !kind.emits_pairs() && own == 1,
+        }
+    }
+
+    /// Returns the rows of a large key that a change may concern, if an index finds them.
+    fn search(&mut self, own: usize, record: &Record<'_>, context: &Context) -> Result<Option<Vec<Vec<u8>>>> {
+        let scope = Scope::of(record.key);
+        let Some(ranges) = self.ranges.clone() else { return Ok(None) };
+        if !self.sides[1 - own].has_ranges(scope, context)? {
+            return Ok(None);
+        }
+        let mut sought = Vec::new();
+        for (row, _) in record.weighted() {
+            self.spare.set(own, row)?;
+            sought.extend(ranges.sought(own, &self.spare.values));
+        }
+        // When a bound moves, only the rows between its two values gain or lose their match.
+        if let [old, new] = &sought[..]
+            && ranges.is_single
+            && self.ignores_lasting_matches(own, context)
+            && let Some(between) = ranges.between(own, old, new)
+        {
+            sought = vec![between];
+        }
+        self.sides[1 - own].by_range.as_mut().map_or(Ok(None), |by_range| by_range.index.search(scope, &sought))
+    }
+
+    /// Emits the pairs of an inner join. The output tests their condition.
+    fn emit_pairs(
+        &mut self,
+        own: usize,
+        mut others: Candidates<'_>,
+        record: &Record<'_>,
+        context: &mut Context,
+    ) -> Result<()> {
+        let side = &mut self.sides[1 - own];
+        while !context.output.drops(record.before, record.after)
+            && let Some(entry) = side.next(Scope::of(record.key), &mut others)?
+        {
+            let Stored { copies, row, .. } = side.parse(&entry)?;
+            (0..copies).try_for_each(|_| push_joined(own, [record.before, record.after], row, &mut context.output))?;
+        }
+        Ok(())
     }
 
     /// Applies a change of the side `own`. Returns whether all that its old row had caused was taken back.
@@ -100,9 +103,14 @@ impl RegularJoin {
         let had = record.before.map(|row| self.sides[own].remove(scope, row)).transpose()?.flatten();
         let is_known = had.is_some() || record.before.is_none();
         let record = Record { before: had.and(record.before), ..*record };
-        let others = self.sides[1 - own].rows.seek(scope, None)?;
+        let all = self.sides[1 - own].rows.seek(scope, None)?;
+        let has_others = all.may_have_entries();
+        let listed = if all.is_large() { self.search(own, &record, context)? } else { None };
+        let others = listed.map_or(Candidates::All(all), |keys| Candidates::Listed(keys.into_iter()));
         let [mut lost, mut found] = [0; 2];
-        if others.may_have_entries() || kind.keeps_unmatched(own) || had.is_some() {
+        if kind == JoinKind::Inner {
+            self.emit_pairs(own, others, &record, context)?;
+        } else if has_others || kind.keeps_unmatched(own) || had.is_some() {
             record.before.map(|row| self.before.set(own, row)).transpose()?;
             record.after.map(|row| self.after.set(own, row)).transpose()?;
             [lost, found] = self.probe(1 - own, others, &record, context)?;
@@ -113,6 +121,7 @@ impl RegularJoin {
         }
         if let Some(row) = record.after
             && let (copies @ 1.., matches) = self.sides[own].add(scope, row, found, context)?
+            && kind.counts_matches(own)
             && (matches > 0) != (found > 0)
         {
             // The matches of the earlier copies have expired, and all copies share one count.
@@ -129,7 +138,7 @@ impl RegularJoin {
     fn probe(
         &mut self,
         other: usize,
-        mut cursor: Cursor<'_>,
+        mut candidates: Candidates<'_>,
         record: &Record<'_>,
         context: &mut Context,
     ) -> Result<[u32; 2]> {
@@ -138,7 +147,7 @@ impl RegularJoin {
         let [left, right] = &mut self.sides;
         let (side, own) = if other == 0 { (left, right) } else { (right, left) };
         let [mut lost, mut found] = [0; 2];
-        while let Some(entry) = side.rows.next(&mut cursor)? {
+        while let Some(entry) = side.next(scope, &mut candidates)? {
             let stored = side.parse(&entry)?;
             self.after.set(other, stored.row)?;
             if record.before.is_some() || kind.counts_matches(other) {
@@ -183,6 +192,10 @@ fn result(pair: &mut Pair, stored_side: usize, matches: bool, flips: bool) -> Op
 }
 
 impl Operator for RegularJoin {
+    fn take_filter(&mut self) -> Option<Evaluator> {
+        self.after.take_inner_condition()
+    }
+
     fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
         self.sides.iter_mut().try_for_each(|side| side.rows.prefetch(keys))
     }
@@ -190,7 +203,7 @@ impl Operator for RegularJoin {
     fn process(&mut self, own: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         for record in records {
             if let Some(displaced) = self.sides[own].index.apply(record)? {
-                self.apply(own, &Record { key: record.key, before: Some(&displaced), after: None }, context)?;
+                self.apply(own, &Record::new(record.key, Some(&displaced), None), context)?;
             }
             context.dropped.deletes += i64::from(!self.apply(own, record, context)?);
         }
@@ -198,7 +211,11 @@ impl Operator for RegularJoin {
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {
-        let [left, right] = &mut self.sides;
-        vec![&mut left.rows, &mut right.rows, left.index.cache(), right.index.cache()]
+        let mut caches: Vec<&mut dyn Cache> = Vec::new();
+        for Side { rows, index, by_range, .. } in &mut self.sides {
+            caches.extend([rows as &mut dyn Cache, index.cache()]);
+            caches.extend(by_range.iter_mut().flat_map(|by_range| by_range.index.caches()));
+        }
+        caches
     }
 }

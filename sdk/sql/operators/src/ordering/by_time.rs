@@ -7,7 +7,7 @@ use sql_scalar::Value;
 use crate::codec::{self, Record};
 use crate::keyed::{Context, Operator};
 use crate::sort_key::{self, SortKey, leading_int, of_int};
-use crate::state::{Cache, Scope, SortedState, States, ValueState};
+use crate::state::{Cache, Scope, SortedState, States, Table};
 use crate::time::{Time, millis};
 
 pub trait InOrder {
@@ -34,7 +34,7 @@ pub struct ByTime {
     /// Rows under their time, their sort key and a sequence number.
     waiting: SortedState,
     /// For peers that take several calls: the key of the last one that was added.
-    added: ValueState<Vec<u8>>,
+    added: Table,
     /// 1 if a row's result depends on later rows of its time. These can come until the watermark is above that time.
     margin_ms: i64,
     inner: Box<dyn InOrder>,
@@ -48,7 +48,7 @@ impl ByTime {
             time,
             order: order.to_vec(),
             waiting: SortedState::declare(states, "waiting", false),
-            added: ValueState::on(states.declare("added", StateKind::Keyed, false)),
+            added: Table::on(states.declare("added", StateKind::Keyed, false)),
             inner,
         }
     }
@@ -57,7 +57,8 @@ impl ByTime {
     fn release_peers(&mut self, key: &[u8], peers: &[u8], time: i64, context: &mut Context) -> Result<bool> {
         let scope = Scope::of(key);
         let resumed = self.added.find(scope)?.filter(|slot| !self.added.get(*slot).is_empty());
-        let earlier = resumed.map(|slot| std::mem::take(self.added.get_mut(slot)));
+        let earlier = resumed.map(|slot| self.added.get(slot).to_vec());
+        resumed.into_iter().for_each(|slot| self.added.set(slot, &[]));
         let mut is_postponed = false;
         let mut cursor = self.waiting.seek(scope, earlier.as_deref())?;
         let mut last = None;
@@ -69,8 +70,6 @@ impl ByTime {
             is_postponed = context.postpones(Clock::EventTime, key, time);
             last = Some(entry);
         }
-        // While a cursor or an entry lives, a delete would copy its page.
-        drop(cursor);
         let last = last.map(|entry| entry.key().to_vec()).or(earlier);
         while !is_postponed && let Some(entry) = self.waiting.pop_if(scope, |key| key.starts_with(peers))? {
             if self.inner.needs_peers() {
@@ -81,7 +80,7 @@ impl ByTime {
         }
         if is_postponed && self.waiting.first(scope)?.is_some_and(|first| first.key().starts_with(peers)) {
             let slot = self.added.slot(scope, &[])?;
-            *self.added.get_mut(slot) = last.unwrap_or_default();
+            self.added.set(slot, &[&last.unwrap_or_default()]);
         }
         Ok(!is_postponed)
     }

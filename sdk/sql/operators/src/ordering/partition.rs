@@ -12,7 +12,7 @@ use crate::codec::{PartialDecoder, Record};
 use crate::keyed::Context;
 use crate::row_key::RowIndex;
 use crate::sort_key::{self, SortKey, of_int};
-use crate::state::{Cache, Entry, Scope, SortedState, States, are_equal, hash};
+use crate::state::{Cache, Entry, Scope, SortedState, States, are_equal, compare, hash};
 
 /// Maximum number of a key's rows that are compared.
 pub const ROWS_MAX: usize = 100_000;
@@ -64,35 +64,25 @@ impl Partitions {
         Ok(())
     }
 
-    /// Adds or removes the row that was read last.
-    pub fn apply(&mut self, scope: Scope<'_>, row: &[u8], weight: i64, context: &mut Context) -> Result<()> {
-        if !self.takes_deletes {
-            return self.rows.put(scope, &self.key, &[&weight.to_le_bytes(), row]);
+    /// Adds or removes the row with a key. Returns `false` if there was none to remove.
+    pub fn apply(&mut self, scope: Scope<'_>, key: &[u8], row: &[u8], weight: i64) -> Result<bool> {
+        if self.takes_deletes {
+            return self.rows.count(scope, key, weight, row);
         }
-        context.dropped.deletes += i64::from(!self.rows.count(scope, &self.key, weight, row)?);
-        Ok(())
-    }
-
-    /// Removes the row that a change's new row displaces.
-    #[inline]
-    pub fn remove_displaced(&mut self, record: &Record<'_>, context: &Context) -> Result<()> {
-        if let Some(row) = self.index.apply(record)? {
-            self.read(&row, context)?;
-            self.rows.count(Scope::of(record.key), &self.key, -1, &row)?;
-        }
-        Ok(())
+        self.rows.put(scope, key, &[&weight.to_le_bytes(), row]).map(|()| true)
     }
 
     pub fn caches(&mut self) -> Vec<&mut dyn Cache> {
         vec![&mut self.rows, self.index.cache()]
     }
 
-    /// Returns a key's first rows, with an entry for each copy.
-    pub fn first(&mut self, scope: Scope<'_>, count: usize) -> Result<Vec<Entry>> {
+    /// Returns a key's first rows within bounds, with an entry for each copy.
+    pub fn between(&mut self, scope: Scope<'_>, [after, upto]: [Option<&[u8]>; 2], count: usize) -> Result<Vec<Entry>> {
         let mut rows = Vec::with_capacity(count.min(16));
-        let mut cursor = self.rows.seek(scope, None)?;
+        let mut cursor = self.rows.seek(scope, after)?;
         while rows.len() < count
             && let Some(entry) = self.rows.next(&mut cursor)?
+            && upto.is_none_or(|upto| compare(entry.key(), upto).is_le())
         {
             for _ in 1..entry.counted().0.min((count - rows.len()) as i64) {
                 rows.push(entry.clone());
@@ -135,7 +125,7 @@ pub(super) fn align(before: &[Entry], after: &[Entry]) -> Vec<[Option<usize>; 2]
     let mut old = 0;
     let mut new = 0;
     while old < before.len() && new < after.len() {
-        let order = before[old].key().cmp(after[new].key());
+        let order = compare(before[old].key(), after[new].key());
         match order {
             Ordering::Less => left.push(old),
             Ordering::Greater => come.push(new),

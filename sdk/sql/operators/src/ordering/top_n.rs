@@ -4,10 +4,11 @@ use millrace::{Clock, Result};
 use sql_scalar::{Settings, Value};
 
 use super::partition::{Changes, Partitions, align, for_each_key};
-use crate::codec::{self, ChangeBuffer, Record, copy_row};
+use super::top::Top;
+use crate::codec::Record;
 use crate::keyed::{Context, Operator};
 use crate::sort_key::SortKey;
-use crate::state::{Cache, Entry, Scope, States, are_equal, compare};
+use crate::state::{Cache, Entry, Scope, States, Summaries, are_equal};
 use crate::time::Time;
 
 #[derive(Clone)]
@@ -26,7 +27,7 @@ pub struct Ranks {
 pub struct TopN {
     ranks: Ranks,
     partitions: Partitions,
-    buffer: ChangeBuffer,
+    tops: Summaries<Top>,
 }
 
 impl TopN {
@@ -34,20 +35,21 @@ impl TopN {
         let window = ranks.window.as_ref().map(|(column, _)| *column);
         let mut partitions = Partitions::new(states, &ranks.order, window, input);
         partitions.newest_first = ranks.newest_first;
-        Self { ranks: ranks.clone(), partitions, buffer: ChangeBuffer::default() }
+        Self { ranks: ranks.clone(), partitions, tops: Summaries::default() }
     }
 
     fn process_key(&mut self, key: &[u8], records: &[Record<'_>], context: &mut Context) -> Result<()> {
         let scope = Scope::of(key);
-        let count = self.ranks.last as usize;
-        let before = self.partitions.first(scope, count)?;
-        let takes_deletes = self.partitions.takes_deletes;
-        let mut changes = 0;
-        let mut candidates = Vec::new();
+        let size = self.ranks.last as usize;
+        let top = self.tops.take(key).map_or_else(|| Top::read(&mut self.partitions, scope, size), Ok)?;
+        let mut batch = Batch { scope, top, before: None, has_changes: false };
         for (record, (row, weight)) in records.iter().flat_map(|record| record.weighted().map(move |row| (record, row)))
         {
-            if weight > 0 || record.after.is_none() {
-                self.partitions.remove_displaced(record, context)?;
+            if (weight > 0 || record.after.is_none())
+                && let Some(displaced) = self.partitions.index.apply(record)?
+            {
+                self.partitions.read(&displaced, context)?;
+                self.apply(&mut batch, &displaced, -1)?;
             }
             self.partitions.read(row, context)?;
             if let Some((column, zone)) = &self.ranks.window {
@@ -56,46 +58,76 @@ impl TopN {
                     context.dropped.late_rows += 1;
                     continue;
                 }
-                if before.is_empty() && changes == 0 {
+                if batch.top.is_empty() {
                     context.set_timer(Clock::EventTime, key, time);
                 }
             }
-            if takes_deletes {
-                self.partitions.apply(scope, row, weight, context)?;
-            } else if before.get(count - 1).is_none_or(|last| compare(&self.partitions.key, last.key()).is_lt()) {
-                candidates.push((self.partitions.key.clone(), row));
-            } else {
-                continue;
-            }
-            changes += 1;
+            context.dropped.deletes += i64::from(!self.apply(&mut batch, row, weight)?);
         }
-        if changes == 0 {
-            return Ok(());
+        if batch.has_changes {
+            self.finish(&mut batch, context)?;
         }
-        self.admit(scope, &before, candidates)?;
-        let after = self.partitions.first(scope, count)?;
-        // The top expires as a whole, or else ranks would shift without a change being sent.
-        self.partitions.rows.prolong(scope, &after)?;
-        self.partitions.index.prolong(key, after.iter().map(|entry| entry.counted().1))?;
-        if self.ranks.window.is_some() { Ok(()) } else { self.emit(&before, &after, context) }
-    }
-
-    /// Stores the new rows that reach the top, with their keys. Without deletes, a row that has left the top never returns.
-    fn admit(&mut self, scope: Scope<'_>, top: &[Entry], mut candidates: Vec<(Vec<u8>, &[u8])>) -> Result<()> {
-        candidates.sort_unstable_by(|a, b| compare(&a.0, &b.0));
-        let rows = &mut self.partitions.rows;
-        for ((key, row), last) in candidates.iter().zip((0..self.ranks.last as usize).rev()) {
-            match top.get(last) {
-                Some(last) if compare(last.key(), key).is_lt() => break,
-                Some(beaten) => rows.delete(scope, beaten.key())?,
-                None => {}
-            }
-            rows.put(scope, key, &[&1i64.to_le_bytes(), row])?;
+        if batch.top.is_worth_keeping() && !self.partitions.rows.expires() {
+            self.tops.0.insert(key.to_vec(), batch.top);
         }
         Ok(())
     }
 
-    fn emit(&mut self, before: &[Entry], after: &[Entry], context: &mut Context) -> Result<()> {
+    /// Returns whether a change of the top can change rows that stay in it.
+    fn compares_all_rows(&self) -> bool {
+        (self.ranks.is_numbered || self.ranks.first > 1) && self.ranks.window.is_none()
+    }
+
+    /// Adds or removes the row that was read last. Returns `false` if there was none to remove.
+    fn apply(&mut self, batch: &mut Batch<'_>, row: &[u8], weight: i64) -> Result<bool> {
+        let Partitions { rows, key, takes_deletes, .. } = &mut self.partitions;
+        let takes_deletes = *takes_deletes;
+        let reaches_top = batch.top.reaches(key);
+        batch.has_changes |= takes_deletes || reaches_top;
+        if takes_deletes && !rows.count(batch.scope, key, weight, row)? {
+            return Ok(false);
+        }
+        if reaches_top {
+            let entry = Entry::new(key, &[&1i64.to_le_bytes(), row], i64::MAX);
+            if self.compares_all_rows() && batch.before.is_none() {
+                batch.before = Some(batch.top.rows());
+            }
+            if weight > 0 {
+                batch.top.insert(entry, takes_deletes);
+            } else {
+                batch.top.remove(entry, &mut self.partitions, batch.scope)?;
+            }
+        }
+        Ok(true)
+    }
+
+    fn finish(&mut self, Batch { scope, top, before, .. }: &mut Batch<'_>, context: &mut Context) -> Result<()> {
+        let [left, come] = top.take_changes();
+        // Without deletes, a row that has left the top never returns, and so is not stored.
+        if !self.partitions.takes_deletes {
+            for [old, new] in
+                align(&left, &come).into_iter().map(|[old, new]| [old.map(|at| &left[at]), new.map(|at| &come[at])])
+            {
+                if !is_same(old, new) {
+                    old.map(|old| self.partitions.rows.delete(*scope, old.key())).transpose()?;
+                    new.map(|new| self.partitions.rows.put(*scope, new.key(), &[new.value()])).transpose()?;
+                }
+            }
+        }
+        // The top expires as a whole, or else ranks would shift without a change being sent.
+        if self.partitions.rows.expires() {
+            let stored = self.partitions.between(*scope, [None; 2], self.ranks.last as usize)?;
+            self.partitions.rows.prolong(*scope, &stored)?;
+            self.partitions.index.prolong(scope.key, stored.iter().map(|entry| entry.counted().1))?;
+        }
+        match before {
+            Some(before) => self.emit(before, &top.rows(), context),
+            None if self.ranks.window.is_none() => self.emit(&left, &come, context),
+            None => Ok(()),
+        }
+    }
+
+    fn emit(&self, before: &[Entry], after: &[Entry], context: &mut Context) -> Result<()> {
         let [before, after] = [before, after].map(|rows| rows.get(self.ranks.first as usize - 1..).unwrap_or_default());
         if !self.ranks.is_numbered {
             return align(before, after).into_iter().try_for_each(|[old, new]| {
@@ -110,30 +142,26 @@ impl TopN {
                 )
             });
         }
-        let rows = &mut self.buffer;
-        let mut decoded = None;
         for (position, rank) in (0..before.len().max(after.len())).zip(self.ranks.first..) {
             let [old, new] = [before.get(position), after.get(position)];
-            if is_same(old, new) {
-                continue;
+            if !is_same(old, new) {
+                let [old, new] = [old, new].map(|entry| Some(entry?.counted().1));
+                context
+                    .output
+                    .push_with([old, new], |row, out| out.encoded(row).map(|()| out.value(&Value::Int(rank))))?;
             }
-            // Mostly a rank goes to the row that has just lost the one above.
-            if is_same(decoded, new) {
-                std::mem::swap(&mut rows.before, &mut rows.after);
-            } else if let Some(new) = new {
-                codec::decode(new.counted().1, &mut rows.after)?;
-            }
-            decoded = old;
-            let old = old.map(|old| codec::decode(old.counted().1, &mut rows.before)).transpose()?;
-            let width = old.unwrap_or(&rows.after).len();
-            context.output.push_with([old, new.map(|_| &rows.after[..])], width + 1, |row, out| {
-                copy_row(row, out);
-                out[width].set(Value::Int(rank));
-                Ok(())
-            })?;
         }
         Ok(())
     }
+}
+
+/// What a batch does to one key.
+struct Batch<'a> {
+    scope: Scope<'a>,
+    top: Top,
+    /// The whole top before its first change, if that is needed.
+    before: Option<Vec<Entry>>,
+    has_changes: bool,
 }
 
 fn is_same(one: Option<&Entry>, other: Option<&Entry>) -> bool {
@@ -150,12 +178,15 @@ impl Operator for TopN {
     }
 
     fn advance(&mut self, key: &[u8], _: i64, context: &mut Context) -> Result<()> {
-        let top = self.partitions.first(Scope::of(key), self.ranks.last as usize)?;
+        let top = self.partitions.between(Scope::of(key), [None; 2], self.ranks.last as usize)?;
+        self.tops.take(key);
         self.partitions.rows.clear(Scope::of(key))?;
         self.emit(&[], &top, context)
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {
-        self.partitions.caches()
+        let mut caches = self.partitions.caches();
+        caches.push(&mut self.tops);
+        caches
     }
 }

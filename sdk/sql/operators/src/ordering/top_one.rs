@@ -9,18 +9,18 @@ use super::top_n::Ranks;
 use crate::codec::{PartialDecoder, Record, take};
 use crate::keyed::{Context, Operator};
 use crate::sort_key;
-use crate::state::{Cache, States, ValueState, compare};
+use crate::state::{Cache, States, Table, compare};
 
 pub struct TopOne {
     ranks: Ranks,
-    best: ValueState<Vec<u8>>,
+    best: Table,
     decoder: PartialDecoder,
 }
 
 impl TopOne {
     pub fn new(states: &mut States<'_, '_>, ranks: &Ranks) -> Self {
         let decoder = PartialDecoder::new(ranks.order.iter().map(|key| key.column));
-        Self { ranks: ranks.clone(), best: ValueState::new(states, "best"), decoder }
+        Self { ranks: ranks.clone(), best: Table::new(states, "best"), decoder }
     }
 }
 
@@ -34,6 +34,7 @@ impl Operator for TopOne {
         let mut values = vec![Value::Null; self.decoder.width()];
         let mut key = Vec::new();
         let mut replaced = Vec::with_capacity(records.len());
+        let mut earlier = Vec::new();
         for (record, slot) in records.iter().zip(self.best.slots(records)?) {
             let row = record.inserted()?;
             self.decoder.read(row, &mut values)?;
@@ -42,14 +43,16 @@ impl Operator for TopOne {
             if order.is_some_and(|order| order.is_gt() || order.is_eq() && !self.ranks.newest_first) {
                 continue;
             }
-            let state = [&(key.len() as u32).to_le_bytes(), &key[..], row].concat();
-            let before = std::mem::replace(self.best.get_mut(slot), state);
-            if self.best.is_first_visit(slot) {
-                replaced.push((slot, before));
+            if self.best.begin_visit(slot) {
+                let start = earlier.len();
+                millrace::raw::append(&mut earlier, self.best.get(slot));
+                replaced.push((slot, start..earlier.len()));
             }
+            self.best.set(slot, &[&(key.len() as u32).to_le_bytes(), &key, row]);
         }
         replaced.into_iter().try_for_each(|(slot, before)| {
-            let [before, after] = [&before, self.best.get(slot)].map(|state| Some(key_and_row(state)?.1));
+            self.best.end_visit(slot);
+            let [before, after] = [&earlier[before], self.best.get(slot)].map(|state| Some(key_and_row(state)?.1));
             context.output.push_encoded(before, after, &[Value::Int(1)])
         })
     }

@@ -9,7 +9,7 @@ use millrace::host::Host;
 use millrace::raw::RawContext;
 use millrace::runtime::{StateDescriptor, StateKind};
 
-use super::keys::are_equal;
+use super::keys::{are_equal, hash};
 use crate::codec::{damaged, take};
 
 const PENDING_BYTES_MAX: usize = 64 * 1024;
@@ -39,7 +39,7 @@ impl<'a> Scope<'a> {
         out.extend_from_slice(&(self.key.len() as u32).to_le_bytes());
         for part in [self.key, self.prefix, rest] {
             if !part.is_empty() {
-                out.extend_from_slice(part);
+                millrace::raw::append(out, part);
             }
         }
     }
@@ -54,6 +54,11 @@ impl<'a> Scope<'a> {
             && (rest.is_empty() || are_equal(&state_key[state_key.len() - rest.len()..], rest))
     }
 
+    #[inline(always)]
+    pub fn hash(self, rest: &[u8]) -> u32 {
+        hash(hash(hash(0, self.key), self.prefix), rest) as u32
+    }
+
     pub fn state_key(self, rest: &[u8]) -> Vec<u8> {
         let mut out = Vec::with_capacity(4 + self.key.len() + self.prefix.len() + rest.len());
         self.write(rest, &mut out);
@@ -63,9 +68,18 @@ impl<'a> Scope<'a> {
 
 pub trait Cache {
     fn flush(&mut self);
-    /// Empties the cache, after a flush.
-    fn evict(&mut self);
-    fn entries(&self) -> usize;
+    /// Returns the size of its flat buffers.
+    fn bytes(&self) -> usize;
+    /// Frees some of those, by writing what was not used lately to the host. Enough calls free all.
+    fn evict_part(&mut self);
+    /// Returns the number of its objects, whose memory only the allocator knows.
+    fn objects(&self) -> usize {
+        0
+    }
+    /// Frees those objects.
+    fn release(&mut self) {}
+    /// Called when no slot is in use.
+    fn tidy(&mut self) {}
 }
 
 /// What an operator shares with its states.
@@ -75,6 +89,8 @@ pub(crate) struct Progress {
     /// When the operator last had a time to live, or the least number if it never had one. What had expired by then stays forgotten.
     pub ttl_end_ms: Cell<i64>,
     pub sequence: Cell<i64>,
+    /// Whether the operator has a state that release 0.3 would not keep up, and so must not be restored by it.
+    pub has_derived_state: Cell<bool>,
 }
 
 impl Progress {
@@ -137,13 +153,18 @@ impl Backend {
     }
 
     #[inline]
+    pub fn expires(&self) -> bool {
+        self.ttl_ms.is_some()
+    }
+
+    #[inline]
     pub fn is_live(&self, expiry: i64) -> bool {
         expiry > self.progress.wall_clock_ms.get()
     }
 
     #[inline]
     fn change(&mut self, state_key: &[u8], operation: u8, write: impl FnOnce(&mut Vec<u8>)) {
-        self.pending.key(|out| out.extend_from_slice(state_key));
+        self.pending.key(|out| millrace::raw::append(out, state_key));
         self.pending.payload().push(operation);
         write(self.pending.payload());
         self.pending.end_row();
@@ -182,30 +203,25 @@ impl Backend {
         Ok(Stored { expiry: expiry.ok_or_else(damaged)?, ttl_end_ms: self.progress.ttl_end_ms.get(), value })
     }
 
-    /// Calls `found` with the position of each key that has a live value.
-    pub fn get(&mut self, keys: &[&[u8]], found: &mut dyn FnMut(usize, Stored<'_>) -> Result<()>) -> Result<()> {
+    /// Asks for values. The answer has a row for each of the first keys, and at least one.
+    pub fn get<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<u8> {
         self.send();
-        let mut position = 0;
-        while position < keys.len() {
-            for key in &keys[position..] {
-                self.pending.row(0, key, &[]);
-                if self.pending.size_bytes() >= PENDING_BYTES_MAX {
-                    break;
-                }
-            }
-            let answer = self.host.get(self.id, self.pending.finish());
-            self.pending.clear();
-            for row in BatchReader::new(&answer)?.rows() {
-                if let [1, value @ ..] = row.payload {
-                    let stored = self.stored(value)?;
-                    if self.is_live(stored.expiry) {
-                        found(position, stored)?;
-                    }
-                }
-                position += 1;
+        for key in keys {
+            self.pending.row(0, key, &[]);
+            if self.pending.size_bytes() >= PENDING_BYTES_MAX {
+                break;
             }
         }
-        Ok(())
+        let answer = self.host.get(self.id, self.pending.finish());
+        self.pending.clear();
+        answer
+    }
+
+    /// Returns the value in a row of such an answer, unless there is none, or it has expired.
+    #[inline]
+    pub fn live<'a>(&self, row: &'a [u8]) -> Result<Option<Stored<'a>>> {
+        let [1, value @ ..] = row else { return Ok(None) };
+        Ok(Some(self.stored(value)?).filter(|stored| self.is_live(stored.expiry)))
     }
 
     /// Reads a page of entries, which is empty at the end. `after` and the visited keys are what follows the prefix.

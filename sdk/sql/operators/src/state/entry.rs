@@ -22,8 +22,8 @@ impl Place {
     #[inline]
     pub fn append(bytes: &mut Vec<u8>, key: &[u8], value: &[&[u8]], expiry: i64) -> Self {
         let start = bytes.len();
-        bytes.extend_from_slice(key);
-        value.iter().for_each(|part| bytes.extend_from_slice(part));
+        millrace::raw::append(bytes, key);
+        value.iter().for_each(|part| millrace::raw::append(bytes, part));
         Self { key: start..start + key.len(), end: bytes.len(), expiry }
     }
 }
@@ -33,9 +33,14 @@ pub(super) fn length_of(value: &[&[u8]]) -> usize {
 }
 
 impl Entry {
-    pub(super) fn new(key: &[u8], value: &[&[u8]], expiry: i64) -> Self {
+    pub fn new(key: &[u8], value: &[&[u8]], expiry: i64) -> Self {
         let mut bytes = Vec::with_capacity(key.len() + length_of(value));
         Self { place: Place::append(&mut bytes, key, value, expiry), bytes: Rc::new(bytes) }
+    }
+
+    /// Returns a copy that does not keep its neighbours in memory.
+    pub fn detached(&self) -> Self {
+        Self::new(self.key(), &[self.value()], self.place.expiry)
     }
 
     #[inline]

@@ -8,9 +8,9 @@ pub(super) struct Filter(Vec<u64>);
 
 /// Returns a word, and three of its bits.
 #[inline]
-fn bits(hash: usize) -> (usize, u64) {
-    let mixed = (hash as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    (hash % WORDS, 1 << (mixed >> 58) | 1 << (mixed >> 52 & 63) | 1 << (mixed >> 46 & 63))
+fn bits(hash: u32) -> (usize, u64) {
+    let mixed = u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (hash as usize / 2 % WORDS, 1 << (mixed >> 58) | 1 << (mixed >> 52 & 63) | 1 << (mixed >> 46 & 63))
 }
 
 impl Filter {
@@ -18,14 +18,14 @@ impl Filter {
         self.0.is_empty()
     }
 
-    pub fn insert(&mut self, hash: usize) {
+    pub fn insert(&mut self, hash: u32) {
         let (word, bits) = bits(hash);
         self.0.resize(WORDS, 0);
         self.0[word] |= bits;
     }
 
     #[inline]
-    pub fn may_contain(&self, hash: usize) -> bool {
+    pub fn may_contain(&self, hash: u32) -> bool {
         let (word, bits) = bits(hash);
         self.0.get(word).is_some_and(|word| word & bits == bits)
     }

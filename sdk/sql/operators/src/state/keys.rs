@@ -33,19 +33,28 @@ pub(crate) fn are_equal(a: &[u8], b: &[u8]) -> bool {
     a.len() == b.len() && last_word(a) == last_word(b) && words(a).zip(words(b)).all(|(a, b)| a == b)
 }
 
-#[inline]
+#[inline(always)]
 pub(crate) fn compare(a: &[u8], b: &[u8]) -> Ordering {
-    let shared = a.len().min(b.len());
-    if shared < 8 {
-        return a.cmp(b);
+    match (a.first_chunk(), b.first_chunk()) {
+        (Some(one), Some(other)) if one != other => order_of(u64::from_le_bytes(*one), u64::from_le_bytes(*other)),
+        (Some(_), Some(_)) => compare_long(a, b),
+        _ => a.cmp(b),
     }
-    let differing = words(a).zip(words(b)).find(|(a, b)| a != b);
-    let (one, other) = differing.unwrap_or_else(|| (last_word(&a[..shared]), last_word(&b[..shared])));
-    if one == other {
-        return a.len().cmp(&b.len());
-    }
+}
+
+/// Compares two different words by their bytes.
+#[inline(always)]
+fn order_of(one: u64, other: u64) -> Ordering {
     let shift = (one ^ other).trailing_zeros() & !7;
     ((one >> shift) as u8).cmp(&((other >> shift) as u8))
+}
+
+#[inline]
+fn compare_long(a: &[u8], b: &[u8]) -> Ordering {
+    let shared = a.len().min(b.len());
+    let differing = words(a).zip(words(b)).find(|(a, b)| a != b);
+    let (one, other) = differing.unwrap_or_else(|| (last_word(&a[..shared]), last_word(&b[..shared])));
+    if one == other { a.len().cmp(&b.len()) } else { order_of(one, other) }
 }
 
 #[cfg(test)]

@@ -121,12 +121,16 @@ impl Cache for Overflow {
         self.places.flush();
     }
 
-    fn evict(&mut self) {
-        self.values.evict();
-        self.places.evict();
+    fn bytes(&self) -> usize {
+        self.values.bytes() + self.places.bytes()
     }
 
-    fn entries(&self) -> usize {
-        self.values.entries() + self.places.entries()
+    fn evict_part(&mut self) {
+        if self.values.bytes() > self.places.bytes() { self.values.evict_part() } else { self.places.evict_part() }
+    }
+
+    fn tidy(&mut self) {
+        self.values.tidy();
+        self.places.tidy();
     }
 }

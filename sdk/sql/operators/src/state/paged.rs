@@ -1,68 +1,194 @@
-//! A state with a sorted map of any size for each scope. Writes go through to the host, and need no read.
+//! A state with a sorted map of any size for each scope. The cache has some pages of a map, or all.
 //!
-//! Invariant: the cache of a scope has exactly its entries up to a bound, or all of them.
+//! A change within a page waits for a flush, so an entry that is soon deleted never reaches the host. Any other change goes to the
+//! host at once, and needs no read. No scope that is read in order may be the beginning of another one.
 
-use std::collections::VecDeque;
 use std::rc::Rc;
 
-use hashbrown::HashMap;
+use hashbrown::HashTable;
 use millrace::Result;
+use millrace::batch::BatchReader;
 
 use super::backend::{Backend, Cache, Scope};
 use super::entry::{Entry, Place};
 use super::keys::compare;
+use super::page::{Cached, Page};
 
-/// A scope's cache stops growing at this number of entries.
-const CACHED_MAX: usize = 256;
-/// Size of all that may enter the cache before it is emptied, in bytes. One batch can read far more than an instance holds.
-const ADMITTED_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Approximate memory of a cached entry or scope besides its bytes.
-const OVERHEAD_BYTES: usize = 64;
+/// How much the cache may grow before its operator returns, in bytes. One batch can read far more than an instance holds.
+const GROWTH_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// An eviction frees this part of the cache.
+const EVICTED_DIVISOR: usize = 32;
+/// Reading a page costs about as much as reading this many single entries.
+const GETS_PER_PAGE: u32 = 32;
 
-#[derive(Clone, Default)]
-struct Page {
-    entries: VecDeque<Entry>,
-    /// The last key that the page covers; `None` if nothing follows.
-    bound: Option<Vec<u8>>,
+struct Map {
+    /// The beginning of its state keys.
+    scope: Vec<u8>,
+    hash: u32,
+    /// In the order of their keys. There may be gaps between them.
+    pages: Vec<Page>,
+    /// A read of an entry mostly comes before its change, so this page is tried first.
+    recent: usize,
 }
 
-impl Page {
-    fn covers(&self, key: &[u8]) -> bool {
-        self.bound.as_deref().is_none_or(|bound| key <= bound)
+impl Map {
+    fn overhead(&self) -> usize {
+        2 * size_of::<Self>() + self.scope.len()
     }
 
-    fn find(&self, key: &[u8]) -> Result<usize, usize> {
-        self.entries.binary_search_by(|entry| compare(entry.key(), key))
+    /// Returns the page that a key belongs in, or where that page would be.
+    #[inline]
+    fn page_of(&self, key: &[u8]) -> Result<usize, usize> {
+        let begins_before = |page: &Page| page.above.as_ref().is_none_or(|above| compare(above, key).is_lt());
+        let reaches = |page: &usize| self.pages[*page].upto.as_ref().is_none_or(|upto| compare(key, upto).is_le());
+        if self.pages.get(self.recent).is_some_and(begins_before) && reaches(&self.recent) {
+            return Ok(self.recent);
+        }
+        let is_last = self.pages.last().is_some_and(begins_before);
+        let count = if is_last { self.pages.len() } else { self.pages.partition_point(begins_before) };
+        count.checked_sub(1).filter(reaches).ok_or(count)
+    }
+
+    /// Like [`Self::page_of`], for the keys right after a key, or for the first keys.
+    #[inline]
+    fn page_after(&self, after: Option<&[u8]>) -> Result<usize, usize> {
+        let Some(key) = after else {
+            return if self.pages.first().is_some_and(|first| first.above.is_none()) { Ok(0) } else { Err(0) };
+        };
+        let count =
+            self.pages.partition_point(|page| page.above.as_ref().is_none_or(|above| compare(above, key).is_le()));
+        let reaches = |page: &usize| self.pages[*page].upto.as_ref().is_none_or(|upto| compare(key, upto).is_lt());
+        count.checked_sub(1).filter(reaches).ok_or(count)
+    }
+
+    /// Returns whether a page begins where the one before it ends.
+    fn is_joined(&self, page: usize) -> bool {
+        page > 0 && self.pages.get(page).is_some_and(|upper| self.pages[page - 1].upto == upper.above)
+    }
+
+    fn is_complete(&self) -> bool {
+        self.page_after(None).is_ok()
+            && self.pages.last().is_some_and(|last| last.upto.is_none())
+            && (1..self.pages.len()).all(|page| self.is_joined(page))
     }
 }
+
+/// Where an entry is: its map, its page, and its position.
+type Location = [usize; 3];
 
 /// A position in a scope. Entries that it has passed may be changed while it is in use.
 pub(crate) struct PageCursor<'a> {
     scope: Scope<'a>,
-    page: Rc<Page>,
-    next: usize,
+    after: Option<Vec<u8>>,
+    /// The place of the last entry, which holds while the cache has this version.
+    last: Option<(Location, u64)>,
 }
 
 pub(crate) struct PagedState {
     pub(super) backend: Backend,
-    pages: HashMap<Vec<u8>, Rc<Page>>,
-    admitted_bytes: usize,
+    maps: Vec<Map>,
+    index: HashTable<usize>,
+    /// The map that was used last, and the one at which eviction goes on.
+    recent: usize,
+    hand: usize,
+    version: u64,
+    bytes: usize,
+    bytes_max: usize,
+    single_gets: u32,
     scratch: Vec<u8>,
+}
+
+/// Spreads a hash over all bits, of which the table uses the upper ones too.
+fn wide(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
 }
 
 impl PagedState {
     pub fn on(backend: Backend) -> Self {
-        Self { backend, pages: HashMap::new(), admitted_bytes: 0, scratch: Vec::new() }
+        Self {
+            backend,
+            maps: Vec::new(),
+            index: HashTable::new(),
+            recent: 0,
+            hand: 0,
+            version: 0,
+            bytes: 0,
+            bytes_max: GROWTH_BYTES_MAX,
+            single_gets: 0,
+            scratch: Vec::new(),
+        }
     }
 
-    /// Writes a state key to the scratch buffer, and returns the length of the scope's part.
-    fn address(&mut self, scope: Scope<'_>, key: &[u8]) -> usize {
-        if self.admitted_bytes > ADMITTED_BYTES_MAX {
-            self.evict();
+    #[inline]
+    fn find(&mut self, scope: Scope<'_>) -> Option<usize> {
+        while self.bytes > self.bytes_max {
+            self.evict_part();
         }
+        let is_it = |map: &usize| self.maps.get(*map).is_some_and(|map| scope.is_in(&[], &map.scope));
+        if !is_it(&self.recent) {
+            self.recent = *self.index.find(wide(scope.hash(&[])), is_it)?;
+        }
+        Some(self.recent)
+    }
+
+    fn find_or_add(&mut self, scope: Scope<'_>) -> usize {
+        self.find(scope).unwrap_or_else(|| {
+            let map =
+                Map { scope: scope.state_key(&[]), hash: scope.hash(&[]), pages: Vec::with_capacity(1), recent: 0 };
+            self.bytes += map.overhead();
+            self.index.insert_unique(wide(map.hash), self.maps.len(), |known| wide(self.maps[*known].hash));
+            self.maps.push(map);
+            self.maps.len() - 1
+        })
+    }
+
+    fn remove_map(&mut self, position: usize) -> Map {
+        let last = self.maps.len() - 1;
+        if let Ok(entry) = self.index.find_entry(wide(self.maps[position].hash), |known| *known == position) {
+            entry.remove();
+        }
+        if let Some(moved) = self.index.find_mut(wide(self.maps[last].hash), |known| *known == last) {
+            *moved = position;
+        }
+        let map = self.maps.swap_remove(position);
+        self.bytes -= map.overhead() + map.pages.iter().map(Page::size).sum::<usize>();
+        self.version += 1;
+        map
+    }
+
+    fn insert_page(&mut self, map: usize, position: usize, page: Page) {
+        self.bytes += page.size();
+        self.maps[map].pages.insert(position, page);
+        self.version += 1;
+    }
+
+    /// Lets a neighbour take over the bounds of an empty page.
+    fn merge_if_empty(&mut self, map: usize, page: usize) {
+        let map = &mut self.maps[map];
+        let joins_lower = map.is_joined(page);
+        if map.pages[page].entries.is_empty() && (joins_lower || map.is_joined(page + 1)) {
+            let empty = map.pages.remove(page);
+            let neighbour = &mut map.pages[page - usize::from(joins_lower)];
+            self.bytes -= empty.size() + neighbour.size();
+            if joins_lower {
+                neighbour.upto = empty.upto
+            } else {
+                neighbour.above = empty.above
+            }
+            self.bytes += neighbour.size();
+        }
+    }
+
+    fn state_key(&mut self, scope: Scope<'_>, key: &[u8]) {
         self.scratch.clear();
         scope.write(key, &mut self.scratch);
-        self.scratch.len() - key.len()
+    }
+
+    /// Notes that the host has no entry of a scope.
+    pub(super) fn begin(&mut self, scope: Scope<'_>) {
+        self.find(scope).map(|map| self.remove_map(map));
+        let map = self.find_or_add(scope);
+        self.insert_page(map, 0, Page::default());
     }
 
     /// Sets an entry to the concatenation of `value`.
@@ -71,130 +197,201 @@ impl PagedState {
     }
 
     pub(super) fn put_until(&mut self, scope: Scope<'_>, key: &[u8], value: &[&[u8]], expiry: i64) {
-        let start = self.address(scope, key);
-        let write = |out: &mut Vec<u8>| value.iter().for_each(|part| out.extend_from_slice(part));
-        self.backend.set(&self.scratch, expiry, write);
-        let Some(page) = self.pages.get_mut(&self.scratch[..start]).filter(|page| page.covers(key)) else { return };
-        let entry = Entry::new(key, value, expiry);
-        self.admitted_bytes += OVERHEAD_BYTES + entry.bytes.len();
-        let page = Rc::make_mut(page);
-        match page.find(key) {
-            Ok(position) => page.entries[position] = entry,
-            Err(position) => page.entries.insert(position, entry),
+        let Some((map, position)) = self.cached_page(scope, key) else {
+            self.state_key(scope, key);
+            let write = |out: &mut Vec<u8>| value.iter().for_each(|part| millrace::raw::append(out, part));
+            return self.backend.set(&self.scratch, expiry, write);
+        };
+        let page = &mut self.maps[map].pages[position];
+        self.bytes -= page.size();
+        let put = page.put(key, value, expiry);
+        let upper = page.split(put);
+        self.bytes += page.size();
+        self.version += 1;
+        if let Some(upper) = upper {
+            self.insert_page(map, position + 1, upper);
         }
-        if page.entries.len() > CACHED_MAX {
-            page.entries.pop_back();
-            page.bound = page.entries.back().map(|last| last.key().to_vec());
-        }
+    }
+
+    #[inline]
+    fn cached_page(&mut self, scope: Scope<'_>, key: &[u8]) -> Option<(usize, usize)> {
+        let map = self.find(scope)?;
+        let page = self.maps[map].page_of(key).ok()?;
+        self.maps[map].pages[page].is_used = true;
+        self.maps[map].recent = page;
+        Some((map, page))
     }
 
     pub fn delete(&mut self, scope: Scope<'_>, key: &[u8]) {
-        let start = self.address(scope, key);
-        self.backend.delete(&self.scratch);
-        if let Some(page) = self.pages.get_mut(&self.scratch[..start])
-            && let Ok(position) = page.find(key)
-        {
-            Rc::make_mut(page).entries.remove(position);
+        match self.cached_page(scope, key) {
+            Some((map, page)) => _ = self.maps[map].pages[page].find(key).map(|at| self.remove([map, page, at])),
+            None => {
+                self.state_key(scope, key);
+                self.backend.delete(&self.scratch);
+            }
         }
+    }
+
+    fn remove(&mut self, [map, page, position]: Location) {
+        let Map { scope, pages, .. } = &mut self.maps[map];
+        if let Some(Cached { place, is_stored: true, .. }) = pages[page].remove(position) {
+            self.scratch.clone_from(scope);
+            self.scratch.extend_from_slice(&pages[page].bytes[place.key]);
+            self.backend.delete(&self.scratch);
+        }
+        self.version += 1;
+        self.merge_if_empty(map, page);
     }
 
     pub fn clear(&mut self, scope: Scope<'_>) {
-        self.address(scope, &[]);
-        self.backend.delete_all(&self.scratch);
-        self.pages.remove(&self.scratch);
+        // Deleting by prefix would make the host sort its entries.
+        let Some(map) = self.find(scope).map(|map| self.remove_map(map)).filter(Map::is_complete) else {
+            self.state_key(scope, &[]);
+            return self.backend.delete_all(&self.scratch);
+        };
+        for page in &map.pages {
+            for cached in page.entries.iter().filter(|cached| cached.is_stored) {
+                self.state_key(scope, &page.bytes[cached.place.key.clone()]);
+                self.backend.delete(&self.scratch);
+            }
+        }
     }
 
     pub fn get(&mut self, scope: Scope<'_>, key: &[u8]) -> Result<Option<Entry>> {
-        let start = self.address(scope, key);
-        if let Some(page) = self.pages.get(&self.scratch[..start]).filter(|page| page.covers(key)) {
-            let entry = page.find(key).ok().map(|position| &page.entries[position]);
-            return Ok(entry.filter(|entry| self.backend.is_live(entry.place.expiry)).cloned());
+        if let Some((map, page)) = self.cached_page(scope, key) {
+            let page = &self.maps[map].pages[page];
+            let entry = page.find(key).ok().map(|position| page.entry(position));
+            return Ok(entry.filter(|entry| self.backend.is_live(entry.place.expiry)));
         }
-        let mut found = None;
-        self.backend.get(&[&self.scratch], &mut |_, stored| {
-            found = Some(Entry::new(key, &[stored.value], stored.expiry));
-            Ok(())
-        })?;
-        Ok(found)
+        self.state_key(scope, key);
+        let answer = self.backend.get(std::iter::once(&self.scratch[..]));
+        let stored = BatchReader::new(&answer)?.rows().next().map(|row| self.backend.live(row.payload)).transpose()?;
+        Ok(stored.flatten().map(|stored| Entry::new(key, &[stored.value], stored.expiry)))
     }
 
-    /// Reads the page that follows a key, and caches it if it continues the cache.
-    fn read(&mut self, scope: Scope<'_>, after: Option<&[u8]>) -> Result<Rc<Page>> {
-        self.address(scope, &[]);
-        let mut buffer = Vec::new();
-        let mut places = Vec::new();
-        self.backend.scan(&self.scratch, after, &mut |key, stored| {
-            places.push(Place::append(&mut buffer, key, &[stored.value], stored.expiry))
-        })?;
-        let bytes = (1 + places.len()) * OVERHEAD_BYTES + self.scratch.len() + buffer.capacity();
-        let buffer = Rc::new(buffer);
-        let mut page = Page {
-            entries: places.into_iter().map(|place| Entry { bytes: Rc::clone(&buffer), place }).collect(),
-            bound: None,
-        };
-        page.bound = page.entries.back().map(|last| last.key().to_vec());
-        let page = Rc::new(page);
-        if after.is_none() {
-            self.admitted_bytes += bytes;
-            self.pages.insert(self.scratch.clone(), Rc::clone(&page));
-        } else if let Some(cached) = self.pages.get_mut(&self.scratch)
-            && cached.bound.as_deref() == after
-            && cached.entries.len() < CACHED_MAX
-        {
-            self.admitted_bytes += bytes;
-            let cached = Rc::make_mut(cached);
-            cached.entries.extend(page.entries.iter().cloned());
-            cached.bound.clone_from(&page.bound);
+    /// Like [`Self::get`]. Now and then it reads a page, so that a map that is only asked for single keys comes into the cache.
+    pub(super) fn get_and_cache(&mut self, scope: Scope<'_>, key: &[u8]) -> Result<Option<Entry>> {
+        if self.cached_page(scope, key).is_none() {
+            self.single_gets = (self.single_gets + 1) % GETS_PER_PAGE;
+            if self.single_gets == 0 {
+                let map = self.find_or_add(scope);
+                let (Ok(gap) | Err(gap)) = self.maps[map].page_of(key);
+                let after = gap.checked_sub(1).and_then(|lower| self.maps[map].pages[lower].upto.clone());
+                self.read(map, gap, after)?;
+            }
         }
-        Ok(page)
+        self.get(scope, key)
+    }
+
+    /// Reads the page after a key into a gap.
+    fn read(&mut self, map: usize, gap: usize, above: Option<Vec<u8>>) -> Result<()> {
+        let Map { scope, pages, .. } = &self.maps[map];
+        let end = pages.get(gap).and_then(|upper| upper.above.as_ref());
+        let mut page = Page { above, is_used: true, ..Page::default() };
+        let mut bytes = Vec::new();
+        let mut fills_gap = false;
+        self.backend.scan(scope, page.above.as_deref(), &mut |key, stored| {
+            fills_gap |= end.is_some_and(|end| compare(key, end).is_gt());
+            if !fills_gap {
+                let place = Place::append(&mut bytes, key, &[stored.value], stored.expiry);
+                page.entries.push_back(Cached { place, has_changed: false, is_stored: true });
+            }
+        })?;
+        let last = page.entries.back().filter(|_| !fills_gap).map(|last| bytes[last.place.key.clone()].to_vec());
+        page.upto = last.or_else(|| end.cloned());
+        page.bytes = Rc::new(bytes);
+        self.insert_page(map, gap, page);
+        self.merge_if_empty(map, gap);
+        Ok(())
+    }
+
+    /// Finds the first live entry after a key, or the first of all.
+    fn locate(&mut self, scope: Scope<'_>, after: Option<&[u8]>) -> Result<Option<Location>> {
+        let map = self.find_or_add(scope);
+        let mut passed = None;
+        loop {
+            let after = passed.as_deref().or(after);
+            let number = match self.maps[map].page_after(after) {
+                Ok(number) => number,
+                Err(gap) => {
+                    self.read(map, gap, after.map(<[u8]>::to_vec))?;
+                    continue;
+                }
+            };
+            let page = &mut self.maps[map].pages[number];
+            page.is_used = true;
+            let position = after.map_or(0, |key| page.find(key).map_or_else(|next| next, |own| own + 1));
+            match (page.entries.get(position), &page.upto) {
+                (Some(cached), _) if self.backend.is_live(cached.place.expiry) => {
+                    return Ok(Some([map, number, position]));
+                }
+                (Some(_), _) => self.remove([map, number, position]),
+                (None, Some(upto)) => passed = Some(upto.clone()),
+                (None, None) => return Ok(None),
+            }
+        }
     }
 
     /// Returns a cursor before a scope's first entry, or after the key `after`.
-    pub fn seek<'a>(&mut self, scope: Scope<'a>, after: Option<&[u8]>) -> Result<PageCursor<'a>> {
-        self.address(scope, &[]);
-        let cached = self.pages.get(&self.scratch).cloned();
-        let page = cached.map_or_else(|| self.read(scope, None), Ok)?;
-        Ok(match after {
-            None => PageCursor { scope, page, next: 0 },
-            Some(key) if page.covers(key) => {
-                PageCursor { scope, next: page.entries.partition_point(|entry| entry.key() <= key), page }
-            }
-            Some(_) => PageCursor { scope, page: self.read(scope, after)?, next: 0 },
-        })
+    pub fn seek<'a>(scope: Scope<'a>, after: Option<&[u8]>) -> PageCursor<'a> {
+        PageCursor { scope, after: after.map(<[u8]>::to_vec), last: None }
     }
 
     #[inline]
     pub fn next(&mut self, cursor: &mut PageCursor<'_>) -> Result<Option<Entry>> {
-        loop {
-            while let Some(entry) = cursor.page.entries.get(cursor.next) {
-                cursor.next += 1;
-                if self.backend.is_live(entry.place.expiry) {
-                    return Ok(Some(entry.clone()));
-                }
-            }
-            let Some(bound) = &cursor.page.bound else { return Ok(None) };
-            cursor.page = self.read(cursor.scope, Some(bound))?;
-            cursor.next = 0;
-        }
+        let neighbour =
+            cursor.last.filter(|(_, version)| *version == self.version).and_then(|([map, page, last], _)| {
+                let next = self.maps[map].pages[page].entries.get(last + 1)?;
+                self.backend.is_live(next.place.expiry).then_some([map, page, last + 1])
+            });
+        let found = if neighbour.is_some() { neighbour } else { self.locate(cursor.scope, cursor.after.as_deref())? };
+        let Some(location @ [map, page, position]) = found else { return Ok(None) };
+        let entry = self.maps[map].pages[page].entry(position);
+        let after = cursor.after.get_or_insert_default();
+        after.clear();
+        millrace::raw::append(after, entry.key());
+        cursor.last = Some((location, self.version));
+        Ok(Some(entry))
     }
 
     pub fn first(&mut self, scope: Scope<'_>) -> Result<Option<Entry>> {
-        let mut cursor = self.seek(scope, None)?;
-        self.next(&mut cursor)
+        Ok(self.locate(scope, None)?.map(|[map, page, position]| self.maps[map].pages[page].entry(position)))
     }
 }
 
 impl Cache for PagedState {
     fn flush(&mut self) {
+        for Map { scope, pages, .. } in &mut self.maps {
+            pages.iter_mut().for_each(|page| page.write_back(scope, &mut self.backend));
+        }
         self.backend.send();
     }
 
-    fn evict(&mut self) {
-        self.pages.clear();
-        self.admitted_bytes = 0;
+    fn bytes(&self) -> usize {
+        self.bytes
     }
 
-    fn entries(&self) -> usize {
-        self.pages.len()
+    fn evict_part(&mut self) {
+        let goal = self.bytes - self.bytes.div_ceil(EVICTED_DIVISOR);
+        self.version += 1;
+        while self.bytes > goal {
+            self.hand = (self.hand + 1) % self.maps.len();
+            let Map { scope, pages, .. } = &mut self.maps[self.hand];
+            pages.retain_mut(|page| {
+                let is_kept = self.bytes <= goal || std::mem::take(&mut page.is_used);
+                if !is_kept {
+                    page.write_back(scope, &mut self.backend);
+                    self.bytes -= page.size();
+                }
+                is_kept
+            });
+            if pages.is_empty() {
+                self.remove_map(self.hand);
+            }
+        }
+    }
+
+    fn tidy(&mut self) {
+        self.bytes_max = self.bytes + GROWTH_BYTES_MAX;
     }
 }

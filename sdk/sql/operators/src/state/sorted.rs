@@ -3,38 +3,24 @@
 //! Most maps are small, and are one cached value: the host then keeps and finds one entry instead of many. A map that outgrows
 //! its value moves to a second state, and stays there until it is empty.
 
+use std::ops::Range;
+use std::rc::Rc;
+
 use millrace::Result;
 use millrace::runtime::StateKind;
 
-use super::backend::{Cache, Scope, States, Stored};
+use super::backend::{Cache, Scope, States};
 use super::entry::Entry;
-use super::packed::{Entries, Packed};
+use super::packed::{self, extent, place_at, places};
 use super::paged::{PageCursor, PagedState};
-use super::values::{Storable, ValueState};
+use super::table::{Slot, Table};
 
-/// The stored form of [`Map::Large`]. A packed map is longer.
+/// The value that stands for a large map. A packed map is longer.
 const LARGE: &[u8] = &[0];
 
-#[derive(Default)]
-enum Map {
-    #[default]
-    Empty,
-    Small(Packed),
-    Large,
-}
-
-impl Storable for Map {
-    fn read(stored: &Stored<'_>) -> Result<Self> {
-        if stored.value == LARGE { Ok(Self::Large) } else { Packed::read(stored).map(Self::Small) }
-    }
-
-    fn write(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(if let Self::Small(packed) = self { packed.bytes() } else { LARGE });
-    }
-
-    fn is_absent(&self) -> bool {
-        matches!(self, Self::Empty)
-    }
+#[inline(always)]
+fn is_large(map: &[u8]) -> bool {
+    map.len() == LARGE.len()
 }
 
 /// A position in a scope. Entries that it has passed may be changed while it is in use.
@@ -42,7 +28,8 @@ pub(crate) struct Cursor<'a>(Position<'a>);
 
 enum Position<'a> {
     Empty,
-    Small(Entries),
+    /// A copy of the rest of the map, and where its next entry begins.
+    Small(Rc<Vec<u8>>, usize),
     Large(PageCursor<'a>),
 }
 
@@ -50,11 +37,30 @@ impl Cursor<'_> {
     pub fn may_have_entries(&self) -> bool {
         !matches!(self.0, Position::Empty)
     }
+
+    pub fn is_large(&self) -> bool {
+        matches!(self.0, Position::Large(_))
+    }
 }
 
 pub(crate) struct SortedState {
-    maps: ValueState<Map>,
+    maps: Table,
     large: PagedState,
+    /// The last copy of a small map. Its memory serves the next one, unless it is still in use.
+    spare: Rc<Vec<u8>>,
+}
+
+/// Copies a small map, or a part of it.
+#[inline]
+fn copy(bytes: &[u8], spare: &mut Rc<Vec<u8>>) -> Rc<Vec<u8>> {
+    match Rc::get_mut(spare) {
+        Some(buffer) => {
+            buffer.clear();
+            millrace::raw::append(buffer, bytes);
+        }
+        None => *spare = Rc::new(bytes.to_vec()),
+    }
+    Rc::clone(spare)
 }
 
 impl SortedState {
@@ -64,10 +70,14 @@ impl SortedState {
     }
 
     pub fn declare(states: &mut States<'_, '_>, name: &str, may_expire: bool) -> Self {
-        Self {
-            maps: ValueState::on(states.declare(name, StateKind::Keyed, may_expire)),
-            large: PagedState::on(states.declare(&format!("{name}-large"), StateKind::Keyed, may_expire)),
-        }
+        let mut maps = Table::on(states.declare(name, StateKind::Keyed, may_expire));
+        maps.on_load = |stored, bytes| if bytes == LARGE { Ok(()) } else { packed::check(stored, bytes) };
+        let large = PagedState::on(states.declare(&format!("{name}-large"), StateKind::Keyed, may_expire));
+        Self { maps, large, spare: Rc::default() }
+    }
+
+    pub fn expires(&self) -> bool {
+        self.maps.expires()
     }
 
     /// Reads the small maps of many keys with one call of the host.
@@ -75,33 +85,72 @@ impl SortedState {
         self.maps.prefetch(keys)
     }
 
-    /// Sets an entry to the concatenation of `value`.
+    /// Sets an entry to the concatenation of `value`, which has at most two parts.
     pub fn put(&mut self, scope: Scope<'_>, key: &[u8], value: &[&[u8]]) -> Result<()> {
-        let expiry = self.large.backend.expiry();
-        let expires = self.maps.expires();
         let slot = self.maps.slot(scope, &[])?;
-        let map = self.maps.get_mut(slot);
-        if map.is_absent() {
-            *map = Map::Small(Packed::default());
+        if self.expires() {
+            self.drop_expired(slot);
         }
-        if let Map::Small(packed) = map {
-            if expires {
-                packed.retain(|expiry| self.large.backend.is_live(expiry));
+        let map = self.maps.get(slot);
+        let old = packed::find(map, key);
+        let has_room = !old.is_empty() || !packed::is_full(map);
+        self.replace(scope, slot, has_room.then_some(old), key, value);
+        Ok(())
+    }
+
+    /// Like [`Self::put`] for a key that is greater than all others of its scope. It does not read them.
+    pub fn append(&mut self, scope: Scope<'_>, key: &[u8], value: &[&[u8]]) -> Result<()> {
+        if self.expires() {
+            return self.put(scope, key, value);
+        }
+        let slot = self.maps.slot(scope, &[])?;
+        let end = self.maps.get(slot).len();
+        self.replace(scope, slot, Some(end..end), key, value);
+        Ok(())
+    }
+
+    fn drop_expired(&mut self, slot: Slot) {
+        let mut start = 0;
+        while let Some(place) = place_at(self.maps.get(slot), start) {
+            if self.maps.backend.is_live(place.expiry) {
+                start = place.end
+            } else {
+                self.maps.splice(slot, extent(&place), &[])
             }
-            if packed.put(key, value, expiry) {
-                return Ok(());
+        }
+    }
+
+    /// Puts an entry in the place of these bytes of a small map if it fits, and otherwise into a large one.
+    #[inline(always)]
+    fn replace(&mut self, scope: Scope<'_>, slot: Slot, old: Option<Range<usize>>, key: &[u8], value: &[&[u8]]) {
+        let map = self.maps.get(slot);
+        if !is_large(map) {
+            if let Some(old) = old
+                && let Some(header) = packed::header(map.len() - old.len(), key, value, self.maps.backend.expiry())
+            {
+                debug_assert!(value.len() <= 2);
+                let part = |at: usize| value.get(at).copied().unwrap_or_default();
+                return self.maps.splice(slot, old, &[&header, key, part(0), part(1)]);
             }
-            if expires {
-                // After an upgrade to a shorter time to live, a large map can expire before its entries.
-                self.large.clear(scope);
-            }
-            for entry in packed.entries(0) {
-                self.large.put_until(scope, entry.key(), &[entry.value()], entry.place.expiry);
-            }
-            *map = Map::Large;
+            self.enlarge(scope, slot);
+        } else if self.expires() {
+            self.maps.set(slot, &[LARGE]);
         }
         self.large.put(scope, key, value);
-        Ok(())
+    }
+
+    #[inline(never)]
+    fn enlarge(&mut self, scope: Scope<'_>, slot: Slot) {
+        if self.expires() {
+            // After an upgrade to a shorter time to live, a large map can expire before its entries.
+            self.large.clear(scope);
+        }
+        self.large.begin(scope);
+        let map = self.maps.get(slot);
+        for place in places(map) {
+            self.large.put_until(scope, &map[place.key.clone()], &[&map[place.key.end..place.end]], place.expiry);
+        }
+        self.maps.set(slot, &[LARGE]);
     }
 
     /// Starts the time to live of entries again.
@@ -112,69 +161,81 @@ impl SortedState {
     }
 
     pub fn delete(&mut self, scope: Scope<'_>, key: &[u8]) -> Result<()> {
-        let slot = self.maps.slot(scope, &[])?;
-        let map = self.maps.get_mut(slot);
-        let is_empty = match map {
-            Map::Empty => true,
-            Map::Small(packed) => {
-                packed.remove(packed.find(key));
-                packed.bytes().is_empty()
-            }
-            Map::Large => {
-                self.large.delete(scope, key);
-                // With a time to live the map expires by itself, and a search would have to pass its expired entries.
-                self.large.backend.expiry() == i64::MAX && self.large.first(scope)?.is_none()
-            }
-        };
-        if is_empty {
-            *map = Map::Empty;
+        let Some(slot) = self.maps.find(scope)? else { return Ok(()) };
+        let map = self.maps.get(slot);
+        if !is_large(map) {
+            self.maps.splice(slot, packed::find(map, key), &[]);
+            return Ok(());
+        }
+        self.large.delete(scope, key);
+        if self.expires() {
+            // The map expires by itself, and a search would have to pass its expired entries.
+            self.maps.set(slot, &[LARGE]);
+        } else if self.large.first(scope)?.is_none() {
+            self.clear(scope)?;
         }
         Ok(())
     }
 
     pub fn clear(&mut self, scope: Scope<'_>) -> Result<()> {
-        if let Some(slot) = self.maps.find(scope)?
-            && let Map::Large = std::mem::take(self.maps.get_mut(slot))
-        {
-            self.large.clear(scope);
+        if let Some(slot) = self.maps.find(scope)? {
+            if is_large(self.maps.get(slot)) {
+                self.large.clear(scope);
+            }
+            self.maps.set(slot, &[]);
         }
         Ok(())
     }
 
+    /// Returns the first live entry of a part of a small map.
+    fn first_within(&mut self, slot: Slot, part: Range<usize>) -> Option<Entry> {
+        let map = &self.maps.get(slot)[part];
+        let place = places(map).find(|place| self.maps.backend.is_live(place.expiry))?;
+        let bytes = copy(&map[extent(&place)], &mut self.spare);
+        Some(Entry { place: place_at(&bytes, 0)?, bytes })
+    }
+
     pub fn get(&mut self, scope: Scope<'_>, key: &[u8]) -> Result<Option<Entry>> {
-        match self.maps.find(scope)?.map(|slot| self.maps.get(slot)) {
-            Some(Map::Small(packed)) => {
-                let found = packed.find(key);
-                let entry = packed.entries(found.start).next();
-                Ok(entry.filter(|entry| !found.is_empty() && self.large.backend.is_live(entry.place.expiry)))
-            }
-            Some(Map::Large) => self.large.get(scope, key),
-            _ => Ok(None),
+        let Some(slot) = self.maps.find(scope)? else { return Ok(None) };
+        let map = self.maps.get(slot);
+        if is_large(map) {
+            self.large.get_and_cache(scope, key)
+        } else {
+            Ok(self.first_within(slot, packed::find(map, key)))
         }
+    }
+
+    pub fn first(&mut self, scope: Scope<'_>) -> Result<Option<Entry>> {
+        let Some(slot) = self.maps.find(scope)? else { return Ok(None) };
+        let map = self.maps.get(slot);
+        if is_large(map) { self.large.first(scope) } else { Ok(self.first_within(slot, 0..map.len())) }
     }
 
     /// Returns a cursor before a scope's first entry, or after the key `after`.
     #[inline]
     pub fn seek<'a>(&mut self, scope: Scope<'a>, after: Option<&[u8]>) -> Result<Cursor<'a>> {
-        Ok(Cursor(match self.maps.find(scope)?.map(|slot| self.maps.get(slot)) {
-            Some(Map::Small(packed)) => Position::Small(packed.entries(after.map_or(0, |key| packed.find(key).end))),
-            Some(Map::Large) => Position::Large(self.large.seek(scope, after)?),
-            _ => Position::Empty,
+        Ok(Cursor(match self.maps.find(scope)?.map_or(&[][..], |slot| self.maps.get(slot)) {
+            [] => Position::Empty,
+            map if is_large(map) => Position::Large(PagedState::seek(scope, after)),
+            map => Position::Small(copy(&map[after.map_or(0, |key| packed::find(map, key).end)..], &mut self.spare), 0),
         }))
     }
 
     #[inline(always)]
     pub fn next(&mut self, cursor: &mut Cursor<'_>) -> Result<Option<Entry>> {
         match &mut cursor.0 {
-            Position::Empty => Ok(None),
-            Position::Small(entries) => Ok(entries.find(|entry| self.large.backend.is_live(entry.place.expiry))),
-            Position::Large(cursor) => self.large.next(cursor),
+            Position::Empty => {}
+            Position::Small(bytes, start) => {
+                while let Some(place) = place_at(bytes, *start) {
+                    *start = place.end;
+                    if self.maps.backend.is_live(place.expiry) {
+                        return Ok(Some(Entry { bytes: Rc::clone(bytes), place }));
+                    }
+                }
+            }
+            Position::Large(cursor) => return self.large.next(cursor),
         }
-    }
-
-    pub fn first(&mut self, scope: Scope<'_>) -> Result<Option<Entry>> {
-        let mut cursor = self.seek(scope, None)?;
-        self.next(&mut cursor)
+        Ok(None)
     }
 
     /// Removes and returns the first entry if its key is due.
@@ -202,12 +263,16 @@ impl Cache for SortedState {
         self.large.flush();
     }
 
-    fn evict(&mut self) {
-        self.maps.evict();
-        self.large.evict();
+    fn bytes(&self) -> usize {
+        self.maps.bytes() + self.large.bytes()
     }
 
-    fn entries(&self) -> usize {
-        self.maps.entries() + self.large.entries()
+    fn evict_part(&mut self) {
+        if self.maps.bytes() > self.large.bytes() { self.maps.evict_part() } else { self.large.evict_part() }
+    }
+
+    fn tidy(&mut self) {
+        self.maps.tidy();
+        self.large.tidy();
     }
 }

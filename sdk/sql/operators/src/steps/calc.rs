@@ -16,14 +16,14 @@ pub(super) fn open(
     let variants = projections.iter().map(|row| row.iter().map(compile).collect()).collect::<Result<_>>()?;
     let next = Projections { variants, next };
     Ok(match filter {
-        Some(filter) => Box::new(Filter { condition: compile(filter)?, next }),
+        Some(filter) => Box::new(Filter { condition: compile(filter)?, next: vec![Box::new(next)] }),
         None => Box::new(next),
     })
 }
 
-struct Filter {
-    condition: Evaluator,
-    next: Projections,
+pub(super) struct Filter {
+    pub condition: Evaluator,
+    pub next: Receivers,
 }
 
 impl Receiver for Filter {

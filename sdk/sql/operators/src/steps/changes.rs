@@ -1,7 +1,7 @@
 //! The chunks of changes that steps pass to each other.
 
 use millrace::Result;
-use sql_scalar::{Chunk, ColumnReader};
+use sql_scalar::{Chunk, Column};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -52,8 +52,8 @@ impl<'a> Changes<'a> {
     }
 }
 
-pub(super) fn are_equal(columns: &[ColumnReader<'_>], one: usize, other: usize) -> bool {
-    columns.iter().all(|column| column.get(one) == column.get(other))
+pub(super) fn are_equal(columns: &[Column], one: usize, other: usize) -> bool {
+    columns.iter().all(|column| column.are_equal(one, other))
 }
 
 /// The point that a node has reached. At each, all that steps hold is sent.

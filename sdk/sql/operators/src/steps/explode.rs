@@ -130,10 +130,9 @@ impl Exploder {
 
 impl Receiver for Exploder {
     fn receive(&mut self, changes: Changes<'_>) -> Result<()> {
-        let columns = changes.chunk.readers();
         let mut buffer = ChangeBuffer::default();
-        changes.iter().try_for_each(|rows| self.push(buffer.gather(&columns, rows)))?;
-        self.output.flush()
+        changes.iter().try_for_each(|rows| self.push(buffer.gather(changes.chunk.columns, rows)))?;
+        self.output.send()
     }
 
     fn end(&mut self, end: End) {

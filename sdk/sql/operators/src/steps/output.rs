@@ -1,157 +1,152 @@
-//! Collects the changes that an operator makes one by one, and passes them to its steps in chunks.
-
-use std::rc::Rc;
+//! Collects the changes that an operator makes one by one in columns, and passes them to its steps in chunks.
 
 use millrace::Result;
-use millrace::raw::allocated_bytes;
-use sql_scalar::{Buffer, Change, Chunk, Column, Value};
+use millrace::batch::Rows;
+use sql_scalar::{Builder, Change, Chunk, ChunkBuilder, Evaluator, Value};
+use sql_tables::Decoder;
 
+use super::calc::Filter;
 use super::changes::{Changes, End, Kind, Receiver, Receivers};
-use crate::codec::{self, copy_row};
+use crate::codec::{self, damaged};
 use crate::remote::Answered;
 use crate::state::are_equal;
 
-/// A chunk ends at this number of rows, or when the instance has allocated this many bytes since it began.
-const ROWS_MAX: usize = 256;
-const BYTES_MAX: usize = 1 << 20;
-
 pub(crate) struct Output {
     receivers: Receivers,
-    passes_unchanged: bool,
-    /// The rows, one after another. Values of earlier chunks follow, until they are overwritten.
-    buffer: Buffer,
-    width: usize,
+    pub passes_unchanged: bool,
+    /// The columns that the steps read, if they do not read all.
+    pub(super) read: Option<Vec<usize>>,
+    chunk: ChunkBuilder,
     kinds: Vec<Kind>,
-    /// The number of values that were written since the last flush.
-    used: usize,
-    allocated_bytes_max: usize,
+    /// The numbers from 0.
+    positions: Vec<usize>,
+}
+
+/// Sets the columns of a row from the left.
+pub(crate) struct RowWriter<'a> {
+    chunk: &'a mut ChunkBuilder,
+    column: usize,
+}
+
+impl RowWriter<'_> {
+    #[inline(always)]
+    fn next(&mut self) -> (usize, &mut Builder) {
+        self.column += 1;
+        (self.chunk.rows, self.chunk.column(self.column - 1))
+    }
+
+    #[inline(always)]
+    pub fn value(&mut self, value: &Value) {
+        let (row, column) = self.next();
+        column.set(row, value);
+    }
+
+    pub fn values(&mut self, values: &[Value]) {
+        values.iter().for_each(|value| self.value(value));
+    }
+
+    pub fn encoded(&mut self, mut bytes: &[u8]) -> Result<()> {
+        let mut writer = RowWriter { chunk: self.chunk, column: self.column };
+        while !bytes.is_empty() {
+            let (row, column) = writer.next();
+            codec::take_cell(&mut bytes, column, row).ok_or_else(damaged)?;
+        }
+        self.column = writer.column;
+        Ok(())
+    }
 }
 
 impl Output {
     pub(super) fn new(receivers: Receivers, passes_unchanged: bool) -> Self {
-        Self {
-            receivers,
-            passes_unchanged,
-            buffer: Buffer::default(),
-            width: 0,
-            used: 0,
-            kinds: Vec::new(),
-            allocated_bytes_max: 0,
-        }
+        let chunk = ChunkBuilder::default();
+        Self { receivers, passes_unchanged, read: None, chunk, kinds: Vec::new(), positions: Vec::new() }
+    }
+
+    /// Drops the rows that do not meet a condition, before the steps see them.
+    pub fn add_filter(&mut self, condition: Evaluator) {
+        self.receivers = vec![Box::new(Filter { condition, next: std::mem::take(&mut self.receivers) })];
+    }
+
+    pub fn reads(&self, column: usize) -> bool {
+        self.read.as_ref().is_none_or(|read| read.contains(&column))
     }
 
     /// Passes a change on, unless it changes nothing.
     #[inline]
     pub fn push(&mut self, Change { before, after }: Change<'_>) -> Result<()> {
-        let Some(width) = after.or(before).map(<[Value]>::len) else { return Ok(()) };
         if before == after && !self.passes_unchanged {
             return Ok(());
         }
-        self.push_with(
-            [before, after],
-            width,
-            #[inline(always)]
-            |row, out| {
-                copy_row(row, out);
-                Ok(())
-            },
-        )
+        self.push_with([before, after], |row, out| {
+            out.values(row);
+            Ok(())
+        })
+    }
+
+    /// Returns whether a change of encoded rows need not be passed on.
+    #[inline]
+    pub fn drops(&self, before: Option<&[u8]>, after: Option<&[u8]>) -> bool {
+        !self.passes_unchanged && before.zip(after).is_some_and(|(before, after)| are_equal(before, after))
     }
 
     /// Like [`Self::push`] for encoded rows, each of which is followed by the values of `rest`.
     pub fn push_encoded(&mut self, before: Option<&[u8]>, after: Option<&[u8]>, rest: &[Value]) -> Result<()> {
-        let is_unchanged = before.zip(after).is_some_and(|(before, after)| are_equal(before, after));
-        let Some(row) = after.or(before).filter(|_| !is_unchanged || self.passes_unchanged) else { return Ok(()) };
-        let encoded = self.encoded_width(row, rest.len())?;
-        self.push_with([before, after], encoded + rest.len(), |row, out| {
-            copy_row(rest, &mut out[encoded..]);
-            codec::overwrite(row, &mut out[..encoded])
-        })
+        if self.drops(before, after) {
+            return Ok(());
+        }
+        self.push_with([before, after], |row, out| out.encoded(row).map(|()| out.values(rest)))
     }
 
     /// Like [`Self::push`] for encoded rows, each of which is followed by a value of its own.
     #[inline]
     pub fn push_answered(&mut self, [before, after]: [Option<Answered<'_>>; 2]) -> Result<()> {
-        let Some((row, _)) = after.as_ref().or(before.as_ref()).filter(|_| before != after || self.passes_unchanged)
-        else {
+        if before == after && !self.passes_unchanged {
             return Ok(());
-        };
-        let encoded = self.encoded_width(row, 1)?;
-        self.push_with(
-            [before, after],
-            encoded + 1,
-            #[inline(always)]
-            |(row, result), out| {
-                out[encoded].set(result);
-                codec::overwrite(row, &mut out[..encoded])
-            },
-        )
+        }
+        self.push_with([before, after], |(row, result), out| out.encoded(row).map(|()| out.value(&result)))
     }
 
-    #[inline]
-    fn encoded_width(&self, row: &[u8], following: usize) -> Result<usize> {
-        Ok(if self.width > 0 { self.width - following } else { codec::to_row(row)?.len() })
-    }
-
-    /// Passes on the rows before and after a change, whose values `write` sets. All rows of an operator have the same width.
+    /// Passes on the rows before and after a change, which `write` sets. All rows of an operator have the same width.
     #[inline(always)]
     pub fn push_with<T>(
         &mut self,
         [before, after]: [Option<T>; 2],
-        width: usize,
-        mut write: impl FnMut(T, &mut [Value]) -> Result<()>,
+        mut write: impl FnMut(T, &mut RowWriter<'_>) -> Result<()>,
     ) -> Result<()> {
-        debug_assert!(self.width == 0 || self.width == width);
-        if self.used == 0 {
-            self.width = width;
-            self.allocated_bytes_max = allocated_bytes() + BYTES_MAX;
+        self.chunk.columns(0);
+        let removal = if after.is_some() { Kind::Replaced } else { Kind::Delete };
+        for (row, kind) in [(before, removal), (after, Kind::Insert)] {
+            if let Some(row) = row {
+                write(row, &mut RowWriter { chunk: &mut self.chunk, column: 0 })?;
+                self.chunk.rows += 1;
+                self.kinds.push(kind);
+            }
         }
-        if let Some(row) = before {
-            write(row, self.add_row(if after.is_some() { Kind::Replaced } else { Kind::Delete }))?;
-        }
-        if let Some(row) = after {
-            write(row, self.add_row(Kind::Insert))?;
-        }
-        if allocated_bytes() > self.allocated_bytes_max {
-            self.flush()
-        } else if self.kinds.len() >= ROWS_MAX {
-            self.send()
-        } else {
-            Ok(())
+        if self.chunk.room() == 0 { self.send() } else { Ok(()) }
+    }
+
+    /// Lets a decoder take as many records as it can.
+    pub fn fill(&mut self, decoder: &mut dyn Decoder, records: &mut Rows<'_>) -> Result<()> {
+        loop {
+            decoder.fill(records, &mut self.chunk);
+            self.kinds.resize(self.chunk.rows, Kind::Insert);
+            if self.chunk.room() > 0 {
+                return Ok(());
+            }
+            self.send()?;
         }
     }
 
-    #[inline(always)]
-    fn add_row(&mut self, kind: Kind) -> &mut [Value] {
-        let start = self.kinds.len() * self.width;
-        self.kinds.push(kind);
-        self.used = self.used.max(start + self.width);
-        if self.buffer.values.len() == start {
-            self.buffer.values.resize_with(start + self.width, Value::default);
-        }
-        &mut self.buffer.values[start..start + self.width]
-    }
-
-    fn send(&mut self) -> Result<()> {
+    pub(super) fn send(&mut self) -> Result<()> {
         if self.kinds.is_empty() {
             return Ok(());
         }
-        let values = Rc::new(std::mem::take(&mut self.buffer));
-        let rows: Vec<usize> = (0..self.kinds.len()).collect();
-        let sent = self
-            .receivers
-            .receive(Changes { chunk: Chunk::new(&Column::all_of(&values, self.width), &rows), kinds: &self.kinds });
-        self.buffer = Rc::unwrap_or_clone(values);
+        let columns = self.chunk.finish()?;
+        self.positions.extend(self.positions.len()..self.kinds.len());
+        let chunk = Chunk::new(&columns, &self.positions[..self.kinds.len()]);
+        let sent = self.receivers.receive(Changes { chunk, kinds: &self.kinds });
         self.kinds.clear();
         sent
-    }
-
-    /// Sends the rows, and frees their values.
-    pub(super) fn flush(&mut self) -> Result<()> {
-        self.send()?;
-        self.buffer.values.truncate(std::mem::take(&mut self.used));
-        self.buffer.release();
-        Ok(())
     }
 
     pub(super) fn end(&mut self, end: End) {
@@ -159,7 +154,7 @@ impl Output {
     }
 
     pub fn end_call(&mut self) -> Result<()> {
-        self.flush()?;
+        self.send()?;
         self.end(End::OfCall);
         Ok(())
     }

@@ -5,15 +5,16 @@ use std::rc::Rc;
 use millrace::batch::BatchWriter;
 use millrace::host::Host;
 use millrace::{Error, Result};
-use sql_scalar::ColumnReader;
+use sql_scalar::{Column, Row};
 use sql_tables::Encoder;
 
 use super::changes::{Changes, End, Receiver, Rows, are_equal};
-use crate::codec::{ChangeBuffer, encode_change, encode_row};
+use crate::aggregates::Combiner;
+use crate::codec::{encode_change, encode_row};
 use crate::remote::Messages;
 
 pub(super) enum Encoding {
-    Keyed,
+    Keyed(Option<Box<Combiner>>),
     /// Without keys. With `marks_end`, an empty record follows the last change.
     Plain {
         marks_end: bool,
@@ -36,17 +37,16 @@ pub(super) struct Port {
     pub key: Vec<usize>,
     pub encoding: Encoding,
     pub passes_unchanged: bool,
-    pub rows: ChangeBuffer,
     pub writer: BatchWriter,
     pub batch_bytes: usize,
 }
 
 impl Port {
     #[inline(always)]
-    fn write(&mut self, columns: &[ColumnReader<'_>], key: &[ColumnReader<'_>], rows: Rows) -> Result<()> {
+    fn write(&mut self, columns: &[Column], key: &[Column], rows: Rows) -> Result<()> {
         let row = rows[1].or(rows[0]).unwrap_or_default();
         match &mut self.encoding {
-            Encoding::Keyed => {
+            Encoding::Keyed(_) => {
                 self.writer.key(|out| encode_row(key, row, out));
                 encode_change(columns, rows, self.writer.payload());
             }
@@ -54,8 +54,7 @@ impl Port {
             Encoding::Sink { encoder, required } => {
                 // A delete may have only its key.
                 let is_checked = |column: &usize| rows[1].is_some() || self.key.contains(column);
-                let is_missing =
-                    |(column, _): &&(usize, String)| is_checked(column) && columns[*column].get(row).is_null();
+                let is_missing = |(column, _): &&(usize, String)| is_checked(column) && columns[*column].is_null(row);
                 if let Some((_, name)) = required.iter().find(is_missing) {
                     return Err(Error::msg(format_args!(
                         "the column {name} is NOT NULL or in the primary key, but a row has NULL; filter such rows, or SET \
@@ -63,7 +62,7 @@ impl Port {
                     )));
                 }
                 if let Some(encoder) = encoder {
-                    return encoder.encode(self.rows.gather(columns, rows), &mut self.writer);
+                    return encoder.encode(rows.map(|row| Some(Row { columns, position: row? })), &mut self.writer);
                 }
             }
             Encoding::Request { messages, is_lookup } => {
@@ -72,6 +71,16 @@ impl Port {
         }
         self.writer.end_row();
         Ok(())
+    }
+
+    fn send_partials(&mut self) {
+        let Encoding::Keyed(Some(combiner)) = &mut self.encoding else { return };
+        combiner.drain(&mut self.writer, &mut |writer| {
+            if writer.size_bytes() >= self.batch_bytes {
+                self.host.emit(self.node, self.port, writer.finish());
+                writer.clear();
+            }
+        });
     }
 
     fn emit(&mut self) {
@@ -87,17 +96,25 @@ impl Port {
 
 impl Receiver for Port {
     fn receive(&mut self, changes: Changes<'_>) -> Result<()> {
-        let columns = changes.chunk.readers();
-        let key: Vec<_> = self.key.iter().map(|column| columns[*column]).collect();
+        let columns = changes.chunk.columns;
+        let key: Vec<_> = self.key.iter().map(|column| columns[*column].clone()).collect();
+        if let Encoding::Keyed(Some(combiner)) = &mut self.encoding
+            && combiner.takes(changes.chunk.rows.len())
+        {
+            if combiner.add(&key, changes.chunk)? {
+                self.send_partials();
+            }
+            return Ok(());
+        }
         for mut rows in changes.iter() {
             if let [Some(before), Some(after)] = rows {
                 if !are_equal(&key, before, after) {
-                    self.write(&columns, &key, [rows[0].take(), None])?;
-                } else if !self.passes_unchanged && are_equal(&columns, before, after) {
+                    self.write(columns, &key, [rows[0].take(), None])?;
+                } else if !self.passes_unchanged && are_equal(columns, before, after) {
                     continue;
                 }
             }
-            self.write(&columns, &key, rows)?;
+            self.write(columns, &key, rows)?;
             if self.writer.size_bytes() >= self.batch_bytes {
                 self.emit();
             }
@@ -109,6 +126,7 @@ impl Receiver for Port {
         if end == End::OfInput && matches!(self.encoding, Encoding::Plain { marks_end: true }) {
             self.writer.row(0, &[], &[]);
         }
+        self.send_partials();
         self.emit();
     }
 }

@@ -14,7 +14,7 @@ use super::explode::{Explode, Exploder};
 use super::output::Output;
 use super::ports::{Encoding, Port};
 use super::watermarks::Watermarks;
-use crate::codec::ChangeBuffer;
+use crate::aggregates::{Combiner, Combining};
 use crate::remote::Messages;
 
 #[derive(Clone)]
@@ -30,6 +30,8 @@ pub enum Step {
     },
     Watermark(Expr),
     Hash(Vec<usize>),
+    /// Like `Hash`, for inserts that may be aggregated first.
+    Combine(Vec<usize>, Combining),
     Forward,
     /// Sends a whole table, and then says that it is complete.
     Broadcast,
@@ -42,6 +44,13 @@ pub enum Step {
         codec: Rc<dyn RemoteCodec>,
         is_lookup: bool,
     },
+}
+
+impl Step {
+    /// Returns the columns by which a port partitions its rows.
+    pub fn key(&self) -> Option<&[usize]> {
+        if let Self::Hash(key) | Self::Combine(key, _) = self { Some(key) } else { None }
+    }
 }
 
 #[derive(Clone, Default)]
@@ -81,6 +90,25 @@ impl StepTree {
         self.ports - 1
     }
 
+    /// Makes a port send each row by itself.
+    pub fn stop_combining(&mut self, port: u32) {
+        for placed in self.steps.iter_mut().filter(|placed| placed.port == port) {
+            if let Step::Combine(key, _) = &placed.step {
+                placed.step = Step::Hash(key.clone());
+            }
+        }
+    }
+
+    /// Returns the columns of the head that are read, unless that may be all.
+    fn read_columns(&self) -> Option<Vec<usize>> {
+        let mut read = Vec::new();
+        for placed in self.steps.iter().filter(|placed| placed.is_used && placed.parent.is_none()) {
+            let Step::Calc { filter, projections } = &placed.step else { return None };
+            read.extend(filter.iter().chain(projections.iter().flatten()).flat_map(Expr::columns));
+        }
+        Some(read)
+    }
+
     pub fn is_used(&self, step: usize) -> bool {
         self.steps[step].is_used
     }
@@ -94,7 +122,9 @@ impl StepTree {
                     .insert(0, placed.open(context, next, self.passes_unchanged)?);
             }
         }
-        Ok(Output::new(outputs.pop().unwrap_or_default(), self.passes_unchanged))
+        let mut output = Output::new(outputs.pop().unwrap_or_default(), self.passes_unchanged);
+        output.read = self.read_columns();
+        Ok(output)
     }
 }
 
@@ -106,8 +136,7 @@ impl Placed {
             port: self.port,
             key: key.to_vec(),
             passes_unchanged: passes_unchanged && !matches!(encoding, Encoding::Sink { .. }),
-            rows: ChangeBuffer::default(),
-            writer: BatchWriter::new(false, matches!(encoding, Encoding::Keyed)),
+            writer: BatchWriter::new(false, matches!(encoding, Encoding::Keyed(_))),
             encoding,
             batch_bytes: context.limits.batch_bytes as usize,
         };
@@ -121,11 +150,13 @@ impl Placed {
                 host: Rc::clone(&context.host),
                 node: context.node,
                 watermark: Evaluator::new(expr, settings)?,
-
                 largest: None,
                 next,
             }),
-            Step::Hash(key) => Box::new(port(key, Encoding::Keyed)),
+            Step::Hash(key) => Box::new(port(key, Encoding::Keyed(None))),
+            Step::Combine(key, combining) => {
+                Box::new(port(key, Encoding::Keyed(Some(Combiner::new(combining).into()))))
+            }
             Step::Forward => Box::new(port(&[], Encoding::Plain { marks_end: false })),
             Step::Broadcast => Box::new(port(&[], Encoding::Plain { marks_end: true })),
             Step::Sink { sink, key, required } => Box::new(port(

@@ -3,7 +3,9 @@
 use std::rc::Rc;
 
 use sql_operators::RowKey;
-use sql_operators::aggregates::{Assigner, Call, Changing, Function, GroupAggregate, WindowAggregate, Windowing};
+use sql_operators::aggregates::{
+    Assigner, Call, Changing, Combining, Function, GroupAggregate, WindowAggregate, Windowing,
+};
 use sql_operators::steps::{Explode, Step};
 use sql_operators::time::Time;
 use sql_scalar::{Expr, Type};
@@ -100,13 +102,17 @@ impl Lowering<'_> {
         let names: Vec<&str> = results.iter().map(|field| field.name.as_str()).collect();
         let details = format!("({}) by ({})", names.join(", "), flow.names(key.clone()));
         let fields = [&flow.fields[..keys.len()], &results].concat();
-        let inputs = vec![(&flow, Step::Hash(key.clone()))];
+        let port =
+            |windowing: Option<&Windowing>| match Combining::of(&calls, windowing).filter(|_| !flow.is_updating()) {
+                Some(combining) => Step::Combine(key.clone(), combining),
+                None => Step::Hash(key.clone()),
+            };
         let Some((window, time)) = timed else {
             let mut grouped = self.stateful(Stateful {
                 name: "GroupAggregate",
                 details,
                 parameters: &calls.clone(),
-                inputs,
+                inputs: vec![(&flow, port(None))],
                 updates: flow.updates.or((!calls.is_empty()).then_some(rel.at)),
                 factory: Rc::new(move |states| Ok(Box::new(GroupAggregate::new(states, &calls, changing.as_ref())))),
                 expires: true,
@@ -132,7 +138,7 @@ impl Lowering<'_> {
             name: "WindowAggregate",
             details: format!("{details} in {}", describe(window.assigner)),
             parameters: &(calls.clone(), window.assigner, time, windowing.zone.zone_name().to_owned()),
-            inputs,
+            inputs: vec![(&flow, port(Some(&windowing)))],
             factory: Rc::new(move |states| {
                 Ok(Box::new(WindowAggregate::new(states, &windowing, &calls, changing.as_ref())))
             }),

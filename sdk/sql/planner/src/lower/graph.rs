@@ -154,7 +154,9 @@ impl Graph {
         self.steps += flow.tails.len();
         for Tail { node, step } in flow.tails.iter().copied() {
             let (partitioning, how) = match port {
-                Step::Hash(key) => (Partitioning::Hash, format!(" by ({})", flow.names(key.iter().copied()))),
+                Step::Hash(key) | Step::Combine(key, _) => {
+                    (Partitioning::Hash, format!(" by ({})", flow.names(key.iter().copied())))
+                }
                 Step::Broadcast => (Partitioning::Broadcast, " to all subtasks".to_owned()),
                 _ if self.nodes[node].node.parallelism == self.nodes[target].node.parallelism => {
                     (Partitioning::Forward, String::new())
@@ -207,6 +209,7 @@ impl Graph {
         for edge in self.edges.iter().rev() {
             if before.contains(&(edge.target as usize)) {
                 before.insert(edge.source as usize);
+                self.nodes[edge.source as usize].steps.stop_combining(edge.source_port);
             }
         }
         for node in before {

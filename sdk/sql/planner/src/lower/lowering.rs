@@ -59,7 +59,7 @@ impl<'a> Lowering<'a> {
     /// Adds an operator that may begin at any time.
     pub(super) fn add_stateful(&mut self, operator: Stateful<'_>) -> Flow {
         let Stateful { name, details, parameters, inputs, factory, expires, fields, updates } = operator;
-        let key = |port: &Step| if let Step::Hash(key) = port { Some(key.clone()) } else { None };
+        let key = |port: &Step| port.key().map(<[usize]>::to_vec);
         let sources: Vec<_> = inputs.iter().map(|(flow, port)| (flow.digest(), key(port))).collect();
         let content = digest(&(name, parameters, sources));
         let ttl_ms = self.session.ttl_ms.filter(|_| expires);
@@ -104,7 +104,7 @@ impl<'a> Lowering<'a> {
 
     /// Passes a flow through an operator that leaves its rows as they should be. The uids of later operators stay the same.
     pub(super) fn transparent(&mut self, name: &str, flow: Flow, port: &Step, factory: &Factory) -> Flow {
-        let key = if let Step::Hash(key) = port { &key[..] } else { &[] };
+        let key = port.key().unwrap_or_default();
         let content = digest(&(name, flow.digest(), key));
         let ttl_ms = self.session.ttl_ms;
         let node = self.find_or_add(digest(&(content, ttl_ms)), &|graph| {

@@ -66,3 +66,81 @@ fn aggregates_know_all_values() {
         |k, values: &[i64]| vec![[k, values[0], BTreeSet::from_iter(values.iter().map(|v| v / 3)).len() as i64]];
     check("SELECT k, MIN(v), COUNT(DISTINCT v / 3) FROM @ GROUP BY k", model).unwrap();
 }
+
+#[test]
+fn joins_by_ranges_find_all_pairs() {
+    type Condition = fn(i64, i64) -> bool;
+    let conditions: [(&str, Condition); 3] = [
+        ("b.v BETWEEN a.v + 1 AND a.v + 1 + a.v % 9", |a, b| (a + 1..=a + 1 + a % 9).contains(&b)),
+        ("a.v - 990 > b.v", |a, b| a - 990 > b),
+        ("-0.5e0 * a.v <= -0.5e0 * b.v AND -0.5e0 * b.v < 2 - 0.5e0 * a.v", |a, b| b <= a && a < b + 4),
+    ];
+    for (condition, holds) in conditions {
+        let model = |k, values: &[i64]| {
+            let pairs = values.iter().flat_map(|a| values.iter().map(move |b| [k, *a, *b]));
+            pairs.filter(|[_, a, b]| holds(*a, *b)).collect()
+        };
+        check(&format!("SELECT a.k, a.v, b.v FROM @ a JOIN @ b ON a.k = b.k AND {condition}"), model).unwrap();
+    }
+}
+
+#[test]
+fn rows_follow_a_bound_that_moves_both_ways() {
+    let query = "SELECT k, v, 0 FROM @ a WHERE v > (SELECT SUM(v) % 1009 FROM @ b WHERE a.k = b.k)";
+    let model = |k, values: &[i64]| {
+        values.iter().filter(|v| **v > values.iter().sum::<i64>() % 1009).map(|v| [k, *v, 0]).collect()
+    };
+    check(query, model).unwrap();
+}
+
+#[test]
+fn a_large_top_without_ranks_has_the_first_rows() {
+    let ranked = "SELECT k, v, ROW_NUMBER() OVER (PARTITION BY k ORDER BY v) AS r FROM @";
+    let model = |k, values: &[i64]| values.iter().take(100).map(|v| [k, *v, 0]).collect();
+    check(&format!("SELECT k, v, 0 FROM ({ranked}) WHERE r <= 100"), model).unwrap();
+}
+
+#[test]
+fn over_reaches_across_its_segments() {
+    type Function = fn(&[i64], usize) -> i64;
+    let calls: [(&str, &str, Function); 4] = [
+        ("SUM(v)", "", |values, at| values[..=at].iter().sum()),
+        ("SUM(v)", "ROWS 20 PRECEDING", |values, at| values[at.saturating_sub(20)..=at].iter().sum()),
+        ("LAG(v, 18, -1)", "", |values, at| at.checked_sub(18).map_or(-1, |earlier| values[earlier])),
+        ("LEAD(v, 18, -1)", "", |values, at| values.get(at + 18).copied().unwrap_or(-1)),
+    ];
+    for (call, frame, result) in calls {
+        let model = |k, values: &[i64]| (0..values.len()).map(|at| [k, values[at], result(values, at)]).collect();
+        check(&format!("SELECT k, v, {call} OVER (PARTITION BY k ORDER BY v {frame}) FROM @"), model).unwrap();
+    }
+}
+
+/// Rows are up to 40 ms out of order, so a value comes to a window from before and from behind.
+#[test]
+fn windows_that_overlap_count_each_value_once() {
+    let time = |n: i64| n + value(n) % 40;
+    let table = "CREATE TABLE numbers (n BIGINT, ts AS TO_TIMESTAMP_LTZ(n + n * 7919 % 1009 % 40, 3),
+          WATERMARK FOR ts AS ts - INTERVAL '0.05' SECOND) WITH
+        ('connector' = 'datagen', 'fields.n.kind' = 'sequence', 'fields.n.start' = '0', 'fields.n.end' = '899');";
+    for (function, is_cumulative) in [("HOP", false), ("CUMULATE", true)] {
+        let mut expected = Vec::new();
+        for (k, end) in (0..2).flat_map(|k| (10..1100).step_by(10).map(move |end| (k, end))) {
+            let start = if is_cumulative { (end - 1) / 70 * 70 } else { end - 70 };
+            let rows = Vec::from_iter((0..ROWS).filter(|n| n % 2 == k && (start..end).contains(&time(*n))));
+            let values = |step| BTreeSet::from_iter(rows.iter().filter(|n| *n % step == 0).map(|n| value(*n) % 23));
+            let (count, distinct, sum) = (rows.len(), values(1).len(), values(3).iter().sum::<i64>());
+            expected.extend((count > 0).then(|| format!("[{k},{count},{distinct},{sum}]")));
+        }
+        expected.sort();
+        let text = format!(
+            "{table} SELECT n % 2, COUNT(*), COUNT(DISTINCT n * 7919 % 1009 % 23),
+               COALESCE(SUM(DISTINCT n * 7919 % 1009 % 23) FILTER (WHERE n % 3 = 0), 0)
+             FROM TABLE({function}(TABLE numbers, DESCRIPTOR(ts), INTERVAL '0.01' SECOND, INTERVAL '0.07' SECOND))
+             GROUP BY n % 2, window_start, window_end"
+        );
+        for seed in [1, 3, 4] {
+            let rows = run(&[File { name: String::new(), text: text.clone() }], None, 1, Some(seed)).unwrap();
+            assert_eq!(rows.lines().skip(1).collect::<Vec<_>>(), expected, "{function} with the seed {seed}");
+        }
+    }
+}

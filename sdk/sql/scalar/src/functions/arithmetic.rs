@@ -3,10 +3,12 @@
 use super::time_arithmetic;
 use crate::access::wrap;
 use crate::coercion::{coerce, require_common, unify};
+use crate::column::Tag;
 use crate::convert::{from_exact, from_float};
 use crate::decimal::{self, Operation};
 use crate::expr::Expr;
 use crate::function::{FIRST, Function, compiled, strict};
+use crate::kernels::{INTS, float, float_word, on_all_rows, on_selected_rows};
 use crate::node::Node;
 use crate::site::{Outcome, Site};
 use crate::types::Type;
@@ -76,13 +78,13 @@ fn build(operation: Operation, site: Site) -> Node {
         time_arithmetic::shifted(site, if operation == Operation::Add { 1 } else { -1 })
     } else if result.is_float() {
         let is_single = *result == Type::Float;
-        site.binary(
-            #[inline(always)]
-            move |a, b| {
-                let number = on_floats(operation, a.float(), b.float());
-                Ok(Value::Float(if is_single { (number as f32).into() } else { number }))
-            },
-        )
+        let rounded = move |a, b| {
+            let number = on_floats(operation, a, b);
+            if is_single { (number as f32).into() } else { number }
+        };
+        site.binary(move |a, b| Ok(Value::Float(rounded(a.float(), b.float())))).with_kernel(move |inputs, chunk| {
+            on_selected_rows(inputs, chunk, [Tag::Float; 3], |a, b| Some(float_word(rounded(float(a), float(b)))))
+        })
     } else if site.ty(1).is_float() {
         site.strict(move |a| match a[1].float() {
             0.0 if operation == Operation::Divide => Err(BY_ZERO.into()),
@@ -105,22 +107,32 @@ fn on_floats(operation: Operation, a: f64, b: f64) -> f64 {
     }
 }
 
+/// Returns `None` for a division by zero.
+#[inline(always)]
+fn integer_result(operation: Operation, a: i64, b: i64, spare_bits: u32) -> Option<i64> {
+    let number = match operation {
+        Operation::Add => a.wrapping_add(b),
+        Operation::Subtract => a.wrapping_sub(b),
+        Operation::Multiply => a.wrapping_mul(b),
+        _ if b == 0 => return None,
+        Operation::Divide => a.wrapping_div(b),
+        Operation::Remainder => a.wrapping_rem(b),
+    };
+    Some(wrap(number, spare_bits))
+}
+
 fn on_integers(operation: Operation, site: Site) -> Node {
+    use Operation::{Add, Divide, Multiply, Remainder, Subtract};
     let spare_bits = site.context.result.spare_bits();
-    site.binary(
-        #[inline(always)]
-        move |a, b| {
-            let number = match operation {
-                Operation::Add => a.int().wrapping_add(b.int()),
-                Operation::Subtract => a.int().wrapping_sub(b.int()),
-                Operation::Multiply => a.int().wrapping_mul(b.int()),
-                _ if b.int() == 0 => return Err(BY_ZERO),
-                Operation::Divide => a.int().wrapping_div(b.int()),
-                Operation::Remainder => a.int().wrapping_rem(b.int()),
-            };
-            Ok(Value::Int(wrap(number, spare_bits)))
-        },
-    )
+    let result = move |operation, a, b| integer_result(operation, a, b, spare_bits);
+    let node = site.binary(move |a, b| result(operation, a.int(), b.int()).map(Value::Int).ok_or(BY_ZERO));
+    node.with_kernel(move |inputs, chunk| match operation {
+        Add => on_all_rows(inputs, chunk, INTS, |a, b| result(Add, a, b).unwrap_or(0)),
+        Subtract => on_all_rows(inputs, chunk, INTS, |a, b| result(Subtract, a, b).unwrap_or(0)),
+        Multiply => on_all_rows(inputs, chunk, INTS, |a, b| result(Multiply, a, b).unwrap_or(0)),
+        Divide => on_selected_rows(inputs, chunk, INTS, |a, b| result(Divide, a, b)),
+        Remainder => on_selected_rows(inputs, chunk, INTS, |a, b| result(Remainder, a, b)),
+    })
 }
 
 /// Wasm has no overflow flag, and a checked product would call a routine for 128 bits. Counting bits is cheaper.
@@ -135,27 +147,29 @@ fn on_decimals(operation: Operation, site: Site) -> Node {
     let factor = |at: usize| 10i64.checked_pow(shifts[at].unsigned_abs());
     let factors = factor(0).zip(factor(1)).filter(|_| shifts[2] == 0);
     let bound = 10u64.saturating_pow(precision.into());
-    let in_64_bits = move |a: i64, b: i64| {
-        let (for_a, for_b) = factors?;
-        match operation {
-            Operation::Multiply => small_product(a, b),
-            Operation::Add => small_product(a, for_a)?.checked_add(small_product(b, for_b)?),
-            Operation::Subtract => small_product(a, for_a)?.checked_sub(small_product(b, for_b)?),
-            Operation::Divide | Operation::Remainder => None,
+    let in_64_bits = {
+        #[inline(always)]
+        move |a: i64, b: i64| {
+            let (for_a, for_b) = factors?;
+            let number = match operation {
+                Operation::Multiply => small_product(a, b),
+                Operation::Add => small_product(a, for_a)?.checked_add(small_product(b, for_b)?),
+                Operation::Subtract => small_product(a, for_a)?.checked_sub(small_product(b, for_b)?),
+                Operation::Divide | Operation::Remainder => None,
+            };
+            number.filter(|number| number.unsigned_abs() < bound)
         }
     };
-    site.binary(
-        #[inline(always)]
-        move |a, b| {
-            if let (Value::Int(a), Value::Int(b)) = (a, b)
-                && let Some(number) = in_64_bits(*a, *b).filter(|number| number.unsigned_abs() < bound)
-            {
-                return Ok(Value::Int(number));
-            }
-            if b.wide() == 0 && matches!(operation, Operation::Divide | Operation::Remainder) {
-                return Err(BY_ZERO);
-            }
-            Ok(decimal::fit(operation.apply(a.wide(), b.wide(), shifts), precision))
-        },
-    )
+    let node = site.binary(move |a, b| {
+        if let (Value::Int(a), Value::Int(b)) = (a, b)
+            && let Some(number) = in_64_bits(*a, *b)
+        {
+            return Ok(Value::Int(number));
+        }
+        if b.wide() == 0 && matches!(operation, Operation::Divide | Operation::Remainder) {
+            return Err(BY_ZERO);
+        }
+        Ok(decimal::fit(operation.apply(a.wide(), b.wide(), shifts), precision))
+    });
+    node.with_kernel(move |inputs, chunk| on_selected_rows(inputs, chunk, INTS, in_64_bits))
 }

@@ -1,8 +1,11 @@
 //! The calls that casts become. Their target is the call's own type.
 
+use crate::access::wrap;
+use crate::column::Tag;
 use crate::convert::{convert, keeps_values};
 use crate::decimal;
 use crate::function::{Function, STRING, Typing, compiled, strict};
+use crate::kernels::{INTS, float_word, on_all_rows, on_selected_rows};
 use crate::node::Node;
 use crate::site::{Outcome, Site};
 use crate::types::Type;
@@ -27,15 +30,31 @@ fn cast(mut site: Site) -> Outcome<Node> {
     if keeps_values(&from, &context.result) {
         return Ok(input);
     }
-    let to_double = from.is_integer() && context.result == Type::Double;
-    let (factor, bound) = scaling(&from, &context.result).unwrap_or((0, 0));
-    Ok(Node::unary(input, move |value| match value {
+    let to = context.result.clone();
+    let scale = from.exact().map(|(_, scale)| scale);
+    let (factor, bound) = scaling(&from, &to).unwrap_or((0, 0));
+    let node = Node::unary(input, move |value| match value {
         Value::Int(number) if number.unsigned_abs() < bound => Ok(Value::Int(number * factor)),
-        Value::Int(number) if to_double => Ok(Value::Float(*number as f64)),
         value => match convert(value, &from, &context.result, &context.settings) {
             Err(reason) if &*context.name == "CAST" => Err(context.failure(&[value], &reason)),
             outcome => Ok(outcome.unwrap_or_default()),
         },
+    });
+    Ok(node.with_kernel(move |inputs, chunk| match (scale?, &to) {
+        (0, _) if to.is_integer() => {
+            let spare_bits = to.spare_bits();
+            on_all_rows(inputs, chunk, INTS, |number, _| wrap(number, spare_bits))
+        }
+        (scale @ ..=18, Type::Double) => {
+            // Both operands are exact, so the division rounds correctly.
+            let divisor = 10i64.pow(scale.into()) as f64;
+            on_selected_rows(inputs, chunk, [Tag::Int, Tag::Int, Tag::Float], |number, _| {
+                (number.unsigned_abs() < 1 << 53).then(|| float_word(number as f64 / divisor))
+            })
+        }
+        _ => {
+            on_selected_rows(inputs, chunk, INTS, |number, _| (number.unsigned_abs() < bound).then(|| number * factor))
+        }
     }))
 }
 

@@ -102,7 +102,8 @@ fn field(mut site: Site) -> Outcome<Node> {
     let at = site.constant(1).map_or(0, Value::int) as usize;
     Ok(match site.take(0) {
         Node::Column(column) => Node::Field(column, at),
-        input => Node::unary(input, move |row| Ok(item(row.items(), at).clone())),
+        input => Node::unary(input, move |row| Ok(item(row.items(), at).clone()))
+            .with_kernel(move |inputs, _| inputs[0].field(at).cloned()),
     })
 }
 

@@ -1,17 +1,22 @@
 //! Comparisons. After typing, the operands have one representation, so those of `=` can be keys of a join.
 
 use std::cmp::Ordering;
+use std::rc::Rc;
 
+use crate::chunk::Chunk;
 use crate::coercion::{coerce, common, take, unify};
+use crate::column::{Column, Tag};
 use crate::convert::keeps_values;
 use crate::decimal::DIGITS_MAX;
 use crate::expr::Expr;
 use crate::function::{Function, compiled, strict, with_nulls};
+use crate::kernels::{float, on_all_rows, on_selected_rows};
 use crate::lazy::AnyEqual;
 use crate::literals::number_literal;
 use crate::node::Node;
 use crate::settings::Settings;
 use crate::site::{Args, Outcome, Site};
+use crate::span::Span;
 use crate::text::parse_text;
 use crate::types::Type;
 use crate::value::Value;
@@ -132,28 +137,40 @@ fn order(a: &Value, b: &Value) -> Option<Ordering> {
 fn comparison(mut site: Site) -> Outcome<Node> {
     let left = site.take(0);
     let right = site.take(1);
-    let [if_less, if_equal, if_greater] = ['<', '=', '>'].map(|sign| site.context.name.contains(sign));
-    // Without a branch, since the outcome is often random.
-    let outcomes = u8::from(if_less) | u8::from(if_equal) << 1 | u8::from(if_greater) << 2;
-    let holds = move |order: Ordering| outcomes >> (order as i8 + 1) & 1 == 1;
-    if let (Some(&Value::Int(constant)), true) = (right.constant(), site.ty(0).is_integer()) {
-        return Ok(Node::unary(left, move |value| {
-            Ok(if let Value::Int(number) = value { Value::Bool(holds(number.cmp(&constant))) } else { Value::Null })
-        }));
+    let outcomes @ [if_less, if_equal, if_greater] = ['<', '=', '>'].map(|sign| site.context.name.contains(sign));
+    let holds = move |order: Ordering| outcomes[(order as i8 + 1) as usize];
+    let node = Node::binary(left, right, move |a, b| {
+        Ok(Value::Bool(match (a, b) {
+            (Value::Int(a), Value::Int(b)) | (Value::Timestamp(a, 0), Value::Timestamp(b, 0)) => holds(a.cmp(b)),
+            (Value::Str(a), Value::Str(b)) if if_less == if_greater => (a == b) == if_equal,
+            (Value::Null, _) | (_, Value::Null) => return Ok(Value::Null),
+            (a, b) => order(a, b).map_or(if_less && if_greater, holds),
+        }))
+    });
+    Ok(node.with_kernel(move |inputs, chunk| compare_columns(inputs, chunk, outcomes)))
+}
+
+fn compare_columns(inputs: &[Column], chunk: Chunk<'_>, [if_less, if_equal, if_greater]: [bool; 3]) -> Option<Column> {
+    let kinds = [Tag::Int, Tag::Millis, Tag::Text, Tag::Float, Tag::Bool];
+    let tag = kinds.into_iter().find(|tag| inputs.iter().all(|input| input.has_only(*tag)))?;
+    let tags = [tag, tag, Tag::Bool];
+    // An operator that holds for two outcomes is the opposite of the one for the third.
+    let is_negated = u8::from(if_less) + u8::from(if_equal) + u8::from(if_greater) == 2;
+    let truth = |holds: bool| i64::from(holds != is_negated);
+    match tag {
+        Tag::Text if if_less == if_greater => {
+            on_selected_rows(inputs, chunk, tags, |a, b| Some(truth(inputs[0].text(a) == inputs[1].text(b))))
+        }
+        Tag::Text => None,
+        Tag::Float if if_less == if_greater => on_all_rows(inputs, chunk, tags, |a, b| truth(float(a) == float(b))),
+        Tag::Float => on_all_rows(inputs, chunk, tags, |a, b| {
+            let [a, b] = [a, b].map(float);
+            i64::from((if_less & (a < b)) | (if_equal & (a == b)) | (if_greater & (a > b)))
+        }),
+        _ if if_less == if_greater => on_all_rows(inputs, chunk, tags, |a, b| truth(a == b)),
+        _ if if_less != is_negated => on_all_rows(inputs, chunk, tags, |a, b| truth(a < b)),
+        _ => on_all_rows(inputs, chunk, tags, |a, b| truth(a > b)),
     }
-    Ok(Node::binary(
-        left,
-        right,
-        #[inline(always)]
-        move |a, b| {
-            Ok(Value::Bool(match (a, b) {
-                (Value::Int(a), Value::Int(b)) | (Value::Timestamp(a, 0), Value::Timestamp(b, 0)) => holds(a.cmp(b)),
-                (Value::Str(a), Value::Str(b)) if if_less == if_greater => (a == b) == if_equal,
-                (Value::Null, _) | (_, Value::Null) => return Ok(Value::Null),
-                (a, b) => order(a, b).map_or(if_less && if_greater, holds),
-            }))
-        },
-    ))
 }
 
 /// Up to this many constants, a scan is faster than a search.
@@ -171,12 +188,22 @@ fn is_in(mut site: Site) -> Outcome<Node> {
         return Ok(Node::call(AnyEqual { sought, listed, are_equal }));
     };
     constants.sort();
-    Ok(Node::unary(sought, move |sought| {
-        Ok(match constants.len() {
-            _ if sought.is_null() => Value::Null,
-            ..=SCANNED_MAX => Value::Bool(constants.iter().any(|constant| are_equal(constant, sought))),
-            _ => Value::Bool(constants.binary_search(sought).is_ok()),
-        })
+    let constants: Rc<[Value]> = constants.into();
+    let listed = Rc::clone(&constants);
+    let node = Node::unary(sought, move |sought| {
+        Ok(if sought.is_null() { Value::Null } else { Value::Bool(constants.binary_search(sought).is_ok()) })
+    });
+    Ok(node.with_kernel(move |inputs, chunk| {
+        let few = Some(&listed).filter(|listed| listed.len() <= SCANNED_MAX)?;
+        let among_texts = || {
+            let texts: Vec<_> = few.iter().map(|text| [text.bytes(), &[0; 8]].concat()).collect();
+            let texts: Vec<_> = texts.iter().map(|padded| Span::new(padded, padded.len() - 8)).collect();
+            let tags = [Tag::Text, Tag::Text, Tag::Bool];
+            on_selected_rows(inputs, chunk, tags, |word, _| Some(texts.contains(&inputs[0].text(word)).into()))
+        };
+        let is_listed =
+            |number, _| Some(few.iter().fold(false, |any, known| any | (*known == Value::Int(number))).into());
+        on_selected_rows(inputs, chunk, [Tag::Int, Tag::Int, Tag::Bool], is_listed).or_else(among_texts)
     }))
 }
 

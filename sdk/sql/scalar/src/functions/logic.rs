@@ -2,10 +2,12 @@
 
 use super::comparison::are_equal;
 use crate::coercion::{coerce, require_common, unify, unify_some};
+use crate::column::Tag;
 use crate::convert::convert;
 use crate::decimal::Operation;
 use crate::expr::Expr;
 use crate::function::{BOOLEAN, FIRST, Function, compiled};
+use crate::kernels::{on_all_rows, test_all_rows};
 use crate::lazy::{Case, Coalesce, Connective};
 use crate::node::Node;
 use crate::site::{Outcome, Site};
@@ -21,18 +23,24 @@ pub const FUNCTIONS: &[Function] = &[
     }),
     compiled("NOT", "BOOLEAN", BOOLEAN, |mut site| {
         let input = site.take(0);
-        Ok(Node::unary(input, |value| Ok(Value::of_truth(value.truth().map(|truth| !truth)))))
+        let node = Node::unary(input, |value| Ok(Value::of_truth(value.truth().map(|truth| !truth))));
+        Ok(node.with_kernel(|inputs, chunk| on_all_rows(inputs, chunk, [Tag::Bool; 3], |truth, _| truth ^ 1)))
     }),
     compiled("IS NULL, IS NOT NULL", "ANY", BOOLEAN, |mut site| {
         let input = site.take(0);
         let is_negated = site.context.name.contains("NOT");
-        Ok(Node::unary(input, move |value| Ok(Value::Bool(value.is_null() != is_negated))))
+        let node = Node::unary(input, move |value| Ok(Value::Bool(value.is_null() != is_negated)));
+        Ok(node.with_kernel(move |inputs, chunk| {
+            Some(test_all_rows(&inputs[0], chunk, |tag, _| (tag == Tag::Null) != is_negated))
+        }))
     }),
     compiled("IS TRUE, IS FALSE, IS NOT TRUE, IS NOT FALSE", "BOOLEAN", BOOLEAN, |mut site| {
         let input = site.take(0);
-        let wanted = Some(site.context.name.contains("TRUE"));
+        let wanted = site.context.name.contains("TRUE");
         let is_negated = site.context.name.contains("NOT");
-        Ok(Node::unary(input, move |value| Ok(Value::Bool((value.truth() == wanted) != is_negated))))
+        let node = Node::unary(input, move |value| Ok(Value::Bool((value.truth() == Some(wanted)) != is_negated)));
+        let test = move |tag, word| ((tag == Tag::Bool) & (word == i64::from(wanted))) != is_negated;
+        Ok(node.with_kernel(move |inputs, chunk| Some(test_all_rows(&inputs[0], chunk, test))))
     }),
     compiled("CASE", "ANY, ANY, ANY...", case_type, case),
     compiled("IF", "BOOLEAN, ANY, ANY", case_type, case),

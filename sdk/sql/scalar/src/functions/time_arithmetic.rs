@@ -3,9 +3,11 @@
 use crate::access::wrap;
 use crate::calendar::{DAY_MS, add_months, civil_from_days};
 use crate::coercion::{coerce, require_common, unify, unify_some};
+use crate::column::Tag;
 use crate::convert::local_ms;
 use crate::expr::Expr;
 use crate::function::{Function, compiled, keyword, strict};
+use crate::kernels::on_selected_rows;
 use crate::literals::interval_unit;
 use crate::node::Node;
 use crate::settings::Settings;
@@ -44,13 +46,12 @@ pub fn shifted(site: Site, sign: i64) -> Node {
     let ty = site.ty(0).clone();
     let interval = site.ty(1).clone();
     if ty.is_timestamp() && interval == Type::DayTimeInterval {
-        return site.binary(
-            #[inline(always)]
-            move |time, amount| {
-                let ms = time.int().checked_add(amount.int().wrapping_mul(sign)).ok_or(OUT_OF_RANGE)?;
-                Ok(Value::Timestamp(ms, time.nanos()))
-            },
-        );
+        let later = move |ms: i64, amount: i64| ms.checked_add(amount.wrapping_mul(sign));
+        let node = site.binary(move |time, amount| {
+            Ok(Value::Timestamp(later(time.int(), amount.int()).ok_or(OUT_OF_RANGE)?, time.nanos()))
+        });
+        let tags = [Tag::Millis, Tag::Int, Tag::Millis];
+        return node.with_kernel(move |inputs, chunk| on_selected_rows(inputs, chunk, tags, later));
     }
     site.binary(move |time, amount| shift(time, &ty, amount.int().wrapping_mul(sign), &interval).ok_or(OUT_OF_RANGE))
 }

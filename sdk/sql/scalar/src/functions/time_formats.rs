@@ -1,8 +1,12 @@
 //! Converts between times, text and epoch numbers.
 
+use std::cell::RefCell;
 use std::ops::RangeInclusive;
 
+use crate::builder::Builder;
 use crate::calendar::{DAY_MS, SECOND_MS};
+use crate::chunk::Chunk;
+use crate::column::{Column, Tag};
 use crate::convert::local_ms;
 use crate::date_parser::{DateParser, Parsed};
 use crate::date_pattern::Dialect::{DateTimeFormatter, SimpleDateFormat};
@@ -10,6 +14,7 @@ use crate::date_pattern::{DatePattern, Dialect, Moment};
 use crate::decimal;
 use crate::expr::Expr;
 use crate::function::{BIGINT, Function, STRING, compiled, keyword};
+use crate::kernels::on_selected_rows;
 use crate::node::Node;
 use crate::numerals::float_to_decimal;
 use crate::settings::Settings;
@@ -123,6 +128,23 @@ impl Formatter {
         self.last.clone()
     }
 
+    /// Formats timestamps, or with a zone instants. Rows with the same result share its text.
+    fn column(&mut self, times: &Column, chunk: Chunk<'_>, zone: Option<&Settings>) -> Option<Column> {
+        let mut texts = times.has_only(Tag::Millis).then(|| Builder::new(chunk.end()))?;
+        let mut last = None;
+        for &row in chunk.rows.iter().filter(|row| !times.is_null(**row)) {
+            let ms = times.words()[row];
+            match last.filter(|_| self.last_valid_ms.contains(&zone.map_or(ms, |zone| zone.to_local(ms)))) {
+                Some(last) => texts.repeat(last, row),
+                None => {
+                    texts.set(row, &if let Some(zone) = zone { self.instant(ms, 0, zone) } else { self.local(ms, 0) });
+                    last = Some(row);
+                }
+            }
+        }
+        texts.finish(chunk.end()).ok()
+    }
+
     fn local(&mut self, ms: i64, nanos: u32) -> Value {
         self.format(&Moment { ms, nanos, offset_ms: 0, zone: "UTC" })
     }
@@ -142,7 +164,10 @@ fn date_format(site: Site) -> Outcome<Node> {
             Ok(parser.parse(a[0].str())?.map_or(Value::Null, |time| formatter.local(time.local_ms, 0)))
         });
     }
-    site.prepared(
+    let pattern = site.constant(1).filter(|pattern| !pattern.is_null());
+    let formatter = pattern.and_then(|pattern| Formatter::new(pattern.str(), DateTimeFormatter).ok()).map(RefCell::new);
+    let zone = matches!(site.ty(0), Type::TimestampLtz(_)).then(|| site.context.settings.clone());
+    let node = site.prepared(
         1..2,
         |a| Formatter::new(a[1].str(), DateTimeFormatter),
         |formatter, a| {
@@ -151,7 +176,10 @@ fn date_format(site: Site) -> Outcome<Node> {
                 ty => formatter.local(local_ms(&a[0], ty, a.settings()), a[0].nanos()),
             })
         },
-    )
+    )?;
+    Ok(node.with_kernel(move |inputs, chunk| {
+        formatter.as_ref()?.borrow_mut().column(inputs.first()?, chunk, zone.as_ref())
+    }))
 }
 
 /// Unlike a cast, `SimpleDateFormat` takes the later instant of a time that occurs twice.
@@ -189,7 +217,18 @@ fn to_instant(site: Site) -> Outcome<Node> {
             digits @ 0..=9 => Ok(digits as i32),
             _ => Err("the precision must be from 0, for seconds, to 9, for nanoseconds".into()),
         };
-        return site.prepared(1..2, precision, |digits, a| Ok(from_epoch(a, *digits).unwrap_or_default()));
+        let factor = match site.nodes.get(1).map_or(Some(&Value::Int(3)), Node::constant) {
+            Some(Value::Int(3)) if site.ty(0).is_integer() => Some(1),
+            Some(Value::Int(0)) if site.ty(0).is_integer() => Some(SECOND_MS),
+            _ => None,
+        };
+        let node = site.prepared(1..2, precision, |digits, a| Ok(from_epoch(a, *digits).unwrap_or_default()))?;
+        return Ok(node.with_kernel(move |inputs, chunk| {
+            let factor = factor?;
+            let valid = *VALID_MS.start() as i64 / factor..=*VALID_MS.end() as i64 / factor;
+            let in_ms = |number, _| valid.contains(&number).then(|| number * factor);
+            on_selected_rows(inputs, chunk, [Tag::Int, Tag::Int, Tag::Millis], in_ms)
+        }));
     }
     let compile = |a: &Args<'_>| Ok((parser(a)?, Settings::with_zone(a.str_or(2, "UTC"))?));
     site.prepared(1..3, compile, |(parser, zone), a| {

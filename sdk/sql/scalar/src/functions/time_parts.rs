@@ -1,8 +1,10 @@
 //! The parts of dates and times, and rounding to a unit. An instant has those of the session's time zone.
 
 use crate::calendar::{self, DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS, civil_from_days, days_from_civil};
+use crate::column::Tag;
 use crate::convert::{from_local, local_ms};
 use crate::function::{BIGINT, Function, compiled};
+use crate::kernels::on_selected_rows;
 use crate::literals::interval_unit;
 use crate::node::Node;
 use crate::site::{Outcome, Site};
@@ -38,11 +40,15 @@ fn extract(mut site: Site, at: usize, unit: &str) -> Outcome<Node> {
     };
     let part = part.ok_or_else(|| format!("{ty} has no {unit}"))?;
     let settings = if unit == "EPOCH" { Default::default() } else { site.context.settings };
-    Ok(Node::unary(input, move |value| {
+    let zone = if matches!(ty, Type::TimestampLtz(_)) { settings.clone() } else { Default::default() };
+    let node = Node::unary(input, move |value| {
         Ok(match value {
             Value::Null => Value::Null,
             value => Value::Int(part(local_ms(value, &ty, &settings), value.nanos().into())),
         })
+    });
+    Ok(node.with_kernel(move |inputs, chunk| {
+        on_selected_rows(inputs, chunk, [Tag::Millis, Tag::Millis, Tag::Int], |ms, _| Some(part(zone.to_local(ms), 0)))
     }))
 }
 

@@ -1,11 +1,8 @@
 //! No function panics on extreme values or on broken patterns, and every result has the form of its type. A chunk gives the
 //! same results as its single rows.
 
-use std::rc::Rc;
-
 use sql_scalar::{
-    Buffer, Chunk, Column, Evaluator, Expr, Settings, Type, Value, call, cast, function_names, is_volatile,
-    string_literal,
+    Chunk, Column, Evaluator, Expr, Settings, Type, Value, call, cast, function_names, is_volatile, string_literal,
 };
 
 /// An argument, and the values that it takes if it is a column.
@@ -64,14 +61,22 @@ fn check(expr: &Expr, arguments: &[&Sample], settings: &Settings) -> usize {
     let rows = combinations(&arguments.iter().map(|(_, values)| values.as_slice()).collect::<Vec<_>>());
     let results = rows.iter().enumerate().filter_map(|(at, row)| Some((at, evaluator.eval(row).ok()?)));
     let (valid, results): (Vec<_>, Vec<_>) = results.unzip();
+    assert!(results.iter().all(|value| has_form(value, &expr.ty)), "{results:?} from {expr:?}");
+    if expr.as_call().is_some_and(|(name, _)| is_volatile(name)) {
+        return results.len();
+    }
+    let evaluate = |rows: &[Vec<Value>], selected: &[usize]| {
+        let column = |at: usize| Column::of(&rows.iter().map(|row| row[at].clone()).collect::<Vec<_>>());
+        let columns: Vec<_> = (0..arguments.len()).map(column).collect();
+        let results = evaluator.eval_chunk(Chunk::new(&columns, selected)).ok()?;
+        Some(selected.iter().map(|row| results.value(*row)).collect::<Vec<_>>())
+    };
     // The rows that fail are in the chunk too, but are not selected.
-    let columns = Column::all_of(&Rc::new(Buffer::new(rows.concat())), arguments.len());
-    let column = evaluator.eval_chunk(Chunk::new(&columns, &valid)).map_err(|error| error.to_string());
-    for (at, value) in valid.iter().zip(&results) {
-        assert!(has_form(value, &expr.ty), "{value:?} from {expr:?}");
-        if !expr.as_call().is_some_and(|(name, _)| is_volatile(name)) {
-            assert_eq!(column.as_ref().map(|column| column.reader().get(*at)), Ok(value), "{expr:?}");
-        }
+    assert_eq!(evaluate(&rows, &valid).as_ref(), Some(&results), "{expr:?}");
+    // One unusual value keeps a whole chunk from a kernel, so each row also goes alone.
+    for row in rows.iter().filter(|_| arguments.len() <= 2) {
+        let expected = evaluator.eval(row).ok().map(|value| vec![value]);
+        assert_eq!(evaluate(std::slice::from_ref(row), &[0]), expected, "{expr:?} of {row:?}");
     }
     results.len()
 }

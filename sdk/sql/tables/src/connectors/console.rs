@@ -2,7 +2,7 @@
 
 use millrace::batch::BatchWriter;
 use millrace::graph::Format;
-use sql_scalar::{Change, Settings, Type, Value};
+use sql_scalar::{Row, Settings, Type, Value};
 
 use super::access::Access;
 use crate::encoder::sink_of;
@@ -35,14 +35,14 @@ struct Print {
 }
 
 impl Encoder for Print {
-    fn encode(&mut self, change: Change<'_>, out: &mut BatchWriter) -> millrace::Result<()> {
-        let kinds = if change.before.is_some() && change.after.is_some() { ["-U", "+U"] } else { ["-D", "+I"] };
-        for (kind, row) in kinds.into_iter().zip([change.before, change.after]) {
+    fn encode(&mut self, change: [Option<Row<'_>>; 2], out: &mut BatchWriter) -> millrace::Result<()> {
+        let kinds = if change.iter().all(Option::is_some) { ["-U", "+U"] } else { ["-D", "+I"] };
+        for (kind, row) in kinds.into_iter().zip(change) {
             let Some(row) = row else { continue };
-            let texts = row.iter().zip(&self.types).map(|(value, ty)| match value {
+            let texts = row.values().zip(&self.types).map(|(value, ty)| match value {
                 Value::Null => "null".to_owned(),
                 Value::Bool(truth) => truth.to_string(),
-                _ => cast_to_string(value, ty, &self.settings),
+                _ => cast_to_string(&value, ty, &self.settings),
             });
             out.row(0, &[], format!("{}{kind}[{}]", self.prefix, texts.collect::<Vec<_>>().join(", ")).as_bytes());
         }

@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use millrace::Error;
 use millrace::graph::Format;
-use sql_scalar::{Change, Evaluator, Settings, Type, Value, call};
+use millrace::{Error, batch};
+use sql_scalar::{Change, ChunkBuilder, Evaluator, Settings, Type, Value, call};
 
 use super::access::Access;
 use super::random::Random;
@@ -16,6 +16,7 @@ use crate::dialect::Dialect;
 use crate::metadata::{self, Direction};
 use crate::native::Native;
 use crate::options::Options;
+use crate::scanner::sequence_number;
 use crate::table::{ChangelogMode, Decoder, Source, TableError};
 use crate::{maps, text, times};
 
@@ -241,6 +242,30 @@ struct Rows {
 }
 
 impl Decoder for Rows {
+    fn fill(&mut self, records: &mut batch::Rows<'_>, chunk: &mut ChunkBuilder) {
+        let mut rest = records.clone();
+        while chunk.room() > 0
+            && let Some(number) = rest.next().as_ref().and_then(sequence_number)
+        {
+            let row = chunk.rows;
+            let columns = chunk.columns(self.columns.len()).iter_mut().zip(&*self.columns);
+            for (at, (column, (seed, generator))) in columns.enumerate() {
+                match generator.shape {
+                    _ if self.needed.get(at) == Some(&false) => {}
+                    Shape::Sequence { start } if generator.null_rate == 0.0 && generator.ty.is_integer() => {
+                        column.set_int(row, start.wrapping_add_unsigned(number));
+                    }
+                    _ => match generator.value(number, &mut Random::new(number, *seed)) {
+                        Ok(value) => column.set(row, &value),
+                        Err(_) => return chunk.abandon_row(),
+                    },
+                }
+            }
+            chunk.rows += 1;
+            records.clone_from(&rest);
+        }
+    }
+
     fn decode(&mut self, _: i64, payload: &[u8]) -> millrace::Result<Change<'_>> {
         let number = std::str::from_utf8(payload)?.parse()?;
         for (at, (seed, generator)) in self.columns.iter().enumerate() {

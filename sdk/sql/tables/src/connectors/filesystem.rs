@@ -2,7 +2,7 @@
 
 use crate::schema::schema;
 use millrace::graph::Format;
-use sql_scalar::{Field, Settings, Type, Value};
+use sql_scalar::{Column, Field, Row, Settings, Type, Value};
 
 use super::access::Access;
 use super::lake;
@@ -14,8 +14,9 @@ use crate::metadata::{self, Direction, Metadata, Origin};
 use crate::native::{FAIL_OR_SKIP, Kind, Mapping, Native};
 use crate::options::Options;
 use crate::payload::{Codec, Payload, fields_at, names_at};
+use crate::printer::Printer;
 use crate::table::{Endpoint, Sink, Source, Table, TableError};
-use crate::{chunks, decoder, encoder, text, units};
+use crate::{chunk_sink, chunks, decoder, encoder, text, units};
 
 const FORMATS: [&str; 6] = ["csv", "json", "debezium-json", "raw", "parquet", "avro"];
 
@@ -98,7 +99,8 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
         Some(_) => {
             Err(TableError::at("csv.skip-lines", "a sink writes no lines above its header; leave the option out"))
         }
-        None if is_typed => chunks::sink(table, endpoint, layout.payload),
+        None if is_typed => chunk_sink::sink(table, endpoint, layout.payload),
+        None if !table.partition_keys.is_empty() => chunk_sink::lines_sink(table, endpoint, &layout.payload, LINE),
         None => Ok(encoder::sink(table, endpoint, layout)),
     };
     Ok(Access { source, sink: sink.map(|sink| Sink { warning, ..sink }), lookup: None })
@@ -206,16 +208,22 @@ fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink:
         }
         fields.insert(0, Field { name: LINE.to_owned(), ty: Type::STRING });
         sink.set("schema", schema(&fields));
+        sink.set("chunks", true);
         layout.envelope = Envelope::Json(LINE);
         edge = Format::Json;
     }
-    let mut files = Files { source, sink, reading: (edge, layout.clone()), writing: (edge, layout.clone()) };
+    let mut files = Files { source, sink, reading: (edge, layout.clone()), writing: (Format::Raw, layout.clone()) };
     if let Codec::Csv(csv) = codec {
         files.configure_csv(options, csv, layout.payload)?;
     } else if edge == Format::Raw && codec.edge_format() == Format::Json && !codec.ignores_errors() {
         // The host then need not wait for the line end after the last object of a monitored file.
         files.source.set("format", "json-lines");
-        files.reading = (Format::Json, layout);
+        // Events of Debezium have no fast decoder that would spare the check.
+        let is_unchecked_json = !codec.has_changes();
+        if is_unchecked_json {
+            files.source.set("unchecked", true);
+        }
+        files.reading = (Format::Json, Layout { is_unchecked_json, ..layout });
     }
     Ok(files)
 }
@@ -239,10 +247,18 @@ impl Files {
             options.choice("csv.empty-rows", &["keep"])?;
         } else {
             self.source.copy(options, &[("csv.skip-lines", "skip-lines", Kind::Number)])?;
-            let names: Vec<_> = payload.names().into_iter().map(|name| Value::Str(name.into())).collect();
+            let names: Vec<_> =
+                payload.fields.iter().map(|field| Column::of(&[Value::Str(field.name.as_str().into())])).collect();
+            let positions: Vec<_> = (0..names.len()).collect();
             let mut header = Vec::new();
-            csv.write(&payload.fields, &mut names.iter(), &mut header)
-                .map_err(|reason| TableError::at("csv.header", reason))?;
+            csv.write(
+                &payload.fields,
+                &positions,
+                Row { columns: &names, position: 0 },
+                &mut Printer::new(csv.dialect),
+                &mut header,
+            )
+            .map_err(|reason| TableError::at("csv.header", reason))?;
             self.sink.set("header", String::from_utf8_lossy(&header));
         }
         if is_split_by_host(options, &csv)? {

@@ -6,7 +6,7 @@ use sql_scalar::Settings;
 
 use super::access::Access;
 use super::lake;
-use crate::chunks;
+use crate::chunk_sink;
 use crate::dialect::Dialect;
 use crate::metadata::{self, Direction};
 use crate::native::{Kind, Mapping, Native};
@@ -56,6 +56,6 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
         _ => options.refuse("credential", "has to be 'ID:${secret:NAME}'")?,
     }
     let endpoint = native.endpoint(Format::Raw, ChangelogMode::Append, &name);
-    let sink = metadata::refuse_all(table, Direction::Write).and_then(|()| chunks::sink(table, endpoint, payload));
+    let sink = metadata::refuse_all(table, Direction::Write).and_then(|()| chunk_sink::sink(table, endpoint, payload));
     Ok(Access { sink, ..Access::none(options) })
 }

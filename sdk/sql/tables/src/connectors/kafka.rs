@@ -179,7 +179,7 @@ impl<'a> Topic<'a> {
         native.set("fields", parts);
         let envelope =
             Envelope::Kafka { key: self.key.as_ref().map(|key| key.payload.clone()), has_tombstones: self.is_upsert };
-        Ok((Format::Fields, Layout { payload: self.value.payload.clone(), envelope, metadata }))
+        Ok((Format::Fields, Layout { envelope, metadata, ..Layout::plain(self.value.payload.clone()) }))
     }
 
     fn offers(&self, direction: Direction) -> Vec<Offer> {

@@ -2,12 +2,12 @@
 
 use millrace::batch::BatchWriter;
 use millrace::graph::Format;
-use sql_scalar::{Change, Settings, Type};
+use sql_scalar::{Row, Settings, Type};
 
 use super::access::{Access, plain_sink};
 use super::lookup::{self, Service};
 use crate::dialect::Dialect;
-use crate::encoder::{record, sink_of, write_payload};
+use crate::encoder::{PayloadWriter, record, sink_of};
 use crate::layout::Layout;
 use crate::metadata::{self, Direction, INSTANT, Origin};
 use crate::native::{FAIL_OR_SKIP, Kind, Mapping, Native};
@@ -196,22 +196,25 @@ fn jdbc_sink(table: &Table, mut native: Native, data: &str, row: Payload) -> Res
     let key = Payload::new(table, row.codec.clone(), table.primary_key.clone())?;
     native.set("key", key.names());
     let endpoint = native.endpoint(Format::Json, ChangelogMode::Upsert, data);
-    Ok(sink_of(endpoint, Upserts { table: table.name.clone(), key, row }))
+    Ok(sink_of(
+        endpoint,
+        Upserts { table: table.name.clone(), key: PayloadWriter::new(&key), row: PayloadWriter::new(&row) },
+    ))
 }
 
 #[derive(Clone)]
 struct Upserts {
     table: String,
-    key: Payload,
-    row: Payload,
+    key: PayloadWriter,
+    row: PayloadWriter,
 }
 
 impl Encoder for Upserts {
-    fn encode(&mut self, change: Change<'_>, out: &mut BatchWriter) -> millrace::Result<()> {
-        match (change.before, change.after) {
-            (_, Some(row)) => record(&self.table, out, |out| write_payload(&self.row, row, false, out)),
+    fn encode(&mut self, [before, after]: [Option<Row<'_>>; 2], out: &mut BatchWriter) -> millrace::Result<()> {
+        match (before, after) {
+            (_, Some(row)) => record(&self.table, out, |out| self.row.write(row, false, out)),
             (Some(row), None) => record(&self.table, out, |out| {
-                write_payload(&self.key, row, true, out)?;
+                self.key.write(row, true, out)?;
                 out.pop();
                 out.extend_from_slice(br#","@kind":"-D"}"#);
                 Ok(())

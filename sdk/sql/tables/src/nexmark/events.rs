@@ -4,10 +4,9 @@
 //! Flink, so both must draw their random numbers in the same order.
 
 use std::iter::successors;
-use std::rc::Rc;
+use std::ops::Range;
 
-use sql_scalar::Text;
-use sql_scalar::Value::{self, Int, Str, Timestamp};
+use sql_scalar::{Builder, Span, Tag, Text};
 
 use super::random::Random;
 
@@ -24,7 +23,6 @@ const LEAD: i64 = 10;
 /// The distance between hot ids.
 const HOT: i64 = 100;
 const CHANNELS: i32 = 10_000;
-const TEXT_BYTES: usize = 1 << 16;
 const PRICE_STEPS: usize = 1024;
 
 const HOT_CHANNELS: [&str; 4] = ["Google", "Facebook", "Baidu", "Apple"];
@@ -39,9 +37,10 @@ pub(super) struct Generator {
     rate: u64,
     letters: Text,
     words: Text,
-    /// Names and URLs.
-    hot_channels: Vec<[Text; 2]>,
-    channels: Vec<[Text; 2]>,
+    /// The names and URLs of channels, where each begins and the last one ends, and the same for the hot ones.
+    channel_text: Text,
+    channels: Vec<[usize; 3]>,
+    hot_channels: Vec<[usize; 3]>,
     /// The product of two is log-uniform from 100 to 100 million. `pow` would round differently in Java.
     coarse_prices: Vec<f64>,
     fine_prices: Vec<f64>,
@@ -50,9 +49,9 @@ pub(super) struct Generator {
 impl Generator {
     pub(super) fn new(rate: u64) -> Self {
         let random = &mut Random::new(-1);
-        let paths = random.letters(TEXT_BYTES, Some('_'));
+        let paths = random.letters(Some('_'));
         let url = |random: &mut Random| {
-            let folders = [(); 3].map(|()| random.piece(&paths, 3, 5));
+            let folders = [(); 3].map(|()| &paths[random.piece(3, 5)]);
             format!("https://www.nexmark.com/{}/item.htm?query=1", folders.join("/"))
         };
         let channel = |number: i32, random: &mut Random| {
@@ -64,83 +63,113 @@ impl Generator {
         };
         let powers =
             |first: f64, factor: f64| successors(Some(first), |last| Some(last * factor)).take(PRICE_STEPS).collect();
+        let letters = random.letters(None);
+        let words = random.letters(Some(' '));
+        let mut text = String::new();
+        let mut append = |[name, url]: [String; 2]| {
+            [String::new(), name, url].map(|part| {
+                text += &part;
+                text.len()
+            })
+        };
+        let hot_channels = HOT_CHANNELS.map(|name| append([name.to_owned(), url(random)])).into();
+        let channels = (0..CHANNELS).map(|number| append(channel(number, random))).collect();
         Self {
             rate,
-            letters: random.letters(TEXT_BYTES, None),
-            words: random.letters(TEXT_BYTES, Some(' ')),
-            hot_channels: in_one_text(&HOT_CHANNELS.map(|name| [name.to_owned(), url(random)])),
-            channels: in_one_text(&(0..CHANNELS).map(|number| channel(number, random)).collect::<Vec<_>>()),
+            letters,
+            words,
+            channel_text: text.into(),
+            channels,
+            hot_channels,
             coarse_prices: powers(100.0, 1.013_583_133),
             fine_prices: powers(1.0, 1.000_013_175),
         }
     }
 
-    /// Returns the event's type and its row. A bid takes the memory of `spare`, unless that is still in use.
+    /// Lets the columns refer to the generator's texts.
+    pub(super) fn share_texts(&self, [_, people, auctions, bids]: &mut [Builder; 4]) {
+        people.fields(8)[7].share_text(&self.letters);
+        for (field, text) in [(1, &self.words), (2, &self.words), (9, &self.letters)] {
+            auctions.fields(10)[field].share_text(text);
+        }
+        for (field, text) in [(3, &self.channel_text), (4, &self.channel_text), (6, &self.letters)] {
+            bids.fields(7)[field].share_text(text);
+        }
+    }
+
     #[inline(always)]
-    pub(super) fn event(&self, number: i64, spare: &mut Rc<[Value; 7]>) -> (usize, Rc<[Value]>) {
+    pub(super) fn event(&self, number: i64, [kinds, people, auctions, bids]: &mut [Builder; 4], row: usize) {
+        let random = Random::new(number);
         match number % ROUND {
-            0 => (0, self.person(number, &mut Random::new(number))),
-            1..=AUCTIONS_PER_ROUND => (1, self.auction(number, &mut Random::new(number))),
+            0 => {
+                kinds.set_int(row, 0);
+                self.person(number, random, people.set_fields(row, 8), row);
+            }
+            1..=AUCTIONS_PER_ROUND => {
+                kinds.set_int(row, 1);
+                self.auction(number, random, auctions.set_fields(row, 10), row);
+            }
             _ => {
-                self.bid(number, &mut Random::new(number), Rc::make_mut(spare));
-                (2, spare.clone())
+                kinds.set_int(row, 2);
+                self.bid(number, random, bids.set_fields(row, 7), row);
             }
         }
     }
 
     #[inline(never)]
-    fn person(&self, number: i64, random: &mut Random) -> Rc<[Value]> {
+    fn person(&self, number: i64, mut random: Random, fields: &mut [Builder], row: usize) {
         let name = [*random.pick(&FIRST_NAMES), " ", *random.pick(&LAST_NAMES)].concat();
-        let email = [&random.piece(&self.letters, 3, 7), "@", &random.piece(&self.letters, 3, 5), ".com"].concat();
-        let card: String =
-            (0..19).map(|at| if at % 5 == 4 { ' ' } else { char::from(b'0' + random.below(10) as u8) }).collect();
-        let city = random.pick(&CITIES);
-        let state = random.pick(&STATES);
-        let extra = self.extra(200 - 8 - name.len() - email.len() - card.len() - city.len() - state.len(), random);
-        let id = Int(FIRST_ID + number / ROUND);
-        let time = Timestamp(self.time_ms(number), 0);
-        Rc::new([id, text(&name), text(&email), text(&card), text(city), text(state), time, Str(extra)])
+        let email = [&self.letters[random.piece(3, 7)], "@", &self.letters[random.piece(3, 5)], ".com"].concat();
+        let card: [u8; 19] = std::array::from_fn(|at| if at % 5 == 4 { b' ' } else { b'0' + random.below(10) as u8 });
+        let city = random.pick(&CITIES).as_bytes();
+        let texts = [name.as_bytes(), email.as_bytes(), &card, city, random.pick(&STATES).as_bytes()];
+        fields[0].set_int(row, FIRST_ID + number / ROUND);
+        fields[1..].iter_mut().zip(texts).for_each(|(field, text)| field.set_text(row, Span::of(text)));
+        fields[6].set_word(row, Tag::Millis, self.time_ms(number));
+        fields[7].set_part(row, extra(200 - 8 - texts.iter().map(|text| text.len()).sum::<usize>(), &mut random));
     }
 
     #[inline(never)]
-    fn auction(&self, number: i64, random: &mut Random) -> Rc<[Value]> {
+    fn auction(&self, number: i64, mut random: Random, fields: &mut [Builder], row: usize) {
+        let random = &mut random;
         let time_ms = self.time_ms(number);
         let horizon_ms = self.time_ms(number + OPEN_AUCTIONS * ROUND / AUCTIONS_PER_ROUND) - time_ms;
-        let name = random.piece(&self.words, 3, 20);
-        let description = random.piece(&self.words, 3, 100);
+        let name = random.piece(3, 20);
+        let description = random.piece(3, 100);
         let initial_bid = self.price(random);
         let used_bytes = 48 + name.len() + description.len();
-        Rc::new([
-            Int(FIRST_ID + number / ROUND * AUCTIONS_PER_ROUND + number % ROUND - 1),
-            Str(name),
-            Str(description),
-            Int(initial_bid),
-            Int(initial_bid + self.price(random)),
-            Timestamp(time_ms, 0),
-            Timestamp(time_ms + 1 + random.below(2 * horizon_ms), 0),
-            Int(person_id(number, 0, random)),
-            Int(10 + random.below(5)),
-            Str(self.extra(500 - used_bytes, random)),
-        ])
+        fields[0].set_int(row, FIRST_ID + number / ROUND * AUCTIONS_PER_ROUND + number % ROUND - 1);
+        fields[1].set_part(row, name);
+        fields[2].set_part(row, description);
+        fields[3].set_int(row, initial_bid);
+        fields[4].set_int(row, initial_bid + self.price(random));
+        fields[5].set_word(row, Tag::Millis, time_ms);
+        fields[6].set_word(row, Tag::Millis, time_ms + 1 + random.below(2 * horizon_ms));
+        fields[7].set_int(row, person_id(number, 0, random));
+        fields[8].set_int(row, 10 + random.below(5));
+        fields[9].set_part(row, extra(500 - used_bytes, random));
     }
 
     #[inline(always)]
-    fn bid(&self, number: i64, random: &mut Random, row: &mut [Value; 7]) {
+    fn bid(&self, number: i64, mut random: Random, fields: &mut [Builder], row: usize) {
+        let random = &mut random;
+        let Some(fields) = fields.first_chunk_mut::<7>() else { return };
         let last = (number / ROUND + 1) * AUCTIONS_PER_ROUND - 1;
         let first = (last - OPEN_AUCTIONS).max(0);
         let auction =
             if random.below(2) > 0 { last / HOT * HOT } else { first + random.below(last - first + 1 + LEAD) };
         let channels = if random.below(2) > 0 { &self.hot_channels } else { &self.channels };
-        let [channel, url] = random.pick(channels);
-        row[0].set(Int(FIRST_ID + auction));
-        row[1].set(Int(person_id(number, 1, random)));
-        row[2].set(Int(self.price(random)));
-        row[3].set_text(channel.clone());
-        row[4].set_text(url.clone());
-        row[5].set(Timestamp(self.time_ms(number), 0));
-        row[6].set_text(self.extra(100 - 32, random));
+        let [name, url, end] = *random.pick(channels);
+        fields[0].set_int(row, FIRST_ID + auction);
+        fields[1].set_int(row, person_id(number, 1, random));
+        fields[2].set_int(row, self.price(random));
+        fields[3].set_part(row, name..url);
+        fields[4].set_part(row, url..end);
+        fields[5].set_word(row, Tag::Millis, self.time_ms(number));
+        fields[6].set_part(row, extra(100 - 32, random));
     }
 
+    #[inline(always)]
     fn time_ms(&self, number: i64) -> i64 {
         START_MS + (number as u64 * 1000 / self.rate) as i64
     }
@@ -149,13 +178,13 @@ impl Generator {
     fn price(&self, random: &mut Random) -> i64 {
         (random.pick(&self.coarse_prices) * random.pick(&self.fine_prices)) as i64
     }
+}
 
-    /// Pads an event to its average size: 200 bytes for a person, 500 for an auction and 100 for a bid.
-    #[inline(always)]
-    fn extra(&self, average_bytes: usize, random: &mut Random) -> Text {
-        let average = average_bytes as i64;
-        random.piece(&self.letters, average - average / 5, average + average / 5 + 1)
-    }
+/// Pads an event to its average size: 200 bytes for a person, 500 for an auction and 100 for a bid.
+#[inline(always)]
+fn extra(average_bytes: usize, random: &mut Random) -> Range<usize> {
+    let average = average_bytes as i64;
+    random.piece(average - average / 5, average + average / 5 + 1)
 }
 
 /// Three in four are the hot person of the moment.
@@ -169,19 +198,4 @@ fn person_id(number: i64, hot_offset: i64, random: &mut Random) -> i64 {
         } else {
             last + 1 - active + random.below(active + LEAD)
         }
-}
-
-/// Lets strings share one count of references, which thus stays in the processor's cache.
-fn in_one_text(pairs: &[[String; 2]]) -> Vec<[Text; 2]> {
-    let all = Text::from(pairs.as_flattened().concat());
-    let mut end = 0;
-    let mut next = |part: &String| {
-        end += part.len();
-        all.substr(end - part.len()..end)
-    };
-    pairs.iter().map(|pair| pair.each_ref().map(&mut next)).collect()
-}
-
-fn text(text: &str) -> Value {
-    Value::Str(text.into())
 }

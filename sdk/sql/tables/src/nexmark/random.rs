@@ -1,6 +1,11 @@
 //! The random numbers and words of one event, by SplitMix64.
 
+use std::ops::Range;
+
 use sql_scalar::Text;
+
+/// The length of the texts from which strings are cut.
+const TEXT_BYTES: i64 = 1 << 16;
 
 pub(super) struct Random(u64);
 
@@ -24,19 +29,19 @@ impl Random {
     }
 
     /// Returns letters of which every thirteenth is the separator, on average.
-    pub(super) fn letters(&mut self, length: usize, separator: Option<char>) -> Text {
+    pub(super) fn letters(&mut self, separator: Option<char>) -> Text {
         let letter = |_| match separator {
             Some(separator) if self.below(13) == 0 => separator,
             _ => char::from(b'a' + self.below(26) as u8),
         };
-        (0..length).map(letter).collect::<String>().into()
+        (0..TEXT_BYTES).map(letter).collect::<String>().into()
     }
 
-    /// Returns a piece of an ASCII text, with a length from `least` to below `bound`.
+    /// Returns a piece of such letters, with a length from `least` to below `bound`.
     #[inline(always)]
-    pub(super) fn piece(&mut self, text: &Text, least: i64, bound: i64) -> Text {
+    pub(super) fn piece(&mut self, least: i64, bound: i64) -> Range<usize> {
         let length = least + self.below(bound - least);
-        let start = self.below(text.len() as i64 - length);
-        text.substr(start as usize..(start + length) as usize)
+        let start = self.below(TEXT_BYTES - length);
+        start as usize..(start + length) as usize
     }
 }

@@ -1,7 +1,7 @@
 //! Declares tables, and passes records through them.
 
 use millrace::batch::{BatchReader, BatchWriter};
-use sql_scalar::{Change, Field, Settings, Type};
+use sql_scalar::{Change, Field, Row, Settings, Type};
 use sql_tables::{Column, Sink, Table};
 
 /// `options` are `KEY=VALUE`, separated by blanks. A column `key` is the primary key.
@@ -29,7 +29,13 @@ fn pass(from: &Table, record: &[u8], sink: &Sink) -> Result<String, String> {
         (sql_tables::source(from, &Settings::default()).unwrap().decoder)(&vec![true; from.columns.len()]);
     let mut out = BatchWriter::new(false, false);
     let open = sink.encoder.as_ref().ok_or("the sink has no encoder")?;
-    let mut write = |change: Change<'_>| open().encode(change, &mut out).map_err(|error| error.to_string());
+    let mut write = |change: Change<'_>| {
+        let columns = [change.before, change.after]
+            .map(|row| Some(row?.chunks(1).map(sql_scalar::Column::of).collect::<Vec<_>>()));
+        let rows = columns.each_ref().map(|columns| Some(Row { columns: columns.as_ref()?, position: 0 }));
+        let is_empty = change.before.or(change.after).is_none();
+        if is_empty { Ok(()) } else { open().encode(rows, &mut out).map_err(|error| error.to_string()) }
+    };
     write(decoder.decode(0, record).map_err(|error| error.to_string())?)?;
     while let Some(change) = decoder.more() {
         write(change)?;

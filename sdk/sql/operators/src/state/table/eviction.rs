@@ -1,0 +1,107 @@
+//! What leaves a table: changes, retired scopes, and entries that were not used lately. Eviction frees the oldest block, and gives
+//! the entries in it that were used another round.
+
+use millrace::raw::append;
+
+use super::{CHANGED, EMPTIED, MOVED, SMALL_BYTES, STORED, Slot, TAG_SHIFT, Table, USED};
+use crate::state::arena::{Word, read};
+use crate::state::backend::{Cache, Scope};
+
+/// The number of blocks whose garbage is collected between two batches.
+const TIDIED_BLOCKS_MAX: usize = 4;
+const RETIRED_MAX: usize = 16 * 1024;
+
+impl Table {
+    /// Deletes the values of a scope that is never used again.
+    pub fn retire(&mut self, scope: Scope<'_>) {
+        self.retired.push(scope.state_key(&[]));
+    }
+
+    /// Returns whether retired scopes have waited long for a flush. They cannot be deleted before it.
+    pub fn needs_flush(&self) -> bool {
+        self.retired.len() > RETIRED_MAX || !self.retired.is_empty() && self.evicted_bytes > self.arena.bytes
+    }
+
+    /// Sends an entry to the host if it has changed, and returns its flags.
+    #[inline]
+    fn write_back(&mut self, address: u32) -> u32 {
+        let flags = self.change_flags(address, 0, CHANGED);
+        if flags & CHANGED == 0 {
+            return flags;
+        }
+        let expiry = self.expiry(Slot(address));
+        let entry = self.arena.get(address);
+        let (key, rest) = entry[self.key_offset..].split_at(read(entry, Word::KeyLen) as usize);
+        let value = &rest[..read(entry, Word::ValueLen) as usize];
+        if !value.is_empty() {
+            self.backend.set(key, expiry, |out| append(out, value));
+        } else if flags & STORED != 0 {
+            self.backend.delete(key);
+        }
+        let stored = if value.is_empty() { 0 } else { STORED };
+        self.change_flags(address, stored, STORED) & !STORED | stored
+    }
+
+    /// Frees the oldest block. Unless it `evicts`, it keeps all entries that have a value.
+    fn free_block(&mut self, evicts: bool) {
+        let entries = self.arena.oldest();
+        let touched = entries.iter().map(|address| self.index.touch(read(self.arena.get(*address), Word::Hash)));
+        std::hint::black_box(touched.fold(0, |all, word| all ^ word));
+        for address in entries {
+            let flags = self.change_flags(address, 0, USED | EMPTIED);
+            let entry = self.arena.get(address);
+            let [hash, len, size] = [Word::Hash, Word::ValueLen, Word::Size].map(|word| read(entry, word));
+            let used = self.value_offset(entry) + len as usize;
+            self.garbage_bytes -= if flags & (MOVED | EMPTIED) != 0 { size as usize } else { 0 };
+            if flags & MOVED != 0 {
+                continue;
+            }
+            let tag = (flags >> TAG_SHIFT) as usize;
+            if tag != 0 || flags & USED != 0 && flags & EMPTIED == 0 || !evicts && len > 0 {
+                let new = self.relocate(address, used, (size as usize).min(2 * used));
+                self.garbage_bytes -= size as usize;
+                self.moved.extend((tag != 0).then_some((tag, Slot(new))));
+                continue;
+            }
+            if self.write_back(address) & STORED != 0 && self.is_new == Some(true) {
+                self.evicted.insert(hash);
+            }
+            self.index.remove(hash, address);
+            self.evicted_bytes += size as usize;
+        }
+        self.arena.free_oldest();
+        self.index.shrink();
+    }
+}
+
+impl Cache for Table {
+    fn flush(&mut self) {
+        let mut position = 0;
+        while let Some(changed) = self.arena.take_changes(position) {
+            changed.into_iter().for_each(|address| _ = self.write_back(address));
+            position += 1;
+        }
+        self.retired.drain(..).for_each(|prefix| self.backend.delete_all(&prefix));
+        self.evicted_bytes = 0;
+        self.backend.send();
+    }
+
+    fn bytes(&self) -> usize {
+        self.arena.bytes + self.index.bytes()
+    }
+
+    fn evict_part(&mut self) {
+        self.free_block(true);
+    }
+
+    fn tidy(&mut self) {
+        if self.needs_flush() {
+            self.flush();
+        }
+        for _ in 0..TIDIED_BLOCKS_MAX {
+            if self.garbage_bytes > SMALL_BYTES.max(self.arena.bytes / 2) {
+                self.free_block(false);
+            }
+        }
+    }
+}
