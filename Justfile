@@ -245,8 +245,9 @@ bench *ARGS: guests
     cargo build {{beside_binary}} --package millrace-test-servers --bin millrace-test-server
     target/release/millrace-bench {{ARGS}}
 
-# Measure Nexmark's 23 queries in SQL beside Apache Flink, or the named ones. `--check` compares their rows.
+# Measure SQL beside DuckDB and Apache Flink: jobs on files and topics, large state, and Nexmark. `--help` lists the parts.
 bench-sql *ARGS: build
+    cargo build {{beside_binary}} --package millrace-test-servers --bin millrace-test-server
     scripts/python tests/bench/sql/measure.py {{ARGS}}
 
 # Build packages in target/packages: all formats, or `archive`, `deb`, `wheel`.

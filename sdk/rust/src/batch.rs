@@ -7,8 +7,8 @@ mod write;
 
 pub use copy::Room;
 pub(crate) use copy::{
-    WORDS_BYTES_MAX, Words, append, append_packed, is_packed_ascii, pack, pack_front, packed_bytes, packed_count,
-    put_packed, put_packed_counted, short_word, text,
+    WORDS_BYTES_MAX, Words, append, append_packed, is_packed_ascii, overwrite, pack, pack_front, packed_bytes,
+    packed_count, put_packed, put_packed_counted, short_word, text,
 };
 pub(crate) use read::Place;
 pub use read::{BatchError, BatchReader, Row, Rows};

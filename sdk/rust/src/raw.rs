@@ -101,6 +101,12 @@ pub fn append(out: &mut Vec<u8>, bytes: &[u8]) {
     crate::batch::append(out, bytes);
 }
 
+/// Like `copy_from_slice`, but faster for short slices.
+#[inline]
+pub fn overwrite(out: &mut [u8], bytes: &[u8]) {
+    crate::batch::overwrite(out, bytes);
+}
+
 fn open(factory: RawFactory, assembly: &mut Assembly<'_>) -> Result<()> {
     let label = assembly.label();
     let context =

@@ -52,6 +52,19 @@ pub(crate) fn append(out: &mut Vec<u8>, bytes: &[u8]) {
     }
 }
 
+/// Like `copy_from_slice`, which is a call of the host.
+#[inline(always)]
+pub(crate) fn overwrite(out: &mut [u8], bytes: &[u8]) {
+    if bytes.len() > WORDWISE_BYTES_MAX || bytes.len() != out.len() {
+        return out.copy_from_slice(bytes);
+    }
+    #[expect(unsafe_code, reason = "see `append`")]
+    // SAFETY: both have the same length.
+    unsafe {
+        copy(bytes, out.as_mut_ptr());
+    }
+}
+
 /// Copies bytes in words, which may overlap. Returns whether all of them are ASCII.
 ///
 /// # Safety
@@ -320,6 +333,8 @@ mod tests {
             append(&mut out, &bytes[..count]);
             append(&mut out, b"!");
             assert_eq!(out, [b"before", &bytes[..count], b"!"].concat(), "{count} bytes");
+            overwrite(&mut out[1..=count], &bytes[..count]);
+            assert_eq!(out[..=count], [b"b", &bytes[..count]].concat(), "{count} bytes");
         }
     }
 

@@ -37,6 +37,10 @@ pub trait Operator {
     fn prefetch(&mut self, _keys: &[&[u8]]) -> Result<()> {
         Ok(())
     }
+    /// Returns whether [`Self::process`] reads ahead by itself.
+    fn loads_batches(&self) -> bool {
+        false
+    }
     fn process(&mut self, input: usize, records: &[Record<'_>], context: &mut Context) -> Result<()>;
     /// Does all that is due for a key up to a time. Timers may be stale, and come out of order.
     fn advance(&mut self, _key: &[u8], _time: i64, _context: &mut Context) -> Result<()> {
@@ -258,7 +262,9 @@ impl RawOperator for Keyed {
             records.push(Record::parse(row.key, row.payload)?);
         }
         for records in records.chunks(RECORDS_MAX) {
-            self.operator.prefetch(&records.iter().map(|record| record.key).collect::<Vec<_>>())?;
+            if !self.operator.loads_batches() || self.records_per_call < records.len() {
+                self.operator.prefetch(&records.iter().map(|record| record.key).collect::<Vec<_>>())?;
+            }
             for records in records.chunks(self.records_per_call) {
                 self.operator.process(port as usize, records, &mut self.context)?;
             }

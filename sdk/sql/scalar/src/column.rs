@@ -104,6 +104,11 @@ impl Column {
         Self::new(Arrays { tags, words, text: ArcStr::new(), others: Vec::new(), fields: Vec::new() })
     }
 
+    /// Returns other parts of this column's text.
+    pub(crate) fn with_words(&self, tags: Vec<Tag>, words: Vec<i64>) -> Self {
+        Self::new(Arrays { tags, words, text: self.arrays.text.clone(), others: Vec::new(), fields: Vec::new() })
+    }
+
     /// Returns this many copies of the first row, which is not a `ROW`.
     pub(crate) fn repeated(&self, rows: usize) -> Self {
         let Arrays { tags, words, text, others, .. } = &*self.arrays;

@@ -3,8 +3,12 @@
 //! A kernel is a short cut. It returns `None` for whatever is unusual, and the function's body then computes the chunk, or says
 //! what is wrong. `tests/it/extremes.rs` compares both.
 
+use std::ops::Range;
+
+use crate::builder::Builder;
 use crate::chunk::Chunk;
-use crate::column::{Column, Tag};
+use crate::column::{Cell, Column, Tag, text_word};
+use crate::span::Span;
 
 /// Gets the columns of a call's arguments.
 pub type Kernel = Box<dyn Fn(&[Column], Chunk<'_>) -> Option<Column>>;
@@ -62,4 +66,49 @@ pub fn on_selected_rows(
 pub fn test_all_rows(input: &Column, chunk: Chunk<'_>, test: impl Fn(Tag, i64) -> bool) -> Column {
     let rows = input.tags()[..chunk.end()].iter().zip(input.words());
     Column::of_words(vec![Tag::Bool; chunk.end()], rows.map(|(tag, word)| test(*tag, *word).into()).collect())
+}
+
+/// For a function whose result is a part of its only varying argument, or null. The result shares that argument's text.
+#[inline(always)]
+pub fn on_parts(
+    inputs: &[Column],
+    chunk: Chunk<'_>,
+    part: impl Fn(Span<'_>) -> Option<Range<usize>>,
+) -> Option<Column> {
+    let [input] = inputs else { return None };
+    let ([given, _], mut tags) = operands(inputs, chunk.end(), [Tag::Text; 3])?;
+    // The rows that are not selected become empty strings.
+    let mut words = vec![0; given.len()];
+    for &row in chunk.rows {
+        match (tags[row] == Tag::Text).then(|| part(input.text(given[row]))).flatten() {
+            Some(part) => words[row] = text_word(given[row] as u32 as usize + part.start, part.len()),
+            None => tags[row] = Tag::Null,
+        }
+    }
+    Some(input.with_words(tags, words))
+}
+
+/// For a function that maps each byte of strings in ASCII, eight at a time.
+#[inline(always)]
+pub fn on_ascii(inputs: &[Column], chunk: Chunk<'_>, map: impl Fn(u64) -> u64) -> Option<Column> {
+    const BYTES_MAX: usize = 4 * Span::BLOCK_BYTES;
+    let input = inputs.first().filter(|input| input.has_only(Tag::Text))?;
+    let mut results = Builder::new(chunk.end());
+    let mut mapped = [[0; 8]; BYTES_MAX / 8];
+    for &row in chunk.rows {
+        let Cell::Text(text) = input.cell(row) else { continue };
+        for (at, out) in mapped.get_mut(..text.len().div_ceil(8))?.iter_mut().enumerate() {
+            let own = !u64::MAX.unbounded_shl(8 * (text.len() - 8 * at) as u32);
+            let word = Some(u64::from_le_bytes(text.block(8 * at)) & own).filter(|word| word & bytes(0x80) == 0)?;
+            *out = map(word).to_le_bytes();
+        }
+        results.set_text(row, Span::new(mapped.as_flattened(), text.len()));
+    }
+    results.finish(chunk.end()).ok()
+}
+
+/// Returns a word with this value in each byte.
+#[inline(always)]
+pub const fn bytes(byte: u8) -> u64 {
+    u64::from_le_bytes([byte; 8])
 }

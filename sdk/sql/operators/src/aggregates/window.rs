@@ -324,6 +324,10 @@ impl Operator for WindowAggregate {
         self.keys.prefetch(keys)
     }
 
+    fn loads_batches(&self) -> bool {
+        true
+    }
+
     fn process(&mut self, _: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         for (record, slot) in records.iter().zip(self.keys.slots(records)?) {
             let mut slices =

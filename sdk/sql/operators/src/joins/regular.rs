@@ -20,6 +20,8 @@ pub struct RegularJoin {
     after: Pair,
     spare: Pair,
     ranges: Option<Rc<Ranges>>,
+    /// Whether it is an inner join whose rows are neither deleted nor replaced.
+    is_plain: bool,
 }
 
 impl RegularJoin {
@@ -42,7 +44,9 @@ impl RegularJoin {
             })
         };
         let sides = [side(0, "left")?, side(1, "right")?];
-        Ok(Self { sides, before: Pair::new(join)?, after: Pair::new(join)?, spare: Pair::new(join)?, ranges })
+        let is_plain =
+            join.kind == JoinKind::Inner && join.takes_deletes == [false; 2] && join.forgotten_keys == [None, None];
+        Ok(Self { sides, before: Pair::new(join)?, after: Pair::new(join)?, spare: Pair::new(join)?, ranges, is_plain })
     }
 
     /// Returns whether a stored row that matches both rows of an update has no change to pass on.
@@ -92,6 +96,28 @@ impl RegularJoin {
         {
             let Stored { copies, row, .. } = side.parse(&entry)?;
             (0..copies).try_for_each(|_| push_joined(own, [record.before, record.after], row, &mut context.output))?;
+        }
+        Ok(())
+    }
+
+    /// Applies the inserts of a plain join. It looks each key up once, and reads a small map where it is.
+    fn insert_all(&mut self, own: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
+        let found = self.sides[1 - own].rows.find_all(records)?;
+        let slots = self.sides[own].rows.slots(records)?;
+        for ((record, found), slot) in records.iter().zip(found).zip(slots) {
+            let row = record.inserted()?;
+            let other = &self.sides[1 - own];
+            let emitted = other.rows.small(found).map(|mut entries| {
+                entries.try_for_each(|(key, value)| {
+                    push_joined(own, [None, Some(row)], other.parse_parts(key, value)?.row, &mut context.output)
+                })
+            });
+            if emitted.transpose()?.is_some() {
+                let stored = Stored { copies: 1, matches: 0, row };
+                self.sides[own].append(Scope::of(record.key), Some(slot), &stored, context)?;
+            } else {
+                self.apply(own, record, context)?;
+            }
         }
         Ok(())
     }
@@ -200,7 +226,14 @@ impl Operator for RegularJoin {
         self.sides.iter_mut().try_for_each(|side| side.rows.prefetch(keys))
     }
 
+    fn loads_batches(&self) -> bool {
+        self.is_plain
+    }
+
     fn process(&mut self, own: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
+        if self.is_plain {
+            return self.insert_all(own, records, context);
+        }
         for record in records {
             if let Some(displaced) = self.sides[own].index.apply(record)? {
                 self.apply(own, &Record::new(record.key, Some(&displaced), None), context)?;

@@ -13,7 +13,7 @@ use super::ranges::{Range, Ranges};
 use crate::codec::{damaged, take};
 use crate::keyed::Context;
 use crate::row_key::RowIndex;
-use crate::state::{Cursor, Entry, Scope, SortedState};
+use crate::state::{Cursor, Entry, Scope, Slot, SortedState};
 
 pub(super) struct Side {
     pub rows: SortedState,
@@ -60,10 +60,14 @@ impl Stored<'_> {
 impl Side {
     #[inline]
     pub fn parse<'a>(&self, entry: &'a Entry) -> Result<Stored<'a>> {
-        let mut value = entry.value();
+        self.parse_parts(entry.key(), entry.value())
+    }
+
+    #[inline]
+    pub fn parse_parts<'a>(&self, key: &'a [u8], mut value: &'a [u8]) -> Result<Stored<'a>> {
         let copies = take(&mut value).map(u32::from_le_bytes).ok_or_else(damaged)?;
         let matches = take(&mut value).map(u32::from_le_bytes).ok_or_else(damaged)?;
-        Ok(Stored { copies, matches, row: if self.takes_deletes { entry.key() } else { value } })
+        Ok(Stored { copies, matches, row: if self.takes_deletes { key } else { value } })
     }
 
     pub fn store(&mut self, scope: Scope<'_>, key: &[u8], stored: &Stored<'_>) -> Result<()> {
@@ -123,13 +127,24 @@ impl Side {
         Ok(Some(stored.matches))
     }
 
+    /// Adds a row to a side without deletes.
+    #[inline]
+    pub fn append(
+        &mut self,
+        scope: Scope<'_>,
+        slot: Option<Slot>,
+        stored: &Stored<'_>,
+        context: &Context,
+    ) -> Result<()> {
+        let key = context.next_sequence().to_be_bytes();
+        let may_have_index = self.rows.append(scope, slot, &key, &[&stored.counts(), stored.row])?;
+        if may_have_index { self.update_range(scope, &key, stored) } else { Ok(()) }
+    }
+
     /// Returns the number of the row's earlier copies, and the matches that they had.
     pub fn add(&mut self, scope: Scope<'_>, row: &[u8], matches: u32, context: &Context) -> Result<(u32, u32)> {
         if !self.takes_deletes {
-            let key = context.next_sequence().to_be_bytes();
-            let stored = Stored { copies: 1, matches, row };
-            self.rows.append(scope, &key, &[&stored.counts(), row])?;
-            return self.update_range(scope, &key, &stored).map(|()| (0, 0));
+            return self.append(scope, None, &Stored { copies: 1, matches, row }, context).map(|()| (0, 0));
         }
         let known = self.rows.get(scope, row)?.map(|entry| self.parse(&entry).map(|it| (it.copies, it.matches)));
         let known = known.transpose()?.unwrap_or_default();

@@ -3,6 +3,8 @@
 
 use std::collections::VecDeque;
 
+use millrace::raw::overwrite;
+
 /// An address is a block's number, and an offset in units of [`ALIGNMENT`] in these bits. A larger entry has its own block.
 const OFFSET_BITS: u32 = 16;
 const ALIGNMENT: usize = 4;
@@ -38,6 +40,7 @@ pub(super) fn write(entry: &mut [u8], word: Word, value: u32) {
 #[derive(Default)]
 struct Block {
     bytes: Vec<u8>,
+    used: usize,
     /// The addresses of the entries that have changed, or had before they moved.
     changed: Vec<u32>,
     /// Counts the blocks in the order of their age.
@@ -99,9 +102,9 @@ impl Arena {
     /// Returns the number of a block with room.
     #[inline(always)]
     fn room_for(&mut self, size: usize) -> usize {
-        let has_room = |bytes: &Vec<u8>| bytes.len() + size <= bytes.capacity().min(BLOCK_BYTES_MAX);
+        let has_room = |block: &Block| block.used + size <= block.bytes.len().min(BLOCK_BYTES_MAX);
         match self.order.back() {
-            Some(newest) if !self.is_sealed && has_room(&self.blocks[*newest].bytes) => *newest,
+            Some(newest) if !self.is_sealed && has_room(&self.blocks[*newest]) => *newest,
             _ => self.add_block(size),
         }
     }
@@ -110,7 +113,7 @@ impl Arena {
     fn add_block(&mut self, size: usize) -> usize {
         let wanted = (self.bytes / GROWTH_DIVISOR).next_power_of_two().clamp(BLOCK_BYTES_MIN, BLOCK_BYTES_MAX);
         self.serial = self.serial.wrapping_add(1);
-        let block = Block { bytes: Vec::with_capacity(wanted.max(size)), changed: Vec::new(), serial: self.serial };
+        let block = Block { bytes: vec![0; wanted.max(size)], used: 0, changed: Vec::new(), serial: self.serial };
         self.bytes += block.bytes.capacity();
         let number = self.unused.pop().unwrap_or(self.blocks.len());
         assert!(number >> (u32::BITS - OFFSET_BITS) == 0, "the blocks would exceed the address space");
@@ -121,28 +124,28 @@ impl Arena {
         number
     }
 
-    /// Adds an entry of at least this size. `begin` appends its first bytes, and zeros follow them.
+    /// Adds an entry of at least this size. Its other words are 0.
     #[inline(always)]
-    pub fn add(&mut self, size: usize, begin: impl FnOnce(&mut Vec<u8>)) -> u32 {
+    pub fn add(&mut self, size: usize) -> u32 {
         let size = size.next_multiple_of(ALIGNMENT);
-        let block = self.room_for(size);
-        let bytes = &mut self.blocks[block].bytes;
-        let offset = bytes.len();
-        begin(bytes);
-        bytes.resize(offset + size, 0);
-        write(&mut bytes[offset..], Word::Size, size as u32);
-        address(block, offset)
+        let number = self.room_for(size);
+        let Block { bytes, used, .. } = &mut self.blocks[number];
+        write(&mut bytes[*used..], Word::Size, size as u32);
+        *used += size;
+        address(number, *used - size)
     }
 
     /// Adds an entry that begins with the first bytes of another.
     pub fn add_copy(&mut self, of: u32, copied: usize, size: usize) -> u32 {
-        let (from, offset) = split(of);
-        if self.room_for(size.next_multiple_of(ALIGNMENT)) == from {
-            return self.add(size, |bytes| bytes.extend_from_within(offset..offset + copied));
-        }
-        let source = std::mem::take(&mut self.blocks[from].bytes);
-        let copy = self.add(size, |bytes| millrace::raw::append(bytes, &source[offset..offset + copied]));
-        self.blocks[from].bytes = source;
+        let copy = self.add(size);
+        let [(from, source), (to, target)] = [of, copy].map(split);
+        let (old, new) = match self.blocks.get_disjoint_mut([from, to]) {
+            Ok([from, to]) => (&mut from.bytes[..], &mut to.bytes[target..]),
+            Err(_) => self.blocks[to].bytes.split_at_mut(target),
+        };
+        let size = read(new, Word::Size);
+        overwrite(&mut new[..copied], &old[source..][..copied]);
+        write(new, Word::Size, size);
         copy
     }
 
@@ -150,10 +153,9 @@ impl Arena {
     pub fn oldest(&mut self) -> Vec<u32> {
         self.is_sealed |= self.order.len() == 1;
         let Some(&block) = self.order.front() else { return Vec::new() };
-        let bytes = &self.blocks[block].bytes;
-        let next = |offset: &usize| {
-            Some(offset + read(&bytes[*offset..], Word::Size) as usize).filter(|next| *next < bytes.len())
-        };
+        let Block { bytes, used, .. } = &self.blocks[block];
+        let next =
+            |offset: &usize| Some(offset + read(&bytes[*offset..], Word::Size) as usize).filter(|next| next < used);
         std::iter::successors(Some(0), next).map(|offset| address(block, offset)).collect()
     }
 

@@ -62,7 +62,7 @@ impl Index {
     #[inline]
     pub fn insert(&mut self, hash: u32, address: u32) {
         self.len += 1;
-        if 4 * self.len > 3 * self.words.len() {
+        if 2 * self.len > self.words.len() {
             self.resize((2 * self.words.len()).max(WORDS_MIN));
         }
         let place = self.place_of(word(hash, address));
@@ -96,7 +96,7 @@ impl Index {
         if self.len == 0 {
             self.words = Vec::new();
         } else if 8 * self.len < self.words.len() {
-            self.resize((2 * self.len).next_power_of_two().max(WORDS_MIN));
+            self.resize((3 * self.len).next_power_of_two().max(WORDS_MIN));
         }
     }
 

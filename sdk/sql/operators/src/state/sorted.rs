@@ -14,6 +14,7 @@ use super::entry::Entry;
 use super::packed::{self, extent, place_at, places};
 use super::paged::{PageCursor, PagedState};
 use super::table::{Slot, Table};
+use crate::codec::Record;
 
 /// The value that stands for a large map. A packed map is longer.
 const LARGE: &[u8] = &[0];
@@ -98,15 +99,34 @@ impl SortedState {
         Ok(())
     }
 
-    /// Like [`Self::put`] for a key that is greater than all others of its scope. It does not read them.
-    pub fn append(&mut self, scope: Scope<'_>, key: &[u8], value: &[&[u8]]) -> Result<()> {
+    /// Loads the map of each record's key.
+    pub fn slots(&mut self, records: &[Record<'_>]) -> Result<Vec<Slot>> {
+        self.maps.slots(records)
+    }
+
+    /// Like [`Self::slots`], without some of the maps that are empty.
+    pub fn find_all(&mut self, records: &[Record<'_>]) -> Result<Vec<Option<Slot>>> {
+        self.maps.find_all(records)
+    }
+
+    /// Returns the keys and values of a map, unless it is large.
+    #[inline(always)]
+    pub fn small(&self, slot: Option<Slot>) -> Option<impl Iterator<Item = (&[u8], &[u8])>> {
+        let map = Some(slot.map_or(&[][..], |slot| self.maps.get(slot))).filter(|map| !is_large(map))?;
+        let live = places(map).filter(|place| self.maps.backend.is_live(place.expiry));
+        Some(live.map(|place| (&map[place.key.clone()], &map[place.key.end..place.end])))
+    }
+
+    /// Like [`Self::put`] for a key that is greater than all others of its scope. It does not read them. Returns whether the map
+    /// may be large.
+    #[inline]
+    pub fn append(&mut self, scope: Scope<'_>, slot: Option<Slot>, key: &[u8], value: &[&[u8]]) -> Result<bool> {
         if self.expires() {
-            return self.put(scope, key, value);
+            return self.put(scope, key, value).map(|()| true);
         }
-        let slot = self.maps.slot(scope, &[])?;
+        let slot = slot.map_or_else(|| self.maps.slot(scope, &[]), Ok)?;
         let end = self.maps.get(slot).len();
-        self.replace(scope, slot, Some(end..end), key, value);
-        Ok(())
+        Ok(self.replace(scope, slot, Some(end..end), key, value))
     }
 
     fn drop_expired(&mut self, slot: Slot) {
@@ -120,9 +140,17 @@ impl SortedState {
         }
     }
 
-    /// Puts an entry in the place of these bytes of a small map if it fits, and otherwise into a large one.
+    /// Puts an entry in the place of these bytes of a small map if it fits, and otherwise into a large one. Returns whether it
+    /// is large.
     #[inline(always)]
-    fn replace(&mut self, scope: Scope<'_>, slot: Slot, old: Option<Range<usize>>, key: &[u8], value: &[&[u8]]) {
+    fn replace(
+        &mut self,
+        scope: Scope<'_>,
+        slot: Slot,
+        old: Option<Range<usize>>,
+        key: &[u8],
+        value: &[&[u8]],
+    ) -> bool {
         let map = self.maps.get(slot);
         if !is_large(map) {
             if let Some(old) = old
@@ -130,13 +158,15 @@ impl SortedState {
             {
                 debug_assert!(value.len() <= 2);
                 let part = |at: usize| value.get(at).copied().unwrap_or_default();
-                return self.maps.splice(slot, old, &[&header, key, part(0), part(1)]);
+                self.maps.splice(slot, old, &[&header, key, part(0), part(1)]);
+                return false;
             }
             self.enlarge(scope, slot);
         } else if self.expires() {
             self.maps.set(slot, &[LARGE]);
         }
         self.large.put(scope, key, value);
+        true
     }
 
     #[inline(never)]

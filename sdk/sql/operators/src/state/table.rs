@@ -9,6 +9,7 @@ mod eviction;
 use std::ops::Range;
 
 use millrace::Result;
+use millrace::raw::overwrite;
 use millrace::runtime::StateKind;
 
 use super::arena::{Arena, HEADER_BYTES, Word, read, write};
@@ -57,6 +58,16 @@ pub(crate) struct Table {
     evicted_bytes: usize,
     /// The tags of the entries that an eviction has moved, and their new slots.
     pub(super) moved: Vec<(usize, Slot)>,
+}
+
+/// Overwrites the beginning of `out` with the concatenation of `parts`.
+#[inline(always)]
+fn fill(mut out: &mut [u8], parts: &[&[u8]]) {
+    for part in parts {
+        let (front, rest) = out.split_at_mut(part.len());
+        overwrite(front, part);
+        out = rest;
+    }
 }
 
 impl Table {
@@ -147,14 +158,14 @@ impl Table {
     #[inline(never)]
     fn insert(&mut self, scope: Scope<'_>, rest: &[u8], hash: u32) -> Slot {
         let key_len = 4 + scope.key.len() + scope.prefix.len() + rest.len();
-        let expires = self.backend.expires();
-        let address = self.arena.add(self.key_offset + key_len + self.first_room, |bytes| {
-            bytes.extend_from_slice([0, hash, key_len as u32, 0, 0].map(u32::to_le_bytes).as_flattened());
-            if expires {
-                bytes.extend_from_slice(&i64::MAX.to_le_bytes());
-            }
-            scope.write(rest, bytes);
-        });
+        let address = self.arena.add(self.key_offset + key_len + self.first_room);
+        self.set_expiry(address, i64::MAX);
+        let entry = self.arena.get_mut(address);
+        write(entry, Word::Hash, hash);
+        write(entry, Word::KeyLen, key_len as u32);
+        let (length, key) = entry[self.key_offset..].split_at_mut(4);
+        length.copy_from_slice(&(scope.key.len() as u32).to_le_bytes());
+        fill(key, &[scope.key, scope.prefix, rest]);
         self.index.insert(hash, address);
         if self.may_be_stored(hash) {
             self.missing.push(address);
@@ -194,7 +205,7 @@ impl Table {
                 self.change_flags(address, STORED, 0);
                 self.set_expiry(address, stored.expiry);
                 let value = self.value_mut(address);
-                value.copy_from_slice(stored.value);
+                overwrite(value, stored.value);
                 on_load(&stored, value)?;
             }
         }
@@ -252,6 +263,20 @@ impl Table {
         for (record, hash) in records.iter().zip(hashes) {
             let scope = Scope::of(record.key);
             slots.push(self.look_up(scope, &[], hash).unwrap_or_else(|| self.insert(scope, &[], hash)));
+        }
+        self.load()?;
+        Ok(slots)
+    }
+
+    /// Like [`Self::slots`], but takes no room for the values that are known to be absent.
+    pub fn find_all(&mut self, records: &[Record<'_>]) -> Result<Vec<Option<Slot>>> {
+        let hashes: Vec<_> = records.iter().map(|record| Scope::of(record.key).hash(&[])).collect();
+        self.warm(&hashes);
+        let mut slots = Vec::with_capacity(records.len());
+        for (record, hash) in records.iter().zip(hashes) {
+            let scope = Scope::of(record.key);
+            let found = self.look_up(scope, &[], hash);
+            slots.push(found.or_else(|| self.may_be_stored(hash).then(|| self.insert(scope, &[], hash))));
         }
         self.load()?;
         Ok(slots)
@@ -353,11 +378,7 @@ impl Table {
         if old.end < len && added > old.len() {
             value.copy_within(old.end..len, old.start + added);
         }
-        let mut at = old.start;
-        for part in parts {
-            value[at..at + part.len()].copy_from_slice(part);
-            at += part.len();
-        }
+        fill(&mut value[old.start..], parts);
     }
 
     /// Sets a value to the concatenation of `parts`.

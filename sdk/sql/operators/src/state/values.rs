@@ -153,7 +153,7 @@ impl ValueState {
             let decoded = &mut self.decoded[slot.0 as usize];
             self.scratch.clear();
             codec::encode(&decoded.values, &mut self.scratch);
-            self.table.change(decoded.entry, 0, self.scratch.len()).copy_from_slice(&self.scratch);
+            millrace::raw::overwrite(self.table.change(decoded.entry, 0, self.scratch.len()), &self.scratch);
             decoded.entry = self.table.current(decoded.entry);
             decoded.has_changed = false;
         }

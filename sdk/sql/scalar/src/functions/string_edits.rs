@@ -4,9 +4,11 @@ use super::strings::{after, length};
 use crate::access::char_offset;
 use crate::coercion::unify;
 use crate::expr::Expr;
-use crate::function::{FIRST, Function, STRING, strict, string, with_nulls};
+use crate::function::{FIRST, Function, STRING, compiled, strict, string, with_nulls};
+use crate::kernels::{bytes, on_ascii};
 use crate::limits::{append, check_size};
-use crate::site::{Args, Outcome};
+use crate::node::Node;
+use crate::site::{Args, Outcome, Site};
 use crate::types::Type;
 use crate::value::Value;
 
@@ -17,8 +19,8 @@ pub const FUNCTIONS: &[Function] = &[
         Value::Null => Ok(Value::Null),
         separator => join(&mut a.values[1..].iter().copied(), separator.str()),
     }),
-    strict("LOWER", "STRING", FIRST, |a| Ok(with_case(&a[0], false))),
-    strict("UPPER", "STRING", FIRST, |a| Ok(with_case(&a[0], true))),
+    compiled("LOWER", "STRING", FIRST, |site| Ok(change_case(site, false))),
+    compiled("UPPER", "STRING", FIRST, |site| Ok(change_case(site, true))),
     strict("INITCAP", "STRING", FIRST, |a| {
         let mut is_in_word = false;
         let cased = a[0].str().chars().map(|letter| {
@@ -91,7 +93,16 @@ pub fn join(parts: &mut dyn Iterator<Item = &Value>, separator: &str) -> Outcome
     string(&out)
 }
 
-#[inline]
+fn change_case(site: Site, is_upper: bool) -> Node {
+    let first = if is_upper { b'a' } else { b'A' };
+    site.strict(move |a| Ok(with_case(&a[0], is_upper))).with_kernel(move |inputs, chunk| {
+        on_ascii(inputs, chunk, |word| {
+            let are_letters = (word + bytes(0x80 - first)) & !(word + bytes(0x80 - first - 26)) & bytes(0x80);
+            word ^ are_letters >> 2
+        })
+    })
+}
+
 fn with_case(value: &Value, is_upper: bool) -> Value {
     let text = value.str();
     let changed = if is_upper { b'a'..=b'z' } else { b'A'..=b'Z' };

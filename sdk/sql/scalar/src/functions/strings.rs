@@ -1,9 +1,13 @@
 //! Functions that measure, search and cut strings. Positions count code points, from 1.
 
+use std::ops::Range;
+
 use crate::access::char_offset;
-use crate::function::{BOOLEAN, Function, INT, PART, STRING, STRINGS, strict, string, string_or_null};
+use crate::function::{BOOLEAN, Function, INT, PART, STRING, STRINGS, compiled, strict, string, string_or_null};
+use crate::kernels::{bytes, on_parts};
 use crate::limits::{ELEMENTS_MAX, check_count};
 use crate::site::{Args, Outcome};
+use crate::span::Span;
 use crate::types::Type;
 use crate::value::Value;
 
@@ -32,8 +36,14 @@ pub const FUNCTIONS: &[Function] = &[
     strict("LTRIM", "STRING, STRING?", PART, |a| trim(&a[0], a.str_or(1, " "), "LEADING")),
     strict("RTRIM", "STRING, STRING?", PART, |a| trim(&a[0], a.str_or(1, " "), "TRAILING")),
     strict("BTRIM", "STRING, STRING?", STRING, |a| trim(&a[0], a.str_or(1, " "), "BOTH")),
-    strict("SPLIT_INDEX", "STRING, STRING, INTEGER | STRING, INTEGER, INTEGER", STRING, |a| {
-        Ok(a[0].part(split_index(a)))
+    compiled("SPLIT_INDEX", "STRING, STRING, INTEGER | STRING, INTEGER, INTEGER", STRING, |site| {
+        let separator = site.constant(1).and_then(|separator| <[u8; 1]>::try_from(separator.bytes()).ok());
+        let index =
+            site.constant(2).filter(|index| !index.is_null()).and_then(|index| usize::try_from(index.int()).ok());
+        Ok(site.strict(|a| Ok(a[0].part(split_index(a)))).with_kernel(move |inputs, chunk| {
+            let ([separator], index) = separator.zip(index)?;
+            on_parts(inputs, chunk, |text| nth_part(text, separator, index))
+        }))
     }),
     strict("SPLIT", "STRING, STRING", STRINGS, |a| {
         let keeps_empty = !a[0].str().is_empty() && !a[1].str().is_empty();
@@ -96,6 +106,25 @@ fn trim(value: &Value, letters: &str, side: &str) -> Outcome {
     let text = if side == "TRAILING" { value.str() } else { value.str().trim_start_matches(is_trimmed) };
     let text = if side == "LEADING" { text } else { text.trim_end_matches(is_trimmed) };
     if text.len() == value.str().len() { Ok(value.clone()) } else { string(text) }
+}
+
+#[inline(always)]
+fn nth_part(text: Span<'_>, separator: u8, mut index: usize) -> Option<Range<usize>> {
+    let mut start = 0;
+    for at in (0..text.len()).step_by(8) {
+        let others = u64::from_le_bytes(text.block(at)) ^ bytes(separator);
+        let mut found = !(((others & bytes(0x7f)) + bytes(0x7f)) | others) & bytes(0x80);
+        while found != 0 {
+            let end = at + found.trailing_zeros() as usize / 8;
+            if index == 0 || end >= text.len() {
+                return (index == 0).then_some(start..end.min(text.len()));
+            }
+            index -= 1;
+            start = end + 1;
+            found &= found - 1;
+        }
+    }
+    (index == 0 && !text.is_empty()).then_some(start..text.len())
 }
 
 fn split_index<'a>(a: &'a Args<'_>) -> Option<&'a str> {

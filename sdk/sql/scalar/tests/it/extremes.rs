@@ -127,3 +127,24 @@ fn patterns_and_documents_survive_the_loss_of_any_part() {
         assert!(damaged(second).filter(|second| runs(first, second)).count() > 0, "{name}");
     }
 }
+
+/// Kernels read eight bytes at a time, also beyond a string's end.
+#[test]
+fn kernels_of_text_equal_their_functions_at_every_length() {
+    let text = Expr::column(0, Type::STRING);
+    let split = |index| {
+        call("SPLIT_INDEX", vec![text.clone(), string_literal("/"), Expr::literal(Value::Int(index), Type::Int)])
+    };
+    let cases = ["LOWER", "UPPER"].map(|name| call(name, vec![text.clone()]));
+    for alphabet in ["@AZ[`az{/./0", "/", "Aé/"] {
+        let letters: Vec<char> = alphabet.chars().collect();
+        let string = |n: usize| {
+            (0..n % 34).map(|at| letters[(n * 7919 + at * at * 31) % 1009 % letters.len()]).collect::<String>()
+        };
+        let values = (0..200).map(|n| Value::Str(string(n).into())).chain([Value::Null]).collect();
+        let sample = (text.clone(), values);
+        for expr in (0..4).map(split).chain(cases.clone()) {
+            assert_eq!(check(&expr.unwrap(), &[&sample], &Settings::default()), 201);
+        }
+    }
+}
