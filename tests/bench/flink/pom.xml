@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- What `just bench kafka` gives Apache Flink to read and write Kafka with. Flink itself is there. -->
+<!-- What `just bench kafka` and `just bench-sql` give Apache Flink to read and write Kafka with. Flink itself is there. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>millrace</groupId>

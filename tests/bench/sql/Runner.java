@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import org.apache.flink.table.api.TableEnvironment;
+import org.apache.flink.table.api.TableResult;
 
 public final class Runner {
     static final Map<String, String> MEMORY = Map.of(
@@ -22,7 +23,11 @@ public final class Runner {
             // A job does not pay for the garbage of the one before it.
             System.gc();
             TableEnvironment tables = Oracle.environment(MEMORY);
-            tables.executeSql(Oracle.prepare(tables, file)).await();
+            startSeconds = 0;
+            TableResult job = tables.executeSql(Oracle.prepare(tables, file));
+            // Only the table of Nexmark says when it starts.
+            if (startSeconds == 0) startSeconds = processorSeconds();
+            job.await();
             return String.valueOf(processorSeconds() - startSeconds);
         });
     }

@@ -1,8 +1,8 @@
 """Both engines, each as one process that runs all queries at parallelism 1 with its state in memory."""
 
-import os
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import flink
@@ -14,6 +14,8 @@ JOB_TIMEOUT_S = 1800
 # Millrace would finish most runs before a checkpoint at Flink's interval. Flink copies its whole heap state for each.
 MILLRACE_CHECKPOINT_INTERVAL = "1 s"
 FLINK_CHECKPOINT_INTERVAL = "5 s"
+# For the jobs of workloads.py: so long that the number of checkpoints hardly depends on the machine. Each job ends with one.
+JOB_CHECKPOINT_INTERVAL = "30 s"
 # The collector with the least work, a heap in which it seldom runs, and compiler threads whose time stays visible.
 JVM = ["-XX:+UseParallelGC", "-Xms6g", "-Xmx6g", "-Xmn3g", "-XX:+AlwaysPreTouch", "-XX:+UseTransparentHugePages"]
 JVM += ["-XX:-UseDynamicNumberOfCompilerThreads"]
@@ -68,6 +70,11 @@ class Flink:
         script = write(self.folder / "query.sql", self.settings + query.insert("flink"), values)
         return float(self.jvm.ask(f"time {script}", JOB_TIMEOUT_S))
 
+    def job_seconds(self, text: str) -> float:
+        interval = f"SET 'execution.checkpointing.interval' = '{JOB_CHECKPOINT_INTERVAL}';\n"
+        script = write(self.folder / "query.sql", self.settings + interval + text, {})
+        return float(self.jvm.ask(f"time {script}", JOB_TIMEOUT_S))
+
     def rows(self, query: Query, values: dict[str, str]) -> Answer:
         script = write(self.folder / "query.sql", self.settings + query.select("flink"), values)
         return Answer.parse(Path(self.jvm.ask(f"rows {script}", JOB_TIMEOUT_S)).read_text())
@@ -100,8 +107,17 @@ class Millrace:
 
     def processor_seconds(self) -> float:
         """Leaves out child processes, which only compile."""
-        fields = Path(f"/proc/{self.cluster.pid}/stat").read_text().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        # Linux's clock of another process's processor time.
+        return time.clock_gettime(~self.cluster.pid << 3 | 2)
+
+    def job_seconds(self, text: str, parallelism: int = 1) -> tuple[float, float]:
+        """Returns the processor time of a script, and the elapsed time."""
+        script = write(self.folder / "job.sql", text, {})
+        options = [f"-Dexecution.checkpointing.interval={JOB_CHECKPOINT_INTERVAL}", "-Drestart-strategy.type=none"]
+        before = self.processor_seconds()
+        began = time.monotonic()
+        call(self.cluster.binary, "sql", "-m", self.cluster.address, "-p", str(parallelism), "-f", script, *options)
+        return self.processor_seconds() - before, time.monotonic() - began
 
     def seconds(self, query: Query, values: dict[str, str]) -> float:
         bundle = self.bundle(query)

@@ -1,10 +1,19 @@
-"""Measures Nexmark's q0 to q22 in SQL on Millrace and on Apache Flink, in events per processor second.
+"""Measures SQL beside DuckDB and Apache Flink, by the processor time of the whole process.
 
 Usage: just bench-sql [OPTIONS] [QUERY...]
 
-After warming up, the engines take turns in running a query with a quarter of the events and with all of them, with checkpoints.
-A rate is the difference in events, divided by the median difference in processor time of the whole process.
-So starting a job, planning, compiling and warming up count for neither engine. Making the events counts for both.
+The parts:
+  files     JSON, CSV or Parquet in a file -> filter, reshape, window or join -> JSON lines in a file
+  topics    the four jobs on JSON, from Kafka to Kafka; needs Maven
+  state     GROUP BY and a join over up to a million scattered keys
+  shapes    queries whose cost per row must not depend on the size of a group, at one size and at ten times that size
+  subtasks  the jobs on files with one subtask and with two, by the clock
+  nexmark   the suite's q0 to q22
+  large     its queries with state, with ten times the events; only if it is named
+
+In Nexmark, the engines warm up, and take turns in running a query with a quarter of the events and with all of them.
+A rate is the difference in events, divided by the median difference in time. So starting a job, planning, compiling and warming
+up count for neither engine. Making the events counts for both.
 """
 
 import argparse
@@ -12,13 +21,15 @@ import shutil
 import sys
 import tempfile
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from pathlib import Path
 from statistics import geometric_mean, median
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "oracles/sql"))
 
 from check import check
-from engines import Flink, Millrace
+from engines import Flink, Millrace, call
+from jobs import Jobs
 from subjects import standalone
 from suite import HERE, QUERIES, Query, variables
 
@@ -26,13 +37,15 @@ ROOT = HERE.parents[2]
 WORK = ROOT / "target/sql-nexmark"
 # Events in a second of event time, the default of the suite's generator. Even the shortest run closes windows.
 RATE = 10_000
-# Processor time is counted in hundredths of a second.
+# Flink's processor time is counted in hundredths of a second.
 DIFFERENCE_S_MIN = 0.1
 # On a shared machine, one round can be off by half.
 ROUNDS = 3
+PARTS = ["files", "topics", "state", "shapes", "subtasks", "nexmark"]
+STATELESS = {"q0", "q1", "q2", "q10", "q13", "q14", "q21", "q22"}
 
 
-def rates_of(engines: list[Flink | Millrace | None], query: Query, folder: Path, events: int) -> list[float | None]:
+def rates_of(engines: list[Flink | Millrace | None], query: Query, folder: Path, events: int, turns: int) -> list[float | None]:
     def seconds(engine: Flink | Millrace, count: int) -> float:
         values = variables(folder, count, RATE)
         shutil.rmtree(values["output"], ignore_errors=True)
@@ -41,21 +54,21 @@ def rates_of(engines: list[Flink | Millrace | None], query: Query, folder: Path,
     for engine in filter(None, engines):
         seconds(engine, events // 4)
     rounds = [
-        [seconds(engine, events) - seconds(engine, events // 4) if engine else 0 for engine in engines] for _ in range(ROUNDS)
+        [seconds(engine, events) - seconds(engine, events // 4) if engine else 0 for engine in engines] for _ in range(turns)
     ]
     differences = map(median, zip(*rounds, strict=True))
     return [(events - events // 4) / each if each >= DIFFERENCE_S_MIN else None for each in differences]
 
 
-def measure(flink: Flink | None, millrace: Millrace | None, queries: list[Query], folder: Path, events: int | None) -> None:
-    print("| query | events | Flink | Millrace | ratio |\n| --- | ---: | ---: | ---: | ---: |")
+def measure(flink: Flink | None, millrace: Millrace | None, queries: list[Query], folder: Path, rounds: int) -> None:
+    print("\n| query | events | Flink | Millrace | ratio |\n| --- | ---: | ---: | ---: | ---: |")
     ratios = {}
     failures = []
     for query in queries:
-        count = events or query.events
+        count = query.events
         engines = [flink if query.runs_on_flink else None, millrace]
         try:
-            rates = rates_of(engines, query, folder, count)
+            rates = rates_of(engines, query, folder, count, rounds)
         except RuntimeError as error:
             failures.append(f"{query.name}: {error}")
             print(f"| {query.name} {query.about} | {count:,} | | | failed |", flush=True)
@@ -77,7 +90,9 @@ def measure(flink: Flink | None, millrace: Millrace | None, queries: list[Query]
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("queries", nargs="*", metavar="QUERY", default=list(QUERIES), help="q0 to q22; by default all")
+    parser.add_argument("queries", nargs="*", metavar="QUERY", help="q0 to q22; by default all")
+    parser.add_argument("--part", action="append", choices=[*PARTS, "large"], help="by default all, unless a query is named")
+    parser.add_argument("--rounds", type=int, default=ROUNDS)
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true", help="compare the final rows of a short run instead")
     mode.add_argument("--engine", choices=["flink", "millrace"], help="measure only this one")
@@ -89,12 +104,26 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if unknown := set(options.queries) - set(QUERIES):
         parser.error(f"there is no query {min(unknown)}; choose from q0 to q22")
+    options.part = options.part or (["nexmark"] if options.queries or options.check or options.engine == "flink" else PARTS)
     return options
+
+
+def measure_jobs(jobs: Jobs, parts: list[str]) -> None:
+    if "files" in parts:
+        jobs.files()
+    if "topics" in parts:
+        jobs.topics(ROOT / "target/release/millrace-test-server")
+    if "state" in parts:
+        jobs.state()
+    if "shapes" in parts:
+        jobs.shapes()
+    if "subtasks" in parts:
+        jobs.subtasks()
 
 
 def main() -> None:
     options = parse_options()
-    queries = [QUERIES[name] for name in options.queries]
+    queries = [QUERIES[name] for name in options.queries or QUERIES]
     WORK.mkdir(parents=True, exist_ok=True)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=WORK)))
@@ -103,15 +132,25 @@ def main() -> None:
         if options.engine != "flink":
             checkpoints = f"-Dexecution.checkpointing.dir={(folder / 'checkpoints').as_uri()}"
             cluster = stack.enter_context(
-                standalone(options.millrace, folder / "cluster", "--slots=1", checkpoints, port=options.port)
+                standalone(options.millrace, folder / "cluster", "--slots=2", checkpoints, port=options.port)
             )
             millrace = Millrace(WORK, cluster, (options.builder or options.millrace).resolve())
         if options.engine != "millrace":
+            if "topics" in options.part:
+                copy = ["dependency:copy-dependencies", f"-DoutputDirectory={folder / 'flink'}"]
+                call("mvn", "--batch-mode", "--quiet", *copy, folder=HERE.parent / "flink")
             settings = dict(option.split("=", 1) for option in options.flink_option)
             flink = stack.enter_context(closing(Flink(folder / "flink", options.port + 1, settings, not options.check)))
         if options.check and flink and millrace:
             sys.exit(not check(flink, millrace, queries, folder, options.events))
-        measure(flink, millrace, queries, folder, options.events)
+        if millrace and set(options.part) - {"nexmark", "large"}:
+            measure_jobs(Jobs(millrace, flink, folder, options.rounds), options.part)
+        queries = [replace(query, events=options.events or query.events) for query in queries]
+        if "nexmark" in options.part:
+            measure(flink, millrace, queries, folder, options.rounds)
+        if "large" in options.part:
+            large = [replace(query, events=10 * query.events) for query in queries if query.name not in STATELESS]
+            measure(flink, millrace, large, folder, options.rounds)
 
 
 if __name__ == "__main__":

@@ -27,11 +27,14 @@ def libraries() -> Path:
 
 
 class Flink:
-    """Runs the class of the first source, with `folder` on its class path. Listens on 127.0.0.1, on 30 ports from `port` on."""
+    """Runs the class of the first source, with `folder` and its jars on its class path.
+
+    Listens on 127.0.0.1, on 30 ports from `port` on.
+    """
 
     def __init__(self, folder: Path, sources: list[Path], options: list[str], port: int) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        path = f"{folder}:{libraries()}/*"
+        path = f"{folder}:{libraries()}/*:{folder}/*"
         compiler = ["javac", *(f"-J{option}" for option in QUICK), "-proc:none", "-encoding", "UTF-8"]
         subprocess.run([*compiler, "-cp", path, "-d", folder, *sources], check=True)
         (folder / "log4j2.properties").write_text("rootLogger.level = OFF\n")

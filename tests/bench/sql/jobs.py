@@ -1,0 +1,106 @@
+"""Measures the jobs of workloads.py beside DuckDB on one thread and Apache Flink, and compares the rows of every run."""
+
+import itertools
+import shutil
+import time
+from pathlib import Path
+from statistics import geometric_mean, median
+
+import duckdb
+import topics
+import workloads
+from engines import Flink, Millrace
+from workloads import Case
+
+ROWS = 1_000_000
+KEYS = 1_000_000
+# The nanoseconds per row of each engine.
+Costs = dict[str, float]
+
+
+class Jobs:
+    def __init__(self, millrace: Millrace, flink: Flink | None, folder: Path, rounds: int) -> None:
+        self.millrace = millrace
+        self.flink = flink
+        self.folder = folder
+        self.rounds = rounds
+        self.db = duckdb.connect(config={"threads": 1, "autoinstall_known_extensions": False})
+        self.outputs = (folder / f"output-{number}" for number in itertools.count())
+        workloads.make_files(self.db, folder, ROWS)
+        one_row = workloads.counted("idle", 1, "n BIGINT", "SELECT COUNT(*) AS n FROM numbers")
+        idle = [millrace.job_seconds(workloads.script(one_row, next(self.outputs))) for _ in range(3)]
+        self.idle_s, self.idle_elapsed_s = map(min, zip(*idle, strict=True))
+
+    def run(self, engine: str, case: Case, parallelism: int = 1) -> tuple[float, tuple[int, int]]:
+        """Returns the seconds of a run, and the digest of its rows. `elapsed` stands for Millrace by the clock."""
+        output = next(self.outputs)
+        if engine == "DuckDB":
+            output.mkdir()
+            self.db.execute(case.views)
+            began = time.process_time()
+            self.db.execute(f"COPY ({case.batch or case.query}) TO '{output}/rows.json' (FORMAT json)")
+            seconds = time.process_time() - began
+        elif engine == "Flink" and self.flink:
+            seconds = self.flink.job_seconds(workloads.script(case, output))
+        else:
+            seconds, elapsed = self.millrace.job_seconds(workloads.script(case, output), parallelism)
+            seconds = elapsed - self.idle_elapsed_s if engine == "elapsed" else seconds - self.idle_s
+        if case.broker and engine != "DuckDB":
+            topics.save(case.broker, output)
+        digest = workloads.digest(self.db, case, output, case.has_changes and engine != "DuckDB")
+        shutil.rmtree(output, ignore_errors=True)
+        return max(seconds, 1e-3), digest
+
+    def costs(self, case: Case, runs: dict[str, tuple[str, int]]) -> Costs:
+        """Takes turns among some engines, each with a parallelism."""
+        _, expected = self.run("DuckDB", case)
+        times: dict[str, list[float]] = {name: [] for name in runs}
+        for name in list(runs) * self.rounds:
+            seconds, found = self.run(runs[name][0], case, runs[name][1])
+            if found != expected or not found[0]:
+                raise RuntimeError(f"{case.name}: {name} has {found[0]} rows and DuckDB {expected[0]}; they are not the same")
+            times[name].append(seconds * 1e9 / case.rows)
+        return {name: median(each) for name, each in times.items()}
+
+    def beside_others(self, cases: list[Case]) -> None:
+        print("\n| job | Millrace, ns a row | DuckDB | Flink | rate ÷ DuckDB | ÷ Flink |\n| --- |" + " ---: |" * 5)
+        ratios: dict[str, list[float]] = {"DuckDB": [], "Flink": []}
+        for case in cases:
+            peers = ["DuckDB"] * (not case.broker) + ["Flink"] * (bool(self.flink) and case.runs_on_flink)
+            if "Flink" in peers:
+                self.run("Flink", case)
+            costs = self.costs(case, {name: (name, 1) for name in ["Millrace", *peers]})
+            cells = [f"{costs[name]:,.0f}" if name in costs else "" for name in ["Millrace", *ratios]]
+            cells += [f"{costs[name] / costs['Millrace']:.2f}" if name in costs else "" for name in ratios]
+            print(f"| {case.name} | {' | '.join(cells)} |", flush=True)
+            for name in peers if case.name.startswith(("json", "topic")) else []:
+                ratios[name].append(costs[name] / costs["Millrace"])
+        for name, each in ratios.items():
+            if each:
+                print(f"Geometric mean of the jobs on JSON ÷ {name}: {geometric_mean(each):.2f}")
+
+    def files(self) -> None:
+        self.beside_others(workloads.file_cases(self.folder, ROWS))
+
+    def topics(self, server: Path) -> None:
+        with topics.broker(server) as address:
+            for name in ("orders", "customers"):
+                topics.fill(address, self.folder / f"{name}.json")
+            self.beside_others(workloads.topic_cases(self.folder, ROWS, address))
+
+    def state(self) -> None:
+        self.beside_others(workloads.state_cases(KEYS))
+
+    def shapes(self) -> None:
+        print("\n| query | rows | ns a row | at ten times the size | ratio |\n| --- |" + " ---: |" * 4)
+        cases = workloads.shape_cases(1)
+        for pair in zip(cases[::2], cases[1::2], strict=True):
+            small, large = (self.costs(case, {"Millrace": ("Millrace", 1)})["Millrace"] for case in pair)
+            name = pair[0].name.split("/")[0]
+            print(f"| {name} | {pair[0].rows:,} | {small:,.0f} | {large:,.0f} | {large / small:.2f} |", flush=True)
+
+    def subtasks(self) -> None:
+        print("\n| job | elapsed ns a row, one subtask | two | ratio |\n| --- |" + " ---: |" * 3)
+        for case in workloads.file_cases(self.folder, ROWS):
+            one, two = self.costs(case, {"one subtask": ("elapsed", 1), "two subtasks": ("elapsed", 2)}).values()
+            print(f"| {case.name} | {one:,.0f} | {two:,.0f} | {one / two:.2f} |", flush=True)
