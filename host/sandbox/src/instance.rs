@@ -149,11 +149,11 @@ impl<H: OperatorHost> OperatorInstance<H> {
             names,
             states: Vec::new(),
         };
+        let context = context(&spec);
         if let Some(caches) = caches {
-            opened.limit_caches(&caches, &spec.limits).await?;
+            opened.limit_caches(&caches, &spec.limits, context.state_cache_bytes).await?;
         }
         let started = opened.guest.begin("open", None)?;
-        let context = context(&spec);
         let outcome = started.run(Box::pin(opened.operator.call_open(&mut opened.guest.store, &context))).await;
         let descriptors = opened.end(outcome)?;
         opened.states = opened.accept_states(descriptors)?;

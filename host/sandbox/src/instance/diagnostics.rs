@@ -10,18 +10,25 @@ use crate::stored_state::StoredState;
 
 /// Above this, a cache's own index would not find room in 32 bits of addresses.
 const CACHE_BYTES_MAX: u64 = 1 << 30;
+/// What a small instance keeps for its batches and results.
+const WORKING_BYTES: u64 = 48 << 20;
+
+/// Returns up to half of an instance's memory. If its tenant has a limit, that could be the memory of other instances, and so
+/// it is at most the `usual` size.
+fn cache_bytes(limits: &SandboxLimits, usual: u32) -> u32 {
+    let memory = limits.memory_bytes_max;
+    let most = if limits.tenant_memory_bytes_max < u64::MAX { usual.into() } else { CACHE_BYTES_MAX };
+    memory.saturating_sub(WORKING_BYTES).clamp(memory / 8, memory / 2).min(most) as u32
+}
 
 impl<H: OperatorHost> OperatorInstance<H> {
-    /// Lets caches take half of the instance's memory. If its tenant has a limit, that could be the memory of other instances.
     pub(super) async fn limit_caches(
         &mut self,
         caches: &caches::Guest,
         limits: &SandboxLimits,
+        usual_bytes: u32,
     ) -> Result<(), GuestError> {
-        if limits.tenant_memory_bytes_max < u64::MAX {
-            return Ok(());
-        }
-        let bytes = (limits.memory_bytes_max / 2).min(CACHE_BYTES_MAX) as u32;
+        let bytes = cache_bytes(limits, usual_bytes);
         let started = self.guest.begin("set-limit", None)?;
         let outcome = started.run(Box::pin(caches.call_set_limit(&mut self.guest.store, bytes))).await;
         self.end(outcome.map(|done| done.map(Ok)))
@@ -70,5 +77,24 @@ impl<H: OperatorHost> OperatorInstance<H> {
     /// Returns the interface `stored-state`, if the component has it.
     pub fn stored_state(&mut self) -> Option<StoredState<'_>> {
         Some(StoredState { guest: &mut self.guest, exports: self.stored_state.as_ref()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn caches_leave_room_for_batches_and_for_other_instances() {
+        for (memory, tenant, expected) in
+            [(32, u64::MAX, 4), (64, u64::MAX, 16), (256, u64::MAX, 128), (256, 1 << 30, 32)]
+        {
+            let limits = SandboxLimits {
+                memory_bytes_max: memory << 20,
+                tenant_memory_bytes_max: tenant,
+                ..SandboxLimits::default()
+            };
+            assert_eq!(cache_bytes(&limits, 32 << 20), expected << 20);
+        }
     }
 }

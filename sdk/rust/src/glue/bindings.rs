@@ -4581,7 +4581,7 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
-                    /// Tells how many bytes all caches may take. Called before `open`, unless the instance shares a limit with others.
+                    /// Tells how many bytes all caches may take. Called before `open`.
                     #[allow(async_fn_in_trait)]
                     fn set_limit(bytes: u32) -> ();
                 }

@@ -1,5 +1,6 @@
 //! What all heads with state share: timers, the clocks, the budget of caches, and a counter that orders rows.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use millrace::batch::{BatchReader, BatchWriter};
@@ -21,8 +22,8 @@ const LATE: &str = "millrace.late";
 const DERIVED: Value = Value::Null;
 /// The least memory that a cached object takes, in bytes.
 const OBJECT_BYTES: usize = 64;
-/// Flat caches may always take this part of the limit.
-const FLAT_DIVISOR: usize = 4;
+/// Objects may take this part of the limit. While they are released, their values are in memory twice.
+const OBJECT_DIVISOR: usize = 4;
 /// An operator gets at most this many records or timers before its caches are checked again. Each may load several KiB.
 const RECORDS_MAX: usize = 512;
 /// The size of the waiting rows that one call releases, in bytes. The sandbox limits what a call emits and stores.
@@ -57,6 +58,8 @@ pub struct Head {
     pub factory: Factory,
     pub fingerprint: String,
     pub ttl_ms: Option<i64>,
+    /// The size of its caches, unless the host chooses it.
+    pub cache_bytes: Option<usize>,
     /// How far the node's output lags behind its watermark, if it does.
     pub watermark_delay_ms: Option<i64>,
     /// Whether each record gets its own output. Changes then do not depend on batches, so a restart repeats all of them.
@@ -130,8 +133,8 @@ struct Keyed {
     node: u32,
     operator: Box<dyn Operator>,
     context: Context,
-    /// Of each subtask: the watermark, the processing time, the sequence number, the end of the time to live or null, and
-    /// whether it began late.
+    /// Of each subtask: the watermark, the processing time, the sequence number, the end of the time to live or null,
+    /// whether it began late, and the size of its longest list.
     progress: PagedState,
     is_restored: bool,
     /// The last watermark that was not the final one: a drained job can be started again.
@@ -152,6 +155,9 @@ pub fn open(raw: &mut RawContext<'_>, head: &Head, steps: &StepTree) -> Result<B
     let stored_progress = PagedState::on(states.declare("progress", StateKind::Union, false));
     let mut output = steps.open(raw)?;
     operator.take_filter().into_iter().for_each(|condition| output.add_filter(condition));
+    let object_bytes_max = raw.limits.state_cache_bytes as usize;
+    let given = Some(cache_limit_bytes()).filter(|bytes| *bytes > 0);
+    let cache_bytes_max = head.cache_bytes.or(given).unwrap_or(object_bytes_max);
     Ok(Box::new(Keyed {
         operator,
         progress: stored_progress,
@@ -173,8 +179,8 @@ pub fn open(raw: &mut RawContext<'_>, head: &Head, steps: &StepTree) -> Result<B
         lasting_watermark: i64::MIN,
         watermark_delay_ms: head.watermark_delay_ms,
         records_per_call: if head.is_unbatched { 1 } else { RECORDS_MAX },
-        object_bytes_max: raw.limits.state_cache_bytes as usize,
-        cache_bytes_max: cache_limit_bytes().max(raw.limits.state_cache_bytes as usize),
+        object_bytes_max: object_bytes_max.min(cache_bytes_max / OBJECT_DIVISOR),
+        cache_bytes_max,
         uncached_bytes: allocated_bytes(),
     }))
 }
@@ -200,6 +206,7 @@ impl Keyed {
             progress.sequence.set(progress.sequence.get().max(int(sequence)));
             ttl_end_ms = ttl_end_ms.max(rest.first().filter(|end| !end.is_null()).map(int));
             self.context.began_late |= rest.get(1) == Some(&Value::Bool(true));
+            progress.list_bytes_max.update(|most| most.max(rest.get(2).map_or(0, int) as usize));
         }
         let is_new = watermarks.is_empty();
         progress.ttl_end_ms.set(ttl_end_ms.unwrap_or_else(|| if is_new { i64::MIN } else { self.host.now_ms() }));
@@ -233,6 +240,14 @@ impl Keyed {
         Ok(())
     }
 
+    /// Moves on to the keys that the operator gets before its caches are checked again. Returns whether there are any.
+    fn next_part(&mut self, keys: &[&[u8]], part: &mut Range<usize>) -> bool {
+        let next = &keys[part.end..keys.len().min(part.end + RECORDS_MAX)];
+        let count = self.operator.caches().iter().fold(next.len(), |count, cache| count.min(cache.affordable(next)));
+        *part = part.end..part.end + count;
+        count > 0
+    }
+
     fn limit_caches(&mut self) {
         let mut caches = self.operator.caches();
         let flat_bytes = |caches: &[&mut dyn Cache]| caches.iter().map(|cache| cache.bytes()).sum::<usize>();
@@ -244,7 +259,7 @@ impl Keyed {
             self.uncached_bytes = allocated_bytes().saturating_sub(flat_bytes(&caches));
             object_bytes = 0;
         }
-        let flat_bytes_max = (self.cache_bytes_max - object_bytes).max(self.cache_bytes_max / FLAT_DIVISOR);
+        let flat_bytes_max = self.cache_bytes_max - object_bytes;
         while flat_bytes(&caches) > flat_bytes_max
             && let Some(largest) = caches.iter_mut().max_by_key(|cache| cache.bytes())
         {
@@ -261,9 +276,12 @@ impl RawOperator for Keyed {
         for row in batch.rows() {
             records.push(Record::parse(row.key, row.payload)?);
         }
-        for records in records.chunks(RECORDS_MAX) {
+        let keys: Vec<_> = records.iter().map(|record| record.key).collect();
+        let mut part = 0..0;
+        while self.next_part(&keys, &mut part) {
+            let records = &records[part.clone()];
             if !self.operator.loads_batches() || self.records_per_call < records.len() {
-                self.operator.prefetch(&records.iter().map(|record| record.key).collect::<Vec<_>>())?;
+                self.operator.prefetch(&keys[part.clone()])?;
             }
             for records in records.chunks(self.records_per_call) {
                 self.operator.process(port as usize, records, &mut self.context)?;
@@ -275,9 +293,12 @@ impl RawOperator for Keyed {
 
     fn timers(&mut self, clock: Clock, due: &BatchReader<'_>) -> Result<()> {
         self.begin_call()?;
-        for timers in due.rows().collect::<Vec<_>>().chunks(RECORDS_MAX) {
-            self.operator.prefetch(&timers.iter().map(|timer| timer.key).collect::<Vec<_>>())?;
-            for timer in timers {
+        let timers: Vec<_> = due.rows().collect();
+        let keys: Vec<_> = timers.iter().map(|timer| timer.key).collect();
+        let mut part = 0..0;
+        while self.next_part(&keys, &mut part) {
+            self.operator.prefetch(&keys[part.clone()])?;
+            for timer in &timers[part.clone()] {
                 let mut time = timer.timestamp;
                 if clock == Clock::ProcessingTime {
                     self.context.now_ms = self.context.now_ms.max(time);
@@ -321,7 +342,10 @@ impl RawOperator for Keyed {
                 &[if self.context.expires { Value::Null } else { Value::Int(progress.ttl_end_ms.get()) }],
                 &mut own,
             );
-            codec::encode(&[Value::Bool(self.context.began_late)], &mut own);
+            codec::encode(
+                &[Value::Bool(self.context.began_late), Value::Int(progress.list_bytes_max.get() as i64)],
+                &mut own,
+            );
             self.progress.clear(Scope::default());
             self.progress.put(Scope::default(), &0u32.to_be_bytes(), &[&own]);
             if progress.has_derived_state.get() {

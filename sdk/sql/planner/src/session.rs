@@ -5,18 +5,21 @@ use std::collections::BTreeMap;
 use sql_scalar::Settings;
 use sql_syntax::Result;
 use sql_syntax::ast::Name;
-use sql_tables::duration_ms;
+use sql_tables::{duration_ms, size_bytes};
 
 use crate::error::unknown;
 
 const ZONE: &str = "table.local-time-zone";
 const TTL: &str = "table.exec.state.ttl";
+const CACHE: &str = "table.exec.state.cache-size";
 const IDLE_TIMEOUT: &str = "table.exec.source.idle-timeout";
 const DUPLICATES: &str = "table.exec.source.cdc-events-duplicate";
 const NOT_NULL: &str = "table.exec.sink.not-null-enforcer";
 const JOIN_KEYS: &str = "table.optimizer.implied-join-keys";
 const ROUNDED: &str = "table.display.rounded-floats";
 const MODE: &str = "execution.runtime-mode";
+/// An instance has 32 bits of addresses.
+const CACHE_BYTES_MAX: u64 = 2 << 30;
 /// The beginnings of Flink's options that change no result.
 const IGNORED: [&str; 22] = [
     "table.exec.mini-batch.",
@@ -54,11 +57,17 @@ pub(crate) struct Session {
     pub given: BTreeMap<String, String>,
     pub settings: Settings,
     pub ttl_ms: Option<i64>,
+    pub cache_bytes: Option<usize>,
     pub idle_timeout_ms: Option<u64>,
     pub has_duplicate_changes: bool,
     pub drops_nulls: bool,
     pub keeps_conditions: bool,
     pub rounds_floats: bool,
+}
+
+fn cache_bytes(size: &str) -> std::result::Result<usize, String> {
+    let bytes = size_bytes(size).filter(|bytes| *bytes <= CACHE_BYTES_MAX).map(|bytes| bytes as usize);
+    bytes.ok_or_else(|| format!("set '{CACHE}' to a size of at most 2 gb, such as '64 mb'"))
 }
 
 fn is_own(key: &str) -> bool {
@@ -80,6 +89,7 @@ impl Session {
                     value.map_or(Ok(Settings::default()), |zone| key.at.locate(Settings::with_zone(zone)))?
             }
             TTL => self.ttl_ms = duration()?.and_then(|ms| ms.try_into().ok()),
+            CACHE => self.cache_bytes = value.map(|size| key.at.locate(cache_bytes(size))).transpose()?,
             IDLE_TIMEOUT => self.idle_timeout_ms = duration()?,
             DUPLICATES => self.has_duplicate_changes = choice("false", "true")?,
             NOT_NULL => self.drops_nulls = choice("ERROR", "DROP")?,
@@ -93,7 +103,9 @@ impl Session {
             MODE if value.is_none_or(|mode| mode.eq_ignore_ascii_case("streaming")) => {}
             MODE => return key.at.fail("the only mode is 'streaming'; a query on bounded tables ends by itself"),
             other if !is_own(other) || IGNORED.iter().any(|start| other.starts_with(start)) => {}
-            other => return key.at.fail(unknown("option", other, [ZONE, TTL, IDLE_TIMEOUT, DUPLICATES, NOT_NULL])),
+            other => {
+                return key.at.fail(unknown("option", other, [ZONE, TTL, CACHE, IDLE_TIMEOUT, DUPLICATES, NOT_NULL]));
+            }
         }
         self.given.remove(&key.text);
         self.given.extend(value.map(|value| (key.text.clone(), value.to_owned())));

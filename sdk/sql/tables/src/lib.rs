@@ -40,4 +40,4 @@ pub use table::{
     ChangelogMode, Column, Decoder, DecoderFactory, Encoder, Endpoint, Projection, Remote, RemoteCodec, Sink, Source,
     Table, TableError,
 };
-pub use units::duration_ms;
+pub use units::{duration_ms, size_bytes};

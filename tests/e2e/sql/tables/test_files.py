@@ -130,3 +130,10 @@ def test_a_bad_value_has_its_file_and_line(sql: Sql) -> None:
     with pytest.raises(RuntimeError, match=r"70000.*tuesday\.csv|tuesday\.csv.*70000") as failure:
         sql.rows(table("t", "id INT, n INT", "connector=filesystem path=in format=csv") + "SELECT SUM(n) FROM t")
     assert "wasm" not in str(failure.value).lower()
+
+
+@pytest.mark.parametrize("broken", ['{"n": 1', '{"n": 1, "unread": tru}', '{"n": 1} 2'])
+def test_a_broken_line_of_json_is_named(sql: Sql, broken: str) -> None:
+    (sql.folder / "in.json").write_text('{"n": 1}\n' * 700 + broken + '\n{"n": 1}\n')
+    with pytest.raises(RuntimeError, match=r"(?s)(?=.*in\.json)(?=.*701).*not one JSON value"):
+        sql.rows(table("t", "n INT", "connector=filesystem format=json path=in.json") + "SELECT SUM(n) FROM t")

@@ -142,11 +142,16 @@ impl Combiner {
         }
     }
 
-    /// Returns whether it wants the next rows. If not, it holds no earlier ones.
-    pub fn takes(&mut self, rows: usize) -> bool {
+    /// Returns whether it wants the next rows. If not, it has to be drained before they are sent.
+    pub fn takes(&mut self, chunk: Chunk<'_>) -> bool {
         let is_paused = self.paused_rows > 0;
-        self.paused_rows = self.paused_rows.saturating_sub(rows);
-        !is_paused && (!raw::may_skip_records() || self.rows > 0)
+        self.paused_rows = self.paused_rows.saturating_sub(chunk.rows.len());
+        // A part of a sum of long decimals can have too many digits, though the whole has not.
+        let may_overflow = |Running { call, .. }: &Running| {
+            matches!(call.function, Function::Sum | Function::Mean)
+                && call.argument.is_some_and(|column| !chunk.columns[column].has_only(Tag::Int))
+        };
+        !is_paused && !raw::may_skip_records() && !self.calls.all().any(may_overflow)
     }
 
     /// Returns a number for each row that is equal only for rows in the same windows.

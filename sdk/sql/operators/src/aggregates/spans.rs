@@ -53,12 +53,12 @@ impl Spans {
         Windows { is_cumulative: true, ..self.windows }.start_of(end) + self.windows.size
     }
 
-    /// Notes a value of a row that is in `count` windows from `first_end` on. Calls `add` with each call's position in its lane,
-    /// and those windows of the row, counted from 0, that have lacked the value.
+    /// Notes a value of a row. Its windows are counted from the one with `first_end`, and the `open` ones use spans. Calls `add`
+    /// with each call's position in its lane, and those of them that have lacked the value.
     pub fn add(
         &mut self,
         key: &[u8],
-        (first_end, count): (i64, usize),
+        (first_end, open): (i64, Range<usize>),
         calls: &Calls,
         distinct: Distinct<'_>,
         mut add: impl FnMut(usize, Range<usize>) -> Result<()>,
@@ -69,9 +69,12 @@ impl Spans {
         let length = (size / step) as usize;
         let in_first = ((span_end - first_end) / step) as usize + 1;
         name_in_set(lane, distinct.value, &mut self.name);
-        for (span_end, is_first) in
-            [(span_end, true), (span_end + size, false)].into_iter().take(1 + usize::from(count > in_first))
-        {
+        let count = open.end;
+        let spans = [
+            (open.start < in_first).then_some((span_end, true)),
+            (count > in_first).then_some((span_end + size, false)),
+        ];
+        for (span_end, is_first) in spans.into_iter().flatten() {
             let slot = self.values.slot(Scope { key, prefix: &span_end.to_be_bytes() }, &self.name)?;
             for position in distinct.positions() {
                 let at = (lane.first + position) * COUNTS_BYTES;
@@ -94,7 +97,7 @@ impl Spans {
                     true => leading.saturating_sub(length - own)..own - trailing,
                     false => in_first + leading..in_first + own.min(length - trailing),
                 };
-                add(position, lacking)?;
+                add(position, lacking.start.max(open.start)..lacking.end)?;
             }
         }
         Ok(())

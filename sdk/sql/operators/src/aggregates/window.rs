@@ -162,9 +162,9 @@ impl Logic {
             let first_end = windows.first_end(time);
             let calls = &self.aggregator.calls;
             for distinct in calls.distinct_values(input).filter(|distinct| distinct.calls != 0) {
-                spans.add(key, (first_end, count), calls, distinct, |position, lacking| {
+                spans.add(key, (first_end, count - in_spans..count), calls, distinct, |position, mut lacking| {
                     let Running { accumulator, offset, .. } = &calls.lanes[distinct.lane].calls[position];
-                    (lacking.start.max(count - in_spans)..lacking.end).try_for_each(|window| {
+                    lacking.try_for_each(|window| {
                         accumulator.add(&mut slices.state(next_slice + window - count)[*offset..], distinct.value, 1)
                     })
                 })?;

@@ -58,7 +58,7 @@ impl BroadcastJoin {
             Ok(())
         };
         let key = self.keys[0].read(row)?;
-        if let Some(found) = self.found.0.get(key) {
+        if let Some(found) = self.found.get(key) {
             found.iter().try_for_each(join)?;
         } else {
             let mut found = Vec::new();
@@ -68,7 +68,7 @@ impl BroadcastJoin {
                 found.extend((found.len() <= FOUND_MAX).then(|| entry.detached()));
             }
             if found.len() <= FOUND_MAX {
-                self.found.0.insert(key.to_vec(), found);
+                self.found.offer(key, found);
             }
         }
         if is_inner {

@@ -47,7 +47,7 @@ impl RangeIndex {
     pub fn begins(&mut self, scope: Scope<'_>) -> Result<bool> {
         let searches = self.searches.take(scope.key).unwrap_or(0) + 1;
         if searches < SEARCHES_MAX {
-            self.searches.0.insert(scope.key.to_vec(), searches);
+            self.searches.offer(scope.key, searches);
             return Ok(false);
         }
         self.entries.clear(scope)?;

@@ -43,6 +43,7 @@ fn position(value: &Value) -> Option<u64> {
     let leading = |bytes: &[u8]| u64::from_be_bytes(std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0)));
     Some(match value {
         Value::Null => return None,
+        Value::Float(number) if number.is_nan() => return None,
         Value::Bool(truth) => u64::from(*truth),
         Value::Int(number) | Value::Timestamp(number, _) => *number as u64 ^ SIGN,
         Value::Wide(number) => {
@@ -79,7 +80,7 @@ impl Ranges {
         Ok((!found.is_empty()).then_some(Self { ends, is_single: all.len() == 1 }))
     }
 
-    /// Returns the ends of a side's row in a pair, or `None` if one is null, so that it matches nothing.
+    /// Returns the ends of a side's row in a pair, or `None` if one is null or NaN, so that it matches nothing.
     fn ends(&self, side: usize, pair: &[Value]) -> Option<[Option<u64>; 2]> {
         let mut ends = [None; 2];
         for (end, expr) in ends.iter_mut().zip(&self.ends[side]) {

@@ -16,6 +16,8 @@ use crate::state::{Cache, Entry, Scope, States, Summaries};
 
 /// A segment has at least this many rows when it is made.
 const SEGMENT_ROWS: usize = 16;
+/// Each segment has a copy of the calls' states. With longer ones, a partition is a single segment.
+const STATE_VALUES_MAX: usize = 4 * SEGMENT_ROWS;
 /// It sorts after whatever follows a row's sort key in the state.
 const AFTER_PEERS: u8 = 0xff;
 
@@ -46,7 +48,14 @@ fn extent(frame: Frame, calls: &[Call]) -> Option<Extent> {
             _ => extent.is_unbounded = true,
         }
     }
-    Some(extent)
+    let keeps_many_values = |call: &Call| {
+        let kept = match call.function {
+            Function::Nth(offset) | Function::Lag(offset) => offset,
+            _ => preceding.unwrap_or(usize::MAX),
+        };
+        kept > STATE_VALUES_MAX && Accumulator::new(call.function, &call.ty, preceding.is_some()).keeps_values
+    };
+    (!extent.is_unbounded || !calls.iter().any(keeps_many_values)).then_some(extent)
 }
 
 /// The rows of some regions, with their results.
@@ -193,7 +202,7 @@ impl ChangingOver {
         }
         // Deletes can leave many segments with few rows. They are made anew then.
         if (2..=rows).contains(&segments.len()) && !context.output.passes_unchanged {
-            self.segments.0.insert(key.to_vec(), segments);
+            self.segments.offer(key, segments);
         }
         align(&before.entries, &after.entries).into_iter().try_for_each(|[old, new]| {
             context.output.push(Change {

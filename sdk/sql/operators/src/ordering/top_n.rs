@@ -68,7 +68,7 @@ impl TopN {
             self.finish(&mut batch, context)?;
         }
         if batch.top.is_worth_keeping() && !self.partitions.rows.expires() {
-            self.tops.0.insert(key.to_vec(), batch.top);
+            self.tops.offer(key, batch.top);
         }
         Ok(())
     }

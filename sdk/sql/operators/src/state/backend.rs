@@ -13,6 +13,8 @@ use super::keys::{are_equal, hash};
 use crate::codec::{damaged, take};
 
 const PENDING_BYTES_MAX: usize = 64 * 1024;
+/// How much a cache may grow before its operator returns, in bytes. One batch can read far more than an instance holds.
+pub(super) const GROWTH_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The size of a scan's answer.
 pub(super) const PAGE_BYTES: usize = 16 * 1024;
 
@@ -76,6 +78,10 @@ pub trait Cache {
     fn objects(&self) -> usize {
         0
     }
+    /// Returns how many of the first keys it can load at once, which is at least one.
+    fn affordable(&self, keys: &[&[u8]]) -> usize {
+        keys.len()
+    }
     /// Frees those objects.
     fn release(&mut self) {}
     /// Called when no slot is in use.
@@ -89,6 +95,8 @@ pub(crate) struct Progress {
     /// When the operator last had a time to live, or the least number if it never had one. What had expired by then stays forgotten.
     pub ttl_end_ms: Cell<i64>,
     pub sequence: Cell<i64>,
+    /// The size of the longest list that was stored or read.
+    pub list_bytes_max: Cell<usize>,
     /// Whether the operator has a state that release 0.3 would not keep up, and so must not be restored by it.
     pub has_derived_state: Cell<bool>,
 }
@@ -134,7 +142,7 @@ pub(crate) struct Backend {
     host: Rc<dyn Host>,
     id: u32,
     ttl_ms: Option<i64>,
-    progress: Rc<Progress>,
+    pub(super) progress: Rc<Progress>,
     pending: BatchWriter,
 }
 

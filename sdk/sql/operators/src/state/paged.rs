@@ -9,13 +9,11 @@ use hashbrown::HashTable;
 use millrace::Result;
 use millrace::batch::BatchReader;
 
-use super::backend::{Backend, Cache, Scope};
+use super::backend::{Backend, Cache, GROWTH_BYTES_MAX, Scope};
 use super::entry::{Entry, Place};
 use super::keys::compare;
 use super::page::{Cached, Page};
 
-/// How much the cache may grow before its operator returns, in bytes. One batch can read far more than an instance holds.
-const GROWTH_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// An eviction frees this part of the cache.
 const EVICTED_DIVISOR: usize = 32;
 /// Reading a page costs about as much as reading this many single entries.

@@ -238,6 +238,15 @@ impl Table {
         self.load()
     }
 
+    /// Returns the size of a key's value unless it has a tag, or `None` if only the host knows it.
+    pub(super) fn untagged_bytes(&self, scope: Scope<'_>) -> Option<usize> {
+        let hash = scope.hash(&[]);
+        match self.index.find(hash, |address| scope.is_in(&[], self.key_at(address))).map(Slot) {
+            Some(slot) => Some(if self.tag(slot) == 0 { self.get(slot).len() } else { 0 }),
+            None => (!self.may_be_stored(hash)).then_some(0),
+        }
+    }
+
     /// Like [`Self::slot`], but takes no room for a value that is known to be absent.
     pub fn find(&mut self, scope: Scope<'_>) -> Result<Option<Slot>> {
         let hash = scope.hash(&[]);

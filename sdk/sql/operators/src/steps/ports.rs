@@ -99,13 +99,14 @@ impl Receiver for Port {
         let columns = changes.chunk.columns;
         let key: Vec<_> = self.key.iter().map(|column| columns[*column].clone()).collect();
         if let Encoding::Keyed(Some(combiner)) = &mut self.encoding
-            && combiner.takes(changes.chunk.rows.len())
+            && combiner.takes(changes.chunk)
         {
             if combiner.add(&key, changes.chunk)? {
                 self.send_partials();
             }
             return Ok(());
         }
+        self.send_partials();
         for mut rows in changes.iter() {
             if let [Some(before), Some(after)] = rows {
                 if !are_equal(&key, before, after) {

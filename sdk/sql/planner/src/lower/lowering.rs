@@ -63,6 +63,7 @@ impl<'a> Lowering<'a> {
         let sources: Vec<_> = inputs.iter().map(|(flow, port)| (flow.digest(), key(port))).collect();
         let content = digest(&(name, parameters, sources));
         let ttl_ms = self.session.ttl_ms.filter(|_| expires);
+        let cache_bytes = self.session.cache_bytes;
         // The time to live may change in an upgrade, but two statements with different ones share nothing.
         let identity = digest(&(content, self.session.ttl_ms));
         let node = self.find_or_add(identity, &|graph| {
@@ -73,6 +74,7 @@ impl<'a> Lowering<'a> {
                 factory: factory.clone(),
                 fingerprint,
                 ttl_ms,
+                cache_bytes,
                 watermark_delay_ms: Some(0),
                 is_unbatched: false,
             };
@@ -107,10 +109,17 @@ impl<'a> Lowering<'a> {
         let key = port.key().unwrap_or_default();
         let content = digest(&(name, flow.digest(), key));
         let ttl_ms = self.session.ttl_ms;
+        let cache_bytes = self.session.cache_bytes;
         let node = self.find_or_add(digest(&(content, ttl_ms)), &|graph| {
             let fingerprint = format!("sql-{STATE_VERSION}-{content:032x}");
-            let head =
-                Head { factory: factory.clone(), fingerprint, ttl_ms, watermark_delay_ms: None, is_unbatched: false };
+            let head = Head {
+                factory: factory.clone(),
+                fingerprint,
+                ttl_ms,
+                cache_bytes,
+                watermark_delay_ms: None,
+                is_unbatched: false,
+            };
             let title = if key.is_empty() {
                 name.to_owned()
             } else {
@@ -222,6 +231,7 @@ fn merged(graph: &mut Graph, flow: &Flow, port: &Step, reader: Digest) -> Flow {
                 factory,
                 fingerprint: format!("sql-{STATE_VERSION}"),
                 ttl_ms: None,
+                cache_bytes: None,
                 watermark_delay_ms: Some(0),
                 is_unbatched: false,
             };

@@ -27,6 +27,7 @@ fn an_error_has_its_column_and_advice() {
         ("SELECT * FROM orders ^ANTI JOIN orders b ON TRUE", "NOT EXISTS"),
         ("SELECT * FROM TUMBLE(TABLE orders, DESCRIPTOR(^ts), INTERVAL '1' DAY)", "WATERMARK"),
         ("INSERT INTO orders (id) SELECT MAX(id) FROM orders GROUP BY ^item", "takes only inserts"),
+        ("SET ^'table.exec.state.cache-size' = '3 gb'", "at most 2 gb"),
         ("SET ^'table.exec.state.tll' = '1 h'", "did you mean 'table.exec.state.ttl'"),
     ] {
         let error = error_of(&marked.replace('^', "")).expect(marked);

@@ -31,8 +31,10 @@ fn check(query: &str, model: impl Fn(i64, &[i64]) -> Vec<[i64; 3]>) -> millrace:
             expected.extend(model(k, &Vec::from_iter(values)).iter().map(|[a, b, c]| format!("[{a},{b},{c}]")));
         }
         expected.sort();
-        for (seed, ttl) in [(3, "0 s"), (4, "0 s"), (8, "1 d")] {
-            let text = format!("SET 'table.exec.state.ttl' = '{ttl}'; {TABLES} {}", query.replace('@', table));
+        for (seed, ttl, cache) in [(3, "0 s", "20 kb"), (4, "0 s", "1 mb"), (8, "1 d", "0")] {
+            let options =
+                format!("SET 'table.exec.state.ttl' = '{ttl}'; SET 'table.exec.state.cache-size' = '{cache}';");
+            let text = format!("{options} {TABLES} {}", query.replace('@', table));
             let rows = run(&[File { name: String::new(), text }], None, 2, Some(seed))?;
             assert_eq!(rows.lines().skip(1).collect::<Vec<_>>(), expected, "{table} with the seed {seed}");
         }
@@ -91,6 +93,10 @@ fn rows_follow_a_bound_that_moves_both_ways() {
         values.iter().filter(|v| **v > values.iter().sum::<i64>() % 1009).map(|v| [k, *v, 0]).collect()
     };
     check(query, model).unwrap();
+    // A bound that is no number matches nothing.
+    let bound = "SELECT SUM(IF(n = 899, CAST('NaN' AS DOUBLE), 1e0)) FROM t";
+    let text = format!("{TABLES} SELECT n FROM t WHERE v > ({bound})");
+    assert_eq!(run(&[File { name: String::new(), text }], None, 1, Some(3)).unwrap().lines().count(), 1);
 }
 
 #[test]
@@ -143,4 +149,27 @@ fn windows_that_overlap_count_each_value_once() {
             assert_eq!(rows.lines().skip(1).collect::<Vec<_>>(), expected, "{function} with the seed {seed}");
         }
     }
+}
+
+/// Values that grow leave their old room behind, which is collected or evicted while they are in use.
+#[test]
+fn values_survive_the_blocks_that_they_were_in() {
+    let long = "(SELECT n, n % 50 AS k, REPEAT('x', CAST(n * 40 AS INT)) AS s FROM t)";
+    let newest = format!("SELECT k, s FROM {long} QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY n DESC) = 1");
+    let query = format!("SELECT k, CHAR_LENGTH(MAX(s)), COUNT(*) FROM ({newest}) GROUP BY k");
+    let expected = BTreeSet::from_iter((ROWS - 50..ROWS).map(|n| format!("[{},{},1]", n % 50, n * 40)));
+    for cache in ["600 kb", "64 mb"] {
+        let text = format!("SET 'table.exec.state.cache-size' = '{cache}'; {TABLES} {query}");
+        let rows = run(&[File { name: String::new(), text }], None, 1, None).unwrap();
+        assert_eq!(rows.lines().skip(1).collect::<Vec<_>>(), Vec::from_iter(&expected), "{cache}");
+    }
+}
+
+#[test]
+fn a_sum_fits_though_that_of_a_batch_does_not() {
+    let most = "9".repeat(38);
+    let signs = "CASE WHEN n = 0 THEN -1 WHEN n < 898 THEN 0 ELSE 1 END";
+    let text = format!("{TABLES} SELECT SUM({most} * {signs}) FROM t");
+    let rows = run(&[File { name: String::new(), text }], None, 1, Some(4)).unwrap();
+    assert_eq!(rows.lines().nth(1), Some(&*format!("[{most}]")));
 }

@@ -80,6 +80,12 @@ fn json_has_to_be_one_value_a_line() {
 }
 
 #[test]
+fn unchecked_json_is_left_to_its_reader() {
+    let case = Case::new("t", b"{}\n{\n1 2\n", r#", "format": "json-lines", "unchecked": true"#);
+    assert_eq!(case.read().unwrap().iter().map(|line| line.len()).collect::<Vec<_>>(), [2, 1, 3]);
+}
+
+#[test]
 fn csv_that_does_not_fit_its_header_is_refused() {
     for (text, offset, named) in [
         ("a,b\n1,2\n3\n", 8, "it has 1 fields instead of the 2"),
