@@ -48,6 +48,13 @@ class Cluster:
     address: str
     pid: int
 
+    def call(self, command: str, *arguments: str | Path) -> str:
+        words = [self.binary, command, "-m", self.address, *arguments]
+        done = subprocess.run(words, capture_output=True, text=True, timeout=CLIENT_TIMEOUT_S, check=False)
+        if done.returncode:
+            raise RuntimeError(done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
     def command(self, files: list[Path], parallelism: int, seed: int) -> list[str]:
         return [str(self.binary), "sql", "--json", "-i", str(ROUNDED), "-p", str(parallelism), "-f", *map(str, files)]
 
