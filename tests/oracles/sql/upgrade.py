@@ -77,8 +77,45 @@ def run_part(cluster: Cluster, folder: Path, part: int, flags: list[str], stop_f
         file.writelines(json.dumps(row) + "\n" for row in rows)
     said = cluster.call("run", "-d", "-Dexecution.checkpointing.interval=300ms", *flags, folder / "query.mrb")
     wait(lambda: len(result(folder / "out0")) == numbers.stop)
-    said = cluster.call("stop", re.findall(r"\b[0-9a-f]{32}\b", said)[0], "-p", folder / "savepoints", *stop_flags)
+    return stop(cluster, said, folder, stop_flags)
+
+
+def stop(cluster: Cluster, submitted: str, folder: Path, flags: list[str]) -> list[str]:
+    said = cluster.call("stop", re.findall(r"\b[0-9a-f]{32}\b", submitted)[0], "-p", folder / "savepoints", *flags)
     return ["-Dexecution.state-recovery.path=" + re.findall(r"\S*/savepoints/[\w-]+", said)[-1]]
+
+
+def index_outlives_rows(cluster: Cluster, folder: Path) -> None:
+    """A range join builds its index late in its rows' life. They expire, and then an upgrade removes the time to live."""
+    ttl_s = 8
+    text = "".join(
+        f"""CREATE TABLE {name} (v BIGINT) WITH ('connector' = 'filesystem', 'path' = '{folder}/{name}', 'format' = 'csv',
+          'source.monitor-interval' = '100 ms');"""
+        for name in ("l", "r")
+    )
+    text += f"""CREATE TABLE pairs (a BIGINT, b BIGINT)
+        WITH ('connector' = 'filesystem', 'path' = '{folder}/pairs', 'format' = 'debezium-json');
+        INSERT INTO pairs SELECT l.v, r.v FROM l JOIN r ON l.v BETWEEN r.v AND r.v + 1;"""
+
+    def add(name: str, values: range, pause_s: float) -> None:
+        with (folder / name).open("a") as file:
+            file.writelines(f"{value}\n" for value in values)
+        time.sleep(pause_s)
+
+    def start(options: str, *flags: str) -> str:
+        (folder / "job.sql").write_text(options + text)
+        return cluster.call("sql", "-d", "-f", folder / "job.sql", "-Dexecution.checkpointing.interval=300ms", *flags)
+
+    add("l", range(0), 0)
+    add("r", range(0), 0)
+    job = start(f"SET 'table.exec.state.ttl' = '{ttl_s} s';")
+    add("r", range(200), 0.7 * ttl_s)
+    add("l", range(10, 16), 0.5 * ttl_s)
+    start("", *stop(cluster, job, folder, []))
+    add("r", range(1000, 1200), 2)
+    add("l", range(1005, 1151, 145), 0)
+    wait(lambda: result(folder / "pairs")[1150, 1150] == 1)
+    assert result(folder / "pairs")[1005, 1005] == 1
 
 
 def main(binary: Path, released: Path, folder: Path) -> None:
@@ -94,6 +131,7 @@ def main(binary: Path, released: Path, folder: Path) -> None:
         subprocess.run([binary, *build], check=True)
         resume = run_part(cluster, folder, 1, resume, [])
         run_part(cluster, folder, 2, [*resume, "-p", "2"], ["--drain"])
+        index_outlives_rows(cluster, folder)
     duckdb.sql(f"CREATE VIEW t AS FROM read_json('{folder}/in/rows.json')")
     for number, query in enumerate(QUERIES, 1):
         expected = Counter(duckdb.sql(query[-1]).fetchall())

@@ -137,8 +137,9 @@ impl Side {
         context: &Context,
     ) -> Result<()> {
         let key = context.next_sequence().to_be_bytes();
-        let may_have_index = self.rows.append(scope, slot, &key, &[&stored.counts(), stored.row])?;
-        if may_have_index { self.update_range(scope, &key, stored) } else { Ok(()) }
+        self.rows.append(scope, slot, &key, &[&stored.counts(), stored.row])?;
+        // Even a small map can have an index, which has outlived its expired rows.
+        self.update_range(scope, &key, stored)
     }
 
     /// Returns the number of the row's earlier copies, and the matches that they had.

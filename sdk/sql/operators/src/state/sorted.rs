@@ -117,16 +117,16 @@ impl SortedState {
         Some(live.map(|place| (&map[place.key.clone()], &map[place.key.end..place.end])))
     }
 
-    /// Like [`Self::put`] for a key that is greater than all others of its scope. It does not read them. Returns whether the map
-    /// may be large.
+    /// Like [`Self::put`] for a key that is greater than all others of its scope. It does not read them.
     #[inline]
-    pub fn append(&mut self, scope: Scope<'_>, slot: Option<Slot>, key: &[u8], value: &[&[u8]]) -> Result<bool> {
+    pub fn append(&mut self, scope: Scope<'_>, slot: Option<Slot>, key: &[u8], value: &[&[u8]]) -> Result<()> {
         if self.expires() {
-            return self.put(scope, key, value).map(|()| true);
+            return self.put(scope, key, value);
         }
         let slot = slot.map_or_else(|| self.maps.slot(scope, &[]), Ok)?;
         let end = self.maps.get(slot).len();
-        Ok(self.replace(scope, slot, Some(end..end), key, value))
+        self.replace(scope, slot, Some(end..end), key, value);
+        Ok(())
     }
 
     fn drop_expired(&mut self, slot: Slot) {
@@ -140,17 +140,9 @@ impl SortedState {
         }
     }
 
-    /// Puts an entry in the place of these bytes of a small map if it fits, and otherwise into a large one. Returns whether it
-    /// is large.
+    /// Puts an entry in the place of these bytes of a small map if it fits, and otherwise into a large one.
     #[inline(always)]
-    fn replace(
-        &mut self,
-        scope: Scope<'_>,
-        slot: Slot,
-        old: Option<Range<usize>>,
-        key: &[u8],
-        value: &[&[u8]],
-    ) -> bool {
+    fn replace(&mut self, scope: Scope<'_>, slot: Slot, old: Option<Range<usize>>, key: &[u8], value: &[&[u8]]) {
         let map = self.maps.get(slot);
         if !is_large(map) {
             if let Some(old) = old
@@ -158,15 +150,13 @@ impl SortedState {
             {
                 debug_assert!(value.len() <= 2);
                 let part = |at: usize| value.get(at).copied().unwrap_or_default();
-                self.maps.splice(slot, old, &[&header, key, part(0), part(1)]);
-                return false;
+                return self.maps.splice(slot, old, &[&header, key, part(0), part(1)]);
             }
             self.enlarge(scope, slot);
         } else if self.expires() {
             self.maps.set(slot, &[LARGE]);
         }
         self.large.put(scope, key, value);
-        true
     }
 
     #[inline(never)]
