@@ -28,10 +28,6 @@ pub(crate) struct PackedMap {
 }
 
 impl PackedMap {
-    pub fn is_empty(&self) -> bool {
-        self.branches.is_empty()
-    }
-
     /// Returns the branch and the leaf that a key belongs in; `None` if the map is empty.
     #[inline]
     fn locate(&self, key: &[u8]) -> Option<(usize, usize)> {

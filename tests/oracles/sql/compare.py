@@ -70,6 +70,14 @@ def keep(case: Case, parent: Path, expected: Answer, actual: Answer) -> Path:
     return script
 
 
+def watched(script: str) -> str:
+    """Makes tables without time into watched ones with a watermark, whose unions and joins have another plan."""
+    if "WATERMARK" in script:
+        return script
+    time = ", seen AS TO_TIMESTAMP_LTZ(0, 3), WATERMARK FOR seen AS seen"
+    return script.replace(")\nWITH ('connector'", f"{time})\nWITH ('source.monitor-interval' = '1 s', 'connector'")
+
+
 def compare(subject: Native | Cluster, wanted: Iterator[tuple[Case, str, Answer]], scratch: Path, failures: Path) -> Counter[str]:
     tally: Counter[str] = Counter()
     for seed, group in groupby(wanted, lambda each: each[0].seed // SEEDS_PER_PROCESS):
@@ -77,13 +85,19 @@ def compare(subject: Native | Cluster, wanted: Iterator[tuple[Case, str, Answer]
         answered = [(case, judge, expected) for case, judge, expected in drawn if not expected.error]
         tally["skipped"] += len(drawn) - len(answered)
         parallelism = 1 + seed % PARALLELISM_MAX
-        actuals = subject.answers([case.write(scratch) for case, _, _ in answered], parallelism, seed)
+        scripts = [case.write(scratch) for case, _, _ in answered]
+        # Only the native runner ends the input of a watched file.
+        rewrite = watched if isinstance(subject, Native) and seed % 2 else str
+        for script in scripts:
+            script.write_text(rewrite(script.read_text()))
+        actuals = subject.answers(scripts, parallelism, seed)
         for (case, judge, expected), actual in zip(answered, actuals, strict=True):
             shutil.rmtree(scratch / case.name)
             shutil.rmtree(failures / case.name, ignore_errors=True)
             if message := difference(expected, actual):
                 tally["failed"] += 1
                 script = keep(case, failures, expected, actual)
+                script.write_text(rewrite(script.read_text()))
                 script.with_name("command").write_text(shlex.join(subject.command([script], parallelism, seed)) + "\n")
                 print(f"{case.name} ({judge}): {message.replace(f'{scratch / case.name}/', '')[:MESSAGE_LENGTH_MAX]}", flush=True)
             else:

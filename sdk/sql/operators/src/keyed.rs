@@ -7,7 +7,7 @@ use millrace::batch::{BatchReader, BatchWriter};
 use millrace::host::Host;
 use millrace::raw::{RawContext, RawOperator, allocated_bytes, cache_limit_bytes};
 use millrace::runtime::StateKind;
-use millrace::{Clock, Result};
+use millrace::{Clock, Error, Result};
 use sql_scalar::{Evaluator, Value};
 
 use crate::codec::{self, Record, int};
@@ -40,6 +40,10 @@ pub trait Operator {
     }
     /// Returns whether [`Self::process`] reads ahead by itself.
     fn loads_batches(&self) -> bool {
+        false
+    }
+    /// Returns whether its senders may aggregate their rows.
+    fn takes_partials(&self) -> bool {
         false
     }
     fn process(&mut self, input: usize, records: &[Record<'_>], context: &mut Context) -> Result<()>;
@@ -134,7 +138,7 @@ struct Keyed {
     operator: Box<dyn Operator>,
     context: Context,
     /// Of each subtask: the watermark, the processing time, the sequence number, the end of the time to live or null,
-    /// whether it began late, and the size of its longest list.
+    /// whether it began late, and the size of its longest value.
     progress: PagedState,
     is_restored: bool,
     /// The last watermark that was not the final one: a drained job can be started again.
@@ -206,7 +210,7 @@ impl Keyed {
             progress.sequence.set(progress.sequence.get().max(int(sequence)));
             ttl_end_ms = ttl_end_ms.max(rest.first().filter(|end| !end.is_null()).map(int));
             self.context.began_late |= rest.get(1) == Some(&Value::Bool(true));
-            progress.list_bytes_max.update(|most| most.max(rest.get(2).map_or(0, int) as usize));
+            progress.value_bytes_max.update(|most| most.max(rest.get(2).map_or(0, int) as usize));
         }
         let is_new = watermarks.is_empty();
         progress.ttl_end_ms.set(ttl_end_ms.unwrap_or_else(|| if is_new { i64::MIN } else { self.host.now_ms() }));
@@ -276,6 +280,9 @@ impl RawOperator for Keyed {
         for row in batch.rows() {
             records.push(Record::parse(row.key, row.payload)?);
         }
+        if !self.operator.takes_partials() && records.iter().any(|record| record.is_partial) {
+            return Err(Error::msg("a bug in the SQL planner, please report it: this operator takes only rows"));
+        }
         let keys: Vec<_> = records.iter().map(|record| record.key).collect();
         let mut part = 0..0;
         while self.next_part(&keys, &mut part) {
@@ -343,7 +350,7 @@ impl RawOperator for Keyed {
                 &mut own,
             );
             codec::encode(
-                &[Value::Bool(self.context.began_late), Value::Int(progress.list_bytes_max.get() as i64)],
+                &[Value::Bool(self.context.began_late), Value::Int(progress.value_bytes_max.get() as i64)],
                 &mut own,
             );
             self.progress.clear(Scope::default());

@@ -28,12 +28,13 @@ def rows(per_key: int) -> str:
 
 
 @pytest.mark.parametrize(
-    ("per_key", "query"),
+    ("per_key", "query", "expected"),
     [
-        (1, "SELECT MAX(s) AS s FROM t GROUP BY k"),
-        (80, "SELECT s FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY n) <= 80"),
+        (1, "SELECT MAX(s) AS s FROM t GROUP BY k", KEYS * KEY_BYTES),
+        (1, "SELECT s FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY n DESC) = 1", 0),
+        (80, "SELECT s FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY n) <= 80", KEYS * KEY_BYTES),
     ],
 )
-def test_caches_stay_within_the_sandbox(small_cluster: str, tmp_path: Path, per_key: int, query: str) -> None:
+def test_caches_stay_within_the_sandbox(small_cluster: str, tmp_path: Path, per_key: int, query: str, expected: int) -> None:
     script = f"{rows(per_key)} SELECT SUM(CHAR_LENGTH(s)) FROM ({query})"
-    assert Sql(small_cluster, tmp_path).rows("SET 'parallelism.default' = '1';" + script) == [[KEYS * KEY_BYTES]]
+    assert Sql(small_cluster, tmp_path).rows("SET 'parallelism.default' = '1';" + script) == [[expected]]

@@ -194,6 +194,10 @@ fn part(buffer: &mut Buffer, start: usize, end: usize) -> &mut [Value] {
 }
 
 impl Operator for GroupAggregate {
+    fn takes_partials(&self) -> bool {
+        true
+    }
+
     fn process(&mut self, _: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         if self.members.is_some() {
             let known = self.known_changes(records, context)?;

@@ -320,6 +320,10 @@ impl Logic {
 }
 
 impl Operator for WindowAggregate {
+    fn takes_partials(&self) -> bool {
+        true
+    }
+
     fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
         self.keys.prefetch(keys)
     }

@@ -20,7 +20,9 @@ pub struct TopOne {
 impl TopOne {
     pub fn new(states: &mut States<'_, '_>, ranks: &Ranks) -> Self {
         let decoder = PartialDecoder::new(ranks.order.iter().map(|key| key.column));
-        Self { ranks: ranks.clone(), best: Table::new(states, "best"), decoder }
+        let mut best = Table::new(states, "best");
+        best.is_by_key = true;
+        Self { ranks: ranks.clone(), best, decoder }
     }
 }
 

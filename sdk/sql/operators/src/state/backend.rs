@@ -95,8 +95,8 @@ pub(crate) struct Progress {
     /// When the operator last had a time to live, or the least number if it never had one. What had expired by then stays forgotten.
     pub ttl_end_ms: Cell<i64>,
     pub sequence: Cell<i64>,
-    /// The size of the longest list that was stored or read.
-    pub list_bytes_max: Cell<usize>,
+    /// The size of the longest value of a table that was stored or read.
+    pub value_bytes_max: Cell<usize>,
     /// Whether the operator has a state that release 0.3 would not keep up, and so must not be restored by it.
     pub has_derived_state: Cell<bool>,
 }

@@ -31,6 +31,8 @@ const TAG_SHIFT: u32 = 8;
 const FIRST_ROOM_MAX: usize = 512;
 /// A smaller table is in the processor's cache anyway, and its garbage is not worth collecting.
 const SMALL_BYTES: usize = 512 * 1024;
+/// The values that an operator gets at once, in bytes.
+const COPIED_BYTES_MAX: usize = 8 << 20;
 const LINE_BYTES: usize = 64;
 
 /// The place of a value in the cache. It is valid until the operator returns.
@@ -43,6 +45,8 @@ pub(crate) struct Table {
     index: Index,
     /// Where an entry's key begins. With a time to live, its expiry is before that.
     key_offset: usize,
+    /// Whether each record loads the value of its key, which can be of any size.
+    pub is_by_key: bool,
     /// Checks a value of the host, and may change it in place.
     pub(super) on_load: fn(&Stored<'_>, &mut [u8]) -> Result<()>,
     /// The entries that are reserved, but not loaded.
@@ -81,6 +85,7 @@ impl Table {
             backend,
             arena: Arena::default(),
             index: Index::default(),
+            is_by_key: false,
             on_load: |_, _| Ok(()),
             missing: Vec::new(),
             retired: Vec::new(),
@@ -238,13 +243,23 @@ impl Table {
         self.load()
     }
 
-    /// Returns the size of a key's value unless it has a tag, or `None` if only the host knows it.
-    pub(super) fn untagged_bytes(&self, scope: Scope<'_>) -> Option<usize> {
-        let hash = scope.hash(&[]);
-        match self.index.find(hash, |address| scope.is_in(&[], self.key_at(address))).map(Slot) {
-            Some(slot) => Some(if self.tag(slot) == 0 { self.get(slot).len() } else { 0 }),
-            None => (!self.may_be_stored(hash)).then_some(0),
+    /// Returns how many of the first keys have values that may be loaded and copied at once. One with a tag has its copy.
+    pub(super) fn affordable_keys(&self, keys: &[&[u8]]) -> usize {
+        let longest = self.backend.progress.value_bytes_max.get();
+        if longest.saturating_mul(keys.len()) <= COPIED_BYTES_MAX {
+            return keys.len();
         }
+        let mut bytes = 0;
+        let is_last = |scope: Scope<'_>| {
+            let hash = scope.hash(&[]);
+            bytes += match self.index.find(hash, |address| scope.is_in(&[], self.key_at(address))).map(Slot) {
+                Some(slot) if self.tag(slot) == 0 => self.get(slot).len(),
+                None if self.may_be_stored(hash) => longest,
+                _ => 0,
+            };
+            bytes > COPIED_BYTES_MAX
+        };
+        keys.iter().map(|key| Scope::of(key)).position(is_last).map_or(keys.len(), |last| last + 1)
     }
 
     /// Like [`Self::slot`], but takes no room for a value that is known to be absent.
@@ -341,6 +356,7 @@ impl Table {
         let was_emptied = self.change_flags(address, 0, EMPTIED) & EMPTIED != 0;
         self.garbage_bytes -= if was_emptied { size } else { 0 };
         if offset + len > size {
+            self.backend.progress.value_bytes_max.update(|most| most.max(len));
             // A value that has grown is likely to grow again.
             address = self.relocate(address, offset + kept, offset + len + if is_first { 0 } else { len / 2 });
         } else if len == 0 {

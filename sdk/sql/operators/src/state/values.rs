@@ -8,9 +8,6 @@ use super::backend::{Backend, Cache, Scope, States};
 use super::table::{Slot, Table};
 use crate::codec::{self, Record};
 
-/// The values that are decoded at once, in bytes. Each is then in memory twice.
-const DECODED_BYTES_MAX: usize = 16 << 20;
-
 struct Decoded {
     values: Vec<Value>,
     /// Its entry, whose tag is one more than its position.
@@ -72,7 +69,6 @@ impl ValueState {
             *entry = self.table.current(*entry);
             let bytes = self.table.get(*entry);
             if !bytes.is_empty() {
-                self.table.backend.progress.list_bytes_max.update(|most| most.max(bytes.len()));
                 // Most values of a state have one width.
                 values.reserve_exact(self.width.min(bytes.len()));
                 self.width = codec::decode_after(bytes, values, 0)?;
@@ -157,7 +153,6 @@ impl ValueState {
             let decoded = &mut self.decoded[slot.0 as usize];
             self.scratch.clear();
             codec::encode(&decoded.values, &mut self.scratch);
-            self.table.backend.progress.list_bytes_max.update(|most| most.max(self.scratch.len()));
             millrace::raw::overwrite(self.table.change(decoded.entry, 0, self.scratch.len()), &self.scratch);
             decoded.entry = self.table.current(decoded.entry);
             decoded.has_changed = false;
@@ -194,16 +189,7 @@ impl Cache for ValueState {
     }
 
     fn affordable(&self, keys: &[&[u8]]) -> usize {
-        let longest = self.table.backend.progress.list_bytes_max.get();
-        if longest.saturating_mul(keys.len()) <= DECODED_BYTES_MAX {
-            return keys.len();
-        }
-        let mut bytes = 0;
-        let is_last = |key: &&[u8]| {
-            bytes += self.table.untagged_bytes(Scope::of(key)).unwrap_or(longest);
-            bytes > DECODED_BYTES_MAX
-        };
-        keys.iter().position(is_last).map_or(keys.len(), |last| last + 1)
+        self.table.affordable_keys(keys)
     }
 
     fn release(&mut self) {

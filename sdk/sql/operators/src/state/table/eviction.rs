@@ -90,6 +90,10 @@ impl Cache for Table {
         self.arena.bytes + self.index.bytes()
     }
 
+    fn affordable(&self, keys: &[&[u8]]) -> usize {
+        if self.is_by_key { self.affordable_keys(keys) } else { keys.len() }
+    }
+
     fn evict_part(&mut self) {
         self.free_block(true);
     }
