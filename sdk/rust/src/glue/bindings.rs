@@ -1,5 +1,5 @@
 //! What `wit-bindgen` makes of `sdk/wit`; `scripts/bindings` writes it.
-//! Made from: d62e52dbecdcc63f1374fc545c62ec989f92c0211e6d0e5671fd58200fd79f52
+//! Made from: 0e00d735faa8937cdbbcf31402c5aba76de2b7cccb722f91b8de9bd4af669bea
 #[allow(dead_code, clippy::all)]
 pub mod millrace {
     pub mod app {
