@@ -166,7 +166,8 @@ impl Builder {
     /// Copies rows of a column to the same rows of this one.
     pub(crate) fn copy(&mut self, from: &Column, rows: &[usize]) {
         if from.has_only_words() {
-            let (tags, words) = (from.tags(), from.words());
+            let tags = from.tags();
+            let words = from.words();
             return rows.iter().for_each(|&row| self.set_word(row, tags[row], words[row]));
         }
         for &row in rows {

@@ -112,7 +112,8 @@ impl Column {
     /// Returns this many copies of the first row, which is not a `ROW`.
     pub(crate) fn repeated(&self, rows: usize) -> Self {
         let Arrays { tags, words, text, others, .. } = &*self.arrays;
-        let (text, others) = (text.clone(), others.clone());
+        let text = text.clone();
+        let others = others.clone();
         Self::new(Arrays { tags: vec![tags[0]; rows], words: vec![words[0]; rows], text, others, fields: Vec::new() })
     }
 

@@ -40,7 +40,8 @@ impl Code for Connective {
         for operand in &self.operands {
             let rest = Chunk { rows: &undecided, ..chunk };
             let truths = operand.eval_chunk(rest)?;
-            let (given, words) = (truths.tags(), truths.words());
+            let given = truths.tags();
+            let words = truths.words();
             undecided = rest.filter(|row| {
                 has_null[row] |= given[row] == Tag::Null;
                 (given[row] == Tag::Null) | (words[row] != decisive)

@@ -325,7 +325,10 @@ impl Table {
 
     #[inline(always)]
     pub(super) fn set_tag(&mut self, slot: Slot, tag: usize) {
-        assert!(tag >> (u32::BITS - TAG_SHIFT) == 0, "so many objects would exceed the address space");
+        assert!(
+            tag >> (u32::BITS - TAG_SHIFT) == 0,
+            "a tag has 24 bits, and more decoded values do not fit into memory"
+        );
         self.change_flags(self.address(slot), (tag as u32) << TAG_SHIFT, u32::MAX << TAG_SHIFT);
     }
 

@@ -29,7 +29,8 @@ impl Receiver for Watermarks {
         };
         // A row without a watermark still shows that the split is not idle.
         let mut largest = self.largest.unwrap_or(i64::MIN);
-        let (tags, words) = (watermarks.tags(), watermarks.words());
+        let tags = watermarks.tags();
+        let words = watermarks.words();
         for &row in rows.iter() {
             if tags[row] == Tag::Millis {
                 largest = largest.max(words[row]);

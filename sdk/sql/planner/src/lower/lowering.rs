@@ -222,7 +222,7 @@ impl<'a> Lowering<'a> {
 /// Prepares an input of a join or a union, which may be idle only if its table's timeout says so. A watched folder
 /// is also idle between its files, so its rows go through a relay.
 fn merged(graph: &mut Graph, flow: &Flow, port: &Step, reader: Digest) -> Flow {
-    // A relay passes on rows, so they are aggregated only behind it.
+    // A relay cannot merge partial aggregates, so its input is not aggregated.
     let port = &port.key().map_or_else(|| port.clone(), |key| Step::Hash(key.to_vec()));
     let mut held = flow.clone();
     for tail in &mut held.tails {
