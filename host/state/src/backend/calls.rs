@@ -7,6 +7,9 @@ use super::{KeyedBackend, Place, State, spilled};
 use crate::error::{Refusal, StateError};
 use crate::registry::StateId;
 
+/// The number of keys whose memory is waited for at the same time.
+const WARMED_KEYS: usize = 32;
+
 impl KeyedBackend {
     /// Reads the values of a batch of state keys, in order. May stop before the last one if the values are long, but
     /// reads at least one.
@@ -26,7 +29,10 @@ impl KeyedBackend {
             };
             let keys = keys.collect::<Result<Vec<_>, _>>()?;
             match place {
-                Place::Memory(table) => keys.iter().all(|(slot, key)| push(table.get(*slot, key))),
+                Place::Memory(table) => keys.chunks(WARMED_KEYS).all(|keys| {
+                    table.warm(keys);
+                    keys.iter().all(|(slot, key)| push(table.get(*slot, key)))
+                }),
                 Place::Disk(table) => spilled(disk).get(table, &keys, bytes_max)?.iter().all(push),
             };
             Ok(answer.finish())
@@ -82,7 +88,17 @@ impl KeyedBackend {
                 return backend.grow(growth);
             }
             backend.prefetch_appended(at, changes)?;
-            read_changes(changes)?.try_for_each(|change| {
+            let mut ahead = read_changes(changes)?;
+            let mut keys = Vec::with_capacity(WARMED_KEYS);
+            read_changes(changes)?.enumerate().try_for_each(|(position, change)| {
+                if position % WARMED_KEYS == 0
+                    && let State { space, place: Place::Memory(table), .. } = &backend.states[at]
+                {
+                    keys.clear();
+                    let next = ahead.by_ref().take(WARMED_KEYS).flatten();
+                    keys.extend(next.filter_map(|(key, _)| Some((space.own_slot(key)?, key))));
+                    table.warm(&keys);
+                }
                 let (key, change) = change?;
                 backend.change(at, key, change, tracked)
             })

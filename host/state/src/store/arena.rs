@@ -57,7 +57,7 @@ impl Run {
     }
 
     /// Returns all changes in the order in which they were added.
-    fn changes(&self) -> impl Iterator<Item = Entry<'_>> {
+    pub(crate) fn changes(&self) -> impl Iterator<Item = Entry<'_>> {
         let mut rest = self.entries.bytes.as_slice();
         std::iter::from_fn(move || {
             let entry = Entry::parse(rest).ok()?;

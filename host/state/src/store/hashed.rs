@@ -79,8 +79,17 @@ impl HashedMap {
         self.index.iter_hash(hash(key)).map(|at| entry_at(&self.bytes, *at)).find(|entry| entry.key == key)
     }
 
+    /// Reads where a key's entry may be. The processor waits for the memory of many such calls at the same time.
+    #[inline]
+    pub fn touch(&self, key: &[u8]) -> usize {
+        self.index.iter_hash(hash(key)).next().map_or(0, |at| self.bytes[*at].into())
+    }
+
     /// Sets a value or appends to it, and sets its mark. Returns the length of the old value.
     pub fn write(&mut self, PackedEntry { key, value, is_marked }: PackedEntry<'_>, appends: bool) -> Option<usize> {
+        if self.index.len() == self.index.capacity() {
+            self.rebuild();
+        }
         let Self { bytes, index, marked, dead_bytes } = self;
         let end = bytes.len();
         let found = index.entry(hash(key), |at| entry_at(bytes, *at).key == key, |at| hash(entry_at(bytes, *at).key));
@@ -130,13 +139,16 @@ impl HashedMap {
     #[inline]
     fn drop_dead(&mut self) {
         if self.dead_bytes > self.bytes.len() / DEAD_DIVISOR {
-            self.compact();
+            self.rebuild();
+            self.bytes.shrink_to(2 * self.bytes.len());
         }
     }
 
-    fn compact(&mut self) {
+    /// Moves the entries together, and indexes them again. It reads them in order, while the index by itself would miss the
+    /// processor's cache for each.
+    fn rebuild(&mut self) {
         let Self { bytes, index, marked, dead_bytes } = self;
-        *index = HashTable::with_capacity(index.len());
+        *index = HashTable::with_capacity(index.len() + index.len() / 2 + 1);
         *dead_bytes = 0;
         marked.clear();
         let mut from = 0;
@@ -144,7 +156,9 @@ impl HashedMap {
         while from < bytes.len() {
             let header = Header::read(bytes, from);
             if header.flags != DEAD {
-                bytes.copy_within(from..from + header.size(), to);
+                if from > to {
+                    bytes.copy_within(from..from + header.size(), to);
+                }
                 index.insert_unique(hash(entry_at(bytes, to).key), to, |at| hash(entry_at(bytes, *at).key));
                 marked.extend((header.flags == MARKED).then_some(to));
                 to += header.size();
@@ -152,7 +166,6 @@ impl HashedMap {
             from += header.size();
         }
         bytes.truncate(to);
-        bytes.shrink_to(2 * to);
     }
 
     /// Returns the entries in an order that does not depend on the seed.

@@ -120,7 +120,7 @@ impl Log {
     pub(crate) fn drain(&mut self, space: Space, mut change: impl FnMut(usize, &[u8], Option<&[u8]>, bool)) {
         let Self { merged, merge, sealed, recent } = std::mem::take(self);
         let mut apply = |slot, run: &Run, is_sealed| {
-            run.sorted().iter().for_each(|entry| change(slot, entry.key(), entry.value(), is_sealed));
+            run.changes().for_each(|entry| change(slot, entry.key(), entry.value(), is_sealed));
         };
         merged.runs.iter().enumerate().for_each(|(slot, run)| apply(slot, run, true));
         let merging = merge.as_ref().map(|merge| (&merge.newer, true));

@@ -91,6 +91,12 @@ impl Map {
         }
     }
 
+    /// See [`HashedMap::touch`].
+    #[inline]
+    pub fn touch(&self, key: &[u8]) -> usize {
+        if let Form::Hashed(table) = &self.form { table.touch(key) } else { 0 }
+    }
+
     /// Sets a value or appends to it, and sets its mark. Returns the length of the old value.
     #[inline]
     pub fn write(&mut self, entry: PackedEntry<'_>, appends: bool) -> Option<usize> {

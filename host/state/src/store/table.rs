@@ -135,6 +135,13 @@ impl Table {
         Ok(Some(std::mem::take(&mut self.owed).and(Growth { before: 0, after: changes.cost() })))
     }
 
+    /// Brings the entries of a batch's keys into the processor's cache.
+    #[inline]
+    pub(crate) fn warm(&self, keys: &[(usize, &[u8])]) {
+        let touched = keys.iter().filter_map(|(slot, key)| Some(self.slots.get(*slot)?.entries.touch(key)));
+        std::hint::black_box(touched.fold(0, |all, one| all ^ one));
+    }
+
     pub(crate) fn get(&mut self, slot: usize, key: &[u8]) -> Option<&[u8]> {
         self.settle_for_reading();
         Some(self.slots.get_mut(slot)?.entries.get(key)?.value)
