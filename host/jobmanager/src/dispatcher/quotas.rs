@@ -51,9 +51,10 @@ impl TenantDispatcher {
     pub fn waits_for_quota(&self, view: &JobView) -> Option<String> {
         let waiting =
             view.waiting.as_ref().filter(|_| matches!(view.status, JobStatus::Created | JobStatus::Restarting))?;
-        let missing = waiting.slots_needed.checked_sub(waiting.slots_have).filter(|missing| *missing > 0)?;
+        let needed = Some(waiting.slots_needed).filter(|needed| *needed > waiting.slots_have)?;
         let limit = self.services.records.state().quota_for(&self.tenant, Some(view.job), Quota::Slots);
-        let limit = limit.filter(|limit| self.slots_held() + u64::from(missing) > *limit)?;
+        // The job may have got slots that its view does not show yet.
+        let limit = limit.filter(|limit| self.slots_held_by(|job| job != view.job) + u64::from(needed) > *limit)?;
         Some(format!("{}: end or shrink a job, or ask an admin of the cluster for more", Quota::Slots.reached(limit)))
     }
 
