@@ -3,6 +3,7 @@
 import itertools
 import shutil
 import time
+from dataclasses import replace
 from pathlib import Path
 from statistics import geometric_mean, median
 
@@ -101,6 +102,10 @@ class Jobs:
 
     def subtasks(self) -> None:
         print("\n| job | elapsed ns a row, one subtask | two | ratio |\n| --- |" + " ---: |" * 3)
-        for case in workloads.file_cases(self.folder, ROWS):
+        cases = workloads.file_cases(self.folder, ROWS)
+        # A file whose fields may have line ends is read by one subtask.
+        csv = next(case for case in cases if case.name.startswith("csv"))
+        lines = csv.tables.replace("'format' = 'csv'", "'format' = 'csv', 'csv.multiline' = 'false'")
+        for case in [*cases, replace(csv, name="csv filter, a row a line", tables=lines)]:
             one, two = self.costs(case, {"one subtask": ("elapsed", 1), "two subtasks": ("elapsed", 2)}).values()
             print(f"| {case.name} | {one:,.0f} | {two:,.0f} | {one / two:.2f} |", flush=True)

@@ -1,4 +1,5 @@
 """Joins two inputs whose state is far larger than the process's memory, kills the process on the way, and checks every row.
+Then it runs queries whose state is far larger than their sandbox.
 
 Usage: large.py BINARY [KEYS]. With the default, the state has 5 GB.
 """
@@ -17,6 +18,25 @@ from subjects import Cluster, standalone
 MEMORY_BYTES_MAX = 10**9
 PADDING_BYTES = 1024
 WAIT_S_MAX = 1800
+# Each has its number of rows, and gives two numbers.
+IN_A_SMALL_SANDBOX = [
+    (400_000, "SELECT COUNT(*), SUM(b.i + CHAR_LENGTH(a.pad || b.pad)) FROM t a JOIN t b ON a.i = b.v"),
+    (400_000, "SELECT COUNT(*), SUM(n) FROM (SELECT COUNT(DISTINCT pad) AS n FROM t GROUP BY v % 50000)"),
+    (
+        300_000,
+        "SELECT COUNT(*), SUM(v + CHAR_LENGTH(pad)) FROM "
+        "(SELECT * FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY i % 1500 ORDER BY v, i) <= 100)",
+    ),
+    (
+        3_000,
+        "SELECT COUNT(*), SUM(CHAR_LENGTH(later)) FROM (SELECT LAG(pad || pad || pad, 2000) OVER (ORDER BY v, i) AS later FROM t)",
+    ),
+    (
+        300_000,
+        "SELECT COUNT(*), SUM(CHAR_LENGTH(b.pad)) FROM (SELECT * FROM t WHERE i < 4) a "
+        "JOIN t FOR SYSTEM_TIME AS OF a.arrived b ON a.i = b.zero",
+    ),
+]
 
 
 def script(keys: int, output: Path) -> str:
@@ -76,6 +96,24 @@ def main(binary: Path, keys: int, folder: Path) -> None:
     assert at_end > 0.9 * state_bytes and peak < MEMORY_BYTES_MAX
 
 
+def in_a_small_sandbox(binary: Path, folder: Path) -> None:
+    v = "CAST(i * 7654321 % 400009 AS BIGINT)"
+    pad = "REPEAT(MD5(CAST(i AS STRING)), 8)"
+    with standalone(binary, folder / "small", "--slots=1", "-Dtaskmanager.sandbox.memory=32mb") as cluster:
+        for rows, query in IN_A_SMALL_SANDBOX:
+            (folder / "job.sql").write_text(f"""
+                CREATE TABLE t (i BIGINT, zero BIGINT, v AS {v}, pad AS {pad}, arrived AS PROCTIME())
+                WITH ('connector' = 'datagen', 'rows-per-second' = '1000000000', 'fields.zero.min' = '0', 'fields.zero.max' = '0',
+                  'fields.i.kind' = 'sequence', 'fields.i.start' = '0', 'fields.i.end' = '{rows - 1}');
+                {query}""")
+            table = f"WITH t AS (SELECT i, 0 AS zero, {v} AS v, {pad} AS pad FROM range({rows}) each(i))"
+            expected = duckdb.sql(table + query.replace("FOR SYSTEM_TIME AS OF a.arrived", "")).fetchall()
+            found = cluster.answer(folder / "job.sql", 1)
+            assert found.rows == [f"[{a},{b}]" for a, b in expected], f"{query}: {found}"
+    print(f"{len(IN_A_SMALL_SANDBOX)} queries have DuckDB's rows in a sandbox of 32 MB.")
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as temporary:
         main(Path(sys.argv[1]).resolve(), int(sys.argv[2]) if sys.argv[2:] else 2_500_000, Path(temporary))
+        in_a_small_sandbox(Path(sys.argv[1]).resolve(), Path(temporary))

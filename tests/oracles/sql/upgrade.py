@@ -41,13 +41,19 @@ QUERIES = [
         f"{DISTINCT} t, range(5) ends(j) WHERE ms // 1000 % 5 <= j GROUP BY k, ms // 5000, j",
     ],
 ]
+# These come last, and have a time to live.
+EXPIRING = [
+    ["SELECT v % 40, COUNT(DISTINCT v), SUM(v) FROM t GROUP BY v % 40"],
+    ["SELECT n % 3, MIN(n), COUNT(DISTINCT n) FROM (SELECT SUM(v) AS n FROM t GROUP BY i % 90) GROUP BY n % 3"],
+]
 
 
 def script(folder: Path) -> str:
     text = f"""CREATE TABLE t (i BIGINT, k BIGINT, v BIGINT, ms BIGINT, ts AS TO_TIMESTAMP_LTZ(ms, 3),
           WATERMARK FOR ts AS ts - INTERVAL '2' SECOND)
         WITH ('connector' = 'filesystem', 'path' = '{folder}/in', 'format' = 'json', 'source.monitor-interval' = '100 ms');"""
-    for number, query in enumerate([["SELECT i, i, i FROM t"], *QUERIES]):
+    for number, query in enumerate([["SELECT i, i, i FROM t"], *QUERIES, *EXPIRING]):
+        text += "SET 'table.exec.state.ttl' = '1 d';" * (query in EXPIRING)
         text += f"""CREATE TABLE out{number} (a BIGINT, b BIGINT, c BIGINT)
             WITH ('connector' = 'filesystem', 'path' = '{folder}/out{number}', 'format' = 'debezium-json');
             INSERT INTO out{number} {query[0]};"""
@@ -100,6 +106,7 @@ def index_outlives_rows(cluster: Cluster, folder: Path) -> None:
     def add(name: str, values: range, pause_s: float) -> None:
         with (folder / name).open("a") as file:
             file.writelines(f"{value}\n" for value in values)
+        # The rows have to age, and to arrive in this order.
         time.sleep(pause_s)
 
     def start(options: str, *flags: str) -> str:
@@ -133,10 +140,10 @@ def main(binary: Path, released: Path, folder: Path) -> None:
         run_part(cluster, folder, 2, [*resume, "-p", "2"], ["--drain"])
         index_outlives_rows(cluster, folder)
     duckdb.sql(f"CREATE VIEW t AS FROM read_json('{folder}/in/rows.json')")
-    for number, query in enumerate(QUERIES, 1):
+    for number, query in enumerate(QUERIES + EXPIRING, 1):
         expected = Counter(duckdb.sql(query[-1]).fetchall())
         assert expected and result(folder / f"out{number}") == expected, query[0]
-    print(f"{len(QUERIES)} queries have DuckDB's rows.")
+    print(f"{len(QUERIES + EXPIRING)} queries have DuckDB's rows.")
 
 
 if __name__ == "__main__":

@@ -129,12 +129,6 @@ pub(crate) fn float_bits(number: f64) -> u64 {
     if number.to_bits() & !SIGN > f64::INFINITY.to_bits() { NAN } else { number.to_bits() }
 }
 
-pub(crate) fn encode_columns(row: &[Value], columns: &[usize], out: &mut Vec<u8>) {
-    for column in columns {
-        encode(std::slice::from_ref(&row[*column]), out);
-    }
-}
-
 #[inline]
 pub(crate) fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     let (front, rest) = bytes.split_first_chunk()?;
@@ -196,6 +190,20 @@ fn take_list(bytes: &mut &[u8]) -> Option<Value> {
     let mut values = vec![Value::Null; take_length(bytes).filter(|length| *length <= bytes.len())?];
     values.iter_mut().try_for_each(|value| take_value(bytes, true, value))?;
     Some(Value::List(values.into()))
+}
+
+/// Takes the bytes of a value.
+#[inline(always)]
+pub(crate) fn take_encoded<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let whole = *bytes;
+    match take(bytes)? {
+        [INT_32] => _ = take::<4>(bytes)?,
+        [INT_64 | MILLIS] => _ = take::<8>(bytes)?,
+        [STR] => _ = take_counted(bytes)?,
+        [NULL | FALSE | TRUE] => {}
+        [tag] => *bytes = take_other(tag, bytes, &mut Value::Null)?,
+    }
+    Some(&whole[..whole.len() - bytes.len()])
 }
 
 /// Reads a value into a column.

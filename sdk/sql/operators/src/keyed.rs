@@ -24,6 +24,8 @@ const DERIVED: Value = Value::Null;
 const OBJECT_BYTES: usize = 64;
 /// Objects may take this part of the limit. While they are released, their values are in memory twice.
 const OBJECT_DIVISOR: usize = 4;
+/// A cache that has hits may grow this many times as large as one that has none.
+const HIT_WEIGHT: usize = 8;
 /// An operator gets at most this many records or timers before its caches are checked again. Each may load several KiB.
 const RECORDS_MAX: usize = 512;
 /// The size of the waiting rows that one call releases, in bytes. The sandbox limits what a call emits and stores.
@@ -50,6 +52,10 @@ pub trait Operator {
     /// Does all that is due for a key up to a time. Timers may be stale, and come out of order.
     fn advance(&mut self, _key: &[u8], _time: i64, _context: &mut Context) -> Result<()> {
         Ok(())
+    }
+    /// The same for a timer of processing time. An operator with timers of both clocks tells them apart here.
+    fn advance_processing_time(&mut self, key: &[u8], time: i64, context: &mut Context) -> Result<()> {
+        self.advance(key, time, context)
     }
     fn caches(&mut self) -> Vec<&mut dyn Cache>;
 }
@@ -264,10 +270,11 @@ impl Keyed {
             object_bytes = 0;
         }
         let flat_bytes_max = self.cache_bytes_max - object_bytes;
+        let waste = |cache: &dyn Cache| cache.bytes() / if cache.has_only_missed() { 1 } else { HIT_WEIGHT };
         while flat_bytes(&caches) > flat_bytes_max
-            && let Some(largest) = caches.iter_mut().max_by_key(|cache| cache.bytes())
+            && let Some(victim) = caches.iter_mut().max_by_key(|cache| (waste(&***cache), cache.bytes()))
         {
-            largest.evict_part();
+            victim.evict_part();
         }
         caches.into_iter().for_each(Cache::tidy);
     }
@@ -306,13 +313,13 @@ impl RawOperator for Keyed {
         while self.next_part(&keys, &mut part) {
             self.operator.prefetch(&keys[part.clone()])?;
             for timer in &timers[part.clone()] {
-                let mut time = timer.timestamp;
-                if clock == Clock::ProcessingTime {
-                    self.context.now_ms = self.context.now_ms.max(time);
-                    time -= 1;
-                    self.context.final_timer(timer.key, time, false);
+                if clock == Clock::EventTime {
+                    self.operator.advance(timer.key, timer.timestamp, &mut self.context)?;
+                } else {
+                    self.context.now_ms = self.context.now_ms.max(timer.timestamp);
+                    self.context.final_timer(timer.key, timer.timestamp - 1, false);
+                    self.operator.advance_processing_time(timer.key, timer.timestamp - 1, &mut self.context)?;
                 }
-                self.operator.advance(timer.key, time, &mut self.context)?;
             }
             self.limit_caches();
         }

@@ -3,9 +3,8 @@
 use std::rc::Rc;
 
 use millrace::Result;
-use sql_scalar::Value;
 
-use crate::codec::{self, PartialDecoder, Record};
+use crate::codec::{self, Record};
 use crate::state::{Cache, Progress, Scope, States, Table};
 
 /// Columns whose values have one row. All changes of that row come from one subtask, and so are in order.
@@ -19,23 +18,33 @@ pub struct RowKey {
     pub digest: u64,
 }
 
+/// Copies some columns out of encoded rows.
 pub(crate) struct KeyReader {
     columns: Vec<usize>,
-    decoder: PartialDecoder,
-    values: Vec<Value>,
+    /// Where each column ends, up to the last one that is read, after a 0.
+    ends: Vec<usize>,
     key: Vec<u8>,
 }
 
 impl KeyReader {
     pub fn new(columns: &[usize]) -> Self {
-        let decoder = PartialDecoder::new(columns.iter().copied());
-        Self { columns: columns.to_vec(), values: vec![Value::Null; decoder.width()], decoder, key: Vec::new() }
+        let width = columns.iter().max().map_or(0, |last| last + 1);
+        Self { columns: columns.to_vec(), ends: vec![0; width + 1], key: Vec::new() }
     }
 
-    pub fn read(&mut self, row: &[u8]) -> Result<&[u8]> {
-        self.decoder.read(row, &mut self.values)?;
+    #[inline]
+    pub fn read<'a>(&'a mut self, row: &'a [u8]) -> Result<&'a [u8]> {
+        let mut rest = row;
+        for end in &mut self.ends[1..] {
+            codec::take_encoded(&mut rest).ok_or_else(codec::damaged)?;
+            *end = row.len() - rest.len();
+        }
+        let cell = |column: usize| &row[self.ends[column]..self.ends[column + 1]];
+        if let [column] = self.columns[..] {
+            return Ok(cell(column));
+        }
         self.key.clear();
-        codec::encode_columns(&self.values, &self.columns, &mut self.key);
+        self.columns.iter().for_each(|column| millrace::raw::append(&mut self.key, cell(*column)));
         Ok(&self.key)
     }
 }

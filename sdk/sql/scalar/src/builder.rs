@@ -159,7 +159,7 @@ impl Builder {
 
     /// Gives a row the value of an earlier one, which is not a `ROW`.
     #[inline(always)]
-    pub(crate) fn repeat(&mut self, earlier: usize, row: usize) {
+    pub fn repeat(&mut self, earlier: usize, row: usize) {
         self.set_word(row, self.tags[earlier], self.words[earlier]);
     }
 

@@ -12,7 +12,7 @@ use super::function::{Function, increase, kept};
 use crate::codec::{self, int};
 use crate::keyed::Context;
 use crate::sort_key::{self, SortKey};
-use crate::state::{Cache, KEPT_MAX, Overflow, Scope, Slot, SortedState, States, Table, ValueState};
+use crate::state::{Cache, KEPT_MAX, Names, Overflow, Scope, Slot, SortedState, States, Table, ValueState};
 use crate::steps::RowWriter;
 
 pub(crate) struct Aggregator {
@@ -21,7 +21,9 @@ pub(crate) struct Aggregator {
     /// For each value and call: how often the call has it. Without deletes, one byte says whether it has.
     seen: Table,
     kept: Kept,
-    scratch: Vec<u8>,
+    /// See [`Generations`](super::Generations).
+    pub(super) generations: ValueState,
+    names: Names,
     slots: Vec<Slot>,
     /// Whether a row is removed and added only to prolong its life. It then keeps its place among the values.
     pub is_prolonging: bool,
@@ -60,26 +62,24 @@ fn prefix_of_call(scope: Scope<'_>, running: &Running) -> Vec<u8> {
     [scope.prefix, &(running.offset as u32).to_be_bytes()].concat()
 }
 
-/// Replaces the content of `out` with the name of a value in its lane's set.
 #[inline]
-pub(super) fn name_in_set(lane: &Lane, value: &Value, out: &mut Vec<u8>) {
-    out.clear();
+pub(super) fn append_name_in_set(lane: &Lane, value: &Value, out: &mut Vec<u8>) {
     out.extend_from_slice(&lane.set.to_be_bytes());
     codec::encode(std::slice::from_ref(value), out);
 }
 
 impl Aggregator {
-    /// With `may_expire`, the entries of a group's other states expire one by one.
-    pub fn new(states: &mut States<'_, '_>, calls: &[Call], takes_deletes: bool, may_expire: bool) -> Self {
+    pub fn new(states: &mut States<'_, '_>, calls: &[Call], takes_deletes: bool) -> Self {
         Self {
             calls: Calls::new(calls, takes_deletes),
             takes_deletes,
-            seen: Table::on(states.declare("distinct", StateKind::Keyed, may_expire)),
+            seen: Table::on(states.declare("distinct", StateKind::Keyed, false)),
             kept: Kept {
-                candidates: SortedState::declare(states, "candidates", may_expire),
-                overflow: Overflow::new(states, "values", may_expire),
+                candidates: SortedState::declare(states, "candidates", false),
+                overflow: Overflow::new(states, "values", false),
             },
-            scratch: Vec::new(),
+            generations: ValueState::on(states.declare("generations", StateKind::Keyed, false)),
+            names: Names::default(),
             slots: Vec::new(),
             is_prolonging: false,
         }
@@ -89,8 +89,8 @@ impl Aggregator {
         self.calls.width
     }
 
-    /// Returns the prefix of the other states of a group that may expire, and keeps it as one more value of the group. After an
-    /// upgrade has changed the time to live, their entries can outlive the group, and must not count for its successor.
+    /// Returns the prefix of the other states of a group that may expire, and keeps it as one more value of the group. Their
+    /// entries outlive the group for a while, and must not count for its successor.
     ///
     /// With deletes it is negative, except in groups from release 0.3, which have not stored their members.
     #[inline]
@@ -109,21 +109,25 @@ impl Aggregator {
         !self.calls.lanes.is_empty()
     }
 
+    pub(super) fn has_other_states(&self) -> bool {
+        self.has_distinct() || self.calls.all().any(|running| running.has_candidates || running.has_overflow)
+    }
+
     pub fn can_merge(&self) -> bool {
         !self.has_distinct() && !self.takes_deletes
     }
 
-    /// Reserves the slots of an input's distinct values.
+    /// Adds the names of an input's distinct values.
     #[inline]
-    pub(super) fn reserve(&mut self, scope: Scope<'_>, input: Input<'_>, slots: &mut Vec<Slot>) {
-        for distinct in self.calls.distinct_values(input).filter(|distinct| distinct.calls != 0) {
-            name_in_set(&self.calls.lanes[distinct.lane], distinct.value, &mut self.scratch);
-            slots.push(self.seen.reserve(scope, &self.scratch));
+    pub(super) fn name_values(&self, scope: Scope<'_>, input: Input<'_>, names: &mut Names) {
+        for Distinct { lane, value, .. } in self.calls.distinct_values(input).filter(|distinct| distinct.calls != 0) {
+            names.push(scope, |out| append_name_in_set(&self.calls.lanes[lane], value, out));
         }
     }
 
-    pub fn load(&mut self) -> Result<()> {
-        self.seen.load()
+    /// Loads distinct values, and appends their slots.
+    pub(super) fn load(&mut self, names: &mut Names, slots: &mut Vec<Slot>) -> Result<()> {
+        self.seen.load_all(names, slots)
     }
 
     /// Adds a row with the weight 1, or removes one with -1.
@@ -144,8 +148,10 @@ impl Aggregator {
         }
         let mut slots = std::mem::take(&mut self.slots);
         slots.clear();
-        self.reserve(scope, input, &mut slots);
-        self.load()?;
+        let mut names = std::mem::take(&mut self.names);
+        self.name_values(scope, input, &mut names);
+        self.load(&mut names, &mut slots)?;
+        self.names = names;
         self.add_loaded(scope, state, input, weight, &slots)?;
         self.slots = slots;
         Ok(())
@@ -193,12 +199,12 @@ impl Aggregator {
         if !self.add_plain(scope, state, input, weight)? || slots.is_empty() {
             return Ok(());
         }
-        let is_final = !self.takes_deletes && !self.seen.expires();
         let values = self.calls.distinct_values(input).filter(|distinct| distinct.calls != 0);
         for (distinct @ Distinct { lane, value, .. }, slot) in values.zip(slots) {
             let lane = &self.calls.lanes[lane];
             let known = self.seen.get(*slot);
-            if is_final && distinct.positions().all(|position| known.get(lane.first + position) == Some(&1)) {
+            if !self.takes_deletes && distinct.positions().all(|position| known.get(lane.first + position) == Some(&1))
+            {
                 continue;
             }
             for position in distinct.positions() {
@@ -263,7 +269,7 @@ impl Aggregator {
     }
 
     pub fn caches_with<'a>(&'a mut self, groups: &'a mut ValueState) -> Vec<&'a mut dyn Cache> {
-        vec![groups, &mut self.seen, &mut self.kept.candidates, &mut self.kept.overflow]
+        vec![groups, &mut self.seen, &mut self.kept.candidates, &mut self.kept.overflow, &mut self.generations]
     }
 }
 

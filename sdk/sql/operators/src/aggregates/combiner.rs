@@ -13,7 +13,7 @@ use super::calls::{Call, Calls, Running};
 use super::function::{Function, increase};
 use super::window::{Assigner, Windowing};
 use crate::codec::{self, PARTIAL};
-use crate::state::{are_equal, hash};
+use crate::state::{are_equal, hash, wide};
 use crate::time::Time;
 
 /// The partial aggregates are sent at this number of groups or of distinct values, or when they take this many bytes.
@@ -53,12 +53,6 @@ struct Names {
     index: HashTable<(u32, u32)>,
     bytes: Vec<u8>,
     ends: Vec<usize>,
-}
-
-/// Spreads a hash over all bits, of which the table uses the upper ones too.
-#[inline(always)]
-fn wide(hash: u32) -> u64 {
-    u64::from(hash) << 32 | u64::from(hash)
 }
 
 impl Names {

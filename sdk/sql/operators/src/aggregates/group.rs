@@ -1,14 +1,15 @@
 //! `GROUP BY` without windows. Its rows are the key and the results. A batch changes each group's row at most once.
 
-use millrace::{Clock, Result};
+use millrace::Result;
 use sql_scalar::{Buffer, Value};
 
 use super::aggregator::Aggregator;
 use super::calls::{Call, Input};
+use super::generations::Generations;
 use super::members::{Changing, Members};
-use crate::codec::{self, PartialDecoder, Record, bytes, int};
+use crate::codec::{self, PartialDecoder, Record, bytes};
 use crate::keyed::{Context, Operator};
-use crate::state::{Cache, Scope, Slot, States, ValueState};
+use crate::state::{Cache, Names, Scope, Slot, States, ValueState};
 
 pub struct GroupAggregate {
     groups: ValueState,
@@ -25,8 +26,7 @@ pub struct GroupAggregate {
 
 impl GroupAggregate {
     pub fn new(states: &mut States<'_, '_>, calls: &[Call], input: Option<&Changing>) -> Self {
-        // A row that can still be deleted has to last as long as its group.
-        let aggregator = Aggregator::new(states, calls, input.is_some(), input.is_none_or(|input| input.expires));
+        let aggregator = Aggregator::new(states, calls, input.is_some());
         Self {
             groups: ValueState::new(states, "groups"),
             decoder: PartialDecoder::new(aggregator.columns()),
@@ -39,6 +39,12 @@ impl GroupAggregate {
         }
     }
 
+    #[inline]
+    fn generations(&mut self) -> Generations<'_> {
+        let members = self.members.as_mut().map(|members| &mut members.state).filter(|state| !state.expires());
+        Generations { groups: &mut self.groups, aggregator: &mut self.aggregator, members }
+    }
+
     /// Returns the changes with the deleted rows as the groups know them.
     fn known_changes<'a>(&mut self, records: &[Record<'a>], context: &mut Context) -> Result<Vec<Known<'a>>> {
         let Some(members) = &mut self.members else { return Ok(Vec::new()) };
@@ -46,12 +52,6 @@ impl GroupAggregate {
         for (record, group) in records.iter().zip(self.groups.slots(records)?) {
             let generation = self.aggregator.generation(&mut self.groups, group, context);
             let scope = Scope { key: record.key, prefix: &generation };
-            if self.groups.expires() && !members.state.expires() && self.groups.is_first_visit(group) {
-                let generation = Some(i64::from_be_bytes(generation));
-                if retire_earlier(members, &mut self.aggregator, record.key, generation)? {
-                    context.set_timer(Clock::ProcessingTime, record.key, self.groups.expiry(group));
-                }
-            }
             let is_listed = i64::from_be_bytes(generation) < 0;
             let mut reserve = |row: Option<&[u8]>| row.filter(|_| is_listed).map(|row| members.reserve(scope, row));
             places.push([reserve(record.before).transpose()?, reserve(record.after).transpose()?]);
@@ -78,7 +78,7 @@ impl GroupAggregate {
         groups: &[Slot],
         context: &mut Context,
     ) -> Result<(Vec<Slot>, Vec<[usize; 2]>)> {
-        let mut slots = Vec::new();
+        let mut names = Names::default();
         let mut ends = Vec::with_capacity(records.len());
         let mut used = 0;
         for (record, group) in records.iter().zip(groups) {
@@ -93,12 +93,13 @@ impl GroupAggregate {
                     self.decoder.read(row, part(&mut self.rows, start, used))?;
                 }
                 if self.aggregator.has_distinct() {
-                    self.aggregator.reserve(scope, input(record, &self.rows.values[start..used]), &mut slots);
+                    self.aggregator.name_values(scope, input(record, &self.rows.values[start..used]), &mut names);
                 }
-                ends.push([used, slots.len()]);
+                ends.push([used, names.len()]);
             }
         }
-        self.aggregator.load()?;
+        let mut slots = Vec::with_capacity(names.len());
+        self.aggregator.load(&mut names, &mut slots)?;
         Ok((slots, ends))
     }
 
@@ -121,6 +122,7 @@ impl GroupAggregate {
                     self.aggregator
                         .for_each_result(self.groups.get(slot), |result| _ = earlier.next().map(|it| it.set(result)));
                 }
+                self.generations().watch(record.key, slot, context)?;
                 touched.push((slot, record.key, had_rows));
             }
             let scope = Scope { key: record.key, prefix: &self.aggregator.generation(&mut self.groups, slot, context) };
@@ -163,28 +165,6 @@ struct Known<'a> {
     after: Option<&'a [u8]>,
 }
 
-/// Notes a key's generation, deletes the states of the one before, and returns whether it has changed. The note outlasts
-/// the group, which expires without notice.
-fn retire_earlier(
-    members: &mut Members,
-    aggregator: &mut Aggregator,
-    key: &[u8],
-    generation: Option<i64>,
-) -> Result<bool> {
-    let slot = members.state.slot(Scope::of(key), &[])?;
-    let earlier = members.state.get(slot).first().map(int);
-    if earlier == generation {
-        return Ok(false);
-    }
-    *members.state.get_mut(slot) = generation.map(Value::Int).into_iter().collect();
-    if let Some(earlier) = earlier {
-        let scope = Scope { key, prefix: &earlier.to_be_bytes() };
-        members.state.retire(scope);
-        aggregator.retire(scope)?;
-    }
-    Ok(true)
-}
-
 #[inline(always)]
 fn part(buffer: &mut Buffer, start: usize, end: usize) -> &mut [Value] {
     if buffer.values.len() < end {
@@ -213,15 +193,7 @@ impl Operator for GroupAggregate {
     }
 
     fn advance(&mut self, key: &[u8], time: i64, context: &mut Context) -> Result<()> {
-        let Some(members) = &mut self.members else { return Ok(()) };
-        let group = self.groups.slot(Scope::of(key), &[])?;
-        let expiry = self.groups.expiry(group);
-        if self.groups.get(group).is_empty() {
-            retire_earlier(members, &mut self.aggregator, key, None)?;
-        } else if time < i64::MAX && expiry < i64::MAX {
-            context.set_timer(Clock::ProcessingTime, key, expiry.max(time + 1));
-        }
-        Ok(())
+        self.generations().check(key, time, context)
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {

@@ -8,7 +8,7 @@ use std::ops::Range;
 use millrace::Result;
 use millrace::runtime::StateKind;
 
-use super::aggregator::name_in_set;
+use super::aggregator::append_name_in_set;
 use super::calls::{Calls, Distinct};
 use crate::state::{Cache, Scope, States, Table};
 use crate::time::Windows;
@@ -68,7 +68,8 @@ impl Spans {
         let span_end = self.last_end(first_end);
         let length = (size / step) as usize;
         let in_first = ((span_end - first_end) / step) as usize + 1;
-        name_in_set(lane, distinct.value, &mut self.name);
+        self.name.clear();
+        append_name_in_set(lane, distinct.value, &mut self.name);
         let count = open.end;
         let spans = [
             (open.start < in_first).then_some((span_end, true)),

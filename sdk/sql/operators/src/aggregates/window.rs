@@ -59,7 +59,7 @@ struct Logic {
 
 impl WindowAggregate {
     pub fn new(states: &mut States<'_, '_>, windowing: &Windowing, calls: &[Call], input: Option<&Changing>) -> Self {
-        let aggregator = Aggregator::new(states, calls, input.is_some(), false);
+        let aggregator = Aggregator::new(states, calls, input.is_some());
         let overlapping = match windowing.assigner {
             Assigner::Aligned(windows) if windows.size > windows.step && windows.size % windows.step == 0 => {
                 Some(windows)

@@ -6,21 +6,21 @@ use millrace::runtime::StateKind;
 use sql_scalar::{Change, Evaluator};
 
 use super::pair::{Join, JoinKind, Pair, push_joined};
-use crate::codec::Record;
+use crate::codec::{Record, take};
 use crate::keyed::{Context, Operator};
 use crate::row_key::KeyReader;
-use crate::state::{Cache, Entry, PagedState, Scope, States, Summaries};
+use crate::state::{Cache, PagedState, Scope, States, Summaries};
 
 /// The table's entry that says that it is complete. No encoded key begins with this byte.
 const COMPLETE: &[u8] = &[255];
-/// The rows of a key that are kept beside the table.
-const FOUND_MAX: usize = 8;
+/// The size of a key's rows that are kept beside the table.
+const FOUND_BYTES_MAX: usize = 4096;
 
 pub struct BroadcastJoin {
     keys: [KeyReader; 2],
     table: PagedState,
-    /// The rows of the keys that were asked for, unless they are many.
-    found: Summaries<Vec<Entry>>,
+    /// The rows of the keys that were asked for, unless they are many. Each has its length before it.
+    found: Summaries<Box<[u8]>>,
     waiting: PagedState,
     /// The length of `waiting`, once it was counted.
     waiting_rows: Option<u32>,
@@ -46,11 +46,11 @@ impl BroadcastJoin {
             self.pair.set(0, row)?;
         }
         let mut has_match = false;
-        let mut join = |other: &Entry| {
+        let mut join = |other: &[u8]| {
             if is_inner {
-                return push_joined(0, [None, Some(row)], other.value(), &mut context.output);
+                return push_joined(0, [None, Some(row)], other, &mut context.output);
             }
-            self.pair.set(1, other.value())?;
+            self.pair.set(1, other)?;
             if self.pair.matches()? {
                 has_match = true;
                 context.output.push(Change::insert(&self.pair.values))?;
@@ -58,17 +58,25 @@ impl BroadcastJoin {
             Ok(())
         };
         let key = self.keys[0].read(row)?;
-        if let Some(found) = self.found.get(key) {
-            found.iter().try_for_each(join)?;
+        if let Some(mut found) = self.found.get(key).map(|found| &found[..]) {
+            while let Some(row) =
+                take(&mut found).and_then(|length| found.split_off(..u32::from_le_bytes(length) as usize))
+            {
+                join(row)?;
+            }
         } else {
             let mut found = Vec::new();
             let mut cursor = PagedState::seek(Scope { key: &[], prefix: key }, None);
             while let Some(entry) = self.table.next(&mut cursor)? {
-                join(&entry)?;
-                found.extend((found.len() <= FOUND_MAX).then(|| entry.detached()));
+                let row = entry.value();
+                join(row)?;
+                if found.len() <= FOUND_BYTES_MAX {
+                    found.extend_from_slice(&(row.len() as u32).to_le_bytes());
+                    found.extend_from_slice(row);
+                }
             }
-            if found.len() <= FOUND_MAX {
-                self.found.offer(key, found);
+            if found.len() <= FOUND_BYTES_MAX {
+                self.found.offer(key, found.into());
             }
         }
         if is_inner {

@@ -24,6 +24,10 @@ pub trait InOrder {
     fn advance(&mut self, _key: &[u8], _time: i64, _context: &mut Context) -> Result<()> {
         Ok(())
     }
+    /// Handles a timer of processing time, whatever the time of the rows is.
+    fn expire(&mut self, _key: &[u8], _time: i64, _context: &mut Context) -> Result<()> {
+        Ok(())
+    }
     fn caches(&mut self) -> Vec<&mut dyn Cache>;
 }
 
@@ -127,6 +131,13 @@ impl Operator for ByTime {
             }
         }
         self.inner.advance(key, time, context)
+    }
+
+    fn advance_processing_time(&mut self, key: &[u8], time: i64, context: &mut Context) -> Result<()> {
+        if self.time == Time::Processing {
+            self.advance(key, time, context)?;
+        }
+        self.inner.expire(key, time, context)
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {

@@ -4,7 +4,7 @@ use millrace::{Clock, Result};
 use sql_scalar::{Change, Value};
 
 use super::by_time::InOrder;
-use crate::aggregates::{Aggregator, Call};
+use crate::aggregates::{Aggregator, Call, Generations};
 use crate::codec::{self, int};
 use crate::keyed::Context;
 use crate::sort_key::{leading_int, of_int};
@@ -33,10 +33,14 @@ impl Over {
         Self {
             frame,
             clock: time.clock(),
-            aggregator: Aggregator::new(states, calls, frame.preceding.is_some(), true),
+            aggregator: Aggregator::new(states, calls, frame.preceding.is_some()),
             partitions: ValueState::new(states, "partitions"),
             rows: SortedState::new(states, "frames"),
         }
+    }
+
+    fn generations(&mut self) -> Generations<'_> {
+        Generations { groups: &mut self.partitions, aggregator: &mut self.aggregator, members: None }
     }
 
     /// Removes the rows that are outside the frame of a new row.
@@ -70,6 +74,7 @@ impl InOrder for Over {
             }
         }
         let may_expire = self.frame.preceding.is_none();
+        self.generations().watch(key, slot, context)?;
         let generation = may_expire.then(|| self.aggregator.generation(&mut self.partitions, slot, context));
         let scope = generation.as_ref().map_or(scope, |prefix| Scope { key, prefix });
         let state = self.partitions.get_or_nulls(slot, self.aggregator.width());
@@ -91,6 +96,10 @@ impl InOrder for Over {
         let Frame { is_rows: false, preceding: Some(preceding) } = self.frame else { return Ok(()) };
         let slot = self.partitions.slot(Scope::of(key), &[])?;
         self.slide(Scope::of(key), slot, time, preceding)
+    }
+
+    fn expire(&mut self, key: &[u8], time: i64, context: &mut Context) -> Result<()> {
+        if self.frame.preceding.is_none() { self.generations().check(key, time, context) } else { Ok(()) }
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {

@@ -46,12 +46,14 @@ impl Top {
     pub fn read(partitions: &mut Partitions, scope: Scope<'_>, size: usize) -> Result<Self> {
         let entries = partitions.between(scope, [None; 2], size)?;
         let is_kept = entries.len() >= KEPT_ROWS_MIN;
-        let mut rows = BTreeSet::new();
-        for copies in entries.chunk_by(|one, other| are_equal(one.key(), other.key())) {
-            let entry = if is_kept { copies[0].detached() } else { copies[0].clone() };
-            rows.extend((0..copies.len() as i64).map(|copy| Ranked(entry.clone(), copy)));
+        let mut rows: Vec<Ranked> = Vec::with_capacity(entries.len());
+        for entry in entries {
+            rows.push(match rows.last().filter(|last| are_equal(last.0.key(), entry.key())) {
+                Some(last) => Ranked(last.0.clone(), last.1 + 1),
+                None => Ranked(if is_kept { entry.detached() } else { entry }, 0),
+            });
         }
-        Ok(Self { rows, size, left: Vec::new(), come: Vec::new() })
+        Ok(Self { rows: BTreeSet::from_iter(rows), size, left: Vec::new(), come: Vec::new() })
     }
 
     pub fn is_empty(&self) -> bool {

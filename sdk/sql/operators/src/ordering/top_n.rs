@@ -142,13 +142,25 @@ impl TopN {
                 )
             });
         }
+        // The old row of the rank before, if that has changed.
+        let mut displaced = None;
+        let mut width = 0;
         for (position, rank) in (0..before.len().max(after.len())).zip(self.ranks.first..) {
             let [old, new] = [before.get(position), after.get(position)];
-            if !is_same(old, new) {
-                let [old, new] = [old, new].map(|entry| Some(entry?.counted().1));
-                context
-                    .output
-                    .push_with([old, new], |row, out| out.encoded(row).map(|()| out.value(&Value::Int(rank))))?;
+            let is_changed = !is_same(old, new);
+            // Most rows only move down by one rank, and need not be decoded again.
+            let distance = is_same(displaced, new).then_some(2 + usize::from(old.is_some()));
+            displaced = old.filter(|_| is_changed);
+            if is_changed {
+                let rows = [old.map(|old| (old, None)), new.map(|new| (new, distance))];
+                context.output.push_with(rows, |(entry, distance), out| {
+                    if !distance.is_some_and(|distance| out.repeat(distance, width)) {
+                        out.encoded(entry.counted().1)?;
+                    }
+                    width = out.width();
+                    out.value(&Value::Int(rank));
+                    Ok(())
+                })?;
             }
         }
         Ok(())

@@ -74,6 +74,10 @@ pub trait Cache {
     fn bytes(&self) -> usize;
     /// Frees some of those, by writing what was not used lately to the host. Enough calls free all.
     fn evict_part(&mut self);
+    /// Returns whether it has had none of the keys that were looked up since [`Self::tidy`].
+    fn has_only_missed(&self) -> bool {
+        false
+    }
     /// Returns the number of its objects, whose memory only the allocator knows.
     fn objects(&self) -> usize {
         0

@@ -28,6 +28,12 @@ pub(crate) fn hash(seed: u64, key: &[u8]) -> u64 {
     if key.is_empty() { seed } else { mix(words(key).fold(mix(seed, last_word(key)), mix), key.len() as u64) }
 }
 
+/// Spreads a hash over all bits, since `hashbrown` uses the upper ones too.
+#[inline(always)]
+pub(crate) fn wide(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
+}
+
 #[inline(always)]
 pub(crate) fn are_equal(a: &[u8], b: &[u8]) -> bool {
     a.len() == b.len() && last_word(a) == last_word(b) && words(a).zip(words(b)).all(|(a, b)| a == b)

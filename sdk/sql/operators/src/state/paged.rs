@@ -11,7 +11,7 @@ use millrace::batch::BatchReader;
 
 use super::backend::{Backend, Cache, GROWTH_BYTES_MAX, Scope};
 use super::entry::{Entry, Place};
-use super::keys::compare;
+use super::keys::{compare, wide};
 use super::page::{Cached, Page};
 
 /// An eviction frees this part of the cache.
@@ -94,11 +94,6 @@ pub(crate) struct PagedState {
     bytes_max: usize,
     single_gets: u32,
     scratch: Vec<u8>,
-}
-
-/// Spreads a hash over all bits, of which the table uses the upper ones too.
-fn wide(hash: u32) -> u64 {
-    u64::from(hash) << 32 | u64::from(hash)
 }
 
 impl PagedState {

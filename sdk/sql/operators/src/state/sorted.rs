@@ -291,6 +291,10 @@ impl Cache for SortedState {
         if self.maps.bytes() > self.large.bytes() { self.maps.evict_part() } else { self.large.evict_part() }
     }
 
+    fn has_only_missed(&self) -> bool {
+        self.maps.has_only_missed()
+    }
+
     fn tidy(&mut self) {
         self.maps.tidy();
         self.large.tidy();

@@ -1,37 +1,42 @@
 //! What an operator has worked out from a key's state, and keeps so that the next batch need not read that state again.
 
-use hashbrown::HashMap;
+use hashbrown::HashTable;
 use millrace::raw::allocated_bytes;
 
 use super::backend::{Cache, GROWTH_BYTES_MAX};
+use super::keys::{are_equal, hash};
 
 pub(crate) struct Summaries<T> {
-    known: HashMap<Vec<u8>, T>,
+    known: HashTable<(Box<[u8]>, T)>,
     /// The size of the heap above which nothing more is kept until the operator returns.
     allocated_bytes_max: Option<usize>,
 }
 
 impl<T> Default for Summaries<T> {
     fn default() -> Self {
-        Self { known: HashMap::new(), allocated_bytes_max: None }
+        Self { known: HashTable::new(), allocated_bytes_max: None }
     }
 }
 
 impl<T> Summaries<T> {
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, key: &[u8]) -> Option<&T> {
-        self.known.get(key)
+        self.known.iter_hash(hash(0, key)).find(|(known, _)| are_equal(known, key)).map(|(_, summary)| summary)
     }
 
     #[inline]
     pub fn take(&mut self, key: &[u8]) -> Option<T> {
-        if self.known.is_empty() { None } else { self.known.remove(key) }
+        if self.known.is_empty() {
+            return None;
+        }
+        Some(self.known.find_entry(hash(0, key), |(known, _)| are_equal(known, key)).ok()?.remove().0.1)
     }
 
     /// Keeps a summary, if there is room.
     pub fn offer(&mut self, key: &[u8], summary: T) {
         if allocated_bytes() <= *self.allocated_bytes_max.get_or_insert(allocated_bytes() + GROWTH_BYTES_MAX) {
-            self.known.insert(key.to_vec(), summary);
+            let entry = self.known.entry(hash(0, key), |(known, _)| are_equal(known, key), |(known, _)| hash(0, known));
+            entry.insert((key.into(), summary));
         }
     }
 }
@@ -50,7 +55,7 @@ impl<T> Cache for Summaries<T> {
     }
 
     fn release(&mut self) {
-        self.known = HashMap::new();
+        self.known = HashTable::new();
     }
 
     fn tidy(&mut self) {

@@ -5,6 +5,7 @@
 //! for none.
 
 mod eviction;
+mod loading;
 
 use std::ops::Range;
 
@@ -16,7 +17,7 @@ use super::arena::{Arena, HEADER_BYTES, Word, read, write};
 use super::backend::{Backend, Scope, States, Stored};
 use super::filter::Filter;
 use super::index::Index;
-use crate::codec::Record;
+pub(crate) use loading::Names;
 
 const CHANGED: u32 = 1;
 const STORED: u32 = 2;
@@ -31,9 +32,6 @@ const TAG_SHIFT: u32 = 8;
 const FIRST_ROOM_MAX: usize = 512;
 /// A smaller table is in the processor's cache anyway, and its garbage is not worth collecting.
 const SMALL_BYTES: usize = 512 * 1024;
-/// The values that an operator gets at once, in bytes.
-const COPIED_BYTES_MAX: usize = 8 << 20;
-const LINE_BYTES: usize = 64;
 
 /// The place of a value in the cache. It is valid until the operator returns.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,6 +54,7 @@ pub(crate) struct Table {
     is_new: Option<bool>,
     /// What a new state has besides its cache.
     evicted: Filter,
+    has_hit: bool,
     first_room: usize,
     garbage_bytes: usize,
     /// What was evicted since the last flush, in bytes.
@@ -91,6 +90,7 @@ impl Table {
             retired: Vec::new(),
             is_new: None,
             evicted: Filter::default(),
+            has_hit: false,
             first_room: 0,
             garbage_bytes: 0,
             evicted_bytes: 0,
@@ -140,6 +140,7 @@ impl Table {
             #[inline(always)]
             |address| scope.is_in(rest, self.key_at(address)),
         )?;
+        self.has_hit = true;
         if !self.arena.is_young(address) {
             self.change_flags(address, USED, 0);
         }
@@ -151,7 +152,11 @@ impl Table {
 
     /// A value must always be addressed with the same split between the scope and the rest.
     pub fn reserve(&mut self, scope: Scope<'_>, rest: &[u8]) -> Slot {
-        let hash = scope.hash(rest);
+        self.reserve_hashed(scope, rest, scope.hash(rest))
+    }
+
+    #[inline(always)]
+    fn reserve_hashed(&mut self, scope: Scope<'_>, rest: &[u8], hash: u32) -> Slot {
         self.look_up(scope, rest, hash).unwrap_or_else(|| self.insert(scope, rest, hash))
     }
 
@@ -215,95 +220,6 @@ impl Table {
             }
         }
         Ok(())
-    }
-
-    /// Reads the places of many keys in steps, so that the processor waits for their memory at the same time.
-    fn warm(&self, hashes: &[u32]) {
-        if self.arena.bytes > SMALL_BYTES {
-            std::hint::black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.touch(*hash)));
-            let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
-            let found: Vec<u32> = found.collect();
-            let entries = found.iter().map(|address| self.arena.get(*address));
-            std::hint::black_box(entries.fold(0, |all, entry| all ^ entry[0] ^ entry.get(LINE_BYTES).unwrap_or(&0)));
-        }
-    }
-
-    /// Loads the values of keys that may be asked for one by one.
-    pub fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
-        let may_miss = self.is_new != Some(true) || !self.evicted.is_empty();
-        if may_miss || self.arena.bytes > SMALL_BYTES {
-            let hashes: Vec<_> = keys.iter().map(|key| Scope::of(key).hash(&[])).collect();
-            self.warm(&hashes);
-            for (key, hash) in keys.iter().zip(hashes).filter(|_| may_miss) {
-                if self.may_be_stored(hash) {
-                    self.reserve(Scope::of(key), &[]);
-                }
-            }
-        }
-        self.load()
-    }
-
-    /// Returns how many of the first keys have values that may be loaded and copied at once. One with a tag has its copy.
-    pub(super) fn affordable_keys(&self, keys: &[&[u8]]) -> usize {
-        let longest = self.backend.progress.value_bytes_max.get();
-        if longest.saturating_mul(keys.len()) <= COPIED_BYTES_MAX {
-            return keys.len();
-        }
-        let mut bytes = 0;
-        let is_last = |scope: Scope<'_>| {
-            let hash = scope.hash(&[]);
-            bytes += match self.index.find(hash, |address| scope.is_in(&[], self.key_at(address))).map(Slot) {
-                Some(slot) if self.tag(slot) == 0 => self.get(slot).len(),
-                None if self.may_be_stored(hash) => longest,
-                _ => 0,
-            };
-            bytes > COPIED_BYTES_MAX
-        };
-        keys.iter().map(|key| Scope::of(key)).position(is_last).map_or(keys.len(), |last| last + 1)
-    }
-
-    /// Like [`Self::slot`], but takes no room for a value that is known to be absent.
-    pub fn find(&mut self, scope: Scope<'_>) -> Result<Option<Slot>> {
-        let hash = scope.hash(&[]);
-        match self.look_up(scope, &[], hash) {
-            None if self.may_be_stored(hash) => self.slot(scope, &[]).map(Some),
-            found => Ok(found),
-        }
-    }
-
-    /// Loads a single value.
-    #[inline]
-    pub fn slot(&mut self, scope: Scope<'_>, rest: &[u8]) -> Result<Slot> {
-        let slot = self.reserve(scope, rest);
-        self.load()?;
-        Ok(slot)
-    }
-
-    /// Loads the value of each record's key.
-    pub fn slots(&mut self, records: &[Record<'_>]) -> Result<Vec<Slot>> {
-        let hashes: Vec<_> = records.iter().map(|record| Scope::of(record.key).hash(&[])).collect();
-        self.warm(&hashes);
-        let mut slots = Vec::with_capacity(records.len());
-        for (record, hash) in records.iter().zip(hashes) {
-            let scope = Scope::of(record.key);
-            slots.push(self.look_up(scope, &[], hash).unwrap_or_else(|| self.insert(scope, &[], hash)));
-        }
-        self.load()?;
-        Ok(slots)
-    }
-
-    /// Like [`Self::slots`], but takes no room for the values that are known to be absent.
-    pub fn find_all(&mut self, records: &[Record<'_>]) -> Result<Vec<Option<Slot>>> {
-        let hashes: Vec<_> = records.iter().map(|record| Scope::of(record.key).hash(&[])).collect();
-        self.warm(&hashes);
-        let mut slots = Vec::with_capacity(records.len());
-        for (record, hash) in records.iter().zip(hashes) {
-            let scope = Scope::of(record.key);
-            let found = self.look_up(scope, &[], hash);
-            slots.push(found.or_else(|| self.may_be_stored(hash).then(|| self.insert(scope, &[], hash))));
-        }
-        self.load()?;
-        Ok(slots)
     }
 
     /// Returns `true` once, until [`Self::end_visit`].

@@ -8,6 +8,10 @@ use super::backend::{Backend, Cache, Scope, States};
 use super::table::{Slot, Table};
 use crate::codec::{self, Record};
 
+/// This many decoded values are in the processor's cache anyway.
+const WARM_VALUES_MAX: usize = 2048;
+const VALUES_PER_LINE: usize = 64 / size_of::<Value>();
+
 struct Decoded {
     values: Vec<Value>,
     /// Its entry, whose tag is one more than its position.
@@ -100,6 +104,14 @@ impl ValueState {
         let mut slots = self.table.slots(records)?;
         slots.iter_mut().for_each(|slot| *slot = self.slot_of(*slot));
         self.load()?;
+        if self.decoded.len() > WARM_VALUES_MAX {
+            // The processor waits for all this memory at the same time.
+            let lists: Vec<_> = slots.iter().map(|slot| &self.get(*slot)[..]).collect();
+            let touch = |list: &&[Value]| {
+                list.iter().step_by(VALUES_PER_LINE).take(4).fold(false, |any, it| any | it.is_null())
+            };
+            std::hint::black_box(lists.iter().fold(false, |any, list| any | touch(list)));
+        }
         Ok(slots)
     }
 

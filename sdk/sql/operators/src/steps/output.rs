@@ -45,6 +45,20 @@ impl RowWriter<'_> {
         values.iter().for_each(|value| self.value(value));
     }
 
+    /// Sets the first columns to those of the row this far back, and returns `false` if that was in an earlier chunk.
+    pub fn repeat(&mut self, distance: usize, columns: usize) -> bool {
+        let row = self.chunk.rows;
+        let Some(earlier) = row.checked_sub(distance) else { return false };
+        self.chunk.columns(columns)[..columns].iter_mut().for_each(|column| column.repeat(earlier, row));
+        self.column = columns;
+        true
+    }
+
+    /// Returns the number of columns that are set.
+    pub fn width(&self) -> usize {
+        self.column
+    }
+
     pub fn encoded(&mut self, mut bytes: &[u8]) -> Result<()> {
         let mut writer = RowWriter { chunk: self.chunk, column: self.column };
         while !bytes.is_empty() {

@@ -24,14 +24,16 @@ fn value(n: i64) -> i64 {
 
 /// `model` gives the rows of one key from its sorted values.
 fn check(query: &str, model: impl Fn(i64, &[i64]) -> Vec<[i64; 3]>) -> millrace::Result<()> {
-    for (table, first) in [("t", 0), ("latest", ROWS - 300)] {
+    let inserts = [(3, "0 s", "20 kb"), (4, "1 d", "1 mb")];
+    let changes = [(4, "0 s", "20 kb"), (8, "1 d", "0")];
+    for (table, first, settings) in [("t", 0, inserts), ("latest", ROWS - 300, changes)] {
         let mut expected = Vec::new();
         for k in BTreeSet::from_iter((first..ROWS).map(key)) {
             let values = BTreeSet::from_iter((first..ROWS).filter(|n| key(*n) == k).map(value));
             expected.extend(model(k, &Vec::from_iter(values)).iter().map(|[a, b, c]| format!("[{a},{b},{c}]")));
         }
         expected.sort();
-        for (seed, ttl, cache) in [(3, "0 s", "20 kb"), (4, "0 s", "1 mb"), (8, "1 d", "0")] {
+        for (seed, ttl, cache) in settings {
             let options =
                 format!("SET 'table.exec.state.ttl' = '{ttl}'; SET 'table.exec.state.cache-size' = '{cache}';");
             let text = format!("{options} {TABLES} {}", query.replace('@', table));
@@ -172,4 +174,21 @@ fn a_sum_fits_though_that_of_a_batch_does_not() {
     let text = format!("{TABLES} SELECT SUM({most} * {signs}) FROM t");
     let rows = run(&[File { name: String::new(), text }], None, 1, Some(4)).unwrap();
     assert_eq!(rows.lines().nth(1), Some(&*format!("[{most}]")));
+}
+
+/// The rows of `zero` are too many to be kept beside the table.
+#[test]
+fn a_look_up_finds_all_rows_of_its_key() {
+    let table = "CREATE TABLE side (n BIGINT, zero BIGINT) WITH ('connector' = 'datagen', 'fields.n.kind' = 'sequence',
+      'fields.n.start' = '0', 'fields.n.end' = '899', 'fields.zero.min' = '0', 'fields.zero.max' = '0');";
+    for (column, expected) in [("zero", "[2700,1213650]"), ("n", "[9,9]")] {
+        let text = format!(
+            "{TABLES} {table} SELECT COUNT(*), SUM(b.n) FROM (SELECT n % 3 AS k, PROCTIME() AS arrived FROM numbers WHERE n < 9) a
+             JOIN side FOR SYSTEM_TIME AS OF a.arrived b ON a.k = b.{column}"
+        );
+        assert_eq!(
+            run(&[File { name: String::new(), text }], None, 1, Some(3)).unwrap().lines().nth(1),
+            Some(expected)
+        );
+    }
 }

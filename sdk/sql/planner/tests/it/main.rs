@@ -4,6 +4,7 @@ mod cases;
 mod changes;
 mod engine;
 mod errors;
+mod expiry;
 mod idleness;
 mod large;
 mod manual;

@@ -98,7 +98,12 @@ impl Cache for Table {
         self.free_block(true);
     }
 
+    fn has_only_missed(&self) -> bool {
+        !self.has_hit
+    }
+
     fn tidy(&mut self) {
+        self.has_hit = false;
         if self.needs_flush() {
             self.flush();
         }

@@ -1,0 +1,165 @@
+//! Looks up the keys of a whole batch in steps: their hashes, their places in the index, their entries, and the host's values.
+
+use millrace::Result;
+
+use super::{SMALL_BYTES, Slot, Table};
+use crate::codec::Record;
+use crate::state::backend::Scope;
+
+/// The values that an operator gets at once, in bytes.
+const COPIED_BYTES_MAX: usize = 8 << 20;
+const LINE_BYTES: usize = 64;
+
+/// State keys that are loaded together.
+#[derive(Default)]
+pub(crate) struct Names {
+    bytes: Vec<u8>,
+    /// Where the key, the prefix and the rest of each end.
+    ends: Vec<[usize; 3]>,
+    hashes: Vec<u32>,
+}
+
+impl Names {
+    pub fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    #[inline(always)]
+    pub fn push(&mut self, scope: Scope<'_>, append_rest: impl FnOnce(&mut Vec<u8>)) {
+        let [key, prefix] = [scope.key, scope.prefix].map(|part| {
+            millrace::raw::append(&mut self.bytes, part);
+            self.bytes.len()
+        });
+        append_rest(&mut self.bytes);
+        self.ends.push([key, prefix, self.bytes.len()]);
+    }
+}
+
+#[inline(always)]
+fn parts<'a>(bytes: &'a [u8], ends: &'a [[usize; 3]]) -> impl Iterator<Item = (Scope<'a>, &'a [u8])> {
+    let mut start = 0;
+    ends.iter().map(move |&[key, prefix, end]| {
+        let scope = Scope { key: &bytes[std::mem::replace(&mut start, end)..key], prefix: &bytes[key..prefix] };
+        (scope, &bytes[prefix..end])
+    })
+}
+
+impl Table {
+    /// Reads the places of many keys in steps, so that the processor waits for their memory at the same time.
+    fn warm(&self, hashes: &[u32]) {
+        if hashes.len() > 1 && self.arena.bytes > SMALL_BYTES {
+            std::hint::black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.touch(*hash)));
+            let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
+            let found: Vec<u32> = found.collect();
+            let entries = found.iter().map(|address| self.arena.get(*address));
+            std::hint::black_box(entries.fold(0, |all, entry| all ^ entry[0] ^ entry.get(LINE_BYTES).unwrap_or(&0)));
+        }
+    }
+
+    /// Loads the values of keys that may be asked for one by one.
+    pub fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
+        let may_miss = self.is_new != Some(true) || !self.evicted.is_empty();
+        if may_miss || self.arena.bytes > SMALL_BYTES {
+            let hashes: Vec<_> = keys.iter().map(|key| Scope::of(key).hash(&[])).collect();
+            self.warm(&hashes);
+            for (key, hash) in keys.iter().zip(hashes).filter(|_| may_miss) {
+                if self.may_be_stored(hash) {
+                    self.reserve(Scope::of(key), &[]);
+                }
+            }
+        }
+        self.load()
+    }
+
+    /// Returns how many of the first keys have values that may be loaded and copied at once. One with a tag has its copy.
+    pub(in crate::state) fn affordable_keys(&self, keys: &[&[u8]]) -> usize {
+        let longest = self.backend.progress.value_bytes_max.get();
+        if longest.saturating_mul(keys.len()) <= COPIED_BYTES_MAX {
+            return keys.len();
+        }
+        let mut bytes = 0;
+        let is_last = |scope: Scope<'_>| {
+            let hash = scope.hash(&[]);
+            bytes += match self.index.find(hash, |address| scope.is_in(&[], self.key_at(address))).map(Slot) {
+                Some(slot) if self.tag(slot) == 0 => self.get(slot).len(),
+                None if self.may_be_stored(hash) => longest,
+                _ => 0,
+            };
+            bytes > COPIED_BYTES_MAX
+        };
+        keys.iter().map(|key| Scope::of(key)).position(is_last).map_or(keys.len(), |last| last + 1)
+    }
+
+    /// Like [`Self::slot`], but takes no room for a value that is known to be absent.
+    #[inline]
+    pub fn find(&mut self, scope: Scope<'_>) -> Result<Option<Slot>> {
+        let is_empty = self.arena.bytes == 0 && self.is_new == Some(true) && self.evicted.is_empty();
+        if is_empty { Ok(None) } else { self.find_any(scope) }
+    }
+
+    fn find_any(&mut self, scope: Scope<'_>) -> Result<Option<Slot>> {
+        let hash = scope.hash(&[]);
+        match self.look_up(scope, &[], hash) {
+            None if self.may_be_stored(hash) => self.slot(scope, &[]).map(Some),
+            found => Ok(found),
+        }
+    }
+
+    /// Loads a single value.
+    #[inline]
+    pub fn slot(&mut self, scope: Scope<'_>, rest: &[u8]) -> Result<Slot> {
+        let slot = self.reserve(scope, rest);
+        self.load()?;
+        Ok(slot)
+    }
+
+    /// Calls `look_up` with each record's key and its hash, and loads what that has reserved.
+    #[inline(always)]
+    fn load_keys<T>(
+        &mut self,
+        records: &[Record<'_>],
+        look_up: impl Fn(&mut Self, Scope<'_>, u32) -> T,
+    ) -> Result<Vec<T>> {
+        let hashes: Vec<_> = records.iter().map(|record| Scope::of(record.key).hash(&[])).collect();
+        self.warm(&hashes);
+        let mut slots = Vec::with_capacity(records.len());
+        for (record, hash) in records.iter().zip(hashes) {
+            slots.push(look_up(self, Scope::of(record.key), hash));
+        }
+        self.load().map(|()| slots)
+    }
+
+    /// Loads the value of each record's key.
+    pub fn slots(&mut self, records: &[Record<'_>]) -> Result<Vec<Slot>> {
+        self.load_keys(
+            records,
+            #[inline(always)]
+            |table, scope, hash| table.reserve_hashed(scope, &[], hash),
+        )
+    }
+
+    /// Like [`Self::slots`], but takes no room for the values that are known to be absent.
+    pub fn find_all(&mut self, records: &[Record<'_>]) -> Result<Vec<Option<Slot>>> {
+        self.load_keys(
+            records,
+            #[inline(always)]
+            |table, scope, hash| {
+                table
+                    .look_up(scope, &[], hash)
+                    .or_else(|| table.may_be_stored(hash).then(|| table.insert(scope, &[], hash)))
+            },
+        )
+    }
+
+    /// Loads the values of some names, appends their slots, and empties the names.
+    pub fn load_all(&mut self, Names { bytes, ends, hashes }: &mut Names, slots: &mut Vec<Slot>) -> Result<()> {
+        hashes.extend(parts(bytes, ends).map(|(scope, rest)| scope.hash(rest)));
+        self.warm(hashes);
+        for ((scope, rest), hash) in parts(bytes, ends).zip(hashes.drain(..)) {
+            slots.push(self.reserve_hashed(scope, rest, hash));
+        }
+        bytes.clear();
+        ends.clear();
+        self.load()
+    }
+}
