@@ -8,6 +8,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use millrace_tests::repository;
+use serde_json::Value;
 
 /// Crates with control logic or plain data.
 const CORES: [&str; 10] = [
@@ -42,37 +43,23 @@ const LAYERS: [&[&str]; 11] = [
     &["cli"],
 ];
 
-/// Returns the dependencies of a package by name: all of them, or only the direct ones.
-fn dependencies(package: &str, deep: bool) -> Result<Vec<String>> {
+fn cargo(arguments: &[&str]) -> Result<String> {
     let mut command = Command::new(env!("CARGO"));
-    command.current_dir(repository::root());
-    command.args([
-        "tree",
-        "--locked",
-        "--offline",
-        "-e",
-        "normal",
-        "--prefix",
-        "none",
-        "--format",
-        "{p}",
-        "-p",
-        package,
-    ]);
-    if !deep {
-        command.args(["--depth", "1"]);
-    }
-    let output = command.output()?;
+    let output = command.current_dir(repository::root()).args(arguments).args(["--locked", "--offline"]).output()?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let text = String::from_utf8(output.stdout)?;
-    let names = text.lines().skip(1).filter_map(|line| line.split(' ').next()).map(str::to_owned);
-    Ok(names.collect())
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+/// Returns the names of all dependencies of a package.
+fn dependencies(package: &str) -> Result<Vec<String>> {
+    let tree = cargo(&["tree", "-e", "normal", "--prefix", "none", "--format", "{p}", "-p", package])?;
+    Ok(tree.lines().skip(1).filter_map(|line| line.split(' ').next()).map(str::to_owned).collect())
 }
 
 #[test]
 fn cores_can_do_no_io() -> Result<()> {
     for core in CORES {
-        for name in dependencies(core, true)? {
+        for name in dependencies(core)? {
             assert!(!FORBIDDEN.contains(&name.as_str()), "{core} depends on {name}");
         }
     }
@@ -85,11 +72,14 @@ fn arrows_point_down() -> Result<()> {
         let short = name.strip_prefix("millrace-")?;
         LAYERS.iter().position(|layer| layer.contains(&short))
     };
+    let workspace: Value = serde_json::from_str(&cargo(&["metadata", "--no-deps", "--format-version", "1"])?)?;
     for (level, layer) in LAYERS.iter().enumerate() {
         for name in *layer {
             let package = format!("millrace-{name}");
-            for used in dependencies(&package, false)? {
-                let Some(used_level) = layer_of(&used) else { continue };
+            let described = workspace["packages"].as_array().unwrap().iter().find(|it| it["name"] == *package).unwrap();
+            for used in described["dependencies"].as_array().unwrap().iter().filter(|used| used["kind"].is_null()) {
+                let used = used["name"].as_str().unwrap();
+                let Some(used_level) = layer_of(used) else { continue };
                 // The protocol crate carries the graph's types.
                 let within = package == "millrace-protocol" && used == "millrace-graph";
                 assert!(used_level < level || within, "{package} uses {used}, which is not below it");
@@ -103,7 +93,7 @@ fn arrows_point_down() -> Result<()> {
 #[test]
 fn no_part_of_a_cluster_links_the_guest_sdk() -> Result<()> {
     for package in ["millrace-rest", "millrace-jobmanager", "millrace-taskmanager", "millrace-platforms"] {
-        let found = dependencies(package, true)?.into_iter().find(|name| name == "millrace");
+        let found = dependencies(package)?.into_iter().find(|name| name == "millrace");
         ensure!(found.is_none(), "{package} links the SDK: let the guest answer through sdk/wit instead");
     }
     Ok(())
@@ -111,7 +101,7 @@ fn no_part_of_a_cluster_links_the_guest_sdk() -> Result<()> {
 
 #[test]
 fn the_host_links_no_query_engine() -> Result<()> {
-    let found = dependencies("millrace-cli", true)?.into_iter().find(|name| name.starts_with("sql-"));
+    let found = dependencies("millrace-cli")?.into_iter().find(|name| name.starts_with("sql-"));
     ensure!(found.is_none(), "{found:?} belongs in the sandbox");
     Ok(())
 }
