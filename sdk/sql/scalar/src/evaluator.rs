@@ -10,6 +10,7 @@ use crate::function::keyword;
 use crate::functions::{self, is_volatile};
 use crate::node::Node;
 use crate::settings::Settings;
+use crate::shared::SharedCalls;
 use crate::site::{Context, Outcome, Site};
 use crate::types::Type;
 use crate::value::Value;
@@ -18,7 +19,11 @@ pub struct Evaluator(Node);
 
 impl Evaluator {
     pub fn new(expr: &Expr, settings: &Settings) -> Result<Self> {
-        compile(expr, settings).map(Self).map_err(Error::msg)
+        Self::sharing(expr, settings, &SharedCalls::default())
+    }
+
+    pub fn sharing(expr: &Expr, settings: &Settings, shared: &SharedCalls) -> Result<Self> {
+        compile(expr, settings, shared).map(Self).map_err(Error::msg)
     }
 
     #[inline]
@@ -81,7 +86,7 @@ fn field_by_field(left: &Expr, right: &Expr) -> Option<Outcome<Vec<Expr>>> {
 /// Replaces a call on constants with its result. One that fails stays, since no row may ever reach it.
 pub fn fold(expr: Expr, settings: &Settings) -> Expr {
     if is_constant(&expr)
-        && let Ok(Node::Constant(value)) = compile(&expr, settings)
+        && let Ok(Node::Constant(value)) = compile(&expr, settings, &SharedCalls::default())
     {
         return Expr::literal(value, expr.ty);
     }
@@ -98,7 +103,7 @@ fn is_constant(expr: &Expr) -> bool {
     }
 }
 
-fn compile(expr: &Expr, settings: &Settings) -> Outcome<Node> {
+fn compile(expr: &Expr, settings: &Settings, shared: &SharedCalls) -> Outcome<Node> {
     let (name, arguments) = match &expr.kind {
         ExprKind::Column(column) => return Ok(Node::Column(*column)),
         ExprKind::Literal(value) => return Ok(Node::Constant(value.clone())),
@@ -110,7 +115,7 @@ fn compile(expr: &Expr, settings: &Settings) -> Outcome<Node> {
         return Ok(Node::unary(Node::Constant(Value::Null), move |_| Err(Error::msg(&message))));
     }
     if let (COUNTED, [condition]) = (&**name, arguments.as_slice()) {
-        return Ok(Node::unary(compile(condition, settings)?, |truth| {
+        return Ok(Node::unary(compile(condition, settings, shared)?, |truth| {
             if !truth.is_true() {
                 count_rejected();
             }
@@ -119,11 +124,11 @@ fn compile(expr: &Expr, settings: &Settings) -> Outcome<Node> {
     }
     let mut nodes = Vec::with_capacity(arguments.len());
     for argument in arguments {
-        nodes.push(compile(argument, settings)?);
+        nodes.push(compile(argument, settings, shared)?);
     }
     let is_constant = nodes.iter().all(|node| node.constant().is_some()) && !is_volatile(name);
     let node = build(name, arguments, nodes, &expr.ty, settings)?;
-    Ok(if is_constant { node.eval(&[]).map_or(node, Node::Constant) } else { node })
+    Ok(if is_constant { node.eval(&[]).map_or(node, Node::Constant) } else { shared.share(expr, node) })
 }
 
 fn build(name: &str, arguments: &[Expr], nodes: Vec<Node>, result: &Type, settings: &Settings) -> Outcome<Node> {

@@ -25,6 +25,7 @@ mod node;
 mod numerals;
 mod regex;
 mod settings;
+mod shared;
 mod site;
 mod span;
 mod suggest;
@@ -45,6 +46,7 @@ pub use functions::{builds_json, function_names, is_function, is_volatile, takes
 pub use literals::{interval_literal, number_literal, string_literal, typed_literal};
 pub use millrace_formats::calendar;
 pub use settings::Settings;
+pub use shared::SharedCalls;
 pub use span::Span;
 pub use suggest::suggestion;
 pub use text::{parse_text, write_text};

@@ -1,7 +1,7 @@
 //! Filters and projections.
 
 use millrace::Result;
-use sql_scalar::{Chunk, Evaluator, Expr, Settings};
+use sql_scalar::{Chunk, Evaluator, Expr, Settings, SharedCalls};
 
 use super::changes::{Changes, End, Receiver, Receivers};
 
@@ -12,13 +12,32 @@ pub(super) fn open(
     settings: &Settings,
     next: Receivers,
 ) -> Result<Box<dyn Receiver>> {
-    let compile = |expr: &Expr| Evaluator::new(expr, settings);
+    let shared = SharedCalls::of(filter.into_iter().chain(projections.iter().flatten()));
+    let compile = |expr: &Expr| Evaluator::sharing(expr, settings, &shared);
     let variants = projections.iter().map(|row| row.iter().map(compile).collect()).collect::<Result<_>>()?;
     let next = Projections { variants, next };
-    Ok(match filter {
+    let first: Box<dyn Receiver> = match filter {
         Some(filter) => Box::new(Filter { condition: compile(filter)?, next: vec![Box::new(next)] }),
         None => Box::new(next),
-    })
+    };
+    Ok(Box::new(Calc { first, shared }))
+}
+
+struct Calc {
+    first: Box<dyn Receiver>,
+    shared: SharedCalls,
+}
+
+impl Receiver for Calc {
+    fn receive(&mut self, changes: Changes<'_>) -> Result<()> {
+        let received = self.first.receive(changes);
+        self.shared.forget();
+        received
+    }
+
+    fn end(&mut self, end: End) {
+        self.first.end(end);
+    }
 }
 
 pub(super) struct Filter {

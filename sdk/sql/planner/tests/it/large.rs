@@ -192,3 +192,16 @@ fn a_look_up_finds_all_rows_of_its_key() {
         );
     }
 }
+
+/// The division is first needed for some rows, and then for others. It would fail for a row that the conditions exclude.
+#[test]
+fn a_repeated_call_is_evaluated_for_the_rows_that_reach_it() {
+    let text = format!(
+        "{TABLES} SELECT SUM(a), SUM(b) FROM (SELECT IF(k > 3, 60 / k, 0) AS a, IF(k > 0, 60 / k, 0) AS b FROM t
+           WHERE k < 5 OR 60 / k > 9)"
+    );
+    let kept = || (0..ROWS).map(key).filter(|k| *k < 5 || 60 / k > 9);
+    let [a, b] = [3, 0].map(|least| kept().filter(|k| *k > least).map(|k| 60 / k).sum::<i64>());
+    let rows = run(&[File { name: String::new(), text }], None, 1, Some(3)).unwrap();
+    assert_eq!(rows.lines().nth(1), Some(&*format!("[{a},{b}]")));
+}
