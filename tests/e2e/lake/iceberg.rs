@@ -108,8 +108,10 @@ async fn others_may_change_the_table(lake: &mut Lake) -> Result<()> {
     ensure!(lake.oracle.call("iceberg.snapshots", json!([name]))? == 1);
     // The new run's checkpoint has the number of one that the first run has committed.
     job.start_anew(1, &savepoint).await?;
+    lake.oracle.call("iceberg.retain", json!([name]))?;
     job.write(0, &[r#"{"id": 4, "note": "new"}"#]).await?;
     job.finish().await?;
+    ensure!(lake.oracle.call("iceberg.retention", json!([name]))? == json!([9000, 7]));
     ensure!(ids(&mut lake.oracle, name)? == [0, 1, 2, 3, 4]);
     Ok(())
 }

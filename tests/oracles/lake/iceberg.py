@@ -69,6 +69,17 @@ def evolve(name):
     table.update_spec().add_identity("id").commit()
 
 
+def retain(name):
+    table = catalog().load_table(name)
+    head = table.current_snapshot().snapshot_id
+    table.manage_snapshots().create_branch(head, "main", max_snapshot_age_ms=9000, min_snapshots_to_keep=7).commit()
+
+
+def retention(name):
+    main = catalog().load_table(name).refs()["main"]
+    return [main.max_snapshot_age_ms, main.min_snapshots_to_keep]
+
+
 def replace_schema(name):
     """Adds a column, and removes the earlier schema as Spark's `clean_expired_metadata` does."""
     with catalog().load_table(name).update_schema() as update:

@@ -95,10 +95,15 @@ impl Append<'_> {
             { "type": "assert-table-uuid", "uuid": self.table.table_uuid },
             { "type": "assert-ref-snapshot-id", "ref": "main", "snapshot-id": snapshot.parent },
         ]);
-        let mut updates = vec![
-            json!({ "action": "add-snapshot", "snapshot": described }),
-            json!({ "action": "set-snapshot-ref", "ref-name": "main", "type": "branch", "snapshot-id": snapshot.id }),
-        ];
+        let mut branch =
+            json!({ "action": "set-snapshot-ref", "ref-name": "main", "type": "branch", "snapshot-id": snapshot.id });
+        // The update replaces the whole reference.
+        for name in ["min-snapshots-to-keep", "max-snapshot-age-ms", "max-ref-age-ms"] {
+            if let Some(kept) = self.table.refs.get("main").map(|main| &main[name]).filter(|kept| !kept.is_null()) {
+                branch[name] = kept.clone();
+            }
+        }
+        let mut updates = vec![json!({ "action": "add-snapshot", "snapshot": described }), branch];
         updates.extend(Marks(&self.table.properties).updates(self.batch).map_err(wrong)?);
         catalog.update(self.name, &requirements, &updates)
     }

@@ -32,6 +32,9 @@ pub struct Table {
     current_snapshot_id: Option<i64>,
     #[serde(default)]
     snapshots: Vec<Snapshot>,
+    /// The branches and tags.
+    #[serde(default)]
+    pub refs: BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize)]
