@@ -14,6 +14,9 @@ use crate::envelope::{id_of, shown};
 /// No attempt begins later than this after the first one. With the 30 s of a request, it fits into one call.
 const RETRY_TIMEOUT_MS: i64 = 60_000;
 
+/// How long after a start a conflict may be with a request of the run before, in milliseconds.
+const EARLIER_RUN_MS: i64 = 45_000;
+
 /// The first pause between attempts, which doubles up to the second.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
@@ -43,10 +46,16 @@ pub struct Webhook {
     context: ConnectorContext,
     options: Options,
     requests: u64,
+    opened_ms: i64,
 }
 
 fn is_passing(status: u16) -> bool {
     matches!(status, 408 | 425 | 429 | 500..)
+}
+
+/// A gateway may answer so while the server goes on.
+fn leaves_outcome_unknown(status: u16) -> bool {
+    matches!(status, 408 | 500..)
 }
 
 fn is_json(bytes: &[u8]) -> bool {
@@ -55,7 +64,12 @@ fn is_json(bytes: &[u8]) -> bool {
 
 impl Webhook {
     pub fn open(context: &ConnectorContext) -> Result<Self> {
-        Ok(Self { context: context.clone(), options: serde_json::from_str(&context.options)?, requests: 0 })
+        Ok(Self {
+            context: context.clone(),
+            options: serde_json::from_str(&context.options)?,
+            requests: 0,
+            opened_ms: context.now_ms(),
+        })
     }
 
     fn post(&mut self, transaction: &str, body: Vec<u8>) -> Result<()> {
@@ -90,17 +104,31 @@ impl Webhook {
     /// Sends a request until it gets an answer that another attempt would not change.
     fn send(&self, request: &Request) -> Result<Response> {
         let deadline_ms = self.context.now_ms() + RETRY_TIMEOUT_MS;
-        let (mut pause, mut was_unanswered) = (PAUSE_MIN, false);
+        let mut pause = PAUSE_MIN;
+        // Until when the server may still be working on an earlier request with this key, which may be of an earlier run.
+        let keeps_keys = self.options.id_field.is_some() && self.options.rejected == Rejected::Skip;
+        let mut unknown_until_ms = if keeps_keys { self.opened_ms + EARLIER_RUN_MS } else { i64::MIN };
         loop {
             let (reason, asked) = match http::send(request) {
                 // To a key whose first request is still being processed, servers answer with a conflict.
-                Ok(response) if is_passing(response.status) || (was_unanswered && response.status == CONFLICT) => {
+                Ok(response)
+                    if is_passing(response.status)
+                        || (response.status == CONFLICT && self.context.now_ms() < unknown_until_ms) =>
+                {
+                    if leaves_outcome_unknown(response.status) {
+                        unknown_until_ms = i64::MAX;
+                    }
                     let seconds = response.header("retry-after").and_then(|seconds| seconds.parse::<u32>().ok());
-                    (format!("it has answered with {} {}", response.status, shown(&response.body)), seconds)
+                    let doubt = if response.status == CONFLICT {
+                        ", so an earlier attempt may or may not have succeeded"
+                    } else {
+                        ""
+                    };
+                    (format!("it has answered with {} {}{doubt}", response.status, shown(&response.body)), seconds)
                 }
                 Ok(response) => return Ok(response),
                 Err(error) => {
-                    was_unanswered = true;
+                    unknown_until_ms = i64::MAX;
                     (error.to_string(), None)
                 }
             };

@@ -24,6 +24,9 @@ async fn answer(State(requests): State<Requests>, headers: HeaderMap, body: Stri
         _ if headers["content-type"] != "application/json" || body.contains("poison") => StatusCode::BAD_REQUEST,
         3 => StatusCode::SERVICE_UNAVAILABLE,
         4 => StatusCode::TOO_MANY_REQUESTS,
+        // The server is still working on the request that a gateway has given up on.
+        11 => StatusCode::GATEWAY_TIMEOUT,
+        12 => StatusCode::CONFLICT,
         _ => StatusCode::NO_CONTENT,
     };
     requests.push((status, headers["idempotency-key"].to_str().unwrap().to_owned(), body));
